@@ -19,10 +19,10 @@ DEVICE_VARIABLE = "FEATURES_TEST_DEVICE"
 TESTS = Path(__file__).parent
 
 
-def main(words: list[str]) -> int:
+def main(argv: list[str]) -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--device", default="cuda", help="cuda, cuda:N or cpu")
-    args, for_pytest = parser.parse_known_args(words)
+    args, for_pytest = parser.parse_known_args(argv)
     try:
         if args.device != "cpu" and not gpu_count():
             raise ConfigError(

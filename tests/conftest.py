@@ -1,4 +1,4 @@
-"""What all tests share."""
+"""Settings and fixtures shared by all tests."""
 
 import os
 from pathlib import Path
@@ -9,7 +9,7 @@ from hypothesis import HealthCheck, settings
 from features.utils.telemetry import disable_telemetry
 from tests.support.paths import PROJECT, SHARED
 
-# A law is a law on a busy machine, too: no test is timed.
+# No deadlines, so that property tests also pass on a busy machine.
 settings.register_profile("untimed", deadline=None, suppress_health_check=[HealthCheck.too_slow])
 settings.load_profile("untimed")
 
@@ -21,7 +21,7 @@ disable_telemetry()
 
 @pytest.fixture(scope="session")
 def shared() -> Path:
-    """The folder with golden data, weights and videos; tests that need it are skipped loudly without it."""
+    """The folder with golden data, weights and videos. Tests that need it are skipped if it is missing."""
     if not (SHARED / "golden").is_dir():
         pytest.skip(f"no golden data at {SHARED}; set FEATURES_SHARED to its folder")
     return SHARED

@@ -1,4 +1,4 @@
-"""Names and what is found under them; another package adds its own by an entry point."""
+"""Registry lookups by name, and plug-ins that add entries through entry points."""
 
 import sys
 from collections.abc import Callable, Iterator, Sequence
@@ -21,7 +21,7 @@ from features.registry import BUILTIN, find, require_name
 
 
 class StillRecipe(FlowRecipe):
-    """Flow where nothing ever moves, as another package would bring it."""
+    """A backend that returns zero flow, as a plug-in package would provide it."""
 
     backend: ClassVar[str] = "still"
 
@@ -39,7 +39,7 @@ class Still(PairBackend):
 
 @pytest.fixture
 def install(monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[[str, str, str], None]]:
-    """Let an installed package have an entry point: `install(group, name, value)`."""
+    """A function that registers a mock entry point: `install(group, name, value)`."""
     installed: list[EntryPoint] = []
     monkeypatch.setattr(registry, "entry_points", lambda: EntryPoints(installed))
 
@@ -67,7 +67,7 @@ def test_an_entry_point_adds_a_backend_that_a_config_can_name(install: Callable[
         ("from features.extract.flow.backend import PairBackend as Still", "Still is not a recipe"),
     ],
 )
-def test_a_backend_for_an_earlier_version_is_refused_in_one_line(
+def test_backend_for_an_earlier_version_is_rejected_in_one_line(
     install: Callable[[str, str, str], None], tmp_path: Path, monkeypatch: pytest.MonkeyPatch, code: str, reason: str
 ) -> None:
     (tmp_path / "stillness.py").write_text(code)
@@ -78,7 +78,7 @@ def test_a_backend_for_an_earlier_version_is_refused_in_one_line(
         resolve(read_config({"features": {"flow": "still"}}), "plaza")
 
 
-def test_a_built_in_name_cannot_be_taken(install: Callable[[str, str, str], None]) -> None:
+def test_built_in_name_cannot_be_overridden(install: Callable[[str, str, str], None]) -> None:
     install("flow", "dis", f"{__name__}:StillRecipe")
     assert find("flow", "dis") is DisRecipe
 
@@ -101,12 +101,12 @@ def test_an_entry_point_is_not_imported_before_it_is_used(install: Callable[[str
         ("model", "zzz", "available: .*lad, .*lbrspr"),
     ],
 )
-def test_an_unknown_name_is_refused_with_the_nearest(group: str, name: str, message: str) -> None:
+def test_unknown_name_is_rejected_with_a_suggestion(group: str, name: str, message: str) -> None:
     with pytest.raises(ConfigError, match=message):
         find(group, name)
 
 
-def test_nothing_is_proposed_where_nothing_is_alike() -> None:
+def test_no_suggestion_without_a_similar_name() -> None:
     with pytest.raises(ConfigError) as caught:
         find("model", "zzz")
     assert "did you mean" not in str(caught.value)

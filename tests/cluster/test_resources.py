@@ -1,4 +1,4 @@
-"""What a run's jobs ask for: what they use, and no more than the machine or the cluster grants."""
+"""Jobs request the resources that they use, and no more than the machine or cluster grants."""
 
 import math
 from dataclasses import replace
@@ -32,14 +32,14 @@ ON_CLUSTER = ResourceSettings(nodes=100)
 
 @pytest.fixture
 def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A folder on the path, with a `sinfo` that answers."""
+    """A folder on PATH with a mock `sinfo`."""
     monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
     program(tmp_path / "sinfo", SINFO)
     return tmp_path
 
 
-def program(path: Path, says: str) -> None:
-    path.write_text(f"#!/bin/sh\n/bin/cat <<'END'\n{says}END\n", encoding="utf-8")
+def program(path: Path, output: str) -> None:
+    path.write_text(f"#!/bin/sh\n/bin/cat <<'END'\n{output}END\n", encoding="utf-8")
     path.chmod(0o755)
 
 
@@ -52,32 +52,32 @@ def profile(folder: Path, text: str) -> ResourceSettings:
     )
 
 
-def test_the_default_partition_or_those_that_are_named(cluster: Path) -> None:
-    known = list_partitions()
-    assert common_limits(known) == Partition("cpu", 1440, 64, 500_000, 0, default=True)
-    assert common_limits(known, ["gpu"]) == Partition("gpu", 720, 128, 1_000_000, 8)
-    assert common_limits(known, ["long"]) == Partition("long", math.inf, 16, 64_000, 0)
-    assert common_limits(known, ["gpu", "long"]) == Partition("gpu,long", 720, 16, 64_000, 8), "a job fits in each"
+def test_limits_of_the_default_or_the_named_partitions(cluster: Path) -> None:
+    partitions = list_partitions()
+    assert common_limits(partitions) == Partition("cpu", 1440, 64, 500_000, 0, default=True)
+    assert common_limits(partitions, ["gpu"]) == Partition("gpu", 720, 128, 1_000_000, 8)
+    assert common_limits(partitions, ["long"]) == Partition("long", math.inf, 16, 64_000, 0)
+    assert common_limits(partitions, ["gpu", "long"]) == Partition("gpu,long", 720, 16, 64_000, 8), "a job fits in each"
     with pytest.raises(ConfigError, match=r"no partition 'gpus'.*did you mean 'gpu'.*available: cpu, gpu, long"):
-        common_limits(known, ["cpu", "gpus"])
+        common_limits(partitions, ["cpu", "gpus"])
 
 
 def test_a_partition_may_grant_less_than_its_nodes_have(cluster: Path) -> None:
-    says = "PartitionName=cpu MaxCPUsPerNode=16 MaxMemPerNode=9000 PreemptMode=CANCEL\\n"
-    says += "PartitionName=gpu MaxCPUsPerNode=UNLIMITED MaxMemPerNode=UNLIMITED PreemptMode=GANG,SUSPEND\\n"
-    program(cluster / "scontrol", says.encode().decode("unicode_escape"))
+    output = "PartitionName=cpu MaxCPUsPerNode=16 MaxMemPerNode=9000 PreemptMode=CANCEL\\n"
+    output += "PartitionName=gpu MaxCPUsPerNode=UNLIMITED MaxMemPerNode=UNLIMITED PreemptMode=GANG,SUSPEND\\n"
+    program(cluster / "scontrol", output.encode().decode("unicode_escape"))
     cpu, gpu, _ = list_partitions()
     assert (cpu.cores, cpu.memory, cpu.preempted) == (16, 9000, "CANCEL")
     assert (gpu.cores, gpu.memory, gpu.preempted) == (128, 1_000_000, "GANG,SUSPEND")
 
 
 @pytest.mark.parametrize(("cores", "memory", "asked"), [(0, 0, (8, 2800)), (64, 1, (8, 0)), (4, 2000, (4, 2000))])
-def test_what_slurm_does_not_know_of_its_nodes_limits_nothing(
+def test_unknown_node_sizes_impose_no_limit(
     cores: int, memory: int, asked: tuple[int, int], cluster: Path, tmp_path: Path
 ) -> None:
     program(cluster / "sinfo", f"main*|infinite|{cores}|{memory}|(null)\n")
-    ask: Any = Workflow(plan_in(tmp_path), resources_of_run("cpu", ON_CLUSTER))
-    assert (ask.cores, ask.memory(2000)(SimpleNamespace(batch="new"), attempt=1, threads=1)) == asked
+    workflow: Any = Workflow(plan_in(tmp_path), resources_of_run("cpu", ON_CLUSTER))
+    assert (workflow.cores, workflow.memory(2000)(SimpleNamespace(batch="new"), attempt=1, threads=1)) == asked
 
 
 def test_without_slurm_there_is_no_partition(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -87,7 +87,7 @@ def test_without_slurm_there_is_no_partition(monkeypatch: pytest.MonkeyPatch) ->
 
 
 @pytest.mark.parametrize(
-    ("said", "names"),
+    ("setting", "names"),
     [
         ("slurm_partition: gpu", ["gpu"]),
         ("""slurm_partition: "'gpu'\"""", ["gpu"]),
@@ -99,15 +99,15 @@ def test_without_slurm_there_is_no_partition(monkeypatch: pytest.MonkeyPatch) ->
         ("mem: 2GB", []),
     ],
 )
-def test_a_partition_is_named_in_any_way_that_snakemake_takes(
-    said: str, names: list[str] | None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+def test_partition_is_parsed_in_every_form_that_snakemake_accepts(
+    setting: str, names: list[str] | None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("SITE", "gpu")
-    settings = profile(tmp_path, f"default-resources:\n  {said}")
+    settings = profile(tmp_path, f"default-resources:\n  {setting}")
     assert named_partitions(settings.default_resources) == names
 
 
-def test_a_name_that_means_something_in_python_needs_quotes(tmp_path: Path) -> None:
+def test_partition_named_like_a_python_builtin_needs_quotes(tmp_path: Path) -> None:
     with pytest.raises(ConfigError, match="quote the name twice"):
         named_partitions(profile(tmp_path, "default-resources: {slurm_partition: all}").default_resources)
     quoted = profile(tmp_path, """default-resources: {slurm_partition: "'all'"}""")
@@ -118,12 +118,17 @@ def test_a_step_may_have_a_partition_of_its_own(cluster: Path, tmp_path: Path, m
     monkeypatch.setattr(resources, "torch_has_cuda", lambda: True)
     lines = "set-resources: {flow_batch: {slurm_partition: gpu}, train_model: {mem_mb: 9000}}"
     settings = profile(tmp_path, lines)
-    found = resources_of_rules("auto", settings)
-    assert {name: (each.device, each.gpus, each.minutes) for name, each in found.items()} == {"flow": ("cuda", 8, 720)}
+    by_rule = resources_of_rules("auto", settings)
+    assert {name: (each.device, each.gpus, each.minutes) for name, each in by_rule.items()} == {
+        "flow": ("cuda", 8, 720)
+    }
     plan, new = plan_in(tmp_path, gpus={"flow": 2, "clips": 2}), SimpleNamespace(batch="new")
-    ask: Any = Workflow(plan, resources_of_run("auto", settings), by_rule=found)
-    assert [(ask.gpus(kind), ask.threads(kind)) for kind in ("flow", "clips")] == [(1, 4), (0, 1)]
-    assert [ask.memory(600_000, kind)(new, attempt=1, threads=1) for kind in ("flow", "clips")] == [600_800, 500_000]
+    workflow: Any = Workflow(plan, resources_of_run("auto", settings), by_rule=by_rule)
+    assert [(workflow.gpus(kind), workflow.threads(kind)) for kind in ("flow", "clips")] == [(1, 4), (0, 1)]
+    assert [workflow.memory(600_000, kind)(new, attempt=1, threads=1) for kind in ("flow", "clips")] == [
+        600_800,
+        500_000,
+    ]
 
 
 def test_a_dry_run_for_a_cluster_is_planned_for_its_nodes(cluster: Path) -> None:
@@ -133,9 +138,9 @@ def test_a_dry_run_for_a_cluster_is_planned_for_its_nodes(cluster: Path) -> None
 
 def test_a_dry_run_for_another_scheduler_is_planned_for_its_nodes(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", "")
-    sent = SubmissionOptions("cluster-generic")
-    assert resources_of_run("cpu", ResourceSettings(nodes=9, cores=1), sent) == resources_of_run(
-        "cpu", ON_CLUSTER, sent
+    submission = SubmissionOptions("cluster-generic")
+    assert resources_of_run("cpu", ResourceSettings(nodes=9, cores=1), submission) == resources_of_run(
+        "cpu", ON_CLUSTER, submission
     )
 
 
@@ -153,38 +158,38 @@ def test_a_login_node_may_do_the_work_itself(cluster: Path) -> None:
         ("cuda", "cpu", "cluster-generic", ""),  # its own command may name another partition
     ],
 )
-def test_a_gpu_that_no_node_has_is_refused_before_the_first_job(
+def test_unavailable_gpu_is_rejected_before_the_first_job(
     device: str, partition: str, executor: str, refused: str, cluster: Path, tmp_path: Path
 ) -> None:
     settings = ResourceSettings(nodes=100, default_resources={"slurm_partition": partition})
     plan = plan_in(tmp_path, gpus={"flow": 2}, batches={"flow": [batch("new")]})
-    ask: Any = Workflow(plan, resources_of_run(device, settings, SubmissionOptions(executor)))
-    assert ask.refusal().endswith(refused) and bool(ask.refusal()) == bool(refused)
-    dis: Any = Workflow(plan_in(tmp_path, batches={"flow": [batch("new")]}), ask.resources)
+    workflow: Any = Workflow(plan, resources_of_run(device, settings, SubmissionOptions(executor)))
+    assert workflow.refusal().endswith(refused) and bool(workflow.refusal()) == bool(refused)
+    dis: Any = Workflow(plan_in(tmp_path, batches={"flow": [batch("new")]}), workflow.resources)
     assert dis.refusal() == "", "nothing in this plan needs a GPU"
 
 
-def test_a_job_may_have_its_own_way_to_ask_for_a_gpu(cluster: Path, tmp_path: Path) -> None:
+def test_rule_may_request_a_gpu_through_gres(cluster: Path, tmp_path: Path) -> None:
     settings = profile(tmp_path, "set-resources: {flow_batch: {gpu: 0, gres: 'cuda:1'}}")
     plan = plan_in(tmp_path, gpus={"flow": 2}, batches={"flow": [batch("new")]})
     run = SimpleNamespace(resource_settings=settings)
     assert Workflow(plan, resources_of_run("cuda", settings, SubmissionOptions("slurm")), run).refusal() == ""
 
 
-def test_a_cluster_without_gpus_says_so(cluster: Path) -> None:
+def test_cluster_without_gpus_is_reported(cluster: Path) -> None:
     program(cluster / "sinfo", "main*|infinite|64|500000|(null)\n")
     for executor in ("slurm", "cluster-generic"):
-        found = resources_of_run("cuda", ON_CLUSTER, SubmissionOptions(executor))
-        assert found.refusal == "device: cuda, but no node of this cluster has a GPU; pass --config device=cpu"
+        allocation = resources_of_run("cuda", ON_CLUSTER, SubmissionOptions(executor))
+        assert allocation.refusal == "device: cuda, but no node of this cluster has a GPU; pass --config device=cpu"
 
 
 def test_partitions_may_be_chosen_from_a_file(cluster: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(resources, "torch_has_cuda", lambda: True)
     file = tmp_path / "partitions.yaml"
     file.write_text("partitions: {cpu: {max_threads: 64}, gpu: {max_threads: 80, max_runtime: 1-00:00:00}}")
-    sent = SubmissionOptions("slurm", file)
-    found = {device: resources_of_run(device, ON_CLUSTER, sent) for device in ("auto", "cpu")}
-    assert [(each.device, each.gpus, each.minutes, each.most) for each in found.values()] == [
+    submission = SubmissionOptions("slurm", file)
+    allocation = {device: resources_of_run(device, ON_CLUSTER, submission) for device in ("auto", "cpu")}
+    assert [(each.device, each.gpus, each.minutes, each.most) for each in allocation.values()] == [
         ("cuda", 8, 720, 10), ("cpu", 0, 1440, 64)
     ]  # fmt: skip
     written = yaml.safe_load(add_gpu_limits(file.read_text(), list_partitions()))["partitions"]
@@ -205,23 +210,23 @@ def test_jobs_get_gpus_where_the_partition_has_them(
     device: str, name: str, expected: tuple[str, int], cluster: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(resources, "torch_has_cuda", lambda: True)
-    found = resources_of_run(device, ResourceSettings(nodes=100, default_resources={"slurm_partition": name}))
-    assert (found.device, found.gpus) == expected
+    allocation = resources_of_run(device, ResourceSettings(nodes=100, default_resources={"slurm_partition": name}))
+    assert (allocation.device, allocation.gpus) == expected
 
 
-def test_gpus_that_torch_cannot_use_are_left_to_others(cluster: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_gpus_that_torch_cannot_use_are_not_requested(cluster: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(resources, "torch_has_cuda", lambda: False)
-    found = resources_of_run("auto", ResourceSettings(nodes=100, default_resources={"slurm_partition": "gpu"}))
-    assert (found.device, found.gpus) == ("cpu", 0)
-    assert "partition gpu has GPUs" in found.note and "TORCH=cuda" in found.note
+    allocation = resources_of_run("auto", ResourceSettings(nodes=100, default_resources={"slurm_partition": "gpu"}))
+    assert (allocation.device, allocation.gpus) == ("cpu", 0)
+    assert "partition gpu has GPUs" in allocation.note and "TORCH=cuda" in allocation.note
 
 
-def test_the_login_node_says_nothing_of_the_cores_of_a_job(cluster: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_job_cores_do_not_depend_on_the_login_node(cluster: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(resources, "usable_cores", lambda: 512)
     assert resources_of_run("cpu", ON_CLUSTER).cores == resources.JOB_CORES
 
 
-def test_here_there_are_as_many_gpu_jobs_as_gpus(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_local_run_has_as_many_gpu_jobs_as_gpus(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(resources, "gpu_files", lambda: [Path("/dev/nvidia0"), Path("/dev/nvidia1")])
     settings = ResourceSettings(cores=8)
     assert resources_of_run("auto", settings) == Resources("auto", cores=8, feeding=4, gpus=2, groups=8)
@@ -229,7 +234,7 @@ def test_here_there_are_as_many_gpu_jobs_as_gpus(monkeypatch: pytest.MonkeyPatch
     assert resources_of_run("cpu", settings).gpus == 0
 
 
-def test_a_job_uses_the_cores_that_it_got(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_job_uses_its_allocated_cores(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("SLURM_CPUS_PER_TASK", "6")
     assert resources_of_job("cuda") == Resources("cuda", cores=6, feeding=6, gpus=1, plain=6)
     monkeypatch.delenv("SLURM_CPUS_PER_TASK")  # another scheduler
@@ -241,18 +246,18 @@ def test_a_job_uses_the_cores_that_it_got(monkeypatch: pytest.MonkeyPatch) -> No
 def test_no_job_asks_for_more_than_the_cluster_grants(tmp_path: Path) -> None:
     plan = plan_in(tmp_path, batches={"flow": [batch("long")], "train": [batch("new", seconds=0)]})
     granted = Resources("cpu", cores=8, feeding=4, gpus=0, minutes=100, memory=3000, overhead=500)
-    ask: Any = Workflow(plan, granted)
+    workflow: Any = Workflow(plan, granted)
     new = SimpleNamespace(batch="new")
-    assert ask.minutes("flow")(SimpleNamespace(batch="long"), attempt=1) == 10
-    assert [ask.minutes("train", unknown=60)(new, attempt=number) for number in (1, 2)] == [60, 100]
-    assert [ask.memory(2000)(new, attempt=number, threads=8) for number in (1, 2)] == [2500, 3000]
+    assert workflow.minutes("flow")(SimpleNamespace(batch="long"), attempt=1) == 10
+    assert [workflow.minutes("train", unknown=60)(new, attempt=number) for number in (1, 2)] == [60, 100]
+    assert [workflow.memory(2000)(new, attempt=number, threads=8) for number in (1, 2)] == [2500, 3000]
 
 
-def test_a_gpu_gets_the_cores_that_it_was_seen_to_need(tmp_path: Path) -> None:
+def test_gpu_job_gets_its_measured_number_of_cores(tmp_path: Path) -> None:
     plan, new = plan_in(tmp_path, gpus={"flow": 11, "clips": 40, "boxes": 0}), SimpleNamespace(batch="new")
-    ask: Any = Workflow(plan, Resources("cuda", cores=8, feeding=4, gpus=1, most=16))
-    assert [ask.threads(kind) for kind in ("flow", "clips", "boxes", "cubes")] == [11, 16, 4, 1]
-    assert [ask.memory(2000, kind)(new, attempt=1, threads=5) for kind in ("flow", "cubes")] == [4800, 2000]
+    workflow: Any = Workflow(plan, Resources("cuda", cores=8, feeding=4, gpus=1, most=16))
+    assert [workflow.threads(kind) for kind in ("flow", "clips", "boxes", "cubes")] == [11, 16, 4, 1]
+    assert [workflow.memory(2000, kind)(new, attempt=1, threads=5) for kind in ("flow", "cubes")] == [4800, 2000]
 
 
 @pytest.mark.parametrize(
@@ -273,10 +278,10 @@ def test_few_long_videos_use_all_cores(tmp_path: Path, cores: int, videos: int, 
     batches = {"flow": [batch(f"{number}", seconds=900 / videos) for number in range(videos)]}
     batches |= {"clips": [batch("beside", seconds=others)]} if others else {}
     plan = plan_in(tmp_path, config, frozen=resolve(config, "plaza").frozen(), batches=batches)
-    ask = Workflow(plan, Resources("cpu", cores, 1, 0, groups=cores))
-    assert (ask.threads("flow"), ask.threads("clips"), ask.threads("boxes")) == (given, 1, 1)
-    assert ask.threads("report") == cores
-    waiting = Workflow(replace(plan, reads={"clips": ["flow"]}), ask.resources)
+    workflow = Workflow(plan, Resources("cpu", cores, 1, 0, groups=cores))
+    assert (workflow.threads("flow"), workflow.threads("clips"), workflow.threads("boxes")) == (given, 1, 1)
+    assert workflow.threads("report") == cores
+    waiting = Workflow(replace(plan, reads={"clips": ["flow"]}), workflow.resources)
     assert waiting.threads("flow") == max(1, cores // videos)
 
 

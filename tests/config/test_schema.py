@@ -35,7 +35,7 @@ from features.pipeline.run_loader import open_dataset
         ({"only": {"plaza": {"models": ["stgfn"]}}}, "unknown model 'stgfn' .did you mean 'stgnf'"),
     ],
 )
-def test_a_wrong_config_is_refused_with_the_key_and_the_nearest_name(values: dict, message: str) -> None:
+def test_invalid_config_is_rejected_with_the_key_and_a_suggestion(values: dict, message: str) -> None:
     with pytest.raises(ConfigError, match=message):
         read_config(values)
 
@@ -45,7 +45,7 @@ def test_the_default_config_is_the_demo(project: Path) -> None:
     assert (config.dataset_name, config.root, config.format) == ("plaza", None, "zarr")
 
 
-def test_a_data_set_may_have_options() -> None:
+def test_dataset_may_have_options() -> None:
     config = read_config({"dataset": {"name": "ucsd", "part": "ped2"}})
     assert (config.dataset_name, config.dataset_options) == ("ucsd", {"part": "ped2"})
 
@@ -61,13 +61,13 @@ def test_a_data_set_may_have_options() -> None:
         ({"dataset": {"name": "ucsd", "as": "ped2"}}, "ped2"),
     ],
 )
-def test_a_data_set_is_called_as_the_config_says_or_like_ones_own_folder(values: dict, called: str) -> None:
+def test_dataset_is_named_by_the_config_or_after_its_folder(values: dict, called: str) -> None:
     config = read_config(values)
     assert config.called("ucsdped2") == called
     assert "as" not in config.dataset_options
 
 
-def test_what_is_said_for_one_data_set_is_added_for_it_alone() -> None:
+def test_only_section_applies_to_its_dataset_alone() -> None:
     only = {"plaza": {"features": {"poses": "import"}, "models": ["stgnf"]}}
     values = {"features": {"flow": "dis"}, "models": ["lbrspr"], "only": only}
     plaza, folder = (read_config({**values, "dataset": name}) for name in ("plaza", "folder"))
@@ -87,13 +87,13 @@ def test_one_weights_folder_needs_no_list() -> None:
     ("text", "message"),
     [("- a\n- b\n", "expected a mapping"), ("a: [", "not a valid YAML file"), ("ÿ: 1", "has no key 'ÿ'")],
 )
-def test_a_file_that_is_no_config_is_refused(tmp_path: Path, text: str, message: str) -> None:
+def test_file_that_is_not_a_config_is_rejected(tmp_path: Path, text: str, message: str) -> None:
     (tmp_path / "config.yaml").write_text(text, encoding="utf-8")
     with pytest.raises(ConfigError, match=message):
         load_config(tmp_path / "config.yaml")
 
 
-def test_references_that_stand_for_more_than_any_memory_holds_are_refused(tmp_path: Path) -> None:
+def test_exponentially_expanding_aliases_are_rejected(tmp_path: Path) -> None:
     doubled = ", ".join(f"&a{number} [*a{number - 1}, *a{number - 1}]" for number in range(1, 60))
     merged = "\n".join(f"a{number}: &a{number} {{<<: [*a{number - 1}, *a{number - 1}]}}" for number in range(1, 60))
     for text in (f"dataset: {{clips: [&a0 [], {doubled}]}}", f"a0: &a0 {{b: 1}}\n{merged}", "dataset: &a {a: *a}"):
@@ -102,7 +102,7 @@ def test_references_that_stand_for_more_than_any_memory_holds_are_refused(tmp_pa
             load_config(tmp_path / "config.yaml")
 
 
-def test_a_config_that_snakemake_has_read_is_no_trap_either() -> None:
+def test_exponentially_expanding_config_from_snakemake_is_rejected() -> None:
     value: list[object] = []
     for _ in range(60):
         value = [value, value]
@@ -110,13 +110,13 @@ def test_a_config_that_snakemake_has_read_is_no_trap_either() -> None:
         read_config({"dataset": {"name": "plaza", "clips": value}})
 
 
-def test_a_missing_file_says_what_to_do(tmp_path: Path) -> None:
+def test_missing_file_is_reported(tmp_path: Path) -> None:
     with pytest.raises(ConfigError, match="no config file at"):
         load_config(tmp_path / "nothing.yaml")
 
 
 @pytest.mark.shared
-def test_every_config_that_is_shipped_can_be_planned(project: Path, shared: Path) -> None:
+def test_every_shipped_config_can_be_planned(project: Path, shared: Path) -> None:
     weights = (shared / "weights", shared / "data" / "ucsdped2")
     for path in (project / "config").glob("*.yaml"):
         config = load_config(path, root=shared, weights=weights)
@@ -128,6 +128,6 @@ def test_every_config_that_is_shipped_can_be_planned(project: Path, shared: Path
         assert {recipe.backend for recipe in recipes} == {model["name"] for model in config.models}
 
 
-def test_every_config_that_is_shipped_is_valid(project: Path) -> None:
+def test_every_shipped_config_is_valid(project: Path) -> None:
     for path in (project / "config").glob("*.yaml"):
         load_config(path)

@@ -1,4 +1,4 @@
-"""From a config to recipes: what needs what, and every parameter written out."""
+"""Resolving a config into recipes: dependencies, and explicit values for every parameter."""
 
 import hashlib
 from pathlib import Path
@@ -32,46 +32,46 @@ def stages(features: Any = FEATURES, models: Any = ()) -> Stages:
         ({"flow": "dis"}, [{"name": "lbrspr"}], "model lbrspr needs cubes"),
     ],
 )
-def test_what_is_stood_on_but_not_asked_for_is_named(features: Any, models: Any, message: str) -> None:
+def test_missing_dependency_is_named(features: Any, models: Any, message: str) -> None:
     with pytest.raises(ConfigError, match=message):
         stages(features, models)
 
 
 @pytest.mark.parametrize("labels", [({}, {}), ({"label": "a"}, {"label": "a"}), ({"label": "lbrspr"}, {})])
-def test_two_models_of_one_label_are_refused(labels: tuple[dict, dict]) -> None:
+def test_duplicate_model_labels_are_rejected(labels: tuple[dict, dict]) -> None:
     models = [{"name": "lbrspr", "seed": seed, **label} for seed, label in enumerate(labels)]
     with pytest.raises(ConfigError, match=r"two models are named .* give each a unique 'label'"):
         stages(models=models)
 
 
-def test_models_of_one_name_stand_beside_each_other_under_their_labels() -> None:
-    found = stages(models=[{"name": "lbrspr"}, {"name": "lbrspr", "label": "other seed", "seed": 1}])
-    assert [stage.label for stage in found.models] == ["lbrspr", "other seed"]
-    assert found.model("other seed").recipe.digest != found.model("lbrspr").recipe.digest
+def test_models_with_the_same_name_are_distinguished_by_label() -> None:
+    resolved = stages(models=[{"name": "lbrspr"}, {"name": "lbrspr", "label": "other seed", "seed": 1}])
+    assert [stage.label for stage in resolved.models] == ["lbrspr", "other seed"]
+    assert resolved.model("other seed").recipe.digest != resolved.model("lbrspr").recipe.digest
 
 
-def test_models_that_differ_by_their_seed_alone_are_known_by_it() -> None:
-    found = stages(models=[{"name": "lbrspr", "label": label, **more} for label, more in {
+def test_models_that_differ_only_by_seed_are_recognised() -> None:
+    resolved = stages(models=[{"name": "lbrspr", "label": label, **more} for label, more in {
         "one": {}, "two": {"seed": 1}, "other": {"seed": 1, "epochs": 2},
     }.items()])  # fmt: skip
-    one, two, other = (stage.recipe.unseeded for stage in found.models)
+    one, two, other = (stage.recipe.unseeded for stage in resolved.models)
     assert one == two != other
 
 
-@pytest.mark.parametrize("ask", [lambda found: found.feature("frames"), lambda found: found.model("stgnf")])
-def test_a_stage_that_the_config_does_not_ask_for_is_refused(ask: Any) -> None:
+@pytest.mark.parametrize("ask", [lambda resolved: resolved.feature("frames"), lambda resolved: resolved.model("stgnf")])
+def test_unconfigured_stage_is_rejected(ask: Any) -> None:
     with pytest.raises(ConfigError, match="the config has no"):
         ask(stages())
 
 
-def test_features_come_in_the_order_in_which_they_are_computed_whatever_the_order_of_the_config() -> None:
+def test_features_are_in_dependency_order_regardless_of_the_config() -> None:
     assert list(stages(dict(reversed(FEATURES.items()))).features) == ["flow", "boxes", "cubes"]
 
 
 @pytest.mark.parametrize("frames", ["native", "lossless", "jpeg", {"every": 2}])
 def test_every_field_of_every_recipe_is_written_out(frames: Any) -> None:
-    found = stages({"frames": frames, **FEATURES}, [{"name": "lbrspr"}])
-    for recipe in [*found.recipes.values(), *(stage.recipe for stage in found.models)]:
+    resolved = stages({"frames": frames, **FEATURES}, [{"name": "lbrspr"}])
+    for recipe in [*resolved.recipes.values(), *(stage.recipe for stage in resolved.models)]:
         assert_written_out(recipe, recipe.content())
 
 
@@ -85,56 +85,56 @@ def assert_written_out(recipe: Recipe, content: dict[str, Any]) -> None:
             assert_written_out(value, content["parameters"][name])
 
 
-def test_a_default_that_is_said_is_the_same_recipe() -> None:
-    said = stages({"frames": {"policy": "native", "codec": "none"}, "flow": {"backend": "dis", "quality": "medium"},
+def test_explicit_default_gives_the_same_recipe() -> None:
+    explicit = stages({"frames": {"policy": "native", "codec": "none"}, "flow": {"backend": "dis", "quality": "medium"},
                    "boxes": "motion", "cubes": {"preset": "lbrspr", "patch": 32}})  # fmt: skip
-    assert {k: r.digest for k, r in said.recipes.items()} == {k: r.digest for k, r in stages().recipes.items()}
+    assert {k: r.digest for k, r in explicit.recipes.items()} == {k: r.digest for k, r in stages().recipes.items()}
 
 
 def test_keys_follow_from_the_source_and_the_keys_that_are_read() -> None:
-    found = stages()
-    keys = found.keys("ab" * 32, {})
-    cubes = found.feature("cubes")
+    resolved = stages()
+    keys = resolved.keys("ab" * 32, {})
+    cubes = resolved.feature("cubes")
     assert set(cubes.reads) == {"flow", "boxes"}
     assert keys["cubes"] == artifact_key(cubes.digest, ["ab" * 32, keys["flow"], keys["boxes"]])
-    assert found.inputs("cubes", "ab" * 32, {}, keys) == {
+    assert resolved.inputs("cubes", "ab" * 32, {}, keys) == {
         "source": "ab" * 32,
         "boxes": keys["boxes"],
         "flow": keys["flow"],
     }
 
 
-def test_the_digest_of_a_published_file_enters_the_keys_of_what_reads_it_alone() -> None:
-    found = stages({"flow": "dis", "poses": "import", "tracks": "import"})
-    assert found.roles == ("poses",)
-    one, other = (found.keys("ab" * 32, {"poses": digest * 32}) for digest in ("01", "02"))
+def test_precomputed_file_digest_enters_only_its_dependents_keys() -> None:
+    resolved = stages({"flow": "dis", "poses": "import", "tracks": "import"})
+    assert resolved.roles == ("poses",)
+    one, other = (resolved.keys("ab" * 32, {"poses": digest * 32}) for digest in ("01", "02"))
     assert one["flow"] == other["flow"]
     assert {kind for kind in one if one[kind] != other[kind]} == {"poses", "tracks"}
-    assert found.inputs("poses", "ab" * 32, {"poses": "01" * 32}, one) == {
+    assert resolved.inputs("poses", "ab" * 32, {"poses": "01" * 32}, one) == {
         "source": "ab" * 32,
         "published poses": "01" * 32,
     }
 
 
-def test_frames_that_are_not_stored_are_no_stage_and_still_a_recipe() -> None:
-    found = stages()
-    assert "frames" not in found.features
-    assert "frames" in found.recipes
+def test_unstored_frames_are_a_recipe_but_not_a_stage() -> None:
+    resolved = stages()
+    assert "frames" not in resolved.features
+    assert "frames" in resolved.recipes
 
 
-def test_no_model_bears_the_name_of_a_baseline_that_stands_beside_it() -> None:
-    found = stages(FEATURES, [{"name": "lbrspr", "label": "widest box"}])
+def test_model_cannot_take_a_baselines_name() -> None:
+    resolved = stages(FEATURES, [{"name": "lbrspr", "label": "widest box"}])
     with pytest.raises(
         ConfigError, match="model 'widest box' has the same name as a baseline; give it another 'label'"
     ):
-        resolve_evaluation(read_config({}), found, ())
+        resolve_evaluation(read_config({}), resolved, ())
 
 
-def test_weights_files_may_lie_elsewhere_when_a_model_is_used_again(tmp_path: Path) -> None:
+def test_weights_files_may_have_moved_when_a_model_is_reused(tmp_path: Path) -> None:
     (tmp_path / "net.pt").write_bytes(b"weights")
     sha256 = hashlib.sha256(b"weights").hexdigest()
     frozen = {"models": {"mine": [{"name": "net.pt", "sha256": sha256, "path": "/gone/net.pt"}]}, "features": []}
-    (found,) = relocate_weights(frozen, [tmp_path])["models"]["mine"]
-    assert found == {"name": "net.pt", "sha256": sha256, "path": tmp_path / "net.pt"}
+    (weights,) = relocate_weights(frozen, [tmp_path])["models"]["mine"]
+    assert weights == {"name": "net.pt", "sha256": sha256, "path": tmp_path / "net.pt"}
     with pytest.raises(MissingWeights, match=r"'net.pt' not found in"):
         relocate_weights(frozen, [tmp_path / "empty"])

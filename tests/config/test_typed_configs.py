@@ -1,4 +1,4 @@
-"""Configs as people type them. `tests/golden/cases/files` has a file for each mistake."""
+"""Configs as users type them. `tests/golden/cases/files` has a file for each mistake."""
 
 import shutil
 from collections.abc import Mapping
@@ -37,7 +37,7 @@ LOBBY = ("folder", Path("/data/lobby"), {"flow": "dis", "boxes": "motion"})
 
 @pytest.fixture(autouse=True)
 def _at_home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A user with a home folder and a variable, in a folder of a project."""
+    """Set a home folder and an environment variable, and change into a project folder."""
     monkeypatch.setenv("HOME", "/home/ann")
     monkeypatch.setenv("SCRATCH", "/scratch/ann")
     monkeypatch.delenv("NOWHERE", raising=False)
@@ -52,7 +52,7 @@ def _at_home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         ("no_dataset", ("folder", Path("VIDEOS"), {"flow": "dis"})),
     ],
 )
-def test_what_was_meant_is_read(name: str, expected: tuple[object, ...]) -> None:
+def test_config_is_read_as_intended(name: str, expected: tuple[object, ...]) -> None:
     config = load_config(FILES / f"config_{name}.yaml")
     assert (config.dataset, config.root, config.features) == expected
 
@@ -65,16 +65,16 @@ def test_what_was_meant_is_read(name: str, expected: tuple[object, ...]) -> None
         ("decimal_comma", "line 6: write 12.5 with a decimal point"),
     ],
 )
-def test_what_would_be_misread_is_told_with_its_line(name: str, message: str) -> None:
+def test_ambiguous_yaml_is_reported_with_its_line(name: str, message: str) -> None:
     for read in (load_config, config_values, lambda file: reparse_config({}, [file], None)):
         with pytest.raises(ConfigError, match=rf"config_{name}\.yaml.*{message}"):
             read(FILES / f"config_{name}.yaml")
 
 
-def test_snakemake_ends_with_the_same_line(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Of a named file it has dropped the first block by then; `config.yaml` is looked at before."""
+def test_snakemake_exits_with_the_same_message(monkeypatch: pytest.MonkeyPatch) -> None:
+    """With `--configfile`, Snakemake has already dropped the first block; `config.yaml` is checked earlier."""
     for variable in (PLAN_VARIABLE, HUGE_PAGES_ENV[0], PIP_NO_DEPS_ENV[0]):
-        monkeypatch.setenv(variable, "")  # so that the test leaves them as they were
+        monkeypatch.setenv(variable, "")  # so that monkeypatch restores them
     monkeypatch.delenv(PLAN_VARIABLE)
     named = FILES / "config_block_twice.yaml"
     settings, modifier = SimpleNamespace(config_args=None), SimpleNamespace(skip_configfile=False)
@@ -87,12 +87,12 @@ def test_snakemake_ends_with_the_same_line(monkeypatch: pytest.MonkeyPatch) -> N
             default_config_file()
 
 
-def test_the_home_folder_is_no_folder_called_so() -> None:
+def test_tilde_expands_to_the_home_folder() -> None:
     config = load_config(FILES / "config_tilde.yaml")
     assert (config.store, config.work) == ((Path("/home/ann/our-store"),), Path("/home/ann/our-work"))
 
 
-def test_options_without_a_name_are_those_of_ones_own_folder() -> None:
+def test_dataset_options_without_a_name_imply_folder() -> None:
     config = read_config({"dataset": {"as": "lobby"}, "root": "x"})
     assert (config.dataset_name, config.given_name) == ("folder", "lobby")
     assert read_config({}).dataset_name == "plaza", "the demo needs no folder"
@@ -113,17 +113,17 @@ class TestPaths:
             ),
         ],
     )
-    def test_shells_and_we_mean_the_same(self, text: str, path: str) -> None:
+    def test_paths_expand_as_in_a_shell(self, text: str, path: str) -> None:
         assert expand_path(text) == path
 
-    def test_a_variable_without_a_value_is_refused_but_a_file_may_be_called_so(self) -> None:
+    def test_unset_variable_is_rejected_unless_the_literal_path_exists(self) -> None:
         for text in ("$NOWHERE/store", "${NOWHERE}", "/data/${NOWHERE:-x}/y"):
             with pytest.raises(ConfigError, match=r"the variable \$.?NOWHERE.* is not set"):
                 expand_path(text)
         Path("a$NOWHERE").mkdir()
         assert expand_path("a$NOWHERE/new") == "a$NOWHERE/new"
 
-    def test_every_path_of_a_config_is_meant(self) -> None:
+    def test_every_path_in_a_config_is_expanded(self) -> None:
         values: dict[str, Any] = {
             "dataset": {"name": "folder", "as": "$5 lobby", "normal": "~/normal"},
             "root": "~/videos",
@@ -145,7 +145,7 @@ class TestPaths:
         assert config.features["flow"] == {"backend": "raft", "weights": "/scratch/ann/raft.pth"}
         assert config.models[0]["abnormal"] == values["models"][0]["abnormal"], "a sentence is no path"
 
-    def test_a_folder_that_is_called_like_a_variable_is_written_so_that_it_is_found(self) -> None:
+    def test_folder_named_like_a_variable_round_trips(self) -> None:
         for name in ("a$HOME", "${HOME} $$", "$NOWHERE"):
             path = f"{Path.cwd()}/{name}"
             write_config(Path("config.yaml"), {"dataset": "folder", "root": path, "store": f"{path}/new"})
@@ -162,22 +162,22 @@ class TestPaths:
             (["--config", "root=my $HOME videos", "work=$SCRATCH/w"], "my $HOME videos", "scratch/w"),
         ],
     )
-    def test_the_config_of_a_run_names_the_same_places(
+    def test_saved_run_config_names_the_same_paths(
         self, words: list[str], root: str, work: str, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
     ) -> None:
         monkeypatch.setenv("SCRATCH", str(tmp_path / "scratch"))
         monkeypatch.setattr("features.pipeline.launcher.run_workflow", lambda file, folder, cores: iter(()))
         write_video(Path("my $HOME videos/test/a.mp4"))
         Path("utf16.yaml").write_text("root: my $HOME videos\nfeatures: {flow: dis}\n", encoding="utf-16")
-        main(["run", *words, "--cores", "1"])  # nothing was done, so it ends without a summary
+        main(["run", *words, "--cores", "1"])  # the workflow is mocked, so there is no summary
         config = load_config(Path(work, "config.yaml"))
         assert config.root is not None
         assert (config.root.absolute(), config.work.absolute()) == (tmp_path / root, tmp_path / work)
 
-    def test_a_program_s_own_path_is_taken_as_it_is(self) -> None:
+    def test_path_objects_are_not_expanded(self) -> None:
         assert read_config({"root": Path("~/$NOWHERE")}).root == Path("~/$NOWHERE")
 
-    def test_options_of_commands_too(
+    def test_command_line_options_are_expanded(
         self, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], tmp_path: Path
     ) -> None:
         default = Path("config.yaml")
@@ -193,15 +193,15 @@ class TestPaths:
         assert f"store {tmp_path}/home/store" in out
         assert commands(capsys)("ls", "--store=$NOWHERE/x")[2].count("\n") == 1
 
-    def test_the_store_of_a_command_is_the_config_s(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        asked = type("Args", (), {"store": None, "config": [], "config_file": FILES / "config_tilde.yaml"})
-        assert store_paths(asked) == [Path("/home/ann/our-store")]  # type: ignore[arg-type]
+    def test_command_uses_the_configs_store(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        args = type("Args", (), {"store": None, "config": [], "config_file": FILES / "config_tilde.yaml"})
+        assert store_paths(args) == [Path("/home/ann/our-store")]  # type: ignore[arg-type]
 
 
-def test_null_on_snakemake_s_command_line_is_null() -> None:
+def test_null_on_the_snakemake_command_line_is_none() -> None:
     loaded = {"features": {"frames": {"max_side": "null", "codec": "null"}}, "store": "~"}
-    words = ["features={frames: {max_side: null, codec: 'null'}}", "store=~"]
-    assert reparse_config(loaded, [], words) == {
+    overrides = ["features={frames: {max_side: null, codec: 'null'}}", "store=~"]
+    assert reparse_config(loaded, [], overrides) == {
         "features": {"frames": {"max_side": None, "codec": "null"}},
         "store": "~",
     }
@@ -224,13 +224,13 @@ class TestNumbersThatAreNames:
         assert parse_overrides([f"root={typed}"]) == {"root": typed}
 
     @pytest.mark.parametrize(("read", "typed"), [(4108, "01_0014"), (date(2024, 5, 1), "2024-05-01"), (False, "no")])
-    def test_snakemake_s_numbers_become_names_again(self, read: object, typed: str) -> None:
+    def test_names_parsed_as_numbers_by_snakemake_are_restored(self, read: object, typed: str) -> None:
         Path("config.yaml").write_text(f"root: {typed}\nbatch: 3\n")
         config: Mapping[str, Any] = {"root": read, "batch": 3, "features": {"flow": "dis"}}
         assert reparse_config(config, ["config.yaml"], None) == {**config, "root": typed}
         assert reparse_config(config, [], [f"root={typed}", "device=a: b: c"]) == {**config, "root": typed}
 
-    def test_what_yaml_takes_for_a_comment_may_belong_to_a_name(self) -> None:
+    def test_hash_sign_may_be_part_of_a_name(self) -> None:
         Path("vids #1").mkdir()
         Path("config.yaml").write_text("root: vids #1  # ours\nweights: [vids #1\n]\nwork: work  # new\n")
         config = load_config(Path("config.yaml"))
@@ -241,7 +241,7 @@ class TestNumbersThatAreNames:
         assert reparse_config(read, ["config.yaml"], None) == typed
         assert reparse_config(read, [], ["root=vids #1", "weights=[vids]"]) == {**read, "root": "vids #1"}
 
-    def test_elsewhere_the_message_says_what_to_write(self) -> None:
+    def test_other_numeric_names_get_a_hint_to_quote(self) -> None:
         with pytest.raises(ConfigError, match=r"expected a path; found 4108; if this is a name, put it in quotes"):
             read_config({"root": 4108})
         dataset = {"name": "folder", "normal": 2024}
@@ -275,19 +275,19 @@ class TestNumbersThatAreNames:
         ("{work: x, root:y}", "line 1: add a space after the colon: root: y"),
     ],
 )
-def test_other_mistakes_have_their_line_too(text: str, message: str) -> None:
+def test_other_mistakes_are_reported_with_their_line(text: str, message: str) -> None:
     Path("config.yaml").write_text(text)
     with pytest.raises(ConfigError, match=message):
         load_config(Path("config.yaml"))
 
 
-def test_a_number_that_is_text_to_yaml_is_told_as_it_is_written() -> None:
+def test_decimal_comma_is_reported_as_typed() -> None:
     config = read_config({"dataset": "plaza", "features": {"frames": {"fps": "12,5"}}})
     with pytest.raises(ConfigError, match=r"expected a number; found '12,5'; write 12\.5"):
         resolve(config, "plaza")
 
 
-def test_yes_is_no_number_and_no_label_is_the_usual_one() -> None:
+def test_booleans_are_not_numbers_and_a_null_label_is_the_default() -> None:
     for features in ({"frames": {"fps": True}}, {"flow": "dis", "clips": {"preset": "mobilenet", "length": True}}):
         with pytest.raises(ConfigError, match=r"(fps|length): expected a number; found yes, on or true"):
             resolve(read_config({"features": features}), "plaza")
@@ -297,7 +297,7 @@ def test_yes_is_no_number_and_no_label_is_the_usual_one() -> None:
     assert resolve(config.model_copy(update={"models": ({"name": "attributes", "label": None},)}), "x").models[0].label
 
 
-def test_a_long_config_without_references_is_none_that_fills_the_memory(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_long_config_without_aliases_is_accepted(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(yaml_loader, "MAX_ENTRIES", 5)
     Path("samples.yaml").write_text("".join(f"s{number}: {{}}\n" for number in range(9)))
     assert reparse_config({"root": 5}, ["samples.yaml"], None) == {"root": 5}, (
@@ -305,12 +305,12 @@ def test_a_long_config_without_references_is_none_that_fills_the_memory(monkeypa
     )
 
 
-def test_json_with_tabs_is_a_config_as_it_is_to_snakemake() -> None:
+def test_json_with_tabs_is_accepted_as_by_snakemake() -> None:
     Path("config.json").write_text('{\n\t"dataset": "folder",\n\t"batch": 3\n}')
     assert load_config(Path("config.json")).batch == 3
 
 
-def test_the_demo_is_not_rendered_among_the_user_s_videos(tmp_path: Path) -> None:
+def test_demo_is_not_generated_among_the_users_videos(tmp_path: Path) -> None:
     write_video(tmp_path / "mine/a/b.mp4")
     with pytest.raises(ConfigError, match=r"your own file .*mine/a/b\.mp4, .*set dataset: folder"):
         open_dataset(read_config({"dataset": "plaza", "root": "mine"}))

@@ -1,4 +1,4 @@
-"""What somebody who writes YAML is told of a wrong value."""
+"""Error messages for invalid values in a YAML config."""
 
 import re
 from typing import Any, Literal
@@ -32,7 +32,7 @@ class Parameters(BaseModel):
     flip: bool = False
 
 
-def said(values: dict[str, Any]) -> ValidationProblem:
+def first_error(values: dict[str, Any]) -> ValidationProblem:
     with pytest.raises(ValidationError) as raised:
         Parameters.model_validate(values)
     return describe_first_error(raised.value, Parameters)
@@ -57,17 +57,15 @@ def said(values: dict[str, Any]) -> ValidationProblem:
         ({"size": {"rule": "exact"}}, "size: rule 'exact' takes two numbers"),
     ],
 )
-def test_a_wrong_value_is_told_by_its_place_what_was_expected_and_what_was_found(
-    values: dict[str, Any], message: str
-) -> None:
-    assert str(said(values)) == message
+def test_error_gives_the_location_the_expected_and_the_actual_value(values: dict[str, Any], message: str) -> None:
+    assert str(first_error(values)) == message
 
 
 @pytest.mark.parametrize("values", [{"size": {"sied": 3}}, {"sizes": {"a": {"sied": 3}}}])
-def test_an_unknown_name_comes_first_with_the_nearest_that_is_known_there(values: dict[str, Any]) -> None:
-    where, what = said({**values, "length": 0})
-    assert where.endswith(".sied")
-    assert what == "unknown name (did you mean 'side'?); available: rule, side"
+def test_unknown_name_is_reported_first_with_a_suggestion(values: dict[str, Any]) -> None:
+    location, message = first_error({**values, "length": 0})
+    assert location.endswith(".sied")
+    assert message == "unknown name (did you mean 'side'?); available: rule, side"
 
 
 @pytest.mark.parametrize(
@@ -79,14 +77,12 @@ def test_an_unknown_name_comes_first_with_the_nearest_that_is_known_there(values
         ({"size": {"rule": "exact", "side": [3]}}, "size.side: expected more than 1 values; found [3]"),
     ],
 )
-def test_a_value_that_may_be_of_several_types_is_told_of_those_that_it_can_have_meant(
-    values: dict[str, Any], message: str
-) -> None:
-    assert str(said(values)) == message
+def test_union_error_mentions_only_the_plausible_types(values: dict[str, Any], message: str) -> None:
+    assert str(first_error(values)) == message
 
 
 @pytest.mark.parametrize("name", [["vec"], {"vec": 1}, 3, None])
-def test_what_is_no_name_at_all_is_not_known(name: Any) -> None:
+def test_non_string_name_is_unknown(name: Any) -> None:
     with pytest.raises(ConfigError, match=f"^boxes has no preset {re.escape(repr(name))}"):
         require_known("boxes", [name], ["vec"], "preset")
 

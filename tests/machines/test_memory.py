@@ -1,4 +1,4 @@
-"""A lack of memory is never reported as damage, and oversized frames are rejected before they are decoded."""
+"""Running out of memory is never reported as damage, and oversized frames are rejected before decoding."""
 
 import os
 import signal
@@ -22,7 +22,7 @@ from tests.video.numbered import write_video
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux enforces the limit")
 @pytest.mark.parametrize("step", [60, pytest.param(5, marks=pytest.mark.slow)])
-def test_a_memory_limit_gives_the_right_frames_or_names_memory(tmp_path: Path, step: int) -> None:
+def test_memory_limit_gives_the_right_frames_or_a_memory_error(tmp_path: Path, step: int) -> None:
     with av.open(str(tmp_path / "4k.mp4"), "w") as container:
         stream = container.add_stream("libx264", 25, {"preset": "ultrafast", "refs": "3"}, width=3840, height=2160)
         for _ in range(4):
@@ -57,13 +57,13 @@ def library_not_mapped(path: Path) -> None:
 
 
 @pytest.mark.parametrize("read", [killed, aborted_by_allocator])
-def test_a_reader_that_dies_of_memory_does_not_blame_the_file(read: object) -> None:
+def test_reader_killed_for_memory_does_not_blame_the_file(read: object) -> None:
     with pytest.raises(Transient, match="lack of memory") as failure:
         read_in_subprocess(read, Path(__file__))
     assert "copy it again" not in str(failure.value)
 
 
-def test_a_library_that_does_not_fit_is_not_a_missing_package() -> None:
+def test_library_that_cannot_be_mapped_is_not_a_missing_package() -> None:
     with pytest.raises(MemoryError):
         read_in_subprocess(library_not_mapped, Path(__file__))
 

@@ -46,8 +46,8 @@ def assert_reads(folder: Path, shell: str = "true", **variables: str) -> None:
         archive.writestr("weights/data.pkl", pickle.dumps(Namespace(epoch=3)))
     environment = {name: value for name, value in os.environ.items() if name not in system.THREAD_VARIABLES}
     command = ["bash", "-ec", f'{shell}; exec "$@"', "-", sys.executable, "-c", READ, video, folder / "weights.pt"]
-    done = subprocess.run(command, env=environment | variables, capture_output=True, text=True)
-    assert done.stdout.splitlines() == ["(3, 48, 160, 3)", "{'argparse.Namespace'}", "started"], done.stderr
+    result = subprocess.run(command, env=environment | variables, capture_output=True, text=True)
+    assert result.stdout.splitlines() == ["(3, 48, 160, 3)", "{'argparse.Namespace'}", "started"], result.stderr
 
 
 @linux_only
@@ -144,8 +144,8 @@ def test_one_video_does_not_get_a_thread_for_every_core(
     cores: int, used: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Each thread of DIS holds blocks of frames, so 256 of them would take tens of gigabytes."""
-    asked = []
-    monkeypatch.setattr(extract_video, "configure_machine", lambda device, threads: asked.append(threads))
+    requested = []
+    monkeypatch.setattr(extract_video, "configure_machine", lambda device, threads: requested.append(threads))
     config = read_config({"store": str(tmp_path / "store"), "features": {"flow": "dis"}})
     extract_video.Extraction(config, resolve(config, "plaza"), "flow", cores)
-    assert asked == [used]
+    assert requested == [used]

@@ -1,6 +1,6 @@
-"""A SLURM cluster of two nodes on this computer, with a disk that each node sees as a client of a network file system.
+"""A two-node SLURM cluster on this machine, with a disk that each node mounts like a network file system.
 
-It has accounting, and the second node has a GPU, which is an empty file. It needs root, and Debian's packages: munge
+It has accounting, and the second node has a mock GPU (an empty file). It needs root and these Debian packages: munge
 slurmctld slurmd slurm-client slurm-wlm-basic-plugins slurmdbd slurm-wlm-mysql-plugin mariadb-server bindfs fuse3
 """
 
@@ -16,7 +16,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 PROGRAMS = ("munged", "slurmctld", "slurmd", "slurmdbd", "mariadbd", "sbatch", "bindfs", "unshare")
-# Snakemake's plugin takes SLURM_CONF out of the environment, so the file must lie where SLURM looks for it.
+# Snakemake's plugin removes SLURM_CONF from the environment, so the file must be at SLURM's default path.
 CONF = Path("/etc/slurm/slurm.conf")
 PORT = 17917
 
@@ -87,7 +87,7 @@ StoragePass={password}
 
 @contextmanager
 def cluster(folder: Path) -> Iterator[Path]:
-    """Start the cluster, and stop it at the end. Gives the disk that both nodes see: keep everything on it."""
+    """Run the cluster for the duration of the block. Yields the shared disk, which must hold all files."""
     shared, real = folder / "shared", folder / "disk"
     for each in (shared, real, folder / "state"):
         each.mkdir(parents=True)
@@ -118,29 +118,30 @@ def _start(folder: Path, shared: Path, real: Path, password: str) -> None:
     key = folder / "munge.key"
     key.write_bytes(os.urandom(1024))
     key.chmod(0o600)
-    places = [
-        f"--{what}={folder}/munge.{what.partition('-')[0]}" for what in ("key-file", "socket", "pid-file", "log-file")
+    paths = [
+        f"--{option}={folder}/munge.{option.partition('-')[0]}"
+        for option in ("key-file", "socket", "pid-file", "log-file")
     ]
-    call("munged", "--force", *places, f"--seed-file={folder}/munge.seed")
+    call("munged", "--force", *paths, f"--seed-file={folder}/munge.seed")
     _start_accounting(folder, password)
     call("bindfs", real, shared)
     call("slurmctld")
     call("slurmd", "-N", "node1")
-    # The second node has a mount of its own, so it sees other device numbers.
+    # The second node has its own mount, so it sees different device numbers.
     second = 'umount "$0" && bindfs "$1" "$0" && exec slurmd -N node2'
     call("unshare", "--mount", "--propagation", "private", "sh", "-c", second, shared, real)
-    wait_for(lambda: said("sinfo", "-h", "-t", "idle", "-o", "%D") == "2", 60)
+    wait_for(lambda: output_of("sinfo", "-h", "-t", "idle", "-o", "%D") == "2", 60)
 
 
 def _start_accounting(folder: Path, password: str) -> None:
     data, address = folder / "database", f"--socket={folder}/mariadb.socket"
     call("mariadb-install-db", "--no-defaults", "--user=root", "--skip-test-db", f"--datadir={data}")
-    places = [f"--datadir={data}", address, f"--pid-file={folder}/mariadb.pid", f"--log-error={folder}/mariadb.log"]
+    paths = [f"--datadir={data}", address, f"--pid-file={folder}/mariadb.pid", f"--log-error={folder}/mariadb.log"]
     serve = ["--no-defaults", "--user=root", "--bind-address=127.0.0.1", f"--port={PORT + 4}", "--skip-name-resolve"]
-    call("setsid", "--fork", "mariadbd", *serve, *places)
-    ask = ["mariadb", "--no-defaults", address, "--execute"]
-    wait_for(lambda: subprocess.run([*ask, "select 1"], capture_output=True, check=False).returncode == 0, 60)
-    call(*ask, f"grant all on *.* to slurm@'127.0.0.1' identified by '{password}'")
+    call("setsid", "--fork", "mariadbd", *serve, *paths)
+    client = ["mariadb", "--no-defaults", address, "--execute"]
+    wait_for(lambda: subprocess.run([*client, "select 1"], capture_output=True, check=False).returncode == 0, 60)
+    call(*client, f"grant all on *.* to slurm@'127.0.0.1' identified by '{password}'")
     call("slurmdbd")
     accounts = ["sacctmgr", "--immediate"]
     wait_for(lambda: subprocess.run([*accounts, "add", "cluster", "test"], check=False).returncode == 0, 60)
@@ -150,8 +151,8 @@ def _start_accounting(folder: Path, password: str) -> None:
 
 def _stop(folder: Path, shared: Path) -> None:
     with suppress(subprocess.SubprocessError):
-        said("scancel", "--user=root")
-        wait_for(lambda: not said("squeue", "-h"), 30)
+        output_of("scancel", "--user=root")
+        wait_for(lambda: not output_of("squeue", "-h"), 30)
     for name in ("node1", "node2", "slurmctld", "slurmdbd", "mariadb", "munge"):
         with suppress(FileNotFoundError, ProcessLookupError):
             process = int((folder / f"{name}.pid").read_text())
@@ -162,30 +163,30 @@ def _stop(folder: Path, shared: Path) -> None:
 
 
 def _ended(process: int) -> bool:
-    """True also if nobody has asked for its exit status yet."""
+    """Return whether a process has exited, even if it has not been reaped yet."""
     with suppress(FileNotFoundError, ProcessLookupError):
         return not Path(f"/proc/{process}/cmdline").read_bytes()
     return True
 
 
 def call(*command: str | Path) -> None:
-    """Run a program to its end. Raises CalledProcessError if it fails."""
+    """Run a program to completion. Raises CalledProcessError if it fails."""
     path = f"{os.environ['PATH']}:/usr/sbin:/sbin"
     program = shutil.which(str(command[0]), path=path)
-    # SLURM's programs look for their other files beside this one.
+    # SLURM's programs look for their other config files next to this one.
     environment = {**os.environ, "PATH": path, "SLURM_CONF": str(CONF.resolve())}
     subprocess.run([program or command[0], *command[1:]], check=True, env=environment)
 
 
-def said(*command: str) -> str:
-    """What a program prints, without the end of the line."""
+def output_of(*command: str) -> str:
+    """Run a program and return its stripped standard output."""
     return subprocess.run(command, check=True, capture_output=True, text=True, timeout=30).stdout.strip()
 
 
-def wait_for(there: Callable[[], object], seconds: float) -> None:
-    """Wait until `there()` is true. Raises TimeoutError after these seconds."""
+def wait_for(condition: Callable[[], object], seconds: float) -> None:
+    """Wait until `condition()` is true. Raises TimeoutError after `seconds`."""
     end = time.monotonic() + seconds
-    while not there():
+    while not condition():
         if time.monotonic() > end:
             raise TimeoutError(f"nothing after {seconds:g} s")
         time.sleep(0.2)

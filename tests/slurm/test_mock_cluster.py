@@ -1,4 +1,4 @@
-"""What SLURM may answer, said by stand-ins for its programs. The real ones are in test_slurm.py."""
+"""Possible SLURM responses, with mocks of its programs. test_slurm.py uses the real ones."""
 
 import os
 import subprocess
@@ -11,15 +11,15 @@ from features.cluster.slurm_jobs import FAILED_STATES, SlurmStatus, main, query_
 from tests.support.paths import PROJECT
 
 ROOT = PROJECT
-GOES_ON = (
+ACTIVE_STATES = (
     "COMPLETING CONFIGURING PENDING REQUEUED REQUEUE_FED REQUEUE_HOLD RESIZING RESV_DEL_HOLD REVOKED RUNNING SIGNALING "
     "SPECIAL_EXIT STAGE_OUT STOPPED SUSPENDED LAUNCH_FAILED"
 )
 UNKNOWN = "echo 'slurm_load_jobs error: Invalid job id specified' >&2; exit 1"
-AWAY = "echo 'slurm_load_jobs error: Unable to contact slurm controller (connect failure)' >&2; exit 1"
+UNREACHABLE = "echo 'slurm_load_jobs error: Unable to contact slurm controller (connect failure)' >&2; exit 1"
 DISABLED = "echo 'Slurm accounting storage is disabled' >&2; exit 1"
 
-# Each submission takes the next line of `fates`. A job that completes is done at once.
+# Each submission consumes the next line of `fates`. A job that completes runs immediately.
 SBATCH = """
 read fate < fates
 sed -i 1d fates
@@ -65,7 +65,7 @@ rule work:
 
 @pytest.fixture
 def programs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A folder for programs, first on the path. In it SLURM knows no job, and has no accounting."""
+    """A folder for mock programs, first on PATH. By default SLURM has no jobs and no accounting."""
     folder = tmp_path / "bin"
     folder.mkdir()
     monkeypatch.setenv("PATH", str(folder), prepend=":")
@@ -84,10 +84,10 @@ def program(path: Path, script: str) -> None:
     [
         ("COMPLETED", "success"),
         *((state, "failed") for state in sorted(FAILED_STATES)),
-        *((each, "running") for each in GOES_ON.split()),
+        *((each, "running") for each in ACTIVE_STATES.split()),
     ],
 )
-def test_each_state_of_a_job_has_a_meaning(state: str, word: str, programs: Path) -> None:
+def test_each_job_state_maps_to_a_status(state: str, word: str, programs: Path) -> None:
     program(programs / "squeue", f"echo '15|{state}|None'")
     assert [*main(["15"])] == [word]
 
@@ -100,22 +100,22 @@ def test_each_state_of_a_job_has_a_meaning(state: str, word: str, programs: Path
         (UNKNOWN, "true", "success"),
         (UNKNOWN, DISABLED, "success"),
         (UNKNOWN, "echo 'sacct: error: Connection refused' >&2; exit 1", "running"),
-        (AWAY, "echo '15|PREEMPTED'", "running"),
+        (UNREACHABLE, "echo '15|PREEMPTED'", "running"),
     ],
 )
-def test_accounting_is_asked_for_jobs_that_the_controller_has_forgotten(
+def test_accounting_is_queried_for_jobs_that_the_controller_has_purged(
     squeue: str, sacct: str, word: str, programs: Path
 ) -> None:
     program(programs / "squeue", squeue)
     program(programs / "sacct", sacct)
-    done = subprocess.run(
+    result = subprocess.run(
         [sys.executable, "-m", "features.cluster.slurm_jobs", "15"],
         capture_output=True, text=True, check=True, env={**os.environ, "PYTHONPATH": str(ROOT)},
     )  # fmt: skip
-    assert done.stdout == f"{word}\n"
+    assert result.stdout == f"{word}\n"
 
 
-def test_only_the_forgotten_ones_of_several_jobs_are_asked_for(programs: Path) -> None:
+def test_accounting_is_queried_only_for_the_purged_jobs(programs: Path) -> None:
     program(programs / "squeue", "echo '15|PENDING|Priority'; echo '16_2|RUNNING|None'")
     program(programs / "sacct", """case "$*" in *--jobs=17,18) echo '17|TIMEOUT';; esac""")
     waits, runs = SlurmStatus("PENDING", "Priority"), SlurmStatus("RUNNING", "None")
@@ -123,8 +123,8 @@ def test_only_the_forgotten_ones_of_several_jobs_are_asked_for(programs: Path) -
     assert query_statuses([*expected]) == expected
 
 
-def test_a_run_ends_well_whatever_happens_to_its_jobs(programs: Path, tmp_path: Path) -> None:
-    says = {
+def test_run_succeeds_whatever_happens_to_its_jobs(programs: Path, tmp_path: Path) -> None:
+    messages = {
         "sbatch: error: AssocMaxSubmitJobLimit": "is not accepting more jobs (AssocMaxSubmitJobLimit)",
         "sbatch: error: QOSMaxSubmitJobPerUserLimit": "is not accepting more jobs (QOSMaxSubmitJobPerUserLimit)",
         "sbatch: error: Unable to contact slurm controller (connect failure)": "(Unable to contact slurm controller)",
@@ -134,23 +134,23 @@ def test_a_run_ends_well_whatever_happens_to_its_jobs(programs: Path, tmp_path: 
         "NODE_FAIL": "SLURM job 4 ended with state NODE_FAIL.",
         "COMPLETED": "Finished jobid",
     }
-    done = run(programs, tmp_path, *says)
-    assert done.returncode == 0, done.stderr
-    assert [line for line in says.values() if line not in done.stderr] == []
-    assert "SLURM is not starting job 1: PartitionTimeLimit" in done.stderr
+    result = run(programs, tmp_path, *messages)
+    assert result.returncode == 0, result.stderr
+    assert [line for line in messages.values() if line not in result.stderr] == []
+    assert "SLURM is not starting job 1: PartitionTimeLimit" in result.stderr
     assert (tmp_path / "done").exists()
 
 
-def test_a_job_that_slurm_has_forgotten_is_judged_by_its_files(programs: Path, tmp_path: Path) -> None:
-    done = run(programs, tmp_path, "accounting: lost", "accounting: COMPLETED", accounting=False)
-    assert done.returncode == 0, done.stderr
-    assert "MissingOutputException" in done.stderr
+def test_purged_job_is_checked_by_its_output_files(programs: Path, tmp_path: Path) -> None:
+    result = run(programs, tmp_path, "accounting: lost", "accounting: COMPLETED", accounting=False)
+    assert result.returncode == 0, result.stderr
+    assert "MissingOutputException" in result.stderr
 
 
-def test_what_slurm_will_never_take_fails(programs: Path, tmp_path: Path) -> None:
-    done = run(programs, tmp_path, *["sbatch: error: Memory specification can not be satisfied"] * 4)
-    assert done.returncode == 1
-    assert "Memory specification" in done.stderr
+def test_permanent_submission_error_fails_the_run(programs: Path, tmp_path: Path) -> None:
+    result = run(programs, tmp_path, *["sbatch: error: Memory specification can not be satisfied"] * 4)
+    assert result.returncode == 1
+    assert "Memory specification" in result.stderr
 
 
 def run(programs: Path, folder: Path, *fates: str, accounting: bool = True) -> "subprocess.CompletedProcess[str]":
@@ -176,9 +176,9 @@ def run(programs: Path, folder: Path, *fates: str, accounting: bool = True) -> "
 def test_a_missing_account_ends_the_run_with_slurms_message(programs: Path, tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setattr(sys.modules[__name__], "SQUEUE", "true")  # the user has no job in the queue
     monkeypatch.setattr(sys.modules[__name__], "SNAKEFILE", SNAKEFILE.replace("FORGOTTEN", "OWN_LIMIT_TIMEOUT"))
-    done = run(programs, tmp_path, *["sbatch: error: AssocMaxSubmitJobLimit"] * 99)
-    assert done.returncode == 1
-    assert "you have none in the queue (AssocMaxSubmitJobLimit); check slurm_account" in done.stderr
+    result = run(programs, tmp_path, *["sbatch: error: AssocMaxSubmitJobLimit"] * 99)
+    assert result.returncode == 1
+    assert "you have none in the queue (AssocMaxSubmitJobLimit); check slurm_account" in result.stderr
 
 
 def test_the_users_filters_for_squeue_hide_no_job(programs: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,4 +1,4 @@
-"""Whole runs on a SLURM cluster of two nodes. Whatever happens to a job, the store becomes the same."""
+"""Full runs on a two-node SLURM cluster. Whatever happens to a job, the resulting store is the same."""
 
 import os
 import re
@@ -20,7 +20,7 @@ from filelock import FileLock
 
 from features.pipeline.receipts import read_receipts
 from features.store.store import Store
-from tests.slurm.cluster import PROGRAMS, cluster, said, wait_for
+from tests.slurm.cluster import PROGRAMS, cluster, output_of, wait_for
 from tests.support.lab import write_video
 from tests.support.paths import SHARED
 
@@ -36,7 +36,7 @@ pytestmark = [
 
 @pytest.fixture(scope="module")
 def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
-    """The disk of a running cluster, with four videos on it. There can be one cluster at a time."""
+    """The shared disk of a running cluster, with four videos. Only one cluster can run at a time."""
     with FileLock("/tmp/features-test-slurm.lock"), cluster(tmp_path_factory.mktemp("slurm")) as disk:
         for number in range(4):
             write_video(disk / "videos" / "test" / f"{number}.mp4", frames=150, size=(640, 480), seed=number)
@@ -44,9 +44,9 @@ def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
 
 
 class Run:
-    """A run of the workflow in a folder of its own. The store lies in it.
+    """A workflow run in its own folder, which also holds the store.
 
-    Its profile is the documented one, with a partition: most sites want one.
+    It uses the documented profile plus a partition, which most sites require.
     """
 
     def __init__(self, shared: Path, name: str, partition: str = "day") -> None:
@@ -70,37 +70,37 @@ class Run:
             return subprocess.Popen([*command, *options], cwd=self.folder, stdout=log, stderr=log, env=environment)
 
     def submit(self, *options: str) -> subprocess.Popen[bytes]:
-        """Start it on the cluster, as the documentation says."""
+        """Start Snakemake on the cluster, as documented."""
         return self.start("--profile", "profile", *options)
 
     def end(self, process: subprocess.Popen[bytes], timeout: int = 600) -> None:
-        """Wait for its end. It must have done everything."""
+        """Wait for Snakemake to exit, and assert that it succeeded."""
         assert process.wait(timeout) == 0, (self.folder / "log.txt").read_text()[-3000:]
 
     def job(self) -> str:
-        """Wait until a job computes flow; its number in SLURM."""
+        """Wait until a job is computing flow, and return its SLURM job ID."""
         wait_for(lambda: list(self.folder.glob("store/leases/[0-9a-f]*")), 300)
-        running = said("squeue", "-h", "-t", "running", "-o", "%i %Z").splitlines()
+        running = output_of("squeue", "-h", "-t", "running", "-o", "%i %Z").splitlines()
         return next(line.split()[0] for line in running if line.endswith(f" {self.folder}"))
 
     def number(self) -> str:
-        """What SLURM calls all jobs of the run."""
-        found = re.search("SLURM run ID: (.*)", (self.folder / "log.txt").read_text())
-        assert found is not None
-        return found[1]
+        """Return the run ID, which is the SLURM name of all its jobs."""
+        match = re.search("SLURM run ID: (.*)", (self.folder / "log.txt").read_text())
+        assert match is not None
+        return match[1]
 
     def flow(self) -> dict[str, np.ndarray]:
-        """Key -> flow of all videos."""
+        """Return the flow of all videos, by key."""
         store = Store(self.folder / "store")
-        found = {}
+        flows = {}
         for each in store.artifacts():
             if each.kind == "flow":
                 with store.open("flow", each.key) as artifact:
-                    found[each.key] = artifact["flow"][:]
-        return found
+                    flows[each.key] = artifact["flow"][:]
+        return flows
 
     def computed(self) -> Counter[str]:
-        """How often the flow of each video was computed and kept, in all plans."""
+        """Count how often each video's flow was computed and committed, over all plans."""
         plans = (self.folder / "work" / "plans").iterdir()
         return Counter(
             video for plan in plans for each in read_receipts(plan) if each.rule == "flow" for video in each.computed
@@ -109,7 +109,7 @@ class Run:
 
 @pytest.fixture(scope="module")
 def local(shared: Path) -> dict[str, np.ndarray]:
-    """The flow of an undisturbed run on this computer."""
+    """The flow from an undisturbed local run."""
     run = Run(shared, "local")
     run.end(run.start("--cores", "2"))
     return run.flow()
@@ -119,7 +119,7 @@ def same(one: dict[str, np.ndarray], other: dict[str, np.ndarray]) -> bool:
     return one.keys() == other.keys() and all(np.array_equal(one[key], other[key]) for key in one)
 
 
-def test_two_nodes_make_the_store_of_a_local_run(shared: Path, local: dict[str, np.ndarray]) -> None:
+def test_two_nodes_produce_the_same_store_as_a_local_run(shared: Path, local: dict[str, np.ndarray]) -> None:
     run = Run(shared, "undisturbed")
     run.end(run.submit())
     assert len(local) == 4
@@ -132,37 +132,35 @@ def test_two_nodes_make_the_store_of_a_local_run(shared: Path, local: dict[str, 
 
 
 def cancel(job: str) -> None:
-    said("scancel", job)
+    output_of("scancel", job)
 
 
-def end_its_time(job: str) -> None:
-    said("scontrol", "update", f"jobid={job}", "EndTime=now")
+def time_out(job: str) -> None:
+    output_of("scontrol", "update", f"jobid={job}", "EndTime=now")
 
 
 def drain_its_node(job: str) -> None:
-    node = said("squeue", "-h", "-j", job, "-o", "%N")
-    said("scontrol", "update", f"nodename={node}", "state=drain", "reason=test")
-    said("scontrol", "requeue", job)
+    node = output_of("squeue", "-h", "-j", job, "-o", "%N")
+    output_of("scontrol", "update", f"nodename={node}", "state=drain", "reason=test")
+    output_of("scontrol", "requeue", job)
 
 
 def preempt(job: str) -> None:
     both = ["--nodes=2", "--ntasks-per-node=1", "--cpus-per-task=2"]
-    said("sbatch", "--partition=urgent", *both, "--output=/dev/null", "--wrap=sleep 5")
-    wait_for(lambda: said("squeue", "-h", "-j", job, "--states=all", "-o", "%T") == "PREEMPTED", 30)
+    output_of("sbatch", "--partition=urgent", *both, "--output=/dev/null", "--wrap=sleep 5")
+    wait_for(lambda: output_of("squeue", "-h", "-j", job, "--states=all", "-o", "%T") == "PREEMPTED", 30)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("disturb", [cancel, end_its_time, drain_its_node, preempt])
-def test_a_job_that_is_stopped_goes_on_elsewhere(
-    disturb: Callable[[str], None], shared: Path, local: dict[str, np.ndarray]
-) -> None:
+@pytest.mark.parametrize("disturb", [cancel, time_out, drain_its_node, preempt])
+def test_stopped_job_is_resubmitted(disturb: Callable[[str], None], shared: Path, local: dict[str, np.ndarray]) -> None:
     run = Run(shared, disturb.__name__, "cheap")
     process = run.submit()
     try:
         disturb(run.job())
         run.end(process)
     finally:
-        for node in ("node1", "node2"):  # SLURM refuses it for the one that was not drained
+        for node in ("node1", "node2"):  # fails harmlessly for a node that was not drained
             subprocess.run(["scontrol", "update", f"nodename={node}", "state=resume"], check=False)
     assert same(run.flow(), local)
 
@@ -175,28 +173,26 @@ def test_a_job_that_needs_more_memory_gets_it(shared: Path, local: dict[str, np.
 
 
 @pytest.mark.slow
-def test_snakemake_that_was_killed_starts_again_and_computes_nothing_twice(
-    shared: Path, local: dict[str, np.ndarray]
-) -> None:
+def test_killed_snakemake_resumes_and_computes_nothing_twice(shared: Path, local: dict[str, np.ndarray]) -> None:
     run = Run(shared, "killed")
     process = run.submit()
     run.job()
     process.send_signal(signal.SIGKILL)
     process.wait()
     run.end(run.submit())
-    wait_for(lambda: not said("squeue", "-h"), 120)
+    wait_for(lambda: not output_of("squeue", "-h"), 120)
     assert same(run.flow(), local)
     assert set(run.computed().values()) == {1}
 
 
 @pytest.mark.slow
-def test_a_site_may_take_one_job_at_a_time(shared: Path, local: dict[str, np.ndarray]) -> None:
+def test_site_may_limit_submissions_to_one_job(shared: Path, local: dict[str, np.ndarray]) -> None:
     run, limit = Run(shared, "limit"), ["sacctmgr", "--immediate", "modify", "user", "root", "set"]
-    said(*limit, "MaxSubmitJobs=1")
+    output_of(*limit, "MaxSubmitJobs=1")
     try:
         run.end(run.submit())
     finally:
-        said(*limit, "MaxSubmitJobs=-1")
+        output_of(*limit, "MaxSubmitJobs=-1")
     assert "is not accepting more jobs (AssocMaxSubmitJobLimit)" in (run.folder / "log.txt").read_text()
     assert same(run.flow(), local)
 
@@ -204,11 +200,11 @@ def test_a_site_may_take_one_job_at_a_time(shared: Path, local: dict[str, np.nda
 @pytest.mark.slow
 def test_jobs_with_a_gpu_get_a_partition_that_has_some(shared: Path, local: dict[str, np.ndarray]) -> None:
     run = Run(shared, "partitions", partition="")
-    written = yaml.safe_load(said(str(Path(sys.executable).parent / "generate-slurm-partition-config")))
+    written = yaml.safe_load(output_of(str(Path(sys.executable).parent / "generate-slurm-partition-config")))
     chosen = {name: written["partitions"][name] for name in ("plain", "gpu")}
     (run.folder / "partitions.yaml").write_text(yaml.safe_dump({"partitions": chosen}), encoding="utf-8")
     run.end(run.submit("--slurm-partition-config", "partitions.yaml", "--set-resources", "flow_batch:gpu=1"))
-    jobs = said("squeue", "--states=all", "--noheader", "--format=%k %P", f"--name={run.number()}").splitlines()
+    jobs = output_of("squeue", "--states=all", "--noheader", "--format=%k %P", f"--name={run.number()}").splitlines()
     assert {(job.startswith("rule_flow_batch"), job.split()[1]) for job in jobs} == {(True, "gpu"), (False, "plain")}
     assert same(run.flow(), local)
 
@@ -219,14 +215,14 @@ def test_a_default_gpu_type_applies_to_jobs_with_a_gpu_only(shared: Path, local:
     defaults = ("--default-resources", "slurm_partition=day", "gpu_model=a100")
     run.end(run.submit(*defaults, "--set-resources", "flow_batch:gpu=1"))
     fields = "--Format=Comment:60,tres-per-job:40"
-    jobs = said("squeue", "--states=all", "--noheader", fields, f"--name={run.number()}").splitlines()
+    jobs = output_of("squeue", "--states=all", "--noheader", fields, f"--name={run.number()}").splitlines()
     assert {(job.startswith("rule_flow_batch"), "a100" in job) for job in jobs} == {(True, True), (False, False)}
     assert same(run.flow(), local)
 
 
 @pytest.mark.slow
 def test_chain_small_runs_on_both_nodes(shared: Path) -> None:
-    """With the networks of the shared data in place of those that would be downloaded, and an untrained I3D."""
+    """Uses the networks in the shared data instead of downloading any, and an untrained I3D."""
     if not (SHARED / "weights").is_dir():
         pytest.skip(f"no weights at {SHARED}; set FEATURES_SHARED to its folder")
     run = Run(shared, "chain")
@@ -271,13 +267,13 @@ def cut(source: Path, target: Path, first: int) -> None:
 
 
 @pytest.mark.slow
-def test_another_plugin_learns_of_a_killed_job(shared: Path, local: dict[str, np.ndarray]) -> None:
+def test_generic_executor_detects_a_killed_job(shared: Path, local: dict[str, np.ndarray]) -> None:
     run = Run(shared, "generic")
     manual = (ROOT / "docs/guides/slurm.md").read_text(encoding="utf-8")
     documented = re.search(r"^snakemake (--executor cluster-generic .*?)^```", manual, re.MULTILINE | re.DOTALL)
     assert documented is not None
-    words = shlex.split(documented[1].replace("\\\n", " ").replace("my.yaml", "config.yaml"))
-    process = run.start(*words)
+    args = shlex.split(documented[1].replace("\\\n", " ").replace("my.yaml", "config.yaml"))
+    process = run.start(*args)
     cancel(run.job())
     run.end(process)
     assert same(run.flow(), local)

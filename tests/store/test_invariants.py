@@ -1,4 +1,4 @@
-"""Implausible values are neither committed nor passed by `features verify`; legitimate ones are."""
+"""Implausible values are rejected on commit and by `features verify`; legitimate ones pass."""
 
 import json
 

@@ -117,13 +117,13 @@ def test_snakefile_in_a_folder_with_braces_is_rejected() -> None:
         load_workflow({}, main=True, folder="/home/{lab}")
 
 
-@pytest.mark.parametrize(("said", "expected"), [("", "glibc.malloc.hugetlb=1"), ("glibc.malloc.check=1",) * 2])
+@pytest.mark.parametrize(("setting", "expected"), [("", "glibc.malloc.hugetlb=1"), ("glibc.malloc.check=1",) * 2])
 def test_jobs_use_huge_pages_unless_the_user_overrides_it(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, said: str, expected: str
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, setting: str, expected: str
 ) -> None:
     name, _ = HUGE_PAGES_ENV
-    monkeypatch.setenv(name, said)
-    if not said:
+    monkeypatch.setenv(name, setting)
+    if not setting:
         monkeypatch.delenv(name)
     monkeypatch.setenv(PLAN_VARIABLE, str(tmp_path / "gone"))
     with pytest.raises(SystemExit):

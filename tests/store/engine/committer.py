@@ -1,4 +1,4 @@
-"""A process of its own that commits artifacts until it is killed: `committer.py STORE FORMAT FIRST COUNT`."""
+"""A subprocess that commits artifacts until it is killed: `committer.py STORE FORMAT FIRST COUNT`."""
 
 import sys
 

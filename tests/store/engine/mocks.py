@@ -1,4 +1,4 @@
-"""What the tests of the engine share: a disk that fails on demand, a small recipe, small artifacts."""
+"""Shared helpers for the store tests: a disk that fails on demand, a small recipe, small artifacts."""
 
 import hashlib
 from collections.abc import Callable
@@ -27,14 +27,14 @@ class Smooth(Recipe):
 
 
 class Crash(BaseException):
-    """The machine stops: no line of the program runs after this, as far as the disk is concerned."""
+    """A simulated machine crash, after which nothing more reaches the disk."""
 
 
 class FailingDisk(Disk):
-    """A disk whose n-th call fails. Counts its calls in `calls`, by name.
+    """A disk whose n-th call fails. The names of all calls are recorded in `calls`.
 
-    An error (OSError) is met once, and everything goes on. A crash takes effect for good: half of a write still
-    reaches the disk, and no later call does anything.
+    An OSError is raised once, and later calls succeed. A crash is permanent: half of a write still reaches the disk,
+    and no later call has any effect.
     """
 
     def __init__(self, fail_at: int = -1, error: OSError | None = None) -> None:
@@ -43,7 +43,7 @@ class FailingDisk(Disk):
         self.crashed = False
 
     def _next(self, name: str) -> bool:
-        """Whether this call is the one that fails."""
+        """Record a call and return whether it is the one that fails."""
         if self.crashed:
             raise Crash
         self.calls.append(name)
@@ -102,21 +102,21 @@ def key_of(name: object) -> str:
 
 
 def rows_of(key: str, rows: int = 3) -> np.ndarray:
-    """int16 (rows, 2, 6, 8): what the artifact of a key holds, another thing for each key."""
+    """Return the int16 (rows, 2, 6, 8) content of a key's artifact, which differs for each key."""
     return np.random.default_rng(int(key[:8], 16)).integers(-900, 900, (rows, 2, 6, 8)).astype(np.int16)
 
 
-def put(store: Store, key: str, kind: str = "flow", recipe: Recipe | None = None, **facts: Any) -> None:
+def put(store: Store, key: str, kind: str = "flow", recipe: Recipe | None = None, **meta: Any) -> None:
     """Commit the artifact of a key."""
-    facts = {"inputs": {"source": key_of("source")}, "names": ["Test001"], **facts}
-    with store.create(kind, key, recipe=recipe or Smooth(), **facts) as out:
+    meta = {"inputs": {"source": key_of("source")}, "names": ["Test001"], **meta}
+    with store.create(kind, key, recipe=recipe or Smooth(), **meta) as out:
         out.add(ArraySpec("flow", "int16", (2, 6, 8), scale_factor=1 / 64, units="pixel"))
         for row in rows_of(key):
             out.append("flow", row[None])
 
 
 def holds(store: Store, key: str, kind: str = "flow") -> bool:
-    """Whether the artifact of a key is there and every number of it is right; False where it is absent."""
+    """Return whether a key's artifact exists, and assert that its values are correct if it does."""
     if not store.has(kind, key):
         return False
     with store.open(kind, key) as artifact:
@@ -126,12 +126,12 @@ def holds(store: Store, key: str, kind: str = "flow") -> bool:
 
 
 def temporaries(store: Store) -> list[Path]:
-    """Files that writers left behind."""
+    """Return the temporary files that writers left behind."""
     return sorted(store.path.rglob(".*.tmp"))
 
 
 def published(folder: Path, form: str = "zarr") -> Path:
-    """A store of three videos, the flow of the last is missing; with the checksums that `features publish` writes."""
+    """Write a store of three videos, the last without flow, with the checksums of `features publish`."""
     store = Store(folder, form, create=True)
     sources = {name: key_of(f"source {name}") for name in "abc"}
     flow = {source: key_of(name) for name, source in sources.items()}

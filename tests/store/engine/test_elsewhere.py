@@ -1,4 +1,4 @@
-"""Stores that cannot be written: read-only file systems, and addresses on the network."""
+"""Stores that cannot be written: read-only file systems and URLs."""
 
 import errno
 import os
@@ -24,7 +24,7 @@ class ReadOnly(Disk):
 
 
 @pytest.mark.parametrize("form", FORMATS)
-def test_a_read_only_store_is_read_and_says_why_it_cannot_be_written(tmp_path: Path, form: str) -> None:
+def test_read_only_store_is_readable_and_rejects_writes(tmp_path: Path, form: str) -> None:
     put(Store(tmp_path, form, create=True), key_of(1))
     store = Store(tmp_path, form, create=True, disk=ReadOnly())
     assert holds(store, key_of(1))
@@ -36,7 +36,7 @@ def test_a_read_only_store_is_read_and_says_why_it_cannot_be_written(tmp_path: P
 
 @pytest.fixture(params=FORMATS)
 def address(request: pytest.FixtureRequest, tmp_path: Path) -> str:
-    """A store in fsspec's memory, which stands for any object store."""
+    """The URL of a store in fsspec's memory file system, which mocks any object store."""
     store = Store(tmp_path / "store", request.param, create=True)
     put(store, key_of(1))
     store.fail("flow", key_of(2), "no frame could be decoded", name="b")
@@ -62,6 +62,6 @@ def test_a_remote_store_is_read_by_name(address: str) -> None:
 
 
 @pytest.mark.parametrize("address", ["memory://nothing-here"])
-def test_a_wrong_address_says_so(address: str) -> None:
+def test_url_without_a_store_is_reported(address: str) -> None:
     with pytest.raises(StoreError, match="no feature store at memory://nothing-here"):
         features.open(address)

@@ -17,6 +17,6 @@ def test_the_example_prints_what_the_features_hold(project: Path, tmp_path: Path
         "mine",
         Manifest("mine", "u", "/p", 0.0, {"ped2": {"Test/Test001": source}}, {"ped2": {"flow": {source: key_of(1)}}}),
     )
-    words = [sys.executable, str(project / "examples" / "read_features.py"), str(tmp_path)]
-    out = subprocess.run(words, capture_output=True, text=True, check=True).stdout
+    command = [sys.executable, str(project / "examples" / "read_features.py"), str(tmp_path)]
+    out = subprocess.run(command, capture_output=True, text=True, check=True).stdout
     assert out == "ped2/Test/Test001/flow: flow (3, 2, 6, 8) float32, first rows (3, 2, 6, 8)\n"

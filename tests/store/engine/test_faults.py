@@ -1,4 +1,4 @@
-"""Whatever call of a commit fails, and however: an artifact is whole or absent, and the next commit works."""
+"""Whichever call of a commit fails, the artifact is complete or absent, and the next commit works."""
 
 import errno
 import os
@@ -40,7 +40,7 @@ def test_a_commit_makes_every_kind_of_call(tmp_path: Path, form: str) -> None:
 
 
 @pytest.mark.parametrize("form", FORMATS)
-def test_a_crash_at_any_call_leaves_a_whole_artifact_or_none(tmp_path: Path, form: str) -> None:
+def test_crash_at_any_call_leaves_a_complete_artifact_or_none(tmp_path: Path, form: str) -> None:
     published = []
     for call, store in stores(tmp_path, form, error=None):
         with pytest.raises(Crash):
@@ -49,8 +49,8 @@ def test_a_crash_at_any_call_leaves_a_whole_artifact_or_none(tmp_path: Path, for
         published.append((call, holds(later, KEY)))
         put(later, KEY)
         assert holds(later, KEY), f"the commit after a crash at {call}"
-        assert_sound(later)
-    assert {call for call, there in published if there} == {"unlink", "sync_folder"}
+        assert_intact(later)
+    assert {call for call, present in published if present} == {"unlink", "sync_folder"}
 
 
 @pytest.mark.parametrize("form", FORMATS)
@@ -66,13 +66,13 @@ def test_an_error_at_any_call_is_reported_and_leaves_nothing_half_written(
         assert holds(later, KEY) == (call in ("unlink", "sync_folder")), call
         put(later, KEY)
         assert holds(later, KEY), f"the commit after an error at {call}"
-        assert_sound(later)
-        if call == "unlink":  # the artifact is published, the second name of its file is left to sweeping
+        assert_intact(later)
+        if call == "unlink":  # the artifact is committed; its temporary name is left for the sweep
             assert len(later.sweep(older=-1)) == 0, "its writer, this process, is alive"
         else:
             assert temporaries(later) == [], call
 
 
-def assert_sound(store: Store) -> None:
+def assert_intact(store: Store) -> None:
     for stored in store.artifacts():
         assert not list(verify_artifact(stored.path)), stored.path

@@ -1,4 +1,4 @@
-"""Reading by names: data sets, videos, features, from what projects left in the store."""
+"""Reading by dataset, video and feature name, using the manifests that projects wrote to the store."""
 
 import subprocess
 import sys
@@ -15,8 +15,8 @@ from features.store.store import Store
 from tests.store.engine.mocks import FORMATS, key_of, put, rows_of
 
 
-def root(project: str, time: float, config: str | None = None, **keys: str) -> Manifest:
-    """A config of a project with one data set of two videos; `keys` are those of their flow."""
+def make_manifest(project: str, time: float, config: str | None = None, **keys: str) -> Manifest:
+    """Return a manifest with one dataset of two videos; `keys` are their flow keys."""
     videos = {"Test/Test001": key_of("source 1"), "Test/Test002": key_of("source 2")}
     flow = dict(zip(videos.values(), keys.values(), strict=False))
     named = {"model": {"ped2/lbrspr": key_of("model")}}
@@ -30,11 +30,11 @@ def store(request: pytest.FixtureRequest, tmp_path: Path) -> Store:
     store = Store(tmp_path, request.param, create=True)
     for name in (1, 2, "model"):
         put(store, key_of(name), kind="model" if name == "model" else "flow")
-    store.write_root("mine", root("mine", 2.0, first=key_of(1), second=key_of(2)))
+    store.write_root("mine", make_manifest("mine", 2.0, first=key_of(1), second=key_of(2)))
     return store
 
 
-def test_what_there_is_is_listed(store: Store) -> None:
+def test_contents_are_listed(store: Store) -> None:
     library = features.open(store.path)
     assert library.datasets() == ["ped2"]
     assert library.videos("ped2") == ["Test/Test001", "Test/Test002"]
@@ -60,27 +60,27 @@ def test_an_artifact_over_many_videos_is_read_by_its_name(store: Store) -> None:
         (("ped2", "Test/Test001", "flo"), "did you mean 'flow'"),
     ],
 )
-def test_a_wrong_name_gets_the_nearest_right_one(store: Store, words: tuple[str, str, str], message: str) -> None:
+def test_wrong_name_gets_a_suggestion(store: Store, words: tuple[str, str, str], message: str) -> None:
     with pytest.raises(NotStored, match=message):
         features.open(store.path).read(*words)
 
 
-def test_what_failed_says_why(store: Store) -> None:
-    store.write_root("mine", root("mine", 3.0, first=key_of("failed")))
+def test_failed_artifact_gives_the_reason(store: Store) -> None:
+    store.write_root("mine", make_manifest("mine", 3.0, first=key_of("failed")))
     store.fail("flow", key_of("failed"), "no frame could be decoded", name="Test/Test001")
     with pytest.raises(NotStored, match="it failed: no frame could be decoded"):
         features.open(store.path).read("ped2", "Test/Test001", "flow")
 
 
-def test_what_is_planned_but_not_computed_says_so(store: Store) -> None:
-    store.write_root("mine", root("mine", 3.0, first=key_of("later")))
+def test_planned_artifact_is_reported_as_not_computed(store: Store) -> None:
+    store.write_root("mine", make_manifest("mine", 3.0, first=key_of("later")))
     with pytest.raises(NotStored, match="not been computed yet"):
         features.open(store.path).read("ped2", "Test/Test001", "flow")
 
 
 @pytest.mark.parametrize("key", [key_of(2), key_of("later")])
-def test_what_two_projects_call_alike_is_refused_until_one_is_chosen(store: Store, key: str) -> None:
-    store.write_root("newer", root("newer", 9.0, first=key, second=key_of(2)))
+def test_name_shared_by_two_projects_is_rejected_until_one_is_chosen(store: Store, key: str) -> None:
+    store.write_root("newer", make_manifest("newer", 9.0, first=key, second=key_of(2)))
     with pytest.raises(StoreError, match=r"between the projects /home/newer, /home/mine; choose one with --project"):
         Library(store.path).read("ped2", "Test/Test001", "flow")
     assert Library(store.path).key("ped2", "Test/Test002", "flow") == key_of(2)
@@ -94,7 +94,7 @@ def test_what_two_projects_call_alike_is_refused_until_one_is_chosen(store: Stor
 @pytest.mark.parametrize(
     "reference, name", [("ped2/Test/Test001/flow", 1), ("ped2/lbrspr/model", "model"), (key_of(2)[:8], 2)]
 )
-def test_a_reference_is_a_name_or_the_beginning_of_a_key(store: Store, reference: str, name: object) -> None:
+def test_reference_is_a_name_or_a_key_prefix(store: Store, reference: str, name: object) -> None:
     assert Library(store.path).locate(reference)[1] == key_of(name)
 
 
@@ -102,12 +102,12 @@ def test_a_reference_is_a_name_or_the_beginning_of_a_key(store: Store, reference
     "reference, message",
     [("ffff0000", "no artifact 'ffff0000'"), ("ped3/Test/Test001/flow", "did you mean 'ped2'"), ("..", "no artifact")],
 )
-def test_a_reference_to_nothing_says_what_to_write(store: Store, reference: str, message: str) -> None:
+def test_unknown_reference_is_reported(store: Store, reference: str, message: str) -> None:
     with pytest.raises(NotStored, match=message):
         Library(store.path).locate(reference)
 
 
-def test_an_ambiguous_beginning_of_a_key_is_refused(store: Store) -> None:
+def test_ambiguous_key_prefix_is_rejected(store: Store) -> None:
     first = key_of(1)
     twin = first[:10] + "0" * 54
     put(store, twin)
@@ -118,13 +118,13 @@ def test_an_ambiguous_beginning_of_a_key_is_refused(store: Store) -> None:
 HEAVY = ("torch", "snakemake", "cv2", "pydantic", "rfc8785", "filelock", "yaml", "scipy", "sklearn", "av")
 
 
-def test_reading_from_another_project_needs_the_small_packages_only(store: Store, tmp_path: Path) -> None:
+def test_reading_imports_no_heavy_packages(store: Store, tmp_path: Path) -> None:
     code = (
         "import sys, features\n"
         "with features.open(sys.argv[1]).read('ped2', 'Test/Test001', 'flow') as flow: print(flow['flow'][0:2].sum())\n"
         f"print([name for name in {HEAVY} if name in sys.modules])"
     )
-    words = [sys.executable, "-c", code, str(store.path)]
-    lines = subprocess.run(words, capture_output=True, text=True, check=True, cwd=tmp_path).stdout.split("\n")
+    command = [sys.executable, "-c", code, str(store.path)]
+    lines = subprocess.run(command, capture_output=True, text=True, check=True, cwd=tmp_path).stdout.split("\n")
     assert float(lines[0]) == pytest.approx(float((rows_of(key_of(1))[:2] / np.float32(64)).sum()), rel=1e-4)
     assert lines[1] == "[]"

@@ -1,4 +1,4 @@
-"""A store behaves as a dictionary that forgets nothing, whatever crashes, reopens and races come in between."""
+"""Stateful test: a store behaves like a dictionary that loses nothing across crashes, reopens and races."""
 
 import shutil
 import tempfile
@@ -20,7 +20,7 @@ KINDS = st.sampled_from(["flow", "boxes"])
 
 
 class StoreMachine(RuleBasedStateMachine):
-    """`model` holds what must be there; `maybe` what a crash may or may not have published."""
+    """`model` holds the artifacts that must exist; `maybe` holds those that a crash may have committed."""
 
     @initialize(form=st.sampled_from(FORMATS))
     def make(self, form: str) -> None:
@@ -43,8 +43,8 @@ class StoreMachine(RuleBasedStateMachine):
     @rule(kind=KINDS, key=KEYS)
     def put_twice_at_once(self, kind: str, key: str) -> None:
         """Two writers of one artifact, their appends interleaved, as in two processes that hold no lease."""
-        facts = {"recipe": Smooth(), "inputs": {"source": key_of("source")}}
-        with self.store.create(kind, key, **facts) as one, Store(self.store.path).create(kind, key, **facts) as two:
+        meta = {"recipe": Smooth(), "inputs": {"source": key_of("source")}}
+        with self.store.create(kind, key, **meta) as one, Store(self.store.path).create(kind, key, **meta) as two:
             for out in (one, two):
                 out.add(ArraySpec("flow", "int16", (2, 6, 8), scale_factor=1 / 64))
             for row in rows_of(key):
@@ -82,12 +82,12 @@ class StoreMachine(RuleBasedStateMachine):
 
     @rule(kind=KINDS, key=KEYS)
     def read(self, kind: str, key: str) -> None:
-        there = holds(self.store, key, kind)
+        present = holds(self.store, key, kind)
         if (kind, key) in self.maybe:
             self.maybe.discard((kind, key))
-            self.model |= {(kind, key)} if there else set()
-        assert there == ((kind, key) in self.model)
-        if not there:
+            self.model |= {(kind, key)} if present else set()
+        assert present == ((kind, key) in self.model)
+        if not present:
             with pytest.raises(NotStored):
                 self.store.open(kind, key)
 
@@ -99,7 +99,7 @@ class StoreMachine(RuleBasedStateMachine):
     @rule(kind=KINDS, key=KEYS, reason=st.text(max_size=9))
     def fail(self, kind: str, key: str, reason: str) -> None:
         self.store.fail(kind, key, reason, name="video")
-        for other in ("flow", "boxes"):  # one outcome to a key
+        for other in ("flow", "boxes"):  # a key has only one failure record
             self.failed.pop((other, key), None)
         self.failed[kind, key] = reason
 
@@ -115,9 +115,9 @@ class StoreMachine(RuleBasedStateMachine):
     @invariant()
     def what_is_present_is_right(self) -> None:
         if hasattr(self, "store"):
-            sure = sorted(self.model)
+            committed = sorted(self.model)
             for kind in ("flow", "boxes"):
-                keys = [key for known, key in sure if known == kind]
+                keys = [key for stored_kind, key in committed if stored_kind == kind]
                 assert self.store.present(kind, keys).all()
 
     @invariant()

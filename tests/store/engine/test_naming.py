@@ -1,4 +1,4 @@
-"""Whose names are meant: each config of each project keeps its own, and what is not told apart is refused."""
+"""Name resolution: each config of each project has its own names, and ambiguous names are rejected."""
 
 import doctest
 from dataclasses import replace
@@ -19,20 +19,22 @@ from tests.store.engine.mocks import Smooth, key_of, put
 VIDEO = ("lobby", "test/1", "flow")
 
 
-def root(folder: Path, config: str | None, flow: str, dataset: str = "lobby", source: str = "clip") -> Manifest:
-    """What a config of the project in a folder refers to: the flow of one video."""
+def make_manifest(
+    folder: Path, config: str | None, flow: str, dataset: str = "lobby", source: str = "clip"
+) -> Manifest:
+    """Return the manifest of a config in the project `folder`, with the flow of one video."""
     video = key_of(source)
     return new_manifest(folder, {dataset: {"test/1": video}}, {dataset: {"flow": {video: flow}}}, {}, config)
 
 
-def write(store: Store, *roots: Manifest) -> None:
-    for each in roots:
+def write(store: Store, *manifests: Manifest) -> None:
+    for each in manifests:
         store.write_root(each.name, each)
 
 
 @pytest.fixture
 def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """The folder of a project, which is the current one."""
+    """A project folder, which is also the current directory."""
     folder = tmp_path / "mine"
     (folder / "notebooks").mkdir(parents=True)
     monkeypatch.chdir(folder)
@@ -41,19 +43,19 @@ def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 @pytest.fixture
 def store(tmp_path: Path) -> Store:
-    """A store with flow by 12 iterations (1) and by 20 (2)."""
+    """A store with flow from 12 iterations (key 1) and from 20 (key 2)."""
     store = Store(tmp_path / "store", create=True)
     put(store, key_of(1))
     put(store, key_of(2), recipe=Smooth(iterations=20))
     return store
 
 
-def test_the_examples_of_the_docstrings_hold() -> None:
+def test_naming_doctests() -> None:
     assert doctest.testmod(naming).failed == 0
 
 
 def test_each_config_keeps_its_own_names(project: Path, store: Store) -> None:
-    write(store, root(project, "a.yaml", key_of(1)), root(project, "config/b.yaml", key_of(2)))
+    write(store, make_manifest(project, "a.yaml", key_of(1)), make_manifest(project, "config/b.yaml", key_of(2)))
     with pytest.raises(StoreError, match=r"lobby/test/1/flow differs between the configs config/b.yaml, a"):
         features.open(store.path).read(*VIDEO)
     assert features.open(store.path, config="a.yaml").key(*VIDEO) == key_of(1)
@@ -64,22 +66,22 @@ def test_each_config_keeps_its_own_names(project: Path, store: Store) -> None:
         features.open(store.path, config="c.yaml").datasets()
 
 
-def test_a_config_that_was_changed_on_the_command_line_is_another(project: Path, store: Store) -> None:
+def test_config_with_command_line_overrides_is_a_separate_config(project: Path, store: Store) -> None:
     changed = config_name([project / "a.yaml"], {"features": {"boxes": {"join": [3, "15"]}}, "device": "cpu"})
     assert changed == "a.yaml features={boxes: {join: [3, 15]}}"
-    write(store, root(project, changed, key_of(2)))
+    write(store, make_manifest(project, changed, key_of(2)))
     assert features.open(store.path, config="a.yaml").key(*VIDEO) == key_of(2)
-    write(store, root(project, "a.yaml", key_of(1)))
+    write(store, make_manifest(project, "a.yaml", key_of(1)))
     assert features.open(store.path, config="a.yaml").key(*VIDEO) == key_of(1)
     assert features.open(store.path, config=changed).key(*VIDEO) == key_of(2)
 
 
 @pytest.mark.parametrize("recipe", ["smooth", {"iterations": 20}, {"size": (512, 384), "iterations": 20}])
 def test_variants_are_listed_and_read_by_their_recipe(project: Path, store: Store, recipe: str | dict) -> None:
-    write(store, root(project, "a.yaml", key_of(1)), root(project, "b.yaml", key_of(2)))
+    write(store, make_manifest(project, "a.yaml", key_of(1)), make_manifest(project, "b.yaml", key_of(2)))
     library = features.open(store.path)
-    found = {variant.configs: variant.recipe["parameters"]["iterations"] for variant in library.variants(*VIDEO)}
-    assert found == {("a.yaml",): 12, ("b.yaml",): 20}
+    iterations = {variant.configs: variant.recipe["parameters"]["iterations"] for variant in library.variants(*VIDEO)}
+    assert iterations == {("a.yaml",): 12, ("b.yaml",): 20}
     if recipe == "smooth":
         with pytest.raises(NotStored, match="2 variants of lobby/test/1/flow match 'smooth'; available: "):
             library.read(*VIDEO, recipe=recipe)
@@ -96,9 +98,11 @@ def test_a_project_sees_its_own_names_until_it_asks_for_others(
     project: Path, store: Store, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     theirs = tmp_path / "theirs"
-    write(store, root(theirs, "a.yaml", key_of(2)), root(theirs, "a.yaml", key_of(2), "yard", "other"))
+    write(
+        store, make_manifest(theirs, "a.yaml", key_of(2)), make_manifest(theirs, "a.yaml", key_of(2), "yard", "other")
+    )
     assert features.open(store.path).datasets() == ["lobby", "yard"], "a folder that is no project sees all"
-    write(store, root(project, "a.yaml", key_of(1)))
+    write(store, make_manifest(project, "a.yaml", key_of(1)))
     for folder in (project, project / "notebooks"):
         monkeypatch.chdir(folder)
         assert features.open(store.path).datasets() == ["lobby"]
@@ -111,8 +115,8 @@ def test_a_project_sees_its_own_names_until_it_asks_for_others(
 
 
 def test_two_cameras_of_one_name_are_never_mixed(store: Store, tmp_path: Path) -> None:
-    """Also where only one of them has the video: the other project may have been meant."""
-    one = root(tmp_path / "one", None, key_of(1), "folder", "camera 1")
+    """This holds even if only one project has the video, because the user may have meant the other."""
+    one = make_manifest(tmp_path / "one", None, key_of(1), "folder", "camera 1")
     source = key_of("camera 2")
     other = new_manifest(
         tmp_path / "two", {"folder": {"test/2": source}}, {"folder": {"flow": {source: key_of(2)}}}, {}
@@ -124,8 +128,8 @@ def test_two_cameras_of_one_name_are_never_mixed(store: Store, tmp_path: Path) -
             ask()
 
 
-def test_a_root_of_a_whole_project_is_read_until_a_config_names_the_data_set(project: Path, store: Store) -> None:
-    lobby, yard = root(project, None, key_of(1)), root(project, None, key_of(1), "yard")
+def test_project_wide_manifest_is_used_until_a_config_names_the_dataset(project: Path, store: Store) -> None:
+    lobby, yard = make_manifest(project, None, key_of(1)), make_manifest(project, None, key_of(1), "yard")
     former = replace(
         lobby,
         datasets={**lobby.datasets, **yard.datasets},
@@ -135,7 +139,7 @@ def test_a_root_of_a_whole_project_is_read_until_a_config_names_the_data_set(pro
     write(store, former)
     assert former.name == former.project
     assert features.open(store.path, config="a.yaml").key(*VIDEO) == key_of(1)
-    write(store, root(project, "a.yaml", key_of(2)))
+    write(store, make_manifest(project, "a.yaml", key_of(2)))
     library = features.open(store.path)
     assert (library.key(*VIDEO), library.key("yard", "test/1", "flow")) == (key_of(2), key_of(1))
     assert library.names("model") == ["lobby2/x", "yard/x"]
@@ -143,21 +147,21 @@ def test_a_root_of_a_whole_project_is_read_until_a_config_names_the_data_set(pro
     assert kept == {("flow", key_of(1)), ("flow", key_of(2)), ("model", key_of(3))}
 
 
-def test_a_broken_root_of_another_project_stops_nobody_else(project: Path, store: Store) -> None:
-    write(store, root(project, "a.yaml", key_of(1)))
+def test_broken_manifest_of_another_project_is_ignored(project: Path, store: Store) -> None:
+    write(store, make_manifest(project, "a.yaml", key_of(1)))
     (store.path / "roots" / "0123456789abcdef.json").write_text("{")
-    for whose in (None, "all"):
-        assert features.open(store.path, project=whose).key(*VIDEO) == key_of(1)
+    for scope in (None, "all"):
+        assert features.open(store.path, project=scope).key(*VIDEO) == key_of(1)
 
 
 def test_a_remote_store_follows_the_same_rule(project: Path, store: Store, tmp_path: Path) -> None:
     theirs = tmp_path / "theirs"
-    write(store, root(project, "a.yaml", key_of(1)), root(theirs, "a.yaml", key_of(2)))
-    address = f"memory://{tmp_path.name}-names"
+    write(store, make_manifest(project, "a.yaml", key_of(1)), make_manifest(theirs, "a.yaml", key_of(2)))
+    url = f"memory://{tmp_path.name}-names"
     for path in store.path.rglob("*"):
         if path.is_file():
-            fsspec.filesystem("memory").pipe(f"{address}/{path.relative_to(store.path)}", path.read_bytes())
-    assert Library(address).key(*VIDEO) == key_of(1)
-    assert Library(address, project=theirs).key(*VIDEO) == key_of(2)
+            fsspec.filesystem("memory").pipe(f"{url}/{path.relative_to(store.path)}", path.read_bytes())
+    assert Library(url).key(*VIDEO) == key_of(1)
+    assert Library(url, project=theirs).key(*VIDEO) == key_of(2)
     with pytest.raises(StoreError, match="between the projects"):
-        Library(address, project="all").key(*VIDEO)
+        Library(url, project="all").key(*VIDEO)

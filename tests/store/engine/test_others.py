@@ -1,4 +1,4 @@
-"""A store that reads from others: it finds what they have, and writes nothing there."""
+"""A store with secondary stores: it finds their artifacts and never writes to them."""
 
 import pickle
 from pathlib import Path
@@ -25,7 +25,7 @@ def lab(tmp_path: Path) -> Store:
 
 @pytest.fixture
 def store(tmp_path: Path, lab: Store) -> Store:
-    """A store of one's own with one artifact. It reads from the lab's."""
+    """A personal store with one artifact, which also reads from the lab's store."""
     store = Store(tmp_path / "mine", create=True, others=[lab.path])
     put(store, MINE)
     return store
@@ -49,10 +49,10 @@ def test_a_worker_process_reads_from_both(store: Store) -> None:
     assert holds(sent, MINE) and holds(sent, THEIRS)
 
 
-def test_the_first_copy_counts(store: Store, lab: Store) -> None:
+def test_first_stores_copy_takes_precedence(store: Store, lab: Store) -> None:
     put(lab, MINE)
-    found = store.find("flow", MINE)
-    assert found is not None and found.is_relative_to(store.path)
+    path = store.find("flow", MINE)
+    assert path is not None and path.is_relative_to(store.path)
 
 
 def test_a_damaged_copy_of_another_store_stays_there_and_is_not_used(store: Store, lab: Store) -> None:
@@ -65,24 +65,24 @@ def test_a_damaged_copy_of_another_store_stays_there_and_is_not_used(store: Stor
     assert holds(store, THEIRS)
 
 
-def test_a_copy_in_each_store_is_discarded_as_a_whole(store: Store, lab: Store) -> None:
+def test_discarding_hides_the_copies_in_all_stores(store: Store, lab: Store) -> None:
     put(lab, MINE)
     store.discard("flow", MINE, "a bit was flipped")
     assert not store.has("flow", MINE) and lab.has("flow", MINE)
 
 
-def test_failures_are_known_from_both_and_success_ends_them(store: Store, lab: Store) -> None:
+def test_failures_are_read_from_both_and_success_leaves_the_other_store_unchanged(store: Store, lab: Store) -> None:
     lab.fail("flow", NOWHERE, "no frame", name="a")
     lab.fail("flow", key_of(1), "theirs", name="a")
     store.fail("flow", key_of(1), "mine", name="a")
-    found = store.failures("flow", [NOWHERE, key_of(1), key_of(2)])
-    assert {key: failure.reason for key, failure in found.items()} == {NOWHERE: "no frame", key_of(1): "mine"}
+    failures = store.failures("flow", [NOWHERE, key_of(1), key_of(2)])
+    assert {key: failure.reason for key, failure in failures.items()} == {NOWHERE: "no frame", key_of(1): "mine"}
     before = files(lab)
     put(store, NOWHERE)
     assert files(lab) == before
 
 
-def test_names_come_from_both_and_the_first_root_of_a_name_counts(store: Store, lab: Store) -> None:
+def test_names_come_from_both_and_the_first_manifest_takes_precedence(store: Store, lab: Store) -> None:
     for where, key, video in ((lab, THEIRS, "old"), (store, MINE, "new")):
         where.write_root("same", Manifest("same", "ann", "/p", 1.0, {"ped2": {video: key}}, {"ped2": {}}, {}))
     lab.write_root("more", Manifest("more", "bob", "/q", 1.0, {"avenue": {"01": key_of(1)}}, {"avenue": {}}, {}))
@@ -90,10 +90,10 @@ def test_names_come_from_both_and_the_first_root_of_a_name_counts(store: Store, 
     assert (library.datasets(), library.videos("ped2")) == (["avenue", "ped2"], ["new"])
 
 
-def test_the_nearest_kin_may_lie_in_another_store(store: Store) -> None:
+def test_nearest_artifact_may_be_in_another_store(store: Store) -> None:
     put(store, NOWHERE, recipe=Smooth(iterations=20))
-    found = compare_with_nearest(store, "flow", THEIRS)
-    assert (found.others, found.kin is not None) == (2, True)
+    comparison = compare_with_nearest(store, "flow", THEIRS)
+    assert (comparison.others, comparison.kin is not None) == (2, True)
 
 
 @pytest.mark.parametrize("content", [None, "something else"])
@@ -101,6 +101,6 @@ def test_a_second_store_that_is_missing_or_damaged_is_one_line(store: Store, lab
     (lab.path / "format").unlink()
     if content:
         (lab.path / "format").write_text(content)
-    with pytest.raises(StoreError, match=r"store at .*lab") as found:
+    with pytest.raises(StoreError, match=r"store at .*lab") as caught:
         Store(store.path, others=[lab.path])
-    assert "\n" not in str(found.value)
+    assert "\n" not in str(caught.value)

@@ -1,4 +1,4 @@
-"""A store that a group shares: whatever umask its users have, all of them can write everywhere in it."""
+"""A store shared by a group is writable for all its members, whatever their umask."""
 
 import multiprocessing
 import os
@@ -21,7 +21,7 @@ ANN, BOB, GROUP = 4001, 4002, 4000
 
 @pytest.fixture
 def folder() -> Iterator[Path]:
-    """A folder that other users reach, unlike pytest's."""
+    """A folder that other users can reach, unlike pytest's."""
     folder = Path(tempfile.mkdtemp(prefix="features-rights-"))
     folder.chmod(0o755)
     yield folder
@@ -46,33 +46,33 @@ def use(path: Path, number: int) -> None:
     ScanLog(path / "sources").append({"signature": "00" * 16, "digest": "11" * 32, "settled": True, "time": number})
 
 
-def rights(path: Path) -> int:
+def mode_of(path: Path) -> int:
     return stat.S_IMODE(path.stat().st_mode)
 
 
-def test_new_folders_have_the_rights_of_a_shared_store(folder: Path, umask: int) -> None:
+def test_new_folders_inherit_the_permissions_of_a_shared_store(folder: Path, umask: int) -> None:
     store = folder / "store"
     store.mkdir()
     store.chmod(0o2775)
     use(store, 1)
-    assert {path: rights(path) for path in store.rglob("*") if path.is_dir() and rights(path) != 0o2775} == {}
-    assert {path: rights(path) for path in store.rglob("*") if path.is_file() and not rights(path) & 0o040} == {}
+    assert {path: mode_of(path) for path in store.rglob("*") if path.is_dir() and mode_of(path) != 0o2775} == {}
+    assert {path: mode_of(path) for path in store.rglob("*") if path.is_file() and not mode_of(path) & 0o040} == {}
 
 
-def test_a_store_of_ones_own_keeps_the_users_umask(folder: Path, umask: int) -> None:
+def test_private_store_keeps_the_users_umask(folder: Path, umask: int) -> None:
     use(folder / "store", 1)
-    assert {rights(path) for path in folder.rglob("*") if path.is_dir()} == {0o777 & ~umask}
+    assert {mode_of(path) for path in folder.rglob("*") if path.is_dir()} == {0o777 & ~umask}
 
 
-def test_a_folder_in_a_place_for_everybody_is_not_shared(folder: Path) -> None:
+def test_folder_in_a_world_writable_directory_is_not_shared(folder: Path) -> None:
     folder.chmod(0o1777)
     (folder / "mine").mkdir(0o700)
     inherit_permissions(folder / "mine")
-    assert rights(folder / "mine") == 0o700
+    assert mode_of(folder / "mine") == 0o700
 
 
 @pytest.mark.skipif(os.getuid() != 0, reason="only root can become other users")
-def test_a_second_user_writes_reads_and_replaces_what_the_first_one_made(folder: Path, umask: int) -> None:
+def test_second_user_can_write_read_and_replace_the_first_users_files(folder: Path, umask: int) -> None:
     store = folder / "store"
     store.mkdir()
     os.chown(store, ANN, GROUP)

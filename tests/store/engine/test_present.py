@@ -1,4 +1,4 @@
-"""What is there is what the folders hold, whoever changed them, and wherever the store was copied to."""
+"""Presence is read from the folders, whoever changed them and wherever the store was copied."""
 
 import shutil
 from pathlib import Path
@@ -28,8 +28,8 @@ def test_artifacts_are_found_by_kind_in_both_formats(store: Store) -> None:
     touch(store.path, key_of(2), suffix=".h5")
     touch(store.path, key_of(3), kind="boxes")
     keys = [key_of(n) for n in (3, 2, 1, 0)]
-    found = store.all_present({"flow": keys, "boxes": keys, "poses": []})
-    assert {kind: there.tolist() for kind, there in found.items()} == {
+    present = store.all_present({"flow": keys, "boxes": keys, "poses": []})
+    assert {kind: mask.tolist() for kind, mask in present.items()} == {
         "flow": [False, True, True, False],
         "boxes": [True, False, False, False],
         "poses": [],
@@ -43,14 +43,14 @@ def test_few_keys_of_a_large_store_are_looked_up_one_by_one(store: Store, monkey
         for number in range(30):
             touch(store.path, f"{key[:2]}{number:062x}")
     listed: list[Path] = []
-    whole = layout._files
-    monkeypatch.setattr(layout, "_files", lambda folder: (listed.append(folder), whole(folder))[1])
+    real_files = layout._files
+    monkeypatch.setattr(layout, "_files", lambda folder: (listed.append(folder), real_files(folder))[1])
     assert store.present("flow", keys[:3]).all()
     assert len(listed) == 1
     assert store.present("flow", keys).tolist() == [True] * 3 + [False] * 3
 
 
-def test_what_others_commit_and_delete_is_seen(store: Store) -> None:
+def test_external_commits_and_deletions_are_seen(store: Store) -> None:
     first = touch(store.path, key_of(1))
     keys = [key_of(1), key_of(2)]
     assert store.present("flow", keys).tolist() == [True, False]
@@ -60,13 +60,13 @@ def test_what_others_commit_and_delete_is_seen(store: Store) -> None:
 
 
 @pytest.mark.parametrize("name", [".x.tmp", f"{key_of(1)}.flow", f"{key_of(1)}x.flow.h5", f"{key_of(1)}.x.flow.h5"])
-def test_strange_files_are_passed_over(store: Store, name: str) -> None:
+def test_unrecognised_files_are_ignored(store: Store, name: str) -> None:
     touch(store.path, key_of(1), kind="boxes").with_name(name).write_bytes(b"")
     assert not store.present("flow", [key_of(1)]).any()
 
 
-def test_a_copy_that_lacks_artifacts_says_so(store: Store, tmp_path: Path) -> None:
-    """As `rsync -a` makes it: with the times of the folders, and before some files of them had come."""
+def test_incomplete_copy_reports_its_missing_artifacts(store: Store, tmp_path: Path) -> None:
+    """Like an interrupted `rsync -a`: folder timestamps are preserved, but some files are missing."""
     for number in range(3000):
         touch(store.path, key_of(number))
     keys = [key_of(number) for number in range(3000)]
@@ -87,9 +87,7 @@ def test_the_catalogue_of_an_older_store_is_ignored(store: Store) -> None:
 
 
 @pytest.mark.parametrize("form", FORMATS)
-def test_a_link_to_a_file_that_is_gone_counts_as_absent_until_an_artifact_takes_its_place(
-    tmp_path: Path, form: str
-) -> None:
+def test_dangling_symlink_counts_as_absent_until_it_is_replaced(tmp_path: Path, form: str) -> None:
     store = Store(tmp_path, form, create=True)
     path = touch(store.path, key_of(1), suffix={"zarr": ".zarr.zip", "hdf5": ".h5"}[form])
     path.unlink()

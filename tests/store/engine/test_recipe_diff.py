@@ -1,4 +1,4 @@
-"""Why an artifact is another: the differences of its recipe and inputs to its nearest kin."""
+"""How an artifact's recipe and inputs differ from those of the most similar artifact."""
 
 from pathlib import Path
 
@@ -32,9 +32,9 @@ def explain(store: Store, key: str, kind: str = "flow") -> RecipeComparison:
 def test_a_changed_parameter_is_named(store: Store) -> None:
     put(store, key_of(1), recipe=Smooth(iterations=12))
     put(store, key_of(2), recipe=Smooth(iterations=20))
-    found = explain(store, key_of(2))
-    assert found.kin is not None and found.kin.key == key_of(1)
-    assert [str(difference) for difference in found.differences] == ["parameters.iterations: 12 -> 20"]
+    comparison = explain(store, key_of(2))
+    assert comparison.kin is not None and comparison.kin.key == key_of(1)
+    assert [str(difference) for difference in comparison.differences] == ["parameters.iterations: 12 -> 20"]
 
 
 def test_a_changed_input_is_named_by_its_role(store: Store) -> None:
@@ -44,26 +44,26 @@ def test_a_changed_input_is_named_by_its_role(store: Store) -> None:
     assert str(difference) == f"inputs.source: {key_of('a')[:12]} -> {key_of('c')[:12]}"
 
 
-def test_the_nearest_kin_shares_most(store: Store) -> None:
+def test_nearest_artifact_has_the_fewest_differences(store: Store) -> None:
     put(store, key_of("far"), recipe=Smooth(iterations=1, size=(1, 1)), inputs={"source": key_of("x")})
     put(store, key_of("near"), recipe=Smooth(iterations=1), inputs={"source": key_of("a")})
     put(store, key_of("this"), recipe=Smooth(iterations=2), inputs={"source": key_of("a")})
-    found = explain(store, key_of("this"))
-    assert (found.kin and found.kin.key, found.compared, found.others) == (key_of("near"), 2, 2)
+    comparison = explain(store, key_of("this"))
+    assert (comparison.kin and comparison.kin.key, comparison.compared, comparison.others) == (key_of("near"), 2, 2)
 
 
-def test_of_equally_near_kin_that_of_the_same_video_comes_first(store: Store) -> None:
+def test_ties_prefer_an_artifact_of_the_same_video(store: Store) -> None:
     for name in ("b", "a", "c"):
         put(store, key_of(name), recipe=Smooth(iterations=ord(name)), names=[name if name != "c" else "a"])
-    found = explain(store, key_of("c"))
-    assert found.kin is not None and found.kin.key == key_of("a")
+    comparison = explain(store, key_of("c"))
+    assert comparison.kin is not None and comparison.kin.key == key_of("a")
 
 
-def test_other_kinds_are_no_kin(store: Store) -> None:
+def test_other_kinds_are_not_compared(store: Store) -> None:
     put(store, key_of(1), kind="boxes")
     put(store, key_of(2))
-    found = explain(store, key_of(2))
-    assert (found.kin, found.differences, found.others) == (None, (), 0)
+    comparison = explain(store, key_of(2))
+    assert (comparison.kin, comparison.differences, comparison.others) == (None, (), 0)
 
 
 def test_weights_and_nested_recipes_are_named_by_path() -> None:
@@ -76,7 +76,7 @@ def test_weights_and_nested_recipes_are_named_by_path() -> None:
     ]
 
 
-def test_the_order_of_inputs_is_no_difference() -> None:
+def test_input_order_is_not_a_difference() -> None:
     a, b, c = key_of("a"), key_of("b"), key_of("c")
     before = {"recipe": {}, "inputs": {"cubes": [a, b]}}
     assert diff_metadata(before, {"recipe": {}, "inputs": {"cubes": [b, a]}}) == ()
@@ -84,7 +84,7 @@ def test_the_order_of_inputs_is_no_difference() -> None:
     assert [str(difference) for difference in added] == [f"inputs.cubes[{c[:12]}]: (absent) -> {c[:12]}"]
 
 
-def test_damaged_kin_are_passed_over(store: Store) -> None:
+def test_damaged_artifacts_are_skipped(store: Store) -> None:
     put(store, key_of(1))
     put(store, key_of(2))
     path = store.find("flow", key_of(1))

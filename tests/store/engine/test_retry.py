@@ -1,4 +1,4 @@
-"""Published sets on web servers as they are: most list no folders, many are busy, some answer with pages for people."""
+"""Published stores on realistic web servers: no directory listings, transient errors, HTML error pages."""
 
 import errno
 import io
@@ -41,7 +41,7 @@ def read(web: Web, video: str = "a") -> np.ndarray:
     [{}, {"absent": 403}, {"fails": {"/$": "page"}}, {"fails": {"/$": 500}}, {"lists": True}, {"heads": False},
      {"lengths": False}, {"ranges": False}, {"heads": False, "lengths": False, "ranges": False, "absent": 403}],
 )  # fmt: skip
-def test_a_set_is_pulled_from_any_server(
+def test_published_store_is_pulled_from_any_server(
     tmp_path: Path, form: str, behaviour: dict[str, Any], capsys: pytest.CaptureFixture[str]
 ) -> None:
     with serving(published(tmp_path / "set", form)) as web:
@@ -56,7 +56,7 @@ def test_a_set_is_pulled_from_any_server(
     assert main(["verify", "--store", str(tmp_path / "mine")]) == 0
 
 
-def test_commands_say_how_to_copy_from_an_address(capsys: pytest.CaptureFixture[str]) -> None:
+def test_commands_suggest_pull_for_a_url(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["ls", "--store", "https://a.example/set"]) == 2
     assert (
         "https://a.example/set is not a local folder; copy the features you need with: features pull https"
@@ -64,7 +64,7 @@ def test_commands_say_how_to_copy_from_an_address(capsys: pytest.CaptureFixture[
     )
 
 
-def test_a_bucket_that_may_not_be_listed_is_read(web: Web, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_bucket_without_list_permission_is_read(web: Web, monkeypatch: pytest.MonkeyPatch) -> None:
     s3fs = pytest.importorskip("s3fs", reason="needs s3fs")
     for name, value in {"ENDPOINT_URL": web.address, "ACCESS_KEY_ID": "a", "SECRET_ACCESS_KEY": "b"}.items():
         monkeypatch.setenv(f"AWS_{name}", value)
@@ -80,7 +80,7 @@ def test_a_bucket_that_may_not_be_listed_is_read(web: Web, monkeypatch: pytest.M
         features.open("s3://other")
 
 
-def test_a_server_without_lists_and_checksums_is_named(web: Web) -> None:
+def test_server_without_listings_or_checksums_is_reported(web: Web) -> None:
     (web.folder / "SHA256SUMS").unlink()
     for web.absent in (404, 403):
         with pytest.raises(
@@ -94,7 +94,7 @@ def test_a_server_without_lists_and_checksums_is_named(web: Web) -> None:
     assert read(web).any()
 
 
-def test_a_file_that_did_not_arrive_is_named_and_the_others_are_pulled(
+def test_missing_file_is_reported_and_the_others_are_pulled(
     web: Web, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     next(web.folder.glob(f"objects/*/{key_of('a')}*")).unlink()
@@ -108,7 +108,7 @@ def test_a_file_that_did_not_arrive_is_named_and_the_others_are_pulled(
     [(False, "/format"), (False, "/roots/.*json"), (False, "/objects/.*zip"), (True, "/objects/.*zip")],
 )
 @pytest.mark.parametrize(
-    ("how", "said"),
+    ("how", "message"),
     [
         (401, "requires a login (401 Unauthorized); check your credentials"),
         (403, "denied access (403 Forbidden); check the URL and credentials, or contact its owner"),
@@ -123,21 +123,23 @@ def test_a_file_that_did_not_arrive_is_named_and_the_others_are_pulled(
         ("page", "is a web page, not a store file; check the URL, or open it in a browser"),
     ],
 )
-def test_only_what_is_not_found_is_absent(web: Web, lists: bool, part: str, how: int | str, said: str) -> None:
+def test_server_errors_are_not_treated_as_absence(
+    web: Web, lists: bool, part: str, how: int | str, message: str
+) -> None:
     web.lists, web.fails = lists, {part: how}
     with pytest.raises(Unreachable) as caught:
         read(web)
-    assert said in str(caught.value) and str(caught.value).startswith(web.address)
+    assert message in str(caught.value) and str(caught.value).startswith(web.address)
 
 
 @pytest.mark.parametrize("status", [404, 410])
-def test_what_is_gone_is_absent(web: Web, status: int) -> None:
+def test_not_found_and_gone_mean_absent(web: Web, status: int) -> None:
     web.lists, web.fails = True, {"/objects/.*zip": status}
     with pytest.raises(NotStored):
         read(web)
 
 
-def test_a_silent_server_is_left(web: Web, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unresponsive_server_times_out(web: Web, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(retry, "TIMEOUT", 0.2)
     retry.open_filesystem(web.address)[0].clear_instance_cache()
     web.fails = {"format": "silent"}
@@ -152,14 +154,14 @@ def test_a_whole_file_is_fetched_once(web: Web, behaviour: str) -> None:
     (web.folder / "large").write_bytes(content)
     setattr(web, behaviour, False)
     file = ranges.RemoteRanges(f"{web.address}/large")
-    asked = len(web.asked)
+    requests_before = len(web.asked)
     for start in (900_000, 0, 500_000):
         assert file.read(start, start + 1000) == content[start : start + 1000]
-    assert len(web.asked) - asked == (1 if behaviour == "ranges" else 0)
+    assert len(web.asked) - requests_before == (1 if behaviour == "ranges" else 0)
     file.close()
 
 
-def test_a_full_disk_here_is_no_fault_of_the_server(web: Web, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_full_local_disk_is_not_blamed_on_the_server(web: Web, monkeypatch: pytest.MonkeyPatch) -> None:
     class Full(io.BytesIO):
         name = "/tmp/copy"
 
@@ -172,31 +174,31 @@ def test_a_full_disk_here_is_no_fault_of_the_server(web: Web, monkeypatch: pytes
         read(web)
 
 
-def test_nobody_there_is_said_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_refused_connection_fails_without_retrying(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(retry, "wait_before_retry", None)
-    with socket.socket() as deaf:
-        deaf.bind(("127.0.0.1", 0))
+    with socket.socket() as not_listening:
+        not_listening.bind(("127.0.0.1", 0))
         with pytest.raises(Unreachable, match=r"cannot be reached \(.*\); check the URL, credentials and network"):
-            features.open(f"http://127.0.0.1:{deaf.getsockname()[1]}/store")
+            features.open(f"http://127.0.0.1:{not_listening.getsockname()[1]}/store")
 
 
 @pytest.mark.parametrize("how", [408, 429, 500, 502, 503, 504, "cut", "drop"])
-def test_who_is_busy_is_asked_again(web: Web, how: int | str) -> None:
+def test_transient_errors_are_retried(web: Web, how: int | str) -> None:
     web.times, web.fails = 3, {"format": how}
     assert read(web).any()
 
 
 @pytest.mark.parametrize("form", ["number", "date"])
-def test_a_server_says_when_to_come_back(web: Web, form: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_retry_after_is_honoured(web: Web, form: str, monkeypatch: pytest.MonkeyPatch) -> None:
     pauses: list[float] = []
     monkeypatch.setattr(retry, "wait_before_retry", lambda address, seconds: pauses.append(seconds))
-    asked = "60" if form == "number" else formatdate(time.time() + 60, usegmt=True)
-    web.times, web.fails, web.headers = 1, {"format": 429}, {"Retry-After": asked}
+    header = "60" if form == "number" else formatdate(time.time() + 60, usegmt=True)
+    web.times, web.fails, web.headers = 1, {"format": 429}, {"Retry-After": header}
     read(web)
     assert pauses == [pytest.approx(60, abs=0 if form == "number" else 20)]
 
 
-def test_nobody_waits_for_hours(web: Web) -> None:
+def test_retry_after_of_hours_fails_immediately(web: Web) -> None:
     web.fails, web.headers = {"format": 503}, {"Retry-After": "7200"}
     with pytest.raises(Unreachable, match=r"is busy \(503 .*\); wait 2 hours, then rerun the command"):
         read(web)
@@ -204,5 +206,5 @@ def test_nobody_waits_for_hours(web: Web) -> None:
 
 
 @pytest.mark.parametrize("text", ["", "soon", "-5", "1e9", "Thu, 01 Jan 1970 00:00:00 GMT", "Thu, 99 Foo 2030"])
-def test_other_times_to_come_back_are_ignored(text: str) -> None:
+def test_invalid_retry_after_is_ignored(text: str) -> None:
     assert retry_after({"Retry-After": text}) == 0

@@ -1,4 +1,4 @@
-"""A store: artifacts whole or absent, in both formats side by side; failures; roots; a folder that can be moved."""
+"""The store: atomic artifacts in both formats, failure records, manifests and relocation."""
 
 import json
 import pickle
@@ -24,7 +24,7 @@ def store(request: pytest.FixtureRequest, tmp_path: Path) -> Store:
     return Store(tmp_path / "store", request.param, create=True)
 
 
-def test_what_was_committed_is_read_back(store: Store) -> None:
+def test_committed_artifact_is_read_back(store: Store) -> None:
     put(store, key_of(1))
     with store.open("flow", key_of(1)) as artifact:
         np.testing.assert_array_equal(artifact["flow"][:], rows_of(key_of(1)) / np.float32(64))
@@ -32,7 +32,7 @@ def test_what_was_committed_is_read_back(store: Store) -> None:
     assert temporaries(store) == []
 
 
-def test_the_metadata_says_how_where_and_from_what(store: Store) -> None:
+def test_metadata_records_recipe_device_and_inputs(store: Store) -> None:
     put(store, key_of(1), recipe=Smooth(iterations=20), device="cuda:0", inputs={"source": key_of("s"), "boxes": ["b"]})
     with store.open("flow", key_of(1)) as artifact:
         meta = artifact.meta
@@ -75,13 +75,13 @@ def test_has_and_present_agree(store: Store) -> None:
     assert [store.has("flow", key) for key in keys] == store.present("flow", keys).tolist() == [True, False] * 6
 
 
-def test_what_is_not_there_is_not_stored(store: Store) -> None:
+def test_missing_artifact_raises_not_stored(store: Store) -> None:
     with pytest.raises(NotStored, match="no flow"):
         store.open("flow", key_of(1))
 
 
 @pytest.mark.parametrize("kind, key", [("flow", "abc"), ("../flow", key_of(1)), ("flow", "../" * 21 + "x"), ("", "")])
-def test_names_that_are_no_kind_or_key_never_become_paths(store: Store, kind: str, key: str) -> None:
+def test_invalid_kind_or_key_never_becomes_a_path(store: Store, kind: str, key: str) -> None:
     with pytest.raises(StoreError, match=r"invalid kind .* or key"):
         store.has(kind, key)
 
@@ -109,7 +109,7 @@ def test_a_store_pickles(store: Store) -> None:
     assert holds(pickle.loads(pickle.dumps(store)), key_of(1))
 
 
-def test_everything_but_objects_failures_and_roots_may_be_deleted(store: Store) -> None:
+def test_everything_but_objects_failures_and_manifests_may_be_deleted(store: Store) -> None:
     put(store, key_of(1))
     store.present("flow", [key_of(1)])
     for folder in ("leases", "sources", "trash"):
@@ -121,7 +121,7 @@ def test_everything_but_objects_failures_and_roots_may_be_deleted(store: Store) 
     assert again.present("flow", [key_of(1), key_of(2)]).all()
 
 
-def test_keys_are_found_by_their_first_digits(store: Store) -> None:
+def test_keys_are_found_by_prefix(store: Store) -> None:
     put(store, key_of(1))
     assert store.matching(key_of(1)[:6]) == [("flow", key_of(1))]
     assert store.matching("*") == store.matching("zz") == store.matching("") == []
@@ -130,12 +130,12 @@ def test_keys_are_found_by_their_first_digits(store: Store) -> None:
 # The folder
 
 
-def test_there_is_no_store_where_nobody_made_one(tmp_path: Path) -> None:
+def test_folder_without_a_store_is_rejected(tmp_path: Path) -> None:
     with pytest.raises(StoreError, match="no feature store at"):
         Store(tmp_path)
 
 
-def test_a_folder_with_other_things_does_not_become_a_store(tmp_path: Path) -> None:
+def test_folder_with_other_files_does_not_become_a_store(tmp_path: Path) -> None:
     (tmp_path / "thesis.tex").write_text("mine")
     with pytest.raises(StoreError, match="contains other files"):
         Store(tmp_path, create=True)
@@ -147,13 +147,13 @@ def test_an_interrupted_creation_is_completed(tmp_path: Path) -> None:
     put(Store(tmp_path, create=True), key_of(1))
 
 
-def test_processes_that_make_one_store_at_once_all_get_it(tmp_path: Path) -> None:
-    """Threads stand for processes; 60 stores, since the moment between a look and the next is short."""
+def test_concurrent_creation_of_a_store_succeeds_for_all(tmp_path: Path) -> None:
+    """Threads simulate processes. The race window is short, so it is repeated for 60 stores."""
     workers = 8
-    begin = threading.Barrier(workers)
+    barrier = threading.Barrier(workers)
 
     def make(path: Path) -> bool:
-        begin.wait()
+        barrier.wait()
         return holds(Store(path, create=True), key_of(1))
 
     with ThreadPoolExecutor(workers) as pool:
@@ -161,19 +161,19 @@ def test_processes_that_make_one_store_at_once_all_get_it(tmp_path: Path) -> Non
             assert list(pool.map(make, [tmp_path / str(number)] * workers)) == [False] * workers
 
 
-def test_a_store_of_another_layout_is_refused(tmp_path: Path) -> None:
+def test_store_with_another_layout_is_rejected(tmp_path: Path) -> None:
     Store(tmp_path, create=True)
     (tmp_path / "format").write_text("vad-features-store 99\n")
     with pytest.raises(StoreError, match="layout 'vad-features-store 99'"):
         Store(tmp_path)
 
 
-def test_an_unknown_format_is_refused(tmp_path: Path) -> None:
+def test_unknown_format_is_rejected(tmp_path: Path) -> None:
     with pytest.raises(StoreError, match="available: zarr, hdf5"):
         Store(tmp_path, "npy", create=True)
 
 
-# Failed outcomes
+# Failure records
 
 
 def test_a_failure_is_recorded_and_found_again(store: Store) -> None:
@@ -191,7 +191,7 @@ def test_a_later_failure_replaces_an_earlier_one(store: Store) -> None:
     assert [failure.reason for failure in store.failures("flow", [key_of(1)]).values()] == ["second"]
 
 
-def test_a_failure_is_forgotten_on_request_and_by_success(store: Store) -> None:
+def test_failure_is_cleared_on_request_and_by_success(store: Store) -> None:
     for number in (1, 2):
         store.fail("flow", key_of(number), "out of memory", name="a")
     store.forget_failure("flow", key_of(1))
@@ -200,7 +200,7 @@ def test_a_failure_is_forgotten_on_request_and_by_success(store: Store) -> None:
     assert store.failures("flow", [key_of(1), key_of(2)]) == {}
 
 
-def test_a_broken_failed_outcome_is_named_and_stops_nobody(store: Store, caplog: pytest.LogCaptureFixture) -> None:
+def test_broken_failure_record_is_reported_and_skipped(store: Store, caplog: pytest.LogCaptureFixture) -> None:
     for number in (1, 2):
         store.fail("flow", key_of(number), "x", name="a")
     path = store.path / "failed" / key_of(1)[:2] / f"{key_of(1)}.json"
@@ -212,25 +212,25 @@ def test_a_broken_failed_outcome_is_named_and_stops_nobody(store: Store, caplog:
     put(store, key_of(1))
 
 
-# Roots
+# Manifests
 
 
-def test_a_root_is_read_back_and_replaced(store: Store, tmp_path: Path) -> None:
+def test_manifest_is_read_back_and_replaced(store: Store, tmp_path: Path) -> None:
     for source in ("one", "two"):
-        root = new_manifest(
+        manifest = new_manifest(
             tmp_path,
             {"ped2": {"Test/Test001": key_of(source)}},
             {"ped2": {"flow": {key_of(source): key_of(1)}}},
             {"model": {"ped2/lbrspr": key_of(2)}},
         )
-        store.write_root(root.project, root)
-    assert store.roots() == [root]
-    assert root.key("ped2", "Test/Test001", "flow") == key_of(1)
-    assert root.key("ped2", "Test/Test002", "flow") is None
-    assert sorted(root.keys()) == sorted([("flow", key_of(1)), ("model", key_of(2))])
+        store.write_root(manifest.project, manifest)
+    assert store.roots() == [manifest]
+    assert manifest.key("ped2", "Test/Test001", "flow") == key_of(1)
+    assert manifest.key("ped2", "Test/Test002", "flow") is None
+    assert sorted(manifest.keys()) == sorted([("flow", key_of(1)), ("model", key_of(2))])
 
 
-def root_of(videos: dict[str, str], flow: dict[str, str]) -> Manifest:
+def make_manifest(videos: dict[str, str], flow: dict[str, str]) -> Manifest:
     return Manifest("mine", "user", "/p", 1.0, {"ped2": videos}, {"ped2": {"flow": flow}}, {})
 
 
@@ -246,29 +246,25 @@ SAME = {"Test/Ä 1": key_of("s1"), "Test/2": key_of("s2"), "Test/copy of 1": key
         (SAME, {key_of("s2"): key_of(2)}),
     ],
 )
-def test_a_root_equals_what_was_written_and_nothing_else(
-    store: Store, videos: dict[str, str], flow: dict[str, str]
-) -> None:
-    root = root_of(videos, flow)
-    store.write_root("mine", root)
-    [found] = store.roots()
-    assert found == root
-    assert {name: dict(keys) for name, keys in found.features["ped2"].items()} == {"flow": flow}
-    assert found != root_of({**videos, "more": key_of("s3")}, flow)
-    assert found != root_of(videos, {**flow, key_of("s1"): key_of("other")})
-    assert found != root_of(dict(list(videos.items())[1:]) if videos else SAME, flow)
-    assert [found.key("ped2", video, "flow") for video in videos] == [flow.get(s) for s in videos.values()]
+def test_manifest_equals_only_what_was_written(store: Store, videos: dict[str, str], flow: dict[str, str]) -> None:
+    manifest = make_manifest(videos, flow)
+    store.write_root("mine", manifest)
+    [loaded] = store.roots()
+    assert loaded == manifest
+    assert {name: dict(keys) for name, keys in loaded.features["ped2"].items()} == {"flow": flow}
+    assert loaded != make_manifest({**videos, "more": key_of("s3")}, flow)
+    assert loaded != make_manifest(videos, {**flow, key_of("s1"): key_of("other")})
+    assert loaded != make_manifest(dict(list(videos.items())[1:]) if videos else SAME, flow)
+    assert [loaded.key("ped2", video, "flow") for video in videos] == [flow.get(s) for s in videos.values()]
 
 
 @pytest.mark.parametrize(
     "videos, flow, message",
     [({"a": "short"}, {}, "not a digest"), (SAME, {key_of("stranger"): key_of(1)}, "unknown video")],
 )
-def test_a_root_that_makes_no_sense_is_refused(
-    store: Store, videos: dict[str, str], flow: dict[str, str], message: str
-) -> None:
+def test_invalid_manifest_is_rejected(store: Store, videos: dict[str, str], flow: dict[str, str], message: str) -> None:
     with pytest.raises(StoreError, match=message):
-        store.write_root("mine", root_of(videos, flow))
+        store.write_root("mine", make_manifest(videos, flow))
     assert store.roots() == []
 
 
@@ -277,17 +273,17 @@ def test_a_projects_id_is_that_of_its_folder(tmp_path: Path, monkeypatch: pytest
     assert project_id(tmp_path) == project_id(Path()) != project_id(tmp_path / "other")
 
 
-def test_a_root_stays_in_its_folder(store: Store) -> None:
+def test_manifest_name_cannot_escape_its_folder(store: Store) -> None:
     with pytest.raises(StoreError, match="invalid manifest name"):
-        store.write_root("../escape", root_of({}, {}))
+        store.write_root("../escape", make_manifest({}, {}))
 
 
-def changed_root(**change: object) -> str:
-    """A root's file in which some fields are others."""
-    return json.dumps({**json.loads(serialise_manifest(root_of(SAME, {}))), **change})
+def changed_manifest(**change: object) -> str:
+    """Return the JSON of a manifest with some fields replaced."""
+    return json.dumps({**json.loads(serialise_manifest(make_manifest(SAME, {}))), **change})
 
 
-# Valid JSON that another program, or a hand, may write.
+# Valid JSON that another program or a manual edit might produce.
 WRONG_SHAPES: list[dict[str, object]] = [
     {"path": 7},
     {"time": "yesterday"},
@@ -314,13 +310,13 @@ WRONG_SHAPES: list[dict[str, object]] = [
         "null",
         '{"version": "one"}',
         '{"version": 1, "datasets": {"a": {"videos": ["b"], "sources": "ff"}}}',
-        *(changed_root(**change) for change in WRONG_SHAPES),
+        *(changed_manifest(**change) for change in WRONG_SHAPES),
     ],
 )
-def test_a_broken_root_is_named_and_stops_no_other_project(
+def test_broken_manifest_is_reported_and_stops_no_other_project(
     store: Store, text: str, caplog: pytest.LogCaptureFixture
 ) -> None:
-    store.write_root("mine", root_of(SAME, {}))
+    store.write_root("mine", make_manifest(SAME, {}))
     bad = store.path / "roots" / "bad.json"
     bad.write_text(text)
     assert [root.project for root in store.roots()] == ["mine"]
@@ -331,9 +327,9 @@ def test_a_broken_root_is_named_and_stops_no_other_project(
     assert [finding.path for finding in find_damaged_records(store.path)] == [bad]
 
 
-def test_a_later_version_may_say_more(store: Store, caplog: pytest.LogCaptureFixture) -> None:
-    store.write_root("mine", root_of(SAME, {}))
-    (store.path / "roots" / "more.json").write_text(changed_root(later=1))
+def test_unknown_fields_from_a_later_version_are_accepted(store: Store, caplog: pytest.LogCaptureFixture) -> None:
+    store.write_root("mine", make_manifest(SAME, {}))
+    (store.path / "roots" / "more.json").write_text(changed_manifest(later=1))
     store.fail("flow", key_of(1), "no frames", name="a")
     record = store.path / failure_path(key_of(1))
     record.write_text(json.dumps({**json.loads(record.read_bytes()), "later": 1}))
@@ -341,17 +337,15 @@ def test_a_later_version_may_say_more(store: Store, caplog: pytest.LogCaptureFix
     assert find_damaged_records(store.path) == [] and caplog.messages == []
 
 
-def test_a_root_that_only_a_later_version_reads_is_not_called_damaged(
-    store: Store, caplog: pytest.LogCaptureFixture
-) -> None:
-    (store.path / "roots" / "later.json").write_text(changed_root(version=2))
+def test_manifest_of_a_later_version_is_not_reported_as_damaged(store: Store, caplog: pytest.LogCaptureFixture) -> None:
+    (store.path / "roots" / "later.json").write_text(changed_manifest(version=2))
     assert store.roots() == [] and find_damaged_records(store.path) == []
     assert "later.json has version 2, but only 1 is supported; update vad-features" in caplog.text
     with pytest.raises(StoreError, match=r"nothing is deleted: .*later\.json has version 2"):
         find_unused(store)
 
 
-def test_a_root_that_may_not_be_read_is_named(store: Store, caplog: pytest.LogCaptureFixture) -> None:
+def test_unreadable_manifest_is_reported(store: Store, caplog: pytest.LogCaptureFixture) -> None:
     (store.path / "roots" / "far.json").symlink_to(store.path / "gone")
     assert store.roots() == []
     assert "far.json cannot be read (No such file or directory)" in caplog.text

@@ -1,4 +1,4 @@
-"""Files in a store that nobody expects there: no run ends because of them."""
+"""Unexpected files in a store never stop a run."""
 
 import os
 import socket
@@ -20,7 +20,7 @@ def old(path: Path) -> Path:
 
 
 @pytest.mark.parametrize("number", ["9" * 20, "9" * 100, "0"])
-def test_a_temporary_file_with_an_odd_number_is_removed(tmp_path: Path, number: str) -> None:
+def test_temporary_file_with_an_invalid_pid_is_removed(tmp_path: Path, number: str) -> None:
     store = Store(tmp_path / "store", create=True)
     name = temporary_name("a").replace(f".{os.getpid()}.", f".{number}.")
     strays = [old(store.path / folder / name) for folder in ("roots", "objects/aa")]
@@ -28,14 +28,14 @@ def test_a_temporary_file_with_an_odd_number_is_removed(tmp_path: Path, number: 
 
 
 @pytest.mark.parametrize("number", ["9" * 30, "9" * 5000, "²", "0", "-1", ""])
-def test_a_lease_of_no_process_is_taken_over(tmp_path: Path, number: str) -> None:
+def test_lease_with_an_invalid_pid_is_taken_over(tmp_path: Path, number: str) -> None:
     (tmp_path / "leases").mkdir()
     (tmp_path / "leases" / "a").write_text(f"pid={number}\nhost={socket.gethostname()}\n", encoding="utf-8")
     with acquire_lease(tmp_path, "a") as ours:
         assert ours
 
 
-def test_a_run_goes_on_if_the_store_cannot_be_tidied(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+def test_run_continues_if_the_sweep_fails(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     store = Store(tmp_path / "store", create=True)
     (store.path / "trash" / "my notes").mkdir()
     sweep_store(store, older=-1)

@@ -1,4 +1,4 @@
-"""A damaged artifact says which one it is, goes to the trash, and another takes its place."""
+"""A damaged artifact is identified, moved to the trash and replaced."""
 
 import os
 import pickle
@@ -14,7 +14,7 @@ from features.store.artifact import read_artifact
 from features.store.layout import SUFFIXES
 from features.store.store import Store
 from tests.store.engine.mocks import FORMATS, holds, key_of, put
-from tests.store.formats.format_samples import chunk_place, flip_byte
+from tests.store.formats.format_samples import chunk_offset, flip_byte
 
 KEY = key_of(1)
 
@@ -33,39 +33,39 @@ def file_of(store: Store) -> Path:
     return path
 
 
-def test_damage_found_at_a_later_chunk_says_which_artifact_it_is(store: Store) -> None:
-    flip_byte(file_of(store), chunk_place(file_of(store), "flow", 2))
+def test_damage_in_a_later_chunk_identifies_the_artifact(store: Store) -> None:
+    flip_byte(file_of(store), chunk_offset(file_of(store), "flow", 2))
     with store.open("flow", KEY) as artifact:
         artifact["flow"][0]
         for rows in (2, [0, 2], slice(None)):
-            with pytest.raises(Damaged) as found:
+            with pytest.raises(Damaged) as caught:
                 artifact["flow"][rows]
-            assert (found.value.kind, found.value.key) == ("flow", KEY)
-            sent = pickle.loads(pickle.dumps(found.value))
-            assert (sent.kind, sent.key, str(sent)) == ("flow", KEY, str(found.value))
+            assert (caught.value.kind, caught.value.key) == ("flow", KEY)
+            sent = pickle.loads(pickle.dumps(caught.value))
+            assert (sent.kind, sent.key, str(sent)) == ("flow", KEY, str(caught.value))
 
 
 @pytest.mark.parametrize("size", [0, 600, -1])
-def test_damage_found_on_opening_says_which_artifact_it_is(store: Store, size: int) -> None:
+def test_damage_on_opening_identifies_the_artifact(store: Store, size: int) -> None:
     path = file_of(store)
     path.write_bytes(path.read_bytes()[:size])
-    with pytest.raises(Damaged) as found:
+    with pytest.raises(Damaged) as caught:
         store.open("flow", KEY)["flow"][:]
-    assert (found.value.kind, found.value.key) == ("flow", KEY)
+    assert (caught.value.kind, caught.value.key) == ("flow", KEY)
 
 
 @pytest.mark.parametrize("store", ["hdf5"], indirect=True)
-def test_damage_in_what_hdf5_says_of_an_array_is_damage(store: Store) -> None:
+def test_invalid_hdf5_array_attribute_is_damage(store: Store) -> None:
     with h5py.File(file_of(store), "r+") as file:
         file["flow"].attrs["codec"] = 7
-    with store.open("flow", KEY) as artifact, pytest.raises(Damaged) as found:
+    with store.open("flow", KEY) as artifact, pytest.raises(Damaged) as caught:
         artifact["flow"][0]
-    assert (found.value.kind, found.value.key) == ("flow", KEY)
+    assert (caught.value.kind, caught.value.key) == ("flow", KEY)
 
 
 @pytest.mark.parametrize("store", ["hdf5"], indirect=True)
-def test_a_file_that_the_system_cannot_read_is_not_damaged(store: Store) -> None:
-    """A folder takes the place of the file's descriptor, as a network file system may take away a file."""
+def test_os_read_error_is_not_damage(store: Store) -> None:
+    """Replacing the descriptor with a folder's simulates a file that a network file system has lost."""
     with store.open("flow", KEY) as artifact:
         folder = os.open(store.path, os.O_RDONLY)
         os.dup2(folder, artifact.reader._h5.id.get_vfd_handle())  # type: ignore[attr-defined]
@@ -74,16 +74,16 @@ def test_a_file_that_the_system_cannot_read_is_not_damaged(store: Store) -> None
             artifact["flow"][:]
 
 
-def test_an_artifact_under_anothers_name_is_the_one_to_discard(store: Store) -> None:
+def test_misnamed_artifact_is_identified_by_its_file_name(store: Store) -> None:
     path = file_of(store)
     named = path.with_name(path.name.replace("flow", "boxes"))
     path.rename(named)
-    with pytest.raises(Damaged) as found:
+    with pytest.raises(Damaged) as caught:
         read_artifact(named)
-    assert (found.value.kind, found.value.key) == ("boxes", KEY)
+    assert (caught.value.kind, caught.value.key) == ("boxes", KEY)
 
 
-def test_a_discarded_artifact_is_absent_and_another_takes_its_place(store: Store) -> None:
+def test_discarded_artifact_is_absent_and_can_be_replaced(store: Store) -> None:
     path = file_of(store)
     path.write_bytes(b"half")
     moved = store.discard("flow", KEY, "it was cut")
@@ -104,12 +104,12 @@ def test_both_formats_of_an_artifact_are_discarded(store: Store) -> None:
 
 
 def test_two_processes_may_discard_one_artifact_at_once(store: Store) -> None:
-    """Threads stand for processes."""
+    """Threads simulate processes."""
     workers = 8
-    begin = threading.Barrier(workers)
+    barrier = threading.Barrier(workers)
 
     def discard(number: int) -> Path:
-        begin.wait()
+        barrier.wait()
         return store.discard("flow", KEY, f"said {number}")
 
     with ThreadPoolExecutor(workers) as pool:
@@ -120,7 +120,7 @@ def test_two_processes_may_discard_one_artifact_at_once(store: Store) -> None:
             put(store, KEY)
 
 
-def test_what_is_not_there_cannot_be_discarded(store: Store) -> None:
+def test_missing_artifact_cannot_be_discarded(store: Store) -> None:
     with pytest.raises(NotStored, match="to discard"):
         store.discard("boxes", KEY, "never made")
 

@@ -1,4 +1,4 @@
-"""Readers work in worker processes, forked or spawned, also where the parent had the artifact open."""
+"""Readers work in forked and spawned workers, even if the parent has the artifact open."""
 
 import multiprocessing
 from pathlib import Path
@@ -12,7 +12,7 @@ from tests.store.engine.mocks import FORMATS, key_of, put, rows_of
 
 
 def windows(artifact: Artifact, seed: int) -> int:
-    """Read random rows; how many were wrong."""
+    """Read random rows and return how many were wrong."""
     expected = rows_of(artifact.key) / np.float32(64)
     rows = np.random.default_rng(seed).integers(0, len(expected), 40)
     return sum(not np.array_equal(artifact["flow"][row : row + 1], expected[row : row + 1]) for row in rows)
@@ -20,7 +20,7 @@ def windows(artifact: Artifact, seed: int) -> int:
 
 @pytest.mark.parametrize("form", FORMATS)
 @pytest.mark.parametrize("method", ["fork", "spawn"])
-def test_workers_read_right(tmp_path: Path, form: str, method: str) -> None:
+def test_workers_read_correctly(tmp_path: Path, form: str, method: str) -> None:
     store = Store(tmp_path, form, create=True)
     put(store, key_of(1))
     with store.open("flow", key_of(1)) as artifact:
@@ -31,13 +31,13 @@ def test_workers_read_right(tmp_path: Path, form: str, method: str) -> None:
 
 
 @pytest.mark.parametrize("form", FORMATS)
-def test_an_open_artifact_inherited_by_fork_is_opened_anew(tmp_path: Path, form: str) -> None:
+def test_artifact_inherited_by_fork_is_reopened(tmp_path: Path, form: str) -> None:
     store = Store(tmp_path, form, create=True)
     put(store, key_of(1))
     with store.open("flow", key_of(1)) as artifact:
         windows(artifact, 0)
         context = multiprocessing.get_context("fork")
-        # Inherited with the process, not sent to it: the children share the parent's open file.
+        # Inherited rather than pickled, so the children share the parent's open file.
         children = [context.Process(target=_exit_with, args=(artifact, seed)) for seed in range(4)]
         for child in children:
             child.start()

@@ -1,4 +1,4 @@
-"""Artifacts to test with, in both formats."""
+"""Sample artifacts in both formats."""
 
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
@@ -21,7 +21,7 @@ def form(request: pytest.FixtureRequest) -> str:
 
 @pytest.fixture
 def write(tmp_path: Path, form: str) -> Write:
-    """Writes an artifact of given arrays and returns its path; `fill` may do more with the writer."""
+    """A function that writes arrays to an artifact and returns its path; `fill` receives the writer."""
 
     def write(
         arrays: Sequence[tuple[ArraySpec, np.ndarray]] = (),
@@ -56,7 +56,7 @@ def flow_spec() -> ArraySpec:
 
 @pytest.fixture(scope="session")
 def flow() -> np.ndarray:
-    """float32 (12, 2, 24, 32): a smooth field that turns, with some noise."""
+    """float32 (12, 2, 24, 32): a smooth rotating field with some noise."""
     t, c, y, x = np.meshgrid(np.arange(12), np.arange(2), np.arange(24), np.arange(32), indexing="ij")
     noise = np.random.default_rng(0).normal(0, 0.05, t.shape)
     return (3 * np.sin(x / 9 + t / 3 + c) * np.cos(y / 7) + noise).astype(np.float32)
@@ -64,5 +64,5 @@ def flow() -> np.ndarray:
 
 @pytest.fixture
 def sound(write: Write, flow_spec: ArraySpec, flow: np.ndarray) -> Path:
-    """A sound artifact: flow, and a vector."""
+    """An intact artifact with flow and a vector."""
     return write([(flow_spec, flow), (ArraySpec("seconds", "float64", (), 5, ("frame",), "s"), np.arange(12) / 25)])

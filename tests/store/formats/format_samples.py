@@ -1,4 +1,4 @@
-"""What the tests of the file formats write."""
+"""Shared data and helpers for the file format tests."""
 
 import hashlib
 import zipfile
@@ -29,8 +29,8 @@ def flip_byte(path: Path, offset: int, mask: int = 0x10) -> None:
         file.write(bytes([old ^ mask]))
 
 
-def chunk_place(path: Path, array: str, row: int) -> int:
-    """A byte in the middle of the chunk that holds a row."""
+def chunk_offset(path: Path, array: str, row: int) -> int:
+    """Return the offset of a byte in the middle of the chunk that holds a row."""
     if path.suffix == ".h5":
         with h5py.File(path) as file:
             chunks = [file[array].id.get_chunk_info(i) for i in range(file[array].id.get_num_chunks())]

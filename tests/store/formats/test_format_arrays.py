@@ -1,4 +1,4 @@
-"""What an array may be, how its values become stored ones, and how it is cut into chunks."""
+"""Array specs: validation, conversion to stored values, and chunking."""
 
 from typing import Any
 
@@ -38,7 +38,7 @@ def spec(**fields: Any) -> ArraySpec:
         ({"dtype": "uint8", "codec": "pcodec"}, "does not support 8-bit"),
     ],
 )
-def test_an_array_that_cannot_be_is_refused(fields: dict[str, Any], complaint: str) -> None:
+def test_invalid_array_spec_is_rejected(fields: dict[str, Any], complaint: str) -> None:
     with pytest.raises(StoreError, match=complaint):
         spec(**fields)
 
@@ -51,7 +51,7 @@ def test_fixed_point_is_off_by_half_a_step_at_most(value: float) -> None:
 
 
 @given(st.integers(-32768, 32767), st.sampled_from([1 / 64, 0.1, 1.0, 3.7]), st.sampled_from([0.0, -2.5]))
-def test_fixed_point_values_stay_when_stored_again(stored: int, scale: float, offset: float) -> None:
+def test_fixed_point_values_round_trip(stored: int, scale: float, offset: float) -> None:
     scaled = spec(dtype="int16", scale_factor=scale, add_offset=offset, fill_value=-32768)
     once = np.array([stored], np.int16)
     assert to_stored(scaled, to_physical(scaled, once), ValueStatistics()) == once
@@ -70,7 +70,7 @@ def test_fixed_point_values_stay_when_stored_again(stored: int, scale: float, of
         (-np.inf, -32768, 0, 1),
     ],
 )
-def test_what_does_not_fit_is_clipped_and_counted(value: float, stored: int, clipped: int, non_finite: int) -> None:
+def test_out_of_range_values_are_clipped_and_counted(value: float, stored: int, clipped: int, non_finite: int) -> None:
     quality = ValueStatistics()
     assert to_stored(spec(**FLOW), np.array([value], np.float32), quality).tolist() == [stored]
     assert (quality.clipped, quality.non_finite) == (clipped, non_finite)
@@ -97,12 +97,12 @@ def test_nan_needs_a_fill_value() -> None:
         ("int32", np.array([2**40]), "do not fit"),
     ],
 )
-def test_rows_that_would_lose_values_are_refused(dtype: str, rows: np.ndarray, complaint: str) -> None:
+def test_lossy_rows_are_rejected(dtype: str, rows: np.ndarray, complaint: str) -> None:
     with pytest.raises(StoreError, match=complaint):
         to_stored(spec(dtype=dtype), rows, ValueStatistics())
 
 
-def test_ranges_and_counts_are_of_physical_finite_values() -> None:
+def test_statistics_cover_finite_physical_values() -> None:
     flow, floats = ValueStatistics(), ValueStatistics()
     to_stored(spec(**FLOW), np.array([-1.5, np.nan, 2.25]), flow)
     to_stored(spec(), np.array([7, -np.inf, np.nan, -3], np.float32), floats)

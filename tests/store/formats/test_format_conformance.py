@@ -1,4 +1,4 @@
-"""What both file formats must do alike."""
+"""Behaviour that both file formats must share."""
 
 import io
 import tempfile
@@ -18,13 +18,13 @@ from features.store.table import TableWriter
 from features.store.verify import verify_artifact
 from tests.store.formats.format_samples import HEADER, KEY, Write
 
-# pcodec and blosc warm up, and HDF5 files take milliseconds to make: deadlines would only measure the machine.
+# No deadlines: with pcodec and blosc warm-up and slow HDF5 file creation, they would only measure the machine.
 SETTINGS = settings(max_examples=40)
 
 
 @st.composite
-def pieces(draw: st.DrawFn) -> tuple[ArraySpec, list[np.ndarray]]:
-    """An array of any type and shape, in pieces of any length."""
+def split_arrays(draw: st.DrawFn) -> tuple[ArraySpec, list[np.ndarray]]:
+    """Draw an array of any dtype and shape, split into parts of any length."""
     dtype = draw(st.sampled_from(DTYPES))
     row_shape = draw(hnp.array_shapes(min_dims=0, max_dims=3, min_side=1, max_side=4))
     codecs = ["default", "portable", "zstd"] + ["pcodec"] * (np.dtype(dtype).itemsize > 1)
@@ -35,8 +35,8 @@ def pieces(draw: st.DrawFn) -> tuple[ArraySpec, list[np.ndarray]]:
 
 @pytest.mark.parametrize("form", SUFFIXES)
 @SETTINGS
-@given(pieces())
-def test_what_is_read_is_what_was_written(form: str, given: tuple[ArraySpec, list[np.ndarray]]) -> None:
+@given(split_arrays())
+def test_arrays_round_trip(form: str, given: tuple[ArraySpec, list[np.ndarray]]) -> None:
     spec, parts = given
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder) / f"{KEY}.any{SUFFIXES[form]}"
@@ -46,11 +46,11 @@ def test_what_is_read_is_what_was_written(form: str, given: tuple[ArraySpec, lis
             for part in parts:
                 writer.append("a", part)
             writer.close()
-        whole = np.concatenate([np.empty((0, *spec.row_shape), spec.dtype), *parts])
+        expected = np.concatenate([np.empty((0, *spec.row_shape), spec.dtype), *parts])
         with read_artifact(path) as artifact:
-            found = artifact["a"][:]
-            assert found.dtype == whole.dtype
-            np.testing.assert_array_equal(found, whole)
+            actual = artifact["a"][:]
+            assert actual.dtype == expected.dtype
+            np.testing.assert_array_equal(actual, expected)
             assert artifact["a"].spec.dtype == spec.dtype
         assert verify_artifact(path) == []
 
@@ -58,7 +58,7 @@ def test_what_is_read_is_what_was_written(form: str, given: tuple[ArraySpec, lis
 @pytest.mark.parametrize("form", SUFFIXES)
 @SETTINGS
 @given(hnp.arrays("int16", (9, 2, 7, 5)))
-def test_any_16_bit_numbers_survive_the_filters_for_flow(form: str, flow: np.ndarray) -> None:
+def test_any_int16_values_survive_the_flow_filters(form: str, flow: np.ndarray) -> None:
     spec = ArraySpec("flow", "int16", (2, 7, 5), scale_factor=1 / 64, fill_value=-32768)
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder) / f"{KEY}.flow{SUFFIXES[form]}"
@@ -83,7 +83,7 @@ def test_several_threads_write_the_same_bytes() -> None:
             block = rows[start : start + 8].copy()
             writer.append("a", block)
             writer.append("b", block.astype(np.int16))
-            block[:] = 0  # as a decoder that uses its memory again
+            block[:] = 0  # like a decoder that reuses its buffer
         writer.close()
         files.append(file.getvalue())
     assert files[0] == files[1]
@@ -110,7 +110,7 @@ def test_integers_of_a_scaled_array_are_taken_as_stored(write: Write, flow_spec:
         assert (artifact["flow"][:] == 10.0).all()
 
 
-def test_no_number_reads_as_nan_and_is_counted(write: Write, flow_spec: ArraySpec) -> None:
+def test_nan_is_preserved_and_counted(write: Write, flow_spec: ArraySpec) -> None:
     rows = np.zeros((2, 2, 24, 32), np.float32)
     rows[1, 0, 5, 5], rows[1, 1, 5, 5] = np.nan, 1000.0
     with read_artifact(write([(flow_spec, rows)])) as artifact:
@@ -144,7 +144,7 @@ def test_a_row_above_16_megabytes_is_split_and_reads_as_one(write: Write) -> Non
     assert verify_artifact(path) == []
 
 
-def test_arrays_may_be_appended_in_turn(write: Write) -> None:
+def test_appends_to_different_arrays_may_be_interleaved(write: Write) -> None:
     a, b = ArraySpec("a", "int32", (2,), 4), ArraySpec("b", "float64", (), 3)
 
     def fill(writer: ArtifactWriter) -> None:
@@ -160,7 +160,7 @@ def test_arrays_may_be_appended_in_turn(write: Write) -> None:
         assert artifact.names == ("a", "b")
 
 
-def test_what_was_appended_may_be_changed_afterwards(write: Write) -> None:
+def test_caller_may_modify_rows_after_appending(write: Write) -> None:
     rows = np.zeros((3, 2), np.int32)
 
     def fill(writer: ArtifactWriter) -> None:
@@ -172,7 +172,7 @@ def test_what_was_appended_may_be_changed_afterwards(write: Write) -> None:
         assert not artifact["a"][:].any()
 
 
-def test_metadata_says_everything(sound: Path) -> None:
+def test_metadata_is_complete(sound: Path) -> None:
     with read_artifact(sound) as artifact:
         meta = artifact.meta
         assert {name: meta[name] for name in HEADER} == HEADER
@@ -191,7 +191,7 @@ def test_notes_become_statistics(write: Write) -> None:
 
 
 @pytest.mark.parametrize("facts", [{"loss": float("nan")}, {"what": object()}, {"arrays": {}}])
-def test_notes_that_json_does_not_have_are_refused(facts: dict[str, object]) -> None:
+def test_notes_that_are_not_json_or_use_a_reserved_name_are_rejected(facts: dict[str, object]) -> None:
     writer = open_writer(io.BytesIO(), "zarr", KEY, "model", {})
     with pytest.raises(StoreError, match=next(iter(facts))):
         writer.note(**facts)
@@ -270,13 +270,13 @@ def test_a_table_without_any_row_keeps_its_frames(write: Write) -> None:
         assert artifact.table("boxes").values.shape == (0, 2)
 
 
-def test_rows_of_another_width_are_no_table_rows(form: str) -> None:
+def test_table_rows_of_the_wrong_width_are_rejected(form: str) -> None:
     table = TableWriter(open_writer(io.BytesIO(), form, KEY, "boxes", {}), "boxes", ("x", "y"))
     with pytest.raises(StoreError, match=r"expected rows of shape \(k, 2\)"):
         table.frame(np.zeros((1, 3)))
 
 
-def test_an_unknown_array_is_named_with_those_there_are(sound: Path) -> None:
+def test_unknown_array_error_lists_the_available_ones(sound: Path) -> None:
     with read_artifact(sound) as artifact, pytest.raises(KeyError, match="available: flow, seconds"):
         artifact["masks"]
 
@@ -288,12 +288,12 @@ def test_a_closed_artifact_is_not_read(sound: Path) -> None:
         array[0]
 
 
-def test_a_file_that_is_not_there_is_a_missing_file(tmp_path: Path, form: str) -> None:
+def test_missing_file_raises_file_not_found(tmp_path: Path, form: str) -> None:
     with pytest.raises(FileNotFoundError):
         read_artifact(tmp_path / f"absent{SUFFIXES[form]}")
 
 
-def test_other_files_are_no_artifacts(tmp_path: Path, form: str) -> None:
+def test_other_files_are_not_artifacts(tmp_path: Path, form: str) -> None:
     path = tmp_path / f"text{SUFFIXES[form]}"
     path.write_text("not an artifact" * 100)
     with pytest.raises(Damaged, match=path.name):
@@ -315,7 +315,7 @@ def test_an_unfinished_artifact_is_not_read(tmp_path: Path, form: str, flow_spec
         read_artifact(path)
 
 
-def test_a_later_format_is_refused_by_its_number(
+def test_later_format_version_is_rejected(
     write: Write, flow_spec: ArraySpec, flow: np.ndarray, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("features.store.artifact.FORMAT_VERSION", 2)

@@ -1,4 +1,4 @@
-"""`check` finds every kind of damage, says where it is, and cries no wolf."""
+"""`verify_artifact` detects and locates every kind of damage, without false positives."""
 
 import hashlib
 import json
@@ -18,23 +18,23 @@ from features.store.arrays import DTYPES, ArraySpec
 from features.store.checksums import USER_BLOCK_SIZE, format_seal, format_user_block, hash_file_range
 from features.store.verify import DEPTHS, Depth, verify_artifact
 from features.store.zipped import ZipWriter
-from tests.store.formats.format_samples import KEY, Write, chunk_place, flip_byte
+from tests.store.formats.format_samples import KEY, Write, chunk_offset, flip_byte
 
 TRIALS = 100
 
 
-def test_a_sound_artifact_has_no_findings(sound: Path) -> None:
+def test_intact_artifact_has_no_findings(sound: Path) -> None:
     assert [verify_artifact(sound, depth) for depth in DEPTHS] == [[], [], []]
 
 
 def test_every_flipped_bit_is_found(sound: Path) -> None:
     rng = np.random.default_rng(1)
     whole = sound.read_bytes()
-    # Half of them in what is not chunks: headers, directories, metadata.
-    places = np.concatenate([rng.integers(0, len(whole), TRIALS // 2), *edges(len(whole), TRIALS // 4, rng)])
-    for place in places.tolist():
-        flip_byte(sound, place, 1 << int(rng.integers(8)))
-        assert verify_artifact(sound), f"byte {place} of {len(whole)}"
+    # Half of the offsets are outside the chunks: in headers, directories and metadata.
+    offsets = np.concatenate([rng.integers(0, len(whole), TRIALS // 2), *edges(len(whole), TRIALS // 4, rng)])
+    for offset in offsets.tolist():
+        flip_byte(sound, offset, 1 << int(rng.integers(8)))
+        assert verify_artifact(sound), f"byte {offset} of {len(whole)}"
         sound.write_bytes(whole)
 
 
@@ -57,8 +57,8 @@ def test_bytes_after_the_end_are_found(sound: Path) -> None:
     assert verify_artifact(sound)
 
 
-def test_a_flipped_bit_is_found_where_it_is(sound: Path) -> None:
-    flip_byte(sound, chunk_place(sound, "flow", 5))
+def test_flipped_bit_is_located(sound: Path) -> None:
+    flip_byte(sound, chunk_offset(sound, "flow", 5))
     findings = verify_artifact(sound)
     assert [finding.where for finding in findings] == ["seal", "flow, rows 0 to 11"]
     assert all(str(finding).startswith(f"{sound}: ") and "\n" not in str(finding) for finding in findings)
@@ -66,24 +66,24 @@ def test_a_flipped_bit_is_found_where_it_is(sound: Path) -> None:
 
 @pytest.fixture
 def many_blocks(write: Write, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """80 rows of 4 kB, 8 under each leaf; row 10 is damaged."""
+    """80 rows of 4 kB, 8 per checksum block; row 10 is damaged."""
     monkeypatch.setattr("features.store.checksums._BLOCK_BYTES", 8 * 4096)
     rows = np.tile(np.arange(80, dtype=np.int32)[:, None], (1, 1024))
     path = write([(ArraySpec("a", "int32", (1024,), 1), rows)])
-    flip_byte(path, chunk_place(path, "a", 10))
+    flip_byte(path, chunk_offset(path, "a", 10))
     return path
 
 
-def test_the_damaged_one_of_many_blocks_is_named(many_blocks: Path) -> None:
-    for depth, share in (("everything", 0.0), ("share", 1.0)):
-        found = [finding.where for finding in verify_artifact(many_blocks, depth, share)]  # type: ignore[arg-type]
-        assert [where for where in found if where != "seal"] == ["a, rows 8 to 15"]
+def test_damaged_block_is_identified(many_blocks: Path) -> None:
+    for depth, fraction in (("everything", 0.0), ("share", 1.0)):
+        locations = [finding.where for finding in verify_artifact(many_blocks, depth, fraction)]  # type: ignore[arg-type]
+        assert [where for where in locations if where != "seal"] == ["a, rows 8 to 15"]
 
 
 @pytest.mark.parametrize("form", ["zarr"])
-def test_a_share_reads_only_a_share(many_blocks: Path) -> None:
-    found = [bool(verify_artifact(many_blocks, "share", share=0.3)) for _ in range(40)]
-    assert 1 <= sum(found) <= 30, "about three times in ten"
+def test_sampled_check_reads_only_a_fraction(many_blocks: Path) -> None:
+    detected = [bool(verify_artifact(many_blocks, "share", share=0.3)) for _ in range(40)]
+    assert 1 <= sum(detected) <= 30, "about three times in ten"
     assert verify_artifact(many_blocks, "structure") == []
 
 
@@ -94,20 +94,20 @@ def test_the_seal_of_hdf5_is_checked_at_every_depth(many_blocks: Path) -> None:
 
 @pytest.mark.parametrize("form", ["hdf5"])
 @pytest.mark.parametrize(
-    ("mishap", "said"), [(lambda *_: time.sleep(60), "hangs"), (lambda *_: os._exit(11), "crashes")]
+    ("mishap", "message"), [(lambda *_: time.sleep(60), "hangs"), (lambda *_: os._exit(11), "crashes")]
 )
 def test_hdf5_may_hang_or_crash_on_a_damaged_file(
-    many_blocks: Path, monkeypatch: pytest.MonkeyPatch, mishap: Callable[..., None], said: str
+    many_blocks: Path, monkeypatch: pytest.MonkeyPatch, mishap: Callable[..., None], message: str
 ) -> None:
     monkeypatch.setattr("features.store.verify._inspect", mishap)
     monkeypatch.setattr("features.store.verify._SECONDS", 0.5)
     findings = verify_artifact(many_blocks)
     assert [finding.where for finding in findings] == ["seal", "file"]
-    assert said in findings[1].what
+    assert message in findings[1].what
 
 
 def reseal(path: Path) -> None:
-    """A seal that fits, as if the damage had been committed."""
+    """Write a matching seal, as if the damage had been committed."""
     with path.open("r+b") as file:
         block = format_user_block(hash_file_range(file, USER_BLOCK_SIZE))
         file.seek(0)
@@ -115,7 +115,7 @@ def reseal(path: Path) -> None:
 
 
 def rewrite_zip(path: Path, change: Callable[[dict[str, bytes]], None]) -> None:
-    """The same archive with other entries, sealed."""
+    """Rewrite the archive with changed entries and a matching seal."""
     with zipfile.ZipFile(path) as archive:
         entries = {name: archive.read(name) for name in archive.namelist()}
     change(entries)
@@ -127,7 +127,7 @@ def rewrite_zip(path: Path, change: Callable[[dict[str, bytes]], None]) -> None:
 
 
 @pytest.mark.parametrize("form", ["zarr"])
-def test_every_dropped_entry_is_found_even_under_a_fitting_seal(sound: Path) -> None:
+def test_every_dropped_entry_is_found_despite_a_matching_seal(sound: Path) -> None:
     whole = sound.read_bytes()
     with zipfile.ZipFile(sound) as archive:
         names = archive.namelist()
@@ -149,14 +149,14 @@ def test_every_dropped_entry_is_found_even_under_a_fitting_seal(sound: Path) -> 
     ],
     ids=["two chunks of the same content", "an empty chunk", "a stranger", "broken metadata"],
 )
-def test_changed_entries_are_found_even_under_a_fitting_seal(sound: Path, change: Any) -> None:
+def test_changed_entries_are_found_despite_a_matching_seal(sound: Path, change: Any) -> None:
     rewrite_zip(sound, change)
     assert verify_artifact(sound)
 
 
 @pytest.mark.parametrize("form", ["hdf5"])
-def test_a_hole_is_found_even_under_a_fitting_seal(sound: Path) -> None:
-    # A longer data set has chunks that were never written, and HDF5 reads those as fill values.
+def test_unwritten_chunk_is_found_despite_a_matching_seal(sound: Path) -> None:
+    # HDF5 reads chunks that were never written as fill values.
     with h5py.File(sound, "r+") as file:
         rows = file["flow"][:]
         attributes = dict(file["flow"].attrs)
@@ -174,7 +174,7 @@ def test_a_hole_is_found_even_under_a_fitting_seal(sound: Path) -> None:
 
 @pytest.mark.parametrize("form", ["hdf5"])
 @pytest.mark.parametrize(("name", "value"), [("scale_factor", 0.5), ("units", "m"), ("codec", "zip"), ("columns", "x")])
-def test_changed_attributes_are_found_even_under_a_fitting_seal(sound: Path, name: str, value: object) -> None:
+def test_changed_attributes_are_found_despite_a_matching_seal(sound: Path, name: str, value: object) -> None:
     with h5py.File(sound, "r+") as file:
         file["flow"].attrs[name] = value
     reseal(sound)
@@ -196,33 +196,33 @@ def test_swapped_files_are_found(write: Write, flow_spec: ArraySpec, flow: np.nd
         assert "does not match its name" in findings[0].what
 
 
-def test_an_artifact_under_a_free_name_is_sound(sound: Path) -> None:
+def test_artifact_under_an_arbitrary_name_is_intact(sound: Path) -> None:
     copy = sound.with_name(f"copy{''.join(sound.suffixes[1:])}")
     shutil.copy(sound, copy)
     assert verify_artifact(copy) == []
 
 
-def test_a_missing_file_is_no_finding(tmp_path: Path, form: str) -> None:
+def test_missing_file_raises_instead_of_giving_a_finding(tmp_path: Path, form: str) -> None:
     for depth in DEPTHS:
         with pytest.raises(FileNotFoundError):
             verify_artifact(tmp_path / "absent.h5", depth)
 
 
-def test_an_unknown_depth_is_refused(sound: Path) -> None:
+def test_unknown_depth_is_rejected(sound: Path) -> None:
     with pytest.raises(ValueError, match="'all' is not one of structure, share, everything"):
         verify_artifact(sound, "all")  # type: ignore[arg-type]
 
 
 def random_arrays(rng: np.random.Generator) -> list[tuple[ArraySpec, np.ndarray]]:
-    found = []
+    arrays = []
     for number in range(rng.integers(1, 4)):
         dtype = str(rng.choice(DTYPES))
         row_shape = tuple(rng.integers(1, 9, rng.integers(0, 4)).tolist())
         scaled = {"scale_factor": 1 / 64} if np.dtype(dtype).kind == "i" and rng.random() < 0.5 else {}
         spec = ArraySpec(f"a{number}", dtype, row_shape, int(rng.integers(1, 20)), **scaled)
         rows = rng.normal(0, 30, (int(rng.integers(0, 40)), *row_shape))
-        found.append((spec, np.abs(rows).astype(dtype)))
-    return found
+        arrays.append((spec, np.abs(rows).astype(dtype)))
+    return arrays
 
 
 def false_alarms(write: Write, count: int) -> list[object]:
@@ -235,16 +235,16 @@ def false_alarms(write: Write, count: int) -> list[object]:
     ]
 
 
-def test_50_sound_artifacts_raise_no_alarm(write: Write) -> None:
+def test_no_false_positives_on_50_intact_artifacts(write: Write) -> None:
     assert false_alarms(write, 50) == []
 
 
 @pytest.mark.slow
-def test_1000_sound_artifacts_raise_no_alarm(write: Write) -> None:
+def test_no_false_positives_on_1000_intact_artifacts(write: Write) -> None:
     assert false_alarms(write, 1000) == []
 
 
-def test_the_zip_seal_is_the_digest_of_all_before_it(write: Write, flow_spec: ArraySpec, flow: np.ndarray) -> None:
+def test_zip_seal_is_the_digest_of_all_preceding_bytes(write: Write, flow_spec: ArraySpec, flow: np.ndarray) -> None:
     whole = write([(flow_spec, flow)], form="zarr").read_bytes()
     assert whole[-71:] == format_seal(hashlib.sha256(whole[:-71]))
     with zipfile.ZipFile(write([(flow_spec, flow)], form="zarr")) as archive:

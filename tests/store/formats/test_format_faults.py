@@ -1,4 +1,4 @@
-"""A disk that fails while an artifact is written: the error comes out, and HDF5 does not take the process with it."""
+"""Disk failures during a write: the error propagates, and HDF5 does not crash the process."""
 
 import gc
 import io
@@ -15,7 +15,7 @@ from tests.store.formats.format_samples import KEY
 
 
 class Failing(io.BytesIO):
-    """Fails at the n-th write and ever after; `kind` is what it raises."""
+    """A file that raises `kind` from the n-th write on."""
 
     def __init__(self, after: int, kind: type[BaseException] = OSError) -> None:
         super().__init__()
@@ -45,7 +45,7 @@ def count_writes(form: str) -> int:
     return 10**9 - file.left
 
 
-def test_a_failure_of_any_write_comes_out(form: str) -> None:
+def test_failure_of_any_write_propagates(form: str) -> None:
     total = count_writes(form)
     assert total > 40
     for after in range(total):
@@ -67,14 +67,14 @@ print(len(kept))
 """
 
 
-def test_a_process_ends_well_with_writers_that_a_full_disk_stopped() -> None:
-    """HDF5 closes their files when the process ends; it did so after Python had gone, and crashed."""
-    ended = subprocess.run([sys.executable, "-c", LEFT_OPEN], capture_output=True, text=True, timeout=300, check=False)
-    assert (ended.returncode, ended.stderr) == (0, "")
-    assert int(ended.stdout) > 80
+def test_process_exits_cleanly_with_writers_stopped_by_a_full_disk() -> None:
+    """HDF5 closes their files at exit, and crashes if that happens after Python has shut down."""
+    result = subprocess.run([sys.executable, "-c", LEFT_OPEN], capture_output=True, text=True, timeout=300, check=False)
+    assert (result.returncode, result.stderr) == (0, "")
+    assert int(result.stdout) > 80
 
 
-def test_an_interrupt_inside_a_write_comes_out(form: str) -> None:
+def test_interrupt_inside_a_write_propagates(form: str) -> None:
     for after in (3, 25):
         with pytest.raises(KeyboardInterrupt):
             write_artifact(Failing(after, KeyboardInterrupt), form)

@@ -1,4 +1,4 @@
-"""Other people's software opens the files: zarr-python, Python's zipfile, plain h5py."""
+"""Third-party software opens the files: zarr-python, Python's zipfile and plain h5py."""
 
 import hashlib
 import json
@@ -19,7 +19,7 @@ from features.store.arrays import ArraySpec
 from features.store.artifact import read_artifact
 from tests.store.formats.format_samples import KEY, Write
 
-# zarr-python says of pcodec that other implementations may not have it; docs/reference/store-format.md says so too.
+# zarr-python warns that other implementations may lack pcodec; docs/reference/store-format.md notes this too.
 pytestmark = pytest.mark.filterwarnings("ignore:Numcodecs codecs are not in the Zarr version 3")
 
 
@@ -56,7 +56,7 @@ def test_zarr_python_reads_a_split_row(write: Write) -> None:
 
 
 @pytest.mark.parametrize("form", ["zarr"])
-def test_zipfile_finds_a_sound_archive_in_its_fixed_order(sound: Path) -> None:
+def test_zipfile_finds_a_valid_archive_in_its_fixed_order(sound: Path) -> None:
     with zipfile.ZipFile(sound) as archive:
         assert archive.testzip() is None
         names = archive.namelist()
@@ -88,8 +88,8 @@ def test_only_filters_of_plain_hdf5_are_used(write: Write) -> None:
         (ArraySpec("bytes", "uint8", (40, 50)), rng.integers(0, 9, narrow.shape)),
     ]
     with h5py.File(write(arrays)) as file:
-        found = {spec.name: file[spec.name] for spec, _ in arrays}
-        used = {name: (array.scaleoffset, array.shuffle, array.compression) for name, array in found.items()}
+        datasets = {spec.name: file[spec.name] for spec, _ in arrays}
+        used = {name: (array.scaleoffset, array.shuffle, array.compression) for name, array in datasets.items()}
     assert used == {
         "narrow": (0, False, "gzip"),
         "spiky": (None, True, "gzip"),
@@ -105,12 +105,12 @@ def test_reading_needs_no_package_of_the_pipeline(sound: Path) -> None:
         f"with read_artifact({str(sound)!r}) as artifact: print(artifact['flow'][0].shape)\n"
         f"print([name for name in {heavy} if name in sys.modules])"
     )
-    answer = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
-    assert answer.stdout.split("\n")[:2] == ["(2, 24, 32)", "[]"]
+    result = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
+    assert result.stdout.split("\n")[:2] == ["(2, 24, 32)", "[]"]
 
 
 @pytest.mark.parametrize("form", ["zarr"])
-def test_zarr_python_counts_as_many_chunks_as_there_are(sound: Path) -> None:
+def test_zarr_python_finds_all_chunks_initialised(sound: Path) -> None:
     with read_artifact(sound) as artifact, ZipStore(sound, mode="r") as store:
         group = zarr.open_group(store, mode="r")
         for name in artifact.names:
@@ -118,8 +118,8 @@ def test_zarr_python_counts_as_many_chunks_as_there_are(sound: Path) -> None:
             assert group[name].nchunks_initialized == group[name].nchunks
 
 
-def test_a_reader_can_be_built_from_the_page(project: Path) -> None:
-    """docs/reference/store-format.md in forty lines, with nothing of this package: seal, chunks, leaves, digests."""
+def test_reader_can_be_built_from_the_specification(project: Path) -> None:
+    """Implements docs/reference/store-format.md without this package: seal, chunks, leaves, digests."""
     path = project / "tests/golden/store/v1-portable.zarr.zip"
     whole = path.read_bytes()
     assert whole[-71:] == b"sha256:" + hashlib.sha256(whole[:-71]).hexdigest().encode()

@@ -17,10 +17,10 @@ SAMPLES = sorted([*GOLDEN.glob("v*.zarr.zip"), *GOLDEN.glob("v*.h5")])
 @pytest.fixture(scope="module")
 def make() -> ModuleType:
     """The script that wrote the samples."""
-    found = importlib.util.spec_from_file_location("make", GOLDEN / "make.py")
-    assert found is not None and found.loader is not None
-    module = importlib.util.module_from_spec(found)
-    found.loader.exec_module(module)
+    spec = importlib.util.spec_from_file_location("make", GOLDEN / "make.py")
+    assert spec is not None and spec.loader is not None
+    module = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(module)
     return module
 
 
@@ -35,9 +35,9 @@ def test_every_version_has_samples_in_both_formats() -> None:
 def test_a_stored_sample_reads_as_it_was_written(sample: Path, make: ModuleType) -> None:
     with read_artifact(sample) as artifact:
         for name, expected in make.values().items():
-            found = artifact.raw(name)[:]
-            assert found.dtype == expected.dtype
-            np.testing.assert_array_equal(found, expected)
+            actual = artifact.raw(name)[:]
+            assert actual.dtype == expected.dtype
+            np.testing.assert_array_equal(actual, expected)
         assert np.isnan(artifact["flow"][2, 1, 3, 4])
         assert artifact["flow"][1, 0, 0, 0] == (37 - 200) / 64
         assert artifact.table("boxes").frame(3).tolist() == [[3, 0.75], [4, 1.0], [5, 1.25]]

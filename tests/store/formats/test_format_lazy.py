@@ -1,4 +1,4 @@
-"""Lazy arrays: indexed like numpy's, and only the chunks that are needed are read."""
+"""Lazy arrays are indexed like NumPy arrays and read only the chunks that they need."""
 
 from pathlib import Path
 from typing import Any
@@ -13,7 +13,7 @@ from features.errors import Damaged
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact, read_artifact
 from features.store.ranges import LocalRanges, merge_spans
-from tests.store.formats.format_samples import KEY, Write, chunk_place, flip_byte
+from tests.store.formats.format_samples import KEY, Write, chunk_offset, flip_byte
 
 SHAPE = (11, 5, 7)
 UNTIMED = [HealthCheck.function_scoped_fixture, HealthCheck.too_slow]
@@ -31,25 +31,27 @@ def artifact(write: Write, values: np.ndarray) -> Artifact:
 
 @settings(max_examples=150, suppress_health_check=UNTIMED)
 @given(index=hnp.basic_indices(SHAPE, allow_newaxis=False))
-def test_basic_indexing_is_numpys(artifact: Artifact, values: np.ndarray, index: Any) -> None:
+def test_basic_indexing_matches_numpy(artifact: Artifact, values: np.ndarray, index: Any) -> None:
     np.testing.assert_array_equal(artifact["a"][index], values[index])
 
 
 @settings(max_examples=100, suppress_health_check=UNTIMED)
 @given(rows=st.lists(st.integers(-11, 10), max_size=15), column=st.integers(-5, 4))
-def test_a_list_of_rows_is_numpys(artifact: Artifact, values: np.ndarray, rows: list[int], column: int) -> None:
+def test_integer_array_indexing_matches_numpy(
+    artifact: Artifact, values: np.ndarray, rows: list[int], column: int
+) -> None:
     where = np.array(rows, np.int64)
     np.testing.assert_array_equal(artifact["a"][where], values[where])
     np.testing.assert_array_equal(artifact["a"][where, column, 1:4], values[where, column, 1:4])
 
 
-def test_a_mask_of_rows_is_numpys(artifact: Artifact, values: np.ndarray) -> None:
+def test_boolean_mask_indexing_matches_numpy(artifact: Artifact, values: np.ndarray) -> None:
     mask = np.arange(11) % 4 == 1
     np.testing.assert_array_equal(artifact["a"][mask], values[mask])
 
 
 @pytest.mark.parametrize("index", [11, -12, (0, 5), (0, 0, 0, 0), [11], [[0]], [0.5], (0, [1]), (..., 0, ...), "a"])
-def test_what_does_not_fit_is_an_index_error(artifact: Artifact, index: Any) -> None:
+def test_invalid_index_raises_index_error(artifact: Artifact, index: Any) -> None:
     with pytest.raises(IndexError):
         artifact["a"][index]
 
@@ -61,8 +63,8 @@ def test_it_behaves_like_a_sequence_and_an_array(artifact: Artifact, values: np.
     np.testing.assert_array_equal(np.stack(list(array)), values)
 
 
-def test_a_damaged_chunk_harms_only_those_who_read_it(sound: Path, flow: np.ndarray) -> None:
-    flip_byte(sound, chunk_place(sound, "flow", 7))
+def test_damaged_chunk_affects_only_reads_that_include_it(sound: Path, flow: np.ndarray) -> None:
+    flip_byte(sound, chunk_offset(sound, "flow", 7))
     with read_artifact(sound) as artifact:
         array = artifact["flow"]
         assert array[:7].shape[0] == 7
@@ -78,11 +80,11 @@ def test_a_window_costs_one_read_of_its_own_bytes(write: Write, monkeypatch: pyt
     spec = ArraySpec("noise", "uint8", (300, 300), 1)
     rows = np.random.default_rng(0).integers(0, 256, (20, 300, 300), np.uint8)
     reads: list[tuple[int, int]] = []
-    plain = LocalRanges.read
+    real_read = LocalRanges.read
 
     def counted(self: LocalRanges, start: int, stop: int) -> bytes:
         reads.append((start, stop))
-        return plain(self, start, stop)
+        return real_read(self, start, stop)
 
     monkeypatch.setattr(LocalRanges, "read", counted)
     with read_artifact(write([(spec, rows)])) as artifact:
@@ -104,5 +106,5 @@ def test_a_window_costs_one_read_of_its_own_bytes(write: Write, monkeypatch: pyt
         ([(0, 30), (5, 10), (31, 32)], [(0, 32)]),
     ],
 )
-def test_near_ranges_are_read_as_one(spans: list[tuple[int, int]], expected: list[tuple[int, int]]) -> None:
+def test_nearby_ranges_are_merged(spans: list[tuple[int, int]], expected: list[tuple[int, int]]) -> None:
     assert merge_spans(spans, gap=10) == expected

@@ -1,4 +1,4 @@
-"""Artifacts in worker processes: forked ones do not share a handle, spawned ones get an address."""
+"""Artifacts in worker processes: forked ones do not share a handle, and spawned ones reopen by path."""
 
 import multiprocessing
 import operator
@@ -17,7 +17,7 @@ from tests.store.formats.format_samples import Write
 
 
 def check_windows(array: LazyArray, seed: int) -> int:
-    """How many of 50 random windows were right."""
+    """Return how many of 50 random windows were correct."""
     rng = np.random.default_rng(seed)
     starts = rng.integers(0, len(array) - 5, 50)
     return sum(bool((array[s : s + 5] == np.arange(s, s + 5)[:, None]).all()) for s in starts)
@@ -30,7 +30,7 @@ def artifact(write: Write) -> Iterator[Artifact]:
         yield artifact
 
 
-def test_forked_readers_read_right(artifact: Artifact) -> None:
+def test_forked_readers_read_correctly(artifact: Artifact) -> None:
     array = artifact["a"]
     assert check_windows(array, 0) == 50, "the parent has the file open when it forks"
     children = []
@@ -43,13 +43,13 @@ def test_forked_readers_read_right(artifact: Artifact) -> None:
     assert [os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]) for pid in children] == [50] * 4
 
 
-def test_a_spawned_reader_reads_right(artifact: Artifact) -> None:
+def test_spawned_reader_reads_correctly(artifact: Artifact) -> None:
     with multiprocessing.get_context("spawn").Pool(1) as pool:
-        found = pool.apply(operator.getitem, (artifact["a"], slice(20, 25)))
-    np.testing.assert_array_equal(found, artifact["a"][20:25])
+        rows = pool.apply(operator.getitem, (artifact["a"], slice(20, 25)))
+    np.testing.assert_array_equal(rows, artifact["a"][20:25])
 
 
-def test_artifacts_pickle_as_their_address(artifact: Artifact) -> None:
+def test_artifacts_pickle_by_reference(artifact: Artifact) -> None:
     copy = pickle.loads(pickle.dumps(artifact))
     assert copy.key == artifact.key
     assert len(pickle.dumps(artifact)) < 500

@@ -1,4 +1,4 @@
-"""Artifacts behind fsspec addresses: over HTTP with range requests, and in memory."""
+"""Artifacts at fsspec URLs: over HTTP with range requests, and in memory."""
 
 import pickle
 import threading
@@ -21,8 +21,8 @@ from tests.store.formats.format_samples import Write
 fsspec = pytest.importorskip("fsspec")
 
 
-class Ranged(SimpleHTTPRequestHandler):
-    """A file server that knows ranges and remembers the requests."""
+class RangeHandler(SimpleHTTPRequestHandler):
+    """A file server that supports range requests and records all requests."""
 
     requests: ClassVar[list[tuple[str, int]]] = []
 
@@ -38,15 +38,15 @@ class Ranged(SimpleHTTPRequestHandler):
             self.send_error(HTTPStatus.NOT_FOUND)
             return
         data = path.read_bytes()
-        size, asked = len(data), self.headers.get("Range", "")
-        if asked:
-            start, stop = asked.removeprefix("bytes=").split("-")
+        size, byte_range = len(data), self.headers.get("Range", "")
+        if byte_range:
+            start, stop = byte_range.removeprefix("bytes=").split("-")
             data = data[int(start) : int(stop) + 1]
         self.requests.append((self.command, len(data) if body else 0))
-        self.send_response(HTTPStatus.PARTIAL_CONTENT if asked else HTTPStatus.OK)
+        self.send_response(HTTPStatus.PARTIAL_CONTENT if byte_range else HTTPStatus.OK)
         self.send_header("Accept-Ranges", "bytes")
         self.send_header("Content-Length", str(len(data)))
-        if asked:
+        if byte_range:
             self.send_header("Content-Range", f"bytes {start}-{int(start) + len(data) - 1}/{size}")
         self.end_headers()
         if body:
@@ -59,14 +59,14 @@ class Ranged(SimpleHTTPRequestHandler):
 @pytest.fixture
 def server(tmp_path: Path) -> Iterator[str]:
     pytest.importorskip("aiohttp")
-    Ranged.requests.clear()
-    with ThreadingHTTPServer(("127.0.0.1", 0), partial(Ranged, directory=str(tmp_path))) as served:
+    RangeHandler.requests.clear()
+    with ThreadingHTTPServer(("127.0.0.1", 0), partial(RangeHandler, directory=str(tmp_path))) as served:
         threading.Thread(target=served.serve_forever, daemon=True).start()
         yield f"http://127.0.0.1:{served.server_port}"
         served.shutdown()
 
 
-def test_http_reads_what_is_there(sound: Path, flow: np.ndarray, server: str) -> None:
+def test_artifact_is_read_over_http(sound: Path, flow: np.ndarray, server: str) -> None:
     with read_artifact(f"{server}/{sound.name}") as artifact:
         np.testing.assert_allclose(artifact["flow"][3:6], flow[3:6], atol=1 / 128)
         assert artifact.kind == "flow"
@@ -82,16 +82,16 @@ def test_http_needs_two_requests_to_open_and_one_per_window(write: Write, server
     rows = np.random.default_rng(0).integers(0, 256, (40, 100, 100), np.uint8)
     path = write([(ArraySpec("noise", "uint8", (100, 100)), rows)])
     with read_artifact(f"{server}/{path.name}") as artifact:
-        assert [command for command, _ in Ranged.requests] == ["HEAD", "GET"]
+        assert [command for command, _ in RangeHandler.requests] == ["HEAD", "GET"]
         np.testing.assert_array_equal(artifact["noise"][7:12], rows[7:12])
-        assert len(Ranged.requests) == 3
-        assert Ranged.requests[2][1] == pytest.approx(5 * 10_000, rel=0.02)
+        assert len(RangeHandler.requests) == 3
+        assert RangeHandler.requests[2][1] == pytest.approx(5 * 10_000, rel=0.02)
 
 
-def test_memory_addresses_work_and_pickle(sound: Path, flow: np.ndarray) -> None:
-    address = f"memory://store/{sound.name}"
+def test_memory_urls_work_and_pickle(sound: Path, flow: np.ndarray) -> None:
+    url = f"memory://store/{sound.name}"
     fsspec.filesystem("memory").pipe_file(f"/store/{sound.name}", sound.read_bytes())
-    with read_artifact(address) as artifact, pickle.loads(pickle.dumps(artifact)) as copy:
+    with read_artifact(url) as artifact, pickle.loads(pickle.dumps(artifact)) as copy:
         np.testing.assert_array_equal(copy["flow"][5], artifact["flow"][5])
 
 
@@ -101,28 +101,30 @@ def test_a_remote_window_costs_one_request(write: Write, monkeypatch: pytest.Mon
     path = write([(ArraySpec("noise", "uint8", (100, 100)), rows)])
     memory = fsspec.filesystem("memory")
     memory.pipe_file(f"/counted/{path.name}", path.read_bytes())
-    asked: list[tuple[str, Any]] = []
-    plain_info, plain_cat = type(memory).info, type(memory).cat_file
+    calls: list[tuple[str, Any]] = []
+    real_info, real_cat = type(memory).info, type(memory).cat_file
 
     def info(self: Any, name: str, **more: Any) -> Any:
-        asked.append(("info", None))
-        return plain_info(self, name, **more)
+        calls.append(("info", None))
+        return real_info(self, name, **more)
 
     def cat_file(self: Any, name: str, start: int, end: int, **more: Any) -> Any:
-        asked.append(("range", end - start))
-        return plain_cat(self, name, start, end, **more)
+        calls.append(("range", end - start))
+        return real_cat(self, name, start, end, **more)
 
     monkeypatch.setattr(type(memory), "info", info)
     monkeypatch.setattr(type(memory), "cat_file", cat_file)
     with read_artifact(f"memory://counted/{path.name}") as artifact:
-        assert asked == [("info", None), ("range", 65_536)]
+        assert calls == [("info", None), ("range", 65_536)]
         np.testing.assert_array_equal(artifact["noise"][7:12], rows[7:12])
-        assert len(asked) == 3
-        assert asked[2][1] == pytest.approx(5 * 10_000, rel=0.02)
+        assert len(calls) == 3
+        assert calls[2][1] == pytest.approx(5 * 10_000, rel=0.02)
 
 
 @pytest.mark.parametrize("form", ["zarr"])
-def test_a_server_that_ignores_ranges_will_do(sound: Path, flow: np.ndarray, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_server_that_ignores_ranges_is_supported(
+    sound: Path, flow: np.ndarray, monkeypatch: pytest.MonkeyPatch
+) -> None:
     memory = fsspec.filesystem("memory")
     memory.pipe_file(f"/whole/{sound.name}", sound.read_bytes())
     monkeypatch.setattr(type(memory), "cat_file", lambda self, name, start, end: sound.read_bytes())
@@ -130,13 +132,13 @@ def test_a_server_that_ignores_ranges_will_do(sound: Path, flow: np.ndarray, mon
         np.testing.assert_allclose(artifact["flow"][3:6], flow[3:6], atol=1 / 128)
 
 
-def test_a_cut_remote_file_is_damaged(sound: Path) -> None:
+def test_truncated_remote_file_is_damaged(sound: Path) -> None:
     fsspec.filesystem("memory").pipe_file(f"/cut/{sound.name}", sound.read_bytes()[:-100])
     with pytest.raises(Damaged, match="cut"):
         read_artifact(f"memory://cut/{sound.name}")
 
 
-def test_a_remote_file_that_is_not_there_is_a_missing_file(form: str, server: str) -> None:
+def test_missing_remote_file_raises_file_not_found(form: str, server: str) -> None:
     with pytest.raises(FileNotFoundError):
         read_artifact(f"{server}/absent{'.h5' if form == 'hdf5' else '.zarr.zip'}")
 
@@ -144,20 +146,22 @@ def test_a_remote_file_that_is_not_there_is_a_missing_file(form: str, server: st
 @pytest.mark.parametrize(
     ("reads", "requests"),
     [
-        ([(0, 10), (10, 20), (20, 5000), (5000, 5010)], 2),  # who goes on gets the next bytes, too
+        ([(0, 10), (10, 20), (20, 5000), (5000, 5010)], 2),  # sequential reads trigger read-ahead
         ([(0, 10), (10, 20), (10, 30), (100, 130)], 2),  # overlapping windows
-        ([(90_000, 90_010), (10, 20), (80_000, 80_010)], 3),  # who jumps gets what was asked for
+        ([(90_000, 90_010), (10, 20), (80_000, 80_010)], 3),  # random reads fetch only the requested bytes
     ],
 )
-def test_reading_on_from_a_server_takes_few_requests(
+def test_sequential_remote_reads_take_few_requests(
     reads: list[tuple[int, int]], requests: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     data = np.random.default_rng(0).bytes(100_000)
     system = fsspec.filesystem("memory")
     system.pipe_file("/ahead", data)
-    asked = []
-    whole = type(system).cat_file
-    monkeypatch.setattr(type(system), "cat_file", lambda *at, **cut: asked.append(cut) or whole(*at, **cut))
+    calls = []
+    real_cat = type(system).cat_file
+    monkeypatch.setattr(
+        type(system), "cat_file", lambda *args, **kwargs: calls.append(kwargs) or real_cat(*args, **kwargs)
+    )
     ranges = RemoteRanges("memory://ahead")
     assert [ranges.read(*span) for span in reads] == [data[start:stop] for start, stop in reads]
-    assert len(asked) == requests
+    assert len(calls) == requests

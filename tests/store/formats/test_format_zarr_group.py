@@ -1,4 +1,4 @@
-"""Artifacts of both formats as a `zarr.Group`: decoded, read chunk by chunk, as xarray and dask take it."""
+"""Artifacts of both formats as a `zarr.Group`: decoded and read chunk by chunk, as xarray and dask expect."""
 
 import pickle
 from pathlib import Path
@@ -10,10 +10,10 @@ import zarr
 from features.errors import Damaged, StoreError
 from features.store.arrays import ArraySpec
 from features.store.artifact import read_artifact
-from tests.store.formats.format_samples import KEY, Write, chunk_place, flip_byte
+from tests.store.formats.format_samples import KEY, Write, chunk_offset, flip_byte
 
 
-def test_it_holds_what_reading_gives(sound: Path) -> None:
+def test_group_matches_the_artifact(sound: Path) -> None:
     with read_artifact(sound) as artifact:
         group = artifact.zarr()
         assert isinstance(group, zarr.Group) and group.attrs["key"] == KEY
@@ -27,7 +27,7 @@ def test_it_holds_what_reading_gives(sound: Path) -> None:
         np.testing.assert_array_equal(flow[3:5, 1, ::5], artifact["flow"][3:5, 1, ::5])
 
 
-def test_holes_are_nan_and_columns_are_named(write: Write) -> None:
+def test_fill_values_are_nan_and_columns_are_named(write: Write) -> None:
     table = np.array([[1, np.nan], [3, 4], [np.nan, 6]], np.float32)
     spec = ArraySpec(
         "cells", "int16", (2,), 2, ("cell", "value"), scale_factor=0.5, fill_value=-32768, columns=("a", "b")
@@ -38,7 +38,7 @@ def test_holes_are_nan_and_columns_are_named(write: Write) -> None:
 
 
 def test_only_the_chunks_that_are_needed_are_read(sound: Path) -> None:
-    flip_byte(sound, chunk_place(sound, "flow", 7))
+    flip_byte(sound, chunk_offset(sound, "flow", 7))
     with read_artifact(sound) as artifact:
         flow = artifact.zarr()["flow"]
         np.testing.assert_array_equal(flow[:7], artifact["flow"][:7])
@@ -47,7 +47,7 @@ def test_only_the_chunks_that_are_needed_are_read(sound: Path) -> None:
         assert damage.value.key == KEY
 
 
-def test_a_row_that_is_split_into_chunks_is_whole(write: Write) -> None:
+def test_row_split_into_chunks_is_read_in_full(write: Write) -> None:
     rows = (np.arange(2161 * 4400) % 991).astype(np.int16).reshape(1, 2161, 4400)
     with read_artifact(write([(ArraySpec("a", "int16", (2161, 4400)), rows)])) as artifact:
         array = artifact.zarr()["a"]
@@ -55,7 +55,7 @@ def test_a_row_that_is_split_into_chunks_is_whole(write: Write) -> None:
         np.testing.assert_array_equal(array[:], rows)
 
 
-def test_axes_of_one_name_have_one_length(write: Write) -> None:
+def test_axes_with_the_same_name_have_the_same_length(write: Write) -> None:
     arrays = [("seconds", 3, ("frame",)), ("frame_offsets", 4, ("frame",)), ("layer.weight", 5, ())]
     path = write([(ArraySpec(name, "int64", (), 9, dims), np.arange(rows)) for name, rows, dims in arrays])
     with read_artifact(path) as artifact:
@@ -68,7 +68,7 @@ def test_an_empty_array_is_empty(write: Write) -> None:
         assert artifact.zarr()["boxes"][:].shape == (0, 5)
 
 
-def test_nobody_writes_into_it(sound: Path) -> None:
+def test_group_is_read_only(sound: Path) -> None:
     before = sound.read_bytes()
     with read_artifact(sound) as artifact:
         group = artifact.zarr()
@@ -79,7 +79,7 @@ def test_nobody_writes_into_it(sound: Path) -> None:
     assert sound.read_bytes() == before
 
 
-def test_it_goes_to_other_processes_and_ends_with_its_artifact(sound: Path, flow: np.ndarray) -> None:
+def test_group_pickles_and_closes_with_its_artifact(sound: Path, flow: np.ndarray) -> None:
     with read_artifact(sound) as artifact:
         group = artifact.zarr()
         copy = pickle.loads(pickle.dumps(group))
@@ -89,8 +89,8 @@ def test_it_goes_to_other_processes_and_ends_with_its_artifact(sound: Path, flow
     np.testing.assert_allclose(copy["flow"][3], flow[3], atol=1 / 128)
 
 
-def test_its_files_can_be_listed_and_copied(sound: Path) -> None:
-    """Each is there under its name, so programs that copy stores find all of them."""
+def test_group_files_can_be_listed_and_copied(sound: Path) -> None:
+    """Every file is listed under its name, so tools that copy stores find them all."""
     with read_artifact(sound) as artifact:
         store = artifact.zarr().store
         copy = zarr.storage.MemoryStore({name: store.files[name] for name in store.files})

@@ -1,4 +1,4 @@
-"""The zip layer where it leaves the common case: many entries, large files, faults while writing."""
+"""Edge cases of the zip layer: many entries, large files and invalid archives."""
 
 import io
 import zipfile
@@ -23,12 +23,12 @@ def test_any_number_of_entries(tmp_path: Path, count: int) -> None:
         for number in range(count):
             writer.add(f"é/{number}", b"%d" % number)
         writer.close()
-    found = reader(path)
-    assert len(found.entries) == count
+    zip_reader = reader(path)
+    assert len(zip_reader.entries) == count
     with zipfile.ZipFile(path) as archive:
-        assert archive.namelist() == list(found.entries)
+        assert archive.namelist() == list(zip_reader.entries)
     if count:
-        assert found.read(f"é/{count - 1}") == b"%d" % (count - 1)
+        assert zip_reader.read(f"é/{count - 1}") == b"%d" % (count - 1)
 
 
 def test_entries_beyond_4_gigabytes(tmp_path: Path) -> None:
@@ -36,7 +36,7 @@ def test_entries_beyond_4_gigabytes(tmp_path: Path) -> None:
     with path.open("wb") as file:
         writer = ZipWriter(file)
         writer.add("near", b"near")
-        # A hole in place of 5 GB of entries, so that the disk holds none of them.
+        # A sparse hole replaces 5 GB of entries, so that no disk space is used.
         writer._position = 5 * 2**30
         file.seek(5 * 2**30)
         writer.add("far", b"far")
@@ -46,7 +46,7 @@ def test_entries_beyond_4_gigabytes(tmp_path: Path) -> None:
         assert (archive.read("near"), archive.read("far")) == (b"near", b"far")
 
 
-def test_a_zip_of_somebody_else_is_refused(tmp_path: Path) -> None:
+def test_unsealed_zip_is_rejected(tmp_path: Path) -> None:
     path = tmp_path / "other.zip"
     with zipfile.ZipFile(path, "w") as archive:
         archive.writestr("a", "b")
@@ -54,7 +54,7 @@ def test_a_zip_of_somebody_else_is_refused(tmp_path: Path) -> None:
         reader(path)
 
 
-def test_compressed_and_double_entries_are_refused(tmp_path: Path) -> None:
+def test_compressed_and_duplicate_entries_are_rejected(tmp_path: Path) -> None:
     path = tmp_path / "double.zip"
     with path.open("wb") as file:
         writer = ZipWriter(file)
