@@ -1,4 +1,4 @@
-"""What the pages promise: every command, config and Python block of them, with the place where it stands."""
+"""Extracts every command, config and Python block from the documentation, with its location."""
 
 import importlib
 import keyword
@@ -12,7 +12,7 @@ from features.cli import COMMANDS
 from tests.support.paths import PROJECT
 
 PAGES = [PROJECT / "README.md", *sorted((PROJECT / "docs").rglob("*.md"))]
-# A fence without a language holds commands. What a program prints stands in a fence of `text`.
+# Code blocks without a language contain commands. Program output goes in `text` blocks.
 FENCE = re.compile(r"^```(\w*)\n(.*?)^```", re.MULTILINE | re.DOTALL)
 CODE = re.compile(r"`((?:features|snakemake|make|python|pip) [^`\n]+)`")
 PROGRAM = re.compile(r"^(?:#|    ) *((?:features|snakemake|python|pip|make) .+)$", re.MULTILINE)
@@ -20,14 +20,14 @@ PROGRAM = re.compile(r"^(?:#|    ) *((?:features|snakemake|python|pip|make) .+)$
 
 @dataclass(frozen=True)
 class Example:
-    """What a page shows: one command, one config or one block of Python. `place` is `docs/features/flow.md:13`."""
+    """A command, config or Python block. `place` is its location, e.g. `docs/features/flow.md:13`."""
 
     place: str
     text: str
 
     @property
     def page(self) -> str:
-        """`docs/features/flow.md`"""
+        """The path of the page, e.g. `docs/features/flow.md`."""
         return self.place.rpartition(":")[0]
 
     @property
@@ -37,7 +37,7 @@ class Example:
 
 
 def fenced(*languages: str) -> Iterator[Example]:
-    """The fences of all pages in one of these languages."""
+    """Yield the code blocks of all pages that are in one of these languages."""
     for page in PAGES:
         text = page.read_text(encoding="utf-8")
         for found in FENCE.finditer(text):
@@ -46,7 +46,7 @@ def fenced(*languages: str) -> Iterator[Example]:
 
 
 def commands() -> list[Example]:
-    """Every command, once: of fences, of running text, of `--help`, of the heads of configs and examples."""
+    """Return the unique commands from code blocks, inline code, `--help`, and config and example headers."""
     found = [*_in_fences(), *_in_text(), *_in_help(), *_in_files()]
     return list({" ".join(example.words): example for example in reversed(found) if example.words}.values())[::-1]
 
@@ -56,12 +56,12 @@ def _in_fences() -> Iterator[Example]:
         first = int(block.place.rpartition(":")[2])
         for number, line in enumerate(block.text.replace("\\\n", "  ").splitlines()):
             yield Example(f"{block.page}:{first + number}", line)
-    for block in fenced("console"):  # a command after `$ `, and what it prints
+    for block in fenced("console"):  # commands follow `$ `; other lines are output
         yield from (Example(block.place, line) for line in re.findall(r"^\$ (.+)$", block.text, re.MULTILINE))
 
 
 def _in_text() -> Iterator[Example]:
-    """Code that begins with a program. The name of a command alone is a word of the text, not a call."""
+    """Yield inline code that starts with a program name. A bare command name is run with `--help`."""
     for page in PAGES:
         text = page.read_text(encoding="utf-8")
         plain = FENCE.sub(lambda found: "\n" * found[0].count("\n"), text)

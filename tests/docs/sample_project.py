@@ -1,4 +1,4 @@
-"""A project as the pages suppose it: small folders in place of `/data/...`, a store with results, a user's files."""
+"""The project that the documentation assumes: small `/data/...` folders, a store with results, user files."""
 
 import inspect
 import json
@@ -33,12 +33,12 @@ from tests.support.hub_folders import saved
 from tests.support.lab import do_all, write_video
 
 FRAMES, SIZE, PUBLISHED = 12, (72, 96), (240, 360)
-# What a user has cloned. All else in the project's folder is made here.
+# Files of a fresh clone. Everything else in the project folder is created here.
 CLONED = (
     *("Makefile", "Snakefile", "bench", "config", "envs", "examples", "profiles", "pyproject.toml", "requirements"),
     *("rules", "scripts", "tests"),
 )
-# Small trees of the tests of data sets: the folder on the pages -> who makes it, and where in it.
+# Small dataset trees: folder name in the docs -> the function that creates it, and its subfolder.
 TREES: Mapping[str, Any] = {
     "AIHub": [(test_aihub.fork, "")],
     "HR-ShanghaiTech": [(test_trajectories.tree, "")],
@@ -50,13 +50,13 @@ TREES: Mapping[str, Any] = {
     "XD-Violence": [(test_xd_violence.tree, "")],
     "shanghaitech": [(test_shanghaitech.official, "")],
 }
-# Folders of models as timm writes them.
+# Model folders in timm's format.
 TIMM = (
     "my_model",
     "weights/timm/resnet50.a1_in1k",
     "weights/timm/vit_base_patch16_clip_quickgelu_224.openai",
 )
-# Models of Hugging Face's hub -> the small random one that stands for it, and its other settings.
+# Hugging Face model -> the small random model that replaces it, and its extra settings.
 HUB: Mapping[str, tuple[str, dict[str, Any]]] = {
     "MCG-NJU/videomae-base-finetuned-kinetics": ("videomae", {"num_labels": 3}),
     "facebook/detr-resnet-50": ("detr", {}),
@@ -66,15 +66,15 @@ HUB: Mapping[str, tuple[str, dict[str, Any]]] = {
     "usyd-community/vitpose-base-simple": ("vitpose", {}),
 }
 FILMS = [("Arrest001_x264", 48, [[5, 10], [31, 40]]), ("Normal_Videos_003_x264", 32, [])]
-TESTED = (1, 2, 3, 4)  # one for each fold of the pages' cross-validation
+TESTED = (1, 2, 3, 4)  # one per fold of the documented cross-validation
 CLIPS = ("Train/Train001", "Train/Train002", *(f"Test/Test00{number}" for number in TESTED))
 UCSD = "UCSD_Anomaly_Dataset.v1p2"
-# Weights files that pages name and that nobody publishes under this name.
+# Weight files that the docs mention but that are not in the catalog.
 OWN_WEIGHTS = ("rtmdet_nano.onnx", "my_i3d.pt", "mine.pth")
 
 
 def moving(folder: Path, speed: int) -> None:
-    """A folder of images in which a bright square moves."""
+    """Write a folder of images with a moving bright square."""
     folder.mkdir(parents=True)
     ground = np.random.default_rng(speed).integers(60, 110, SIZE, np.uint8)
     for number in range(FRAMES):
@@ -84,7 +84,7 @@ def moving(folder: Path, speed: int) -> None:
 
 
 def make_data(data: Path) -> None:
-    """The folders that pages call `/data/...`."""
+    """Create the folders that the docs call `/data/...`."""
     for name, trees in TREES.items():
         (data / name).mkdir(parents=True)
         for tree, inside in trees:
@@ -96,7 +96,7 @@ def make_data(data: Path) -> None:
     (data / "UCF-Crime/test_annotation.json").write_text(json.dumps(told))
     for name in ("SH_Train_ten_crop_i3d", "SH_ten_crop_i3d"):
         shutil.copytree(data / "ShanghaiTech-I3D/clips", data / name)
-        np.save(data / name / "01_001.npy", np.ones((3, 4), np.float32))  # RTFM has a clip more
+        np.save(data / name / "01_001.npy", np.ones((3, 4), np.float32))  # RTFM has one extra clip
     add_normal_training_video(data / "XD-Violence")
     make_ucsd(data)
     make_weights(data)
@@ -111,7 +111,7 @@ def add_normal_training_video(xd_violence: Path) -> None:
 
 
 def make_ucsd(data: Path) -> None:
-    """Both parts of UCSD, in which something moves; boxes and flow that others have published of Ped2."""
+    """Create UCSD Ped1 and Ped2, and precomputed boxes and flow for Ped2."""
     for part in ("UCSDped1", "UCSDped2"):
         for speed, clip in enumerate(CLIPS, 2):
             moving(data / UCSD / part / clip, speed)
@@ -127,7 +127,7 @@ def make_ucsd(data: Path) -> None:
 
 
 def make_weights(data: Path) -> None:
-    """Files with the names of networks: a plan needs no more of them."""
+    """Create stub weight files, which are enough for planning."""
     for folder in ("", "onnx", "stgnf"):
         for name in (*load_catalog(), *OWN_WEIGHTS):
             (data / "weights" / folder).mkdir(parents=True, exist_ok=True)
@@ -141,21 +141,21 @@ def make_weights(data: Path) -> None:
 
 
 def make_own(folder: Path) -> None:
-    """`/my/videos` and `/my/normal-videos`, and single files."""
+    """Create `/my/videos` and `/my/normal-videos`."""
     for number in (1, 2):
         write_video(folder / "elsewhere/my/normal-videos" / f"calm {number}.mp4", frames=50, seed=number)
         write_video(folder / "elsewhere/my/videos/test" / f"{number}.mp4", frames=50, speed=9, seed=number)
 
 
 def run(named: str, **values: Any) -> None:
-    """Write a config of the user's if it has `values`, and do all its jobs."""
+    """Run all jobs of a config, after writing it if `values` are given."""
     if values:
         Path(named).write_text(yaml.safe_dump(values), encoding="utf-8")
     do_all(make_plan(load_config(Path(named)), 1, named))
 
 
 def make_project(folder: Path) -> None:
-    """Clone the project into the current `folder`, and run what the pages suppose to have been run."""
+    """Set up the project in the working directory `folder`, with the runs that the docs assume."""
     data, own = folder / "elsewhere/data", folder / "elsewhere/my"
     make_data(data)
     make_own(folder)
@@ -168,7 +168,7 @@ def make_project(folder: Path) -> None:
     (rendered,) = Path("work/datasets").glob("*")
     for name in ("njust", "NJUST-Anomaly"):  # the same layout
         (data / name).symlink_to(rendered.absolute())
-    # The published labels are of whole clips.
+    # The built-in labels cover the full-length clips.
     ped2: dict[str, Any] = {"dataset": {"name": "ucsd", "part": "ped2", "labels": "none"}, "root": str(data / UCSD)}
     objects = {"frames": "lossless", "flow": {"preset": "lbrspr", "backend": "dis"}, "boxes": "motion"}
     model = {"name": "lbrspr", "epochs": 1, "batch": 8}
@@ -194,7 +194,7 @@ def make_project(folder: Path) -> None:
 
 
 def make_files(folder: Path) -> None:
-    """Files of the user, and stores of others."""
+    """Create the user's files and the remote stores."""
     shutil.copyfile("work/lobby/config.yaml", "my.yaml")
     for name in ("new.mp4", "film.mp4", "clip.mp4"):
         shutil.copyfile(folder / "elsewhere/my/videos/test/1.mp4", name)
@@ -216,7 +216,7 @@ def make_files(folder: Path) -> None:
 
 
 def make_scores() -> None:
-    """Scores and labels in the forms that `features audit` takes."""
+    """Create scores and labels in the formats that `features audit` accepts."""
     rng = np.random.default_rng(0)
     np.savez("scores.npz", **{name: rng.random(frames) for name, frames, _ in FILMS})
     weak_layouts.lines(Path("shanghai-test.txt"), *(f"{name} {frames}" for name, frames, _ in FILMS))

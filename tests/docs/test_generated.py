@@ -1,4 +1,4 @@
-"""What the documentation says, against the code: generated text, links, the schema for editors."""
+"""The documentation against the code: generated text, links and the editor schema."""
 
 import json
 import re
@@ -25,7 +25,7 @@ CONFIGS = [PROJECT / "config.yaml", *sorted((PROJECT / "config").glob("*.yaml"))
 
 
 def anchors(page: Path) -> set[str]:
-    """The anchors of a page's headings, made as GitHub makes them."""
+    """Return the GitHub-style anchors of a page's headings."""
     text = re.sub(r"^```.*?^```", "", page.read_text(encoding="utf-8"), flags=re.DOTALL | re.MULTILINE)
     titles = re.findall(r"^#+ (.*)$", text, flags=re.MULTILINE)
     return {re.sub(r"[^\w\- ]", "", title.lower()).replace(" ", "-") for title in titles}
@@ -37,7 +37,7 @@ def test_generated_text_is_current(path: Path) -> None:
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: page.name)
-def test_every_link_leads_somewhere(page: Path) -> None:
+def test_every_link_resolves(page: Path) -> None:
     for link in re.findall(r"\]\(([^)\s]+)\)", page.read_text(encoding="utf-8")):
         if "://" not in link:
             name, _, anchor = link.partition("#")
@@ -46,7 +46,7 @@ def test_every_link_leads_somewhere(page: Path) -> None:
             assert not anchor or anchor in anchors(target), link
 
 
-def test_the_map_names_every_page() -> None:
+def test_index_links_to_every_page() -> None:
     text = (PROJECT / "docs/README.md").read_text(encoding="utf-8")
     pages = {page.relative_to(PROJECT / "docs").as_posix() for page in (PROJECT / "docs").rglob("*.md")}
     assert pages - {"README.md"} <= set(re.findall(r"\(([\w/-]+\.md)\)", text))
@@ -72,13 +72,13 @@ def test_every_key_has_a_description() -> None:
 
 
 @pytest.mark.parametrize("path", CONFIGS, ids=lambda path: path.name)
-def test_editors_find_a_schema_that_the_config_meets(path: Path) -> None:
+def test_config_references_a_schema_that_it_satisfies(path: Path) -> None:
     text = path.read_text(encoding="utf-8")
     (schema,) = re.findall(r"^# yaml-language-server: \$schema=(.+)$", text, flags=re.MULTILINE)
     jsonschema.validate(yaml.safe_load(text), json.loads((path.parent / schema).read_text(encoding="utf-8")))
 
 
-# Every recipe that a config can name, and the options of every data set.
+# Every recipe that a config can name, and the options of every dataset.
 OPTIONS = [f"{group} {name}" for group, names in BUILTIN.items() if not group.endswith("format") for name in names]
 
 
@@ -99,6 +99,6 @@ def test_every_recipe_has_its_options_in_a_page() -> None:
     ]
     for words in OPTIONS:
         (kind,) = select_classes(words).values()
-        prose = words.startswith(("dataset ", "validation "))  # sections of data sets refer to each other
+        prose = words.startswith(("dataset ", "validation "))  # dataset sections refer to each other
         how = f"put `<!-- generated: make docs, options of {words} -->` and `<!-- end -->` into a page; run `make docs`"
         assert prose or not option_fields(kind) or any(issubclass(each, kind) for each in shown), how

@@ -1,4 +1,4 @@
-"""Every command, config and Python block of the pages does what the page says."""
+"""Every command, config and Python block in the documentation works."""
 
 import contextlib
 import importlib.util
@@ -32,13 +32,13 @@ from tests.docs.sample_project import make_project
 from tests.support.in_process import in_this_process
 from tests.support.lab import a_narrow_network
 
-# Pages warn of two things: other programs may not know pcodec, and a computer may have fewer cores than theirs.
+# The docs cover two warnings: other programs may not support pcodec, and the machine may have too few cores.
 pytestmark = [
     pytest.mark.filterwarnings("ignore:unclosed file .*snakemake/report"),  # `snakemake --report` leaves files open
     pytest.mark.filterwarnings("ignore:Numcodecs codecs are not in the Zarr"),
     pytest.mark.filterwarnings("ignore:This DataLoader will create"),
 ]
-# What cannot be tried here, by how it begins -> why.
+# Commands that cannot run here: prefix -> reason.
 LEFT_OUT = {
     "source ": "it is about the user's own shell",
     "mkdir store && chgrp ": "it needs a group of users",
@@ -64,7 +64,7 @@ LEFT_OUT = {
     "python examples/segments_from_npz.py ": "it needs archives; tests/datasets make some",
     "python examples/trajectories_from_npz.py ": "it needs archives; tests/datasets make some",
 }
-# What the pages name -> what stands for it here.
+# Paths and placeholders in the docs -> their replacements here.
 PLACES = {
     r"(?<![\w./])/(?=(data|my|lab|tmp|scratch)/)": "elsewhere/",
     r"https://example\.org/": "elsewhere/lab/",
@@ -76,17 +76,17 @@ PLACES = {
     r"^(old|new)\.yaml$": "unusual",  # the demo has two models, so its config does not name one run
     r"^[AB]$": "plaza/test/1/flow",
     r"^flow-raft$": "flow",
-    r"\.gif$": ".png",  # a film of this kind takes long
+    r"\.gif$": ".png",  # GIFs are slow to encode
     r"^checked/clip1$": "checked/test/1",
     r"^STORE$": "store",
     r"^SCORE$": "1.5",
     r"^COMMAND$": "ls",
     r"^(PUBLISHED|ADDRESS)$": "elsewhere/hub/ped2-flow",
     r"^(elsewhere/data/rtfm/)?SH_Train_ten_crop_i3d$": "elsewhere/data/SH_Train_ten_crop_i3d",
-    r"^100%$": "5%",  # a share is enough
+    r"^100%$": "5%",  # a sample is enough
 }
 SCORED = {"plaza": "unusual", "ucsdped2": "lbrspr"}
-# Which of the user's configs a command means by `my.yaml`, or by naming none.
+# The config to use for commands that pass `my.yaml` or no config.
 CONFIGS = {
     "export clips .*--layout xd": "xd.yaml",
     "export clips .*--layout": "clips.yaml",
@@ -101,7 +101,7 @@ CONFIGS = {
 
 
 def here(words: list[str]) -> list[str]:
-    """The words of a command with small real places and files."""
+    """Replace a command's paths and placeholders with those of the sample project."""
     for pattern, place in PLACES.items():
         words = [re.sub(pattern, place, word) for word in words]
     said = " ".join(words[1:])
@@ -112,7 +112,7 @@ def here(words: list[str]) -> list[str]:
 
 
 def run_features(words: list[str]) -> int:
-    """The command. Whole runs of a config are planned, with weights that somebody has downloaded."""
+    """Run a `features` command. Full runs of a config are only planned, with stub weights."""
     if words[1] == "run" and "--config-file" in words:
         options = [word for word in words[2:] if word != "--get-weights"]
         if not options[0].startswith("--"):  # VIDEOS
@@ -122,14 +122,14 @@ def run_features(words: list[str]) -> int:
 
 
 def with_weights(words: list[str]) -> list[str]:
-    """A command with `--config` that names a folder of weights, if it names none."""
+    """Add the weights folder to a command's `--config`, unless it already sets one."""
     at = words.index("--config") + 1 if "--config" in words else 0
     named = not at or any(word.startswith("weights=") for word in words)
     return words if named else [*words[:at], "weights=elsewhere/data/weights", *words[at:]]
 
 
 def run_snakemake(words: list[str]) -> int:
-    """A dry run in this process."""
+    """Do a Snakemake dry run in this process."""
     if not {"--cores", "--profile", "--executor", "-n", "--report"} & set(words):
         print("say --cores N, --profile or -n: Snakemake starts nothing without")
         return 1
@@ -142,19 +142,19 @@ def run_snakemake(words: list[str]) -> int:
 
 
 def run_make(words: list[str]) -> int:
-    """Make says what it would do."""
+    """Do a dry run of make."""
     done = subprocess.run([*words, "--dry-run"], capture_output=True, text=True, check=False)
     print(done.stdout, done.stderr)
     return done.returncode
 
 
 def run_cp(words: list[str]) -> int:
-    """Only that there is something to copy."""
+    """Check only that the source file exists."""
     return int(not Path(words[1]).is_file())
 
 
 def run_python(words: list[str]) -> int:
-    """A script in this process. Of a module only that it is there, and the paths that it gets."""
+    """Run a script in this process. For `-m`, check only that the module and its path arguments exist."""
     if words[1] == "-m":
         paths = [word for word in words[3:] if "/" in word]
         return int(importlib.util.find_spec(words[2]) is None or not all(map(os.path.exists, paths)))
@@ -176,7 +176,7 @@ RUN: Mapping[str, Callable[[list[str]], int]] = {
 
 
 def ends(example: Example) -> tuple[int, str]:
-    """The status with which a command ends, and what it says."""
+    """Run a command and return its exit status and output."""
     words, said = here(example.words), io.StringIO()
     with contextlib.redirect_stdout(said), contextlib.redirect_stderr(said):
         try:
@@ -187,12 +187,12 @@ def ends(example: Example) -> tuple[int, str]:
     return status, said.getvalue()
 
 
-# Programs that end with 1 if they find something.
+# Commands that exit with 1 when they have findings.
 FINDING = ("features diff ", "features audit ")
 
 
 def fault_of(example: Example) -> str:
-    """What a command says that does not do what its page promises; "" if it does."""
+    """Return why a documented command fails, or "" if it works."""
     text = " ".join(example.words)
     if text.startswith(tuple(LEFT_OUT)):
         return ""
@@ -204,7 +204,7 @@ def fault_of(example: Example) -> str:
 
 @contextlib.contextmanager
 def kept(folder: Path) -> Iterator[None]:
-    """Afterwards the files of the folder and the names in its store are as they were."""
+    """Restore the folder's files and the store's manifests on exit."""
     there, places = set(folder.iterdir()), (folder, folder / "store/roots")
     files = {path: path.read_bytes() for place in places for path in place.iterdir() if path.is_file()}
     yield
@@ -219,7 +219,7 @@ def kept(folder: Path) -> Iterator[None]:
 
 @pytest.fixture
 def project(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
-    """The project after the demo, and some runs on other data."""
+    """The sample project after the demo and some runs on other data."""
     folder = tmp_path_factory.mktemp("project")
     with pytest.MonkeyPatch.context() as patch, a_narrow_network():
         patch.chdir(folder)
@@ -230,13 +230,13 @@ def project(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
 
 
 def keys() -> dict[str, str]:
-    """The keys that pages show, and those of this store."""
+    """Map the example keys in the docs to keys in this store."""
     found = {name: features.open("store").named_key(f"{name}/{model}", "scores") for name, model in SCORED.items()}
     return {r"^(3fa9c1|88b56e)$": str(found["plaza"])[:12], "^77b0e2$": str(found["ucsdped2"])[:12]}
 
 
-def test_the_pages_promise_what_works(project: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """One test for all, since the project takes long to make."""
+def test_documented_examples_work(project: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """All examples share one test because the project is slow to build."""
     for pattern, key in keys().items():
         monkeypatch.setitem(PLACES, pattern, key)
     tried = [of_commands(project), of_configs(), of_blocks(project)]
@@ -248,7 +248,7 @@ def test_the_pages_promise_what_works(project: Path, monkeypatch: pytest.MonkeyP
 
 
 def of_commands(project: Path) -> dict[Example, str]:
-    """Each command, and its fault."""
+    """Return the error of each command."""
     found = {}
     for example in commands():
         with kept(project):
@@ -257,7 +257,7 @@ def of_commands(project: Path) -> dict[Example, str]:
 
 
 def some_are_enough_for_the_reading_example(project: Path) -> None:
-    """It reads a copy of a store that has the test videos alone."""
+    """Check that the reading example works on a store with only the test videos."""
     with kept(project), contextlib.redirect_stdout(io.StringIO()) as said:
         Path("copy").mkdir()
         assert main(["pull", "store", "plaza/test", "--store", "copy"]) == 0
@@ -265,8 +265,8 @@ def some_are_enough_for_the_reading_example(project: Path) -> None:
     assert "plaza/test/1/flow: flow (54, 2, " in said.getvalue()
 
 
-def test_weights_that_pages_download_are_known() -> None:
-    """By their names, or by a config that is there."""
+def test_documented_weights_are_in_the_catalog() -> None:
+    """Weights are requested by catalog name or through an existing config."""
     asked = [each.words[3:] for each in commands() if each.text.startswith("features weights get ")]
     configs = {words[1] for words in asked if words[0] == "--for"} - {"CONFIG"}
     files = {word for words in asked if words[0] != "--for" for word in words if not word.startswith(("--", "hf-hub:"))}
@@ -274,13 +274,13 @@ def test_weights_that_pages_download_are_known() -> None:
     assert all((PROJECT / "config" / f"{config}.yaml").is_file() for config in configs)
 
 
-# Configs that cannot be planned here, by a part of them -> why.
+# Configs that cannot be planned here: substring -> reason.
 CONFIGS_LEFT_OUT = {
     "alphapose": "it needs AlphaPose",
     "dataset: listed": "it needs the examples as a package; tests/pipeline/test_extending.py has one",
 }
 DATA = "elsewhere/data"
-# A page shows a part of a config. What stands around it, by the data set or by what is imported.
+# The docs show config fragments. These settings complete them, by dataset or by imported feature.
 ROOTS = {
     "lad2000": f"{DATA}/LAD2000",
     "shanghaitech-weak": f"{DATA}/ShanghaiTech-I3D",
@@ -304,7 +304,7 @@ FEATURES = {
 
 
 def alternatives(example: Example) -> Iterator[Example]:
-    """The configs in a fence. A key that stands there several times is to be chosen, one line each."""
+    """Yield the configs in a code block. A repeated key lists alternatives, one per line."""
     lines = example.text.splitlines()
     keys = [found[0] if (found := re.match(r"  \w+:", line)) else "" for line in lines]
     repeated = {key for key in keys if key and keys.count(key) > 1}
@@ -314,7 +314,7 @@ def alternatives(example: Example) -> Iterator[Example]:
 
 
 def whole(part: dict[str, Any]) -> dict[str, Any]:
-    """The config that a part on a page belongs to."""
+    """Complete a config fragment from the docs."""
     chosen = part.get("features", {})
     if "tracks" in chosen and "poses" not in chosen:
         chosen = {"poses": "import", **chosen}
@@ -322,22 +322,22 @@ def whole(part: dict[str, Any]) -> dict[str, Any]:
         part = {**IMPORTED[kind], **part}
     values = {"dataset": "ucsd", "weights": f"{DATA}/weights", **part}
     name = values["dataset"] if isinstance(values["dataset"], str) else values["dataset"]["name"]
-    around = FEATURES if name in ("ucsd", "njust") else {}  # the others have no pictures here
+    around = FEATURES if name in ("ucsd", "njust") else {}  # the other datasets have no frames here
     return {"root": ROOTS.get(name), **values, "features": {**around, **chosen}}
 
 
 def imported(choice: Any) -> bool:
-    """Whether a feature of a config is what somebody published."""
+    """Return whether a feature is imported from precomputed files."""
     return bool(choice == "import" or (isinstance(choice, dict) and choice.get("backend") == "import"))
 
 
 def of_configs() -> dict[Example, str]:
-    """Each config, and why it cannot be planned."""
+    """Return the planning error of each config."""
     return {each: planned(each) for fence in fenced("yaml") for each in alternatives(fence)}
 
 
 def planned(example: Example) -> str:
-    """Why a config cannot be planned; "" if it can."""
+    """Return why a config cannot be planned, or "" if it can."""
     if any(part in example.text for part in CONFIGS_LEFT_OUT):
         return ""
     text = re.sub(next(iter(PLACES)), f"{Path('elsewhere').absolute()}/", example.text)
@@ -350,7 +350,7 @@ def planned(example: Example) -> str:
     return ""
 
 
-# Blocks that cannot run here, by a part of them -> why.
+# Python blocks that cannot run here: substring -> reason.
 BLOCKS_LEFT_OUT = {
     '"farneback": ': "it is a line of a dictionary",
     "search(store, ": "it needs real networks; tests/cli/test_find.py has small ones",
@@ -360,7 +360,7 @@ BLOCKS_LEFT_OUT = {
 
 
 def of_blocks(project: Path) -> dict[Example, str]:
-    """Each Python block, and its error. The blocks of a page share their names."""
+    """Return the error of each Python block. The blocks of a page share one namespace."""
     given, found, scopes = names(), {}, dict[str, dict[str, Any]]()
     with kept(project):
         for example in fenced("python"):
@@ -369,7 +369,7 @@ def of_blocks(project: Path) -> dict[Example, str]:
 
 
 def names() -> dict[str, Any]:
-    """What blocks suppose that their reader has."""
+    """Return the variables that the blocks assume to be defined."""
     library = features.open("store")
     scores = library.read_named("plaza/unusual", "scores")
     return {
@@ -383,7 +383,7 @@ def names() -> dict[str, Any]:
 
 
 def error_of(example: Example, scope: dict[str, Any]) -> str:
-    """The error that a block raises; "" if it runs."""
+    """Return the error that a block raises, or "" if it runs."""
     if any(part in example.text for part in BLOCKS_LEFT_OUT):
         return ""
     key = str(features.open("store").key("plaza", "test/1", "flow"))

@@ -1,4 +1,4 @@
-"""What the tests of match and diff share."""
+"""Fixtures shared by the match and diff tests."""
 
 from pathlib import Path
 
@@ -13,7 +13,7 @@ from tests.support.commands import Run, commands
 
 @pytest.fixture
 def small(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A small network and its presets in the place of the published ones."""
+    """Replace the built-in presets with those of a small network."""
     for name in ("Small", "Moving", "Wide"):
         monkeypatch.setitem(registry.BUILTIN["clips"], name.lower(), f"tests.forensics.small:{name}Recipe")
     presets = known_presets()
@@ -38,5 +38,5 @@ def weights(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture
 def features(capsys: pytest.CaptureFixture[str]) -> Run:
-    """Run a command: its exit code, its output, its errors."""
+    """Run a command and return its exit code, stdout and stderr."""
     return commands(capsys)

@@ -1,4 +1,4 @@
-"""A small network in the registry, presets that use it, its weights in a file, and videos."""
+"""A small network with its recipes, presets and weights, and test videos."""
 
 from collections.abc import Mapping
 from pathlib import Path
@@ -37,7 +37,7 @@ MOVING = ClipPreset(
 
 
 class SmallRecipe(NetworkRecipe):
-    """`made.Network` with the weights of a file."""
+    """`synthetic.Network` with weights loaded from a file."""
 
     backend: ClassVar[str] = "small"
     width: ClassVar[int] = CHANNELS
@@ -61,21 +61,21 @@ def embed_of(stream: str, weights: Weights) -> Embed:
 
 
 class MovingRecipe(SmallRecipe):
-    """A network for each of pictures and flow."""
+    """A two-stream variant, with one network for RGB and one for flow."""
 
     backend: ClassVar[str] = "moving"
     streams: ClassVar[tuple[str, ...]] = ("rgb", "flow")
 
 
 class WideRecipe(SmallRecipe):
-    """A network of another width."""
+    """A variant with a different feature dimension."""
 
     backend: ClassVar[str] = "wide"
     width: ClassVar[int] = 300
 
 
 def known_presets() -> dict[str, ClipPreset]:
-    """What stands in the place of the published presets."""
+    """Return the presets that replace the built-in ones."""
     assert presets.PRESETS.keys().isdisjoint(PRESETS)
     return PRESETS
 
@@ -86,7 +86,7 @@ def write_weights(path: Path, checkpoint: int = 0, stream: str = "rgb") -> Path:
 
 
 def write_film(folder: Path, seed: int, frames: int) -> Path:
-    """A film as a folder of PNG files."""
+    """Write a synthetic video as a folder of PNG files."""
     folder.mkdir(parents=True)
     for number, picture in enumerate(film(seed, frames)):
         Image.fromarray(picture).save(folder / f"{number:04}.png")

@@ -1,4 +1,4 @@
-"""A film, and features of it made by a small network on purpose in one way or another."""
+"""A synthetic video, and its features from a small network under different extraction settings."""
 
 from dataclasses import dataclass, replace
 
@@ -17,14 +17,14 @@ FRAMES = 16 * 20 + 5
 
 @dataclass(frozen=True)
 class Way:
-    """How features are made.
+    """Feature extraction settings.
 
-    checkpoint  which weights
-    eps         of BatchNorm
-    mean, std   the network sees (value - mean) / std
-    crops       `whole`, or an order of ten
-    mirrored    whether the pictures are
-    frames      which frames of the film, in which order
+    checkpoint  seed of the weights
+    eps         BatchNorm epsilon
+    mean, std   the input is (value - mean) / std
+    crops       `whole`, or a ten-crop order
+    mirrored    whether frames are flipped horizontally
+    frames      indices of the frames to use, in order
     """
 
     checkpoint: int = 0
@@ -38,7 +38,7 @@ class Way:
 
 
 def film(seed: int = 0, frames: int = FRAMES) -> np.ndarray:
-    """uint8 (frames, 28, 36, 3): patches of many textures, each of which comes and goes in its own time."""
+    """Return uint8 (frames, 28, 36, 3): textured patches that fade in and out independently."""
     random = np.random.default_rng(seed)
     ground = random.normal(0, 1, (28, 36, 3))
     patches = np.random.default_rng(99).normal(0, 1, (20, 7, 7, 3))
@@ -53,7 +53,7 @@ def film(seed: int = 0, frames: int = FRAMES) -> np.ndarray:
 
 
 class Network(nn.Module):
-    """Two convolutions with BatchNorm and ReLU, and the mean over the clip: what I3D is, in small."""
+    """A miniature I3D: two convolutions with BatchNorm and ReLU, then global average pooling."""
 
     def __init__(self, way: Way, planes: int = 3) -> None:
         super().__init__()
@@ -80,7 +80,7 @@ class Network(nn.Module):
 
 
 def features(pixels: np.ndarray, way: Way | None = None, **changes: object) -> np.ndarray:
-    """float32 (clips, crops, channels) of a film, or of any (frames, height, width, planes)."""
+    """Return float32 features (clips, crops, channels) of an array (frames, height, width, planes)."""
     way = replace(way or Way(), **changes)
     seen = ((pixels[list(way.frames)].astype(np.float32) - way.mean) / way.std).transpose(0, 3, 1, 2)
     seen = seen[..., ::-1] if way.mirrored else seen
@@ -95,5 +95,5 @@ def features(pixels: np.ndarray, way: Way | None = None, **changes: object) -> n
 
 
 def both(one: np.ndarray, other: np.ndarray, **known: int) -> tuple[ClipSet, ClipSet]:
-    """Two sets, called a and b."""
+    """Wrap two arrays as clip sets named a and b."""
     return ClipSet("a", one, **known), ClipSet("b", other)

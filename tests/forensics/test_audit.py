@@ -1,4 +1,4 @@
-"""An audit finds each fault that is made on purpose, and lets sound scores pass."""
+"""An audit detects each injected fault and passes valid scores."""
 
 import re
 from collections.abc import Callable
@@ -30,7 +30,7 @@ def labels() -> Scores:
 
 @pytest.fixture(scope="module")
 def sound(labels: Scores) -> Scores:
-    """One score a frame of a detector that knows videos well, and frames somewhat."""
+    """Frame scores from a detector that separates videos well and frames moderately."""
     random = np.random.default_rng(0)
     found = {}
     for video, row in labels.items():
@@ -40,7 +40,7 @@ def sound(labels: Scores) -> Scores:
 
 
 def clips(scores: Scores, count: Callable[[int], int]) -> Scores:
-    """A score for each clip: that of its first frame."""
+    """Return one score per clip, taken from its first frame."""
     return {video: row[np.minimum(16 * np.arange(count(len(row))), len(row) - 1)] for video, row in scores.items()}
 
 
@@ -52,7 +52,7 @@ def says(found: Audit, name: str) -> str:
     return next(check.says for check in found.checks if check.name == name)
 
 
-def test_sound_scores_pass_every_check(labels: Scores, sound: Scores) -> None:
+def test_valid_scores_pass_every_check(labels: Scores, sound: Scores) -> None:
     found = audit(sound, labels, name="sound", dataset="shanghaitech-weak")
     assert found.passed and {check.state for check in found.checks} == {"pass"}
     assert (found.videos, found.abnormal_videos, found.frames, found.abnormal_frames) == (199, 44, 141_870, 7_962)
@@ -60,7 +60,7 @@ def test_sound_scores_pass_every_check(labels: Scores, sound: Scores) -> None:
     assert found.figure("minus video length", "auc_abnormal") == pytest.approx(0.6150, abs=5e-5)
 
 
-def test_a_perfect_video_label_fails_for_it_says_nothing_of_when(labels: Scores) -> None:
+def test_perfect_video_label_fails_temporal_localisation(labels: Scores) -> None:
     found = audit({video: perfect_video_label(row) for video, row in labels.items()}, labels)
     assert (state(found, "ties"), state(found, "change within videos")) == ("fail", "fail")
     assert state(found, "found within videos") == "fail"
@@ -86,7 +86,9 @@ def test_scores_that_are_the_videos_length_fail(labels: Scores) -> None:
         ),
     ],
 )
-def test_smoothing_across_borders_is_seen(labels: Scores, sound: Scores, smooth: Callable[[Scores], Scores]) -> None:
+def test_smoothing_across_video_boundaries_is_detected(
+    labels: Scores, sound: Scores, smooth: Callable[[Scores], Scores]
+) -> None:
     assert state(audit(smooth(sound), labels), "borders between videos") == "fail"
 
 
@@ -100,7 +102,7 @@ def test_smoothing_across_borders_is_seen(labels: Scores, sound: Scores, smooth:
         pytest.param(lambda row: np.random.default_rng(len(row)).random(len(row)), id="noise"),
     ],
 )
-def test_smoothing_inside_videos_is_not_taken_for_it(
+def test_smoothing_within_videos_passes(
     labels: Scores, sound: Scores, change: Callable[[np.ndarray], np.ndarray]
 ) -> None:
     assert (
@@ -109,15 +111,15 @@ def test_smoothing_inside_videos_is_not_taken_for_it(
     )
 
 
-def test_alike_neighbours_are_not_taken_for_smoothing() -> None:
-    """Videos of one camera stand together and score alike: an order that says something, and borders that are sharp."""
+def test_similar_neighbours_are_not_mistaken_for_smoothing() -> None:
+    """Videos of one camera are adjacent and score similarly, but the boundaries between them are sharp."""
     random = np.random.default_rng(0)
     cameras = [camera + random.normal(0, 0.05) for camera in range(8) for _ in range(12)]
     seen = measure_boundaries([camera + np.cumsum(random.normal(0, 0.001, 200)) for camera in cameras])
     assert seen is not None and seen.chance <= 0.01 and not seen.crossed
 
 
-def test_borders_of_few_videos_cannot_be_said(labels: Scores, sound: Scores) -> None:
+def test_boundary_check_needs_enough_videos(labels: Scores, sound: Scores) -> None:
     few = dict(list(labels.items())[:4])
     assert state(audit(sound, few), "borders between videos") == "note"
 
@@ -127,7 +129,7 @@ def in_one_row(scores: Scores, change: Callable[[np.ndarray], np.ndarray]) -> Sc
     return dict(zip(scores, np.split(change(np.concatenate(list(scores.values()))), ends[:-1]), strict=True))
 
 
-def test_videos_that_are_stretched_to_0_to_1_are_told(labels: Scores, sound: Scores) -> None:
+def test_per_video_normalisation_is_noted(labels: Scores, sound: Scores) -> None:
     found = audit({video: minmax_normalise(row) for video, row in sound.items()}, labels)
     assert state(found, "range of videos") == "note" and "normalised to 0..1" in says(found, "range of videos")
 
@@ -140,7 +142,7 @@ def test_missing_videos_are_named(labels: Scores, sound: Scores) -> None:
     )
 
 
-def test_numbers_that_are_none_are_left_out_and_fail(labels: Scores, sound: Scores) -> None:
+def test_non_finite_scores_are_excluded_and_fail(labels: Scores, sound: Scores) -> None:
     first = next(iter(sound))
     broken = {**sound, first: np.where(np.arange(len(sound[first])) < 10, np.nan, sound[first])}
     found = audit(broken, labels)
@@ -157,7 +159,7 @@ def test_numbers_that_are_none_are_left_out_and_fail(labels: Scores, sound: Scor
         ("drop-last", lambda n: (n - 1) // 16, 140_496, "1,374 of 141,870 frames, "),
     ],
 )
-def test_scores_of_clips_are_placed_by_the_rule_that_fits_their_number(
+def test_clip_scores_use_the_tail_rule_that_fits_their_count(
     labels: Scores, sound: Scores, rule: str, count: Callable[[int], int], frames: int, told: str
 ) -> None:
     found = audit(clips(sound, count), labels)
@@ -165,7 +167,7 @@ def test_scores_of_clips_are_placed_by_the_rule_that_fits_their_number(
     assert f"one score per 16-frame clip with tail rule '{rule}': {told}" in says(found, "every frame")
 
 
-def test_videos_whose_number_of_scores_fits_no_rule_are_named(labels: Scores, sound: Scores) -> None:
+def test_videos_whose_score_count_fits_no_rule_are_named(labels: Scores, sound: Scores) -> None:
     first = next(iter(sound))
     found = audit({**sound, first: sound[first][:-5]}, labels)
     frames = len(labels[first])
@@ -173,14 +175,14 @@ def test_videos_whose_number_of_scores_fits_no_rule_are_named(labels: Scores, so
     assert f"({first}: {frames - 5} scores, {frames} frames)" in says(found, "every frame")
 
 
-def test_names_in_common_are_needed(labels: Scores) -> None:
+def test_scores_and_labels_must_share_a_video(labels: Scores) -> None:
     with pytest.raises(
         DatasetError, match=r"no video in the ground truth has scores: the labels are for 01_0015, .* and 194 more"
     ):
         audit({"x": np.zeros(3)}, labels)
 
 
-def test_saturated_scores_leave_the_auc_open(labels: Scores, sound: Scores) -> None:
+def test_saturated_scores_fail_the_tie_check(labels: Scores, sound: Scores) -> None:
     found = audit({video: np.round(row) for video, row in sound.items()}, labels)
     assert state(found, "ties") == "fail" and "depending on tie-breaking, the AUC is" in says(found, "ties")
 
@@ -192,7 +194,7 @@ def test_an_audit_is_plain_json(labels: Scores, sound: Scores) -> None:
 
 @settings(max_examples=60)
 @given(st.dictionaries(st.text("abcdef", min_size=1), st.integers(40, 5000), min_size=1, max_size=8))
-def test_every_rule_finds_itself_or_one_that_gives_as_many(frames: dict[str, int]) -> None:
+def test_inferred_layout_reproduces_the_score_counts(frames: dict[str, int]) -> None:
     for fit in SCORE_LAYOUTS:
         counts = {video: fit.count(video, count) for video, count in frames.items()}
         found, off = infer_layout(counts, frames)
@@ -201,7 +203,7 @@ def test_every_rule_finds_itself_or_one_that_gives_as_many(frames: dict[str, int
         assert sum(infer_row_layout(total, frames).count(video, count) for video, count in frames.items()) == total
 
 
-def test_the_videos_that_deepmil_cuts_otherwise_are_known() -> None:
+def test_deepmil_tail_exceptions_are_recognised() -> None:
     frames = {"test/Arson022_x264": 160, "test/Arson018_x264": 160, "Abuse028_x264": 165}
     for each in (16, 1):
         counts = dict(zip(frames, (10 * each, 9 * each, 10 * each), strict=True))
@@ -211,7 +213,7 @@ def test_the_videos_that_deepmil_cuts_otherwise_are_known() -> None:
 
 
 @pytest.mark.parametrize("label", [0, 1])
-def test_what_could_not_be_measured_is_not_passed(label: int) -> None:
+def test_undefined_check_does_not_pass(label: int) -> None:
     random = np.random.default_rng(0)
     labels = {video: np.full(50, label) for video in "abcdefgh"}
     found = audit({video: random.random(50) for video in labels}, labels)
@@ -219,13 +221,13 @@ def test_what_could_not_be_measured_is_not_passed(label: int) -> None:
     assert "undefined" in says(found, "found within videos")
 
 
-def test_a_video_without_scores_is_not_called_stretched(labels: Scores, sound: Scores) -> None:
+def test_video_without_scores_is_not_reported_as_normalised(labels: Scores, sound: Scores) -> None:
     first, second = list(sound)[:2]
     found = audit({first: minmax_normalise(sound[first]), second: np.zeros(0)}, labels)
     assert state(found, "range of videos") == "pass"
 
 
-def test_a_row_that_fits_no_rule_is_refused_with_all_numbers(labels: Scores) -> None:
+def test_flat_array_that_fits_no_rule_is_rejected_with_all_counts(labels: Scores) -> None:
     frames = {video: len(row) for video, row in labels.items()}
     with pytest.raises(
         DatasetError, match=r"142,912 values .* 141,870 frames; .* 'drop' 140,704, .*'repeat-extra' 143,888"
@@ -233,7 +235,7 @@ def test_a_row_that_fits_no_rule_is_refused_with_all_numbers(labels: Scores) -> 
         infer_row_layout(142_912, frames)
 
 
-def test_labels_of_clips_go_on_beyond_the_video_as_the_last_one_does() -> None:
+def test_padded_frames_repeat_the_last_label() -> None:
     scores, labels = ScoreLayout("repeat", 1).meet(np.array([0.1, 0.9]), np.array([0] * 16 + [1]))
     assert labels.tolist() == [0] * 16 + [1] * 16 and scores.tolist() == [0.1] * 16 + [0.9] * 16
 
@@ -246,7 +248,7 @@ def test_the_docs_name_every_check(project: Path, labels: Scores, sound: Scores)
 
 
 def alarmed(terms: AlarmOptions) -> tuple[Audit, AlarmMetrics]:
-    """Scores with an alarm 2 s after an anomaly has begun, and a false one in an hour of normal video, at 1 fps."""
+    """Audit 1 fps scores with an alarm 2 s after an anomaly starts, and one false alarm in a normal hour."""
     labels = {"a": np.repeat([0, 1, 0], [20, 10, 20]), "calm": np.zeros(3600, int)}
     scores = {video: np.linspace(0, 0.1, len(row)) for video, row in labels.items()}
     scores["a"][22:30], scores["calm"][100:110] = 0.8, 0.6
@@ -264,7 +266,7 @@ def alarmed(terms: AlarmOptions) -> tuple[Audit, AlarmMetrics]:
     ],
     ids=["one an hour", "own threshold", "nothing found", "no clock"],
 )
-def test_alarms_are_judged_by_time(
+def test_alarm_delay_and_false_alarm_rate(
     terms: AlarmOptions, false_alarms: float, delay: float, columns: tuple[str, str]
 ) -> None:
     found, figures = alarmed(terms)
@@ -292,13 +294,13 @@ def test_the_audit_says_how_thresholds_were_chosen(terms: AlarmOptions, says: st
     assert ("25 fps is assumed" in found.alarms.rule) == (terms.fps is None)
 
 
-def test_baselines_may_give_as_many_false_alarms_as_the_audited_system() -> None:
+def test_baselines_get_the_false_alarm_budget_of_the_audited_system() -> None:
     found, figures = alarmed(AlarmOptions(fps=1, threshold=0.5))
     rates = [row.figures.false_alarms.value for row in found.alarms.rows]
     assert figures.false_alarms.value == 1 and all(rate is not None and rate <= 1 for rate in rates)
 
 
-def test_published_figures_stand_beside_the_best_baseline(labels: Scores, sound: Scores) -> None:
+def test_published_results_are_shown_with_the_best_baseline(labels: Scores, sound: Scores) -> None:
     found = audit(sound, labels, published=PUBLISHED_RESULTS["shanghaitech-weak"])
     best = max(each.figures["micro_auc"].value or 0 for each in found.scorers[1:] if not each.bound)
     (whose, metric, reported, baseline, _), _ = published_rows(found)

@@ -1,4 +1,4 @@
-"""Scores and labels in the forms in which people hand them around."""
+"""Reading scores, labels and video lists in common file formats."""
 
 import json
 from collections.abc import Callable
@@ -49,14 +49,14 @@ def folder(path: Path) -> Path:
 
 
 @pytest.mark.parametrize("write", [npz, text_of_json, csv_with_frames, csv_in_order, folder])
-def test_values_of_each_video(tmp_path: Path, write: Callable[[Path], Path]) -> None:
+def test_per_video_formats(tmp_path: Path, write: Callable[[Path], Path]) -> None:
     found = read_values(write(tmp_path))
     assert isinstance(found, dict)
     assert {name: row.tolist() for name, row in found.items()} == VALUES
 
 
 @pytest.mark.parametrize("name", ["s.npy", "s.txt", "s.json"])
-def test_values_of_all_videos_in_one_row(tmp_path: Path, name: str) -> None:
+def test_flat_array_formats(tmp_path: Path, name: str) -> None:
     if name == "s.npy":
         np.save(tmp_path / name, np.array([[0.0, 1.0]], np.float16))
     else:
@@ -74,12 +74,12 @@ def test_values_of_all_videos_in_one_row(tmp_path: Path, name: str) -> None:
         ("0,25\n1\n", [0.25, 1]),
     ],
 )
-def test_a_row_of_scores_as_programs_save_it(tmp_path: Path, text: str, expected: list[float]) -> None:
+def test_single_column_csv_variants(tmp_path: Path, text: str, expected: list[float]) -> None:
     (tmp_path / "s.csv").write_text(text)
     assert read_values(tmp_path / "s.csv").tolist() == expected
 
 
-def test_frames_that_a_csv_file_leaves_out_are_nan(tmp_path: Path) -> None:
+def test_frames_missing_from_a_csv_file_are_nan(tmp_path: Path) -> None:
     (tmp_path / "s.csv").write_text("video,frame,score\na,2,0.5\na,0,\n", encoding="utf-8")
     np.testing.assert_array_equal(read_values(tmp_path / "s.csv")["a"], [np.nan, np.nan, 0.5])
 
@@ -105,7 +105,7 @@ def test_frames_that_a_csv_file_leaves_out_are_nan(tmp_path: Path) -> None:
         ("s.npy", b"", "expected a folder of .npy"),
     ],
 )
-def test_other_files_are_refused_in_one_line(tmp_path: Path, name: str, content: bytes, says: str) -> None:
+def test_invalid_files_are_rejected_in_one_line(tmp_path: Path, name: str, content: bytes, says: str) -> None:
     (tmp_path / name).write_bytes(content)
     with pytest.raises(DatasetError, match=says):
         read_values(tmp_path / name)
@@ -117,7 +117,7 @@ def test_arrays_of_objects_are_never_unpickled(tmp_path: Path) -> None:
         read_values(tmp_path / "s.npy")
 
 
-def test_texts_that_cannot_name_videos_do_not_matter(tmp_path: Path) -> None:
+def test_text_columns_are_ignored_unless_they_may_identify_videos(tmp_path: Path) -> None:
     (tmp_path / "s.csv").write_text("frame,score,weather\n0,1,sun\n1,2,rain\n2,3,sun\n", encoding="utf-8")
     assert read_values(tmp_path / "s.csv")[""].tolist() == [1, 2, 3]
     (tmp_path / "s.csv").write_text("score,weather\n1,sun\n2,sun\n3,rain\n", encoding="utf-8")
@@ -126,7 +126,7 @@ def test_texts_that_cannot_name_videos_do_not_matter(tmp_path: Path) -> None:
         read_values(tmp_path / "s.csv")
 
 
-def test_an_empty_folder_is_refused(tmp_path: Path) -> None:
+def test_empty_folder_is_rejected(tmp_path: Path) -> None:
     with pytest.raises(DatasetError, match=r"contains no \.npy file"):
         read_values(tmp_path)
 
@@ -143,7 +143,7 @@ def test_an_empty_folder_is_refused(tmp_path: Path) -> None:
         ("a video of two", "a video of two", None),
     ],
 )
-def test_lines_of_lists(tmp_path: Path, line: str, name: str, frames: int | None) -> None:
+def test_list_line_formats(tmp_path: Path, line: str, name: str, frames: int | None) -> None:
     (tmp_path / "list").write_text(f"{line}\n\n", encoding="utf-8")
     assert read_listed_videos(tmp_path / "list") == [ListedVideo(name, frames)]
 
@@ -168,7 +168,7 @@ def test_lists_of_other_projects(tmp_path: Path, text: str, listed: list[tuple[s
     assert read_listed_videos(tmp_path / "list") == [ListedVideo(*video) for video in listed]
 
 
-def test_a_list_that_names_a_video_twice_is_refused(tmp_path: Path) -> None:
+def test_list_with_a_duplicate_video_is_rejected(tmp_path: Path) -> None:
     (tmp_path / "list").write_text("a 3\nb 4\na 3\n", encoding="utf-8")
     with pytest.raises(DatasetError, match="lists a twice"):
         read_listed_videos(tmp_path / "list")
@@ -186,36 +186,36 @@ def test_a_list_that_names_a_video_twice_is_refused(tmp_path: Path) -> None:
         ("clip.webm.npy", "clip"),
     ],
 )
-def test_names_without_what_lists_put_around_them(name: str, expected: str) -> None:
+def test_base_name_strips_folders_and_suffixes(name: str, expected: str) -> None:
     assert base_video_name(name) == expected
 
 
-def test_names_meet_where_they_mean_one_video() -> None:
+def test_unambiguous_names_are_matched() -> None:
     row = np.zeros(1)
     found = match_video_names({"01_0015_i3d.npy": row, "test/b": row, "c": row}, ["test/01_0015", "test/b", "test/d"])
     assert list(found) == ["test/01_0015", "test/b", "c"]
 
 
-def test_names_that_could_be_two_videos_are_left_alone_and_two_names_of_one_refused() -> None:
+def test_ambiguous_names_are_unmatched_and_duplicates_rejected() -> None:
     row = np.zeros(1)
     assert list(match_video_names({"1": row}, ["train/1", "test/1"])) == ["1"]
     with pytest.raises(DatasetError, match="both refer to video 'test/1'"):
         match_video_names({"1": row, "test/1": row}, ["test/1"])
 
 
-def test_names_in_folders_of_other_splits_are_other_videos() -> None:
+def test_names_from_other_splits_do_not_match() -> None:
     row = np.zeros(1)
     assert list(match_video_names({"test/01": row, "train/01": row}, ["test/01"])) == ["test/01", "train/01"]
     assert list(match_video_names({"/data/training/01.npy": row}, ["test/01"])) == ["/data/training/01.npy"]
     assert list(match_video_names({"/data/testing/01.npy": row}, ["test/01"])) == ["test/01"]
 
 
-def test_a_list_without_frames_cannot_cut_a_row(tmp_path: Path) -> None:
+def test_splitting_a_flat_array_needs_frame_counts(tmp_path: Path) -> None:
     np.save(tmp_path / "truth.npy", np.zeros(9))
     with pytest.raises(ConfigError, match="--list has no frame count for 'b'; write a name and frame count"):
         ground_truth_from_file(tmp_path / "truth.npy", np.zeros(9), [ListedVideo("a", 4), ListedVideo("b")])
 
 
-def test_one_row_is_cut_by_the_rule_that_fits() -> None:
+def test_flat_array_is_split_by_the_rule_that_fits() -> None:
     found = split_row(np.arange(5.0), {"a": 33, "b": 20})
     assert {video: row.tolist() for video, row in found.items()} == {"a": [0, 1, 2], "b": [3, 4]}

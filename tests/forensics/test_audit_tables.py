@@ -1,4 +1,4 @@
-"""Perfect scores stay perfect, however people save them; where it is open what a number means, there is no figure."""
+"""Perfect scores stay perfect in every table layout, and ambiguous tables are rejected."""
 
 import json
 import re
@@ -21,7 +21,7 @@ from tests.datasets import layouts
 from tests.forensics.results import auc, judged
 
 FILES = Path(__file__).parent.parent / "golden/cases/files"
-# Two of them have the same rest by 16, and one is a whole number of clips.
+# Two lengths have the same remainder modulo 16, and one is a whole number of clips.
 FRAMES = {"é 1": 40, "b": 56, "c": 64}
 Rows = Mapping[str, np.ndarray]
 
@@ -43,7 +43,7 @@ def test_tables_of_scores(scores: str, truth: str, expected: float) -> None:
     assert auc(FILES / scores, FILES / truth) == expected
 
 
-def test_a_list_with_a_head() -> None:
+def test_list_with_a_header() -> None:
     assert auc(FILES / "row_scores.npy", FILES / "row_truth.npy", FILES / "list_header.csv") == 100
 
 
@@ -82,7 +82,7 @@ def text(content: str, encoding: str = "utf-8", name: str = "s.csv") -> Callable
 
 
 def by_score(content: str) -> str:
-    """The table sorted by its last column, as after a click in a spreadsheet."""
+    """Sort the table by its last column, as a spreadsheet user might."""
     head, *lines = content.strip().split("\n")
     return "\n".join([head, *sorted(lines, key=lambda line: float(line.rsplit(",", 1)[1]))])
 
@@ -93,7 +93,7 @@ def with_index(content: str) -> str:
 
 
 def exported(ending: str, folder: str = "out") -> Callable[[Path], Path]:
-    """What `features export scores` writes: a file for each video, with a column for each model."""
+    """Mimic `features export scores`: one file per video, with one column per model."""
 
     def write(place: Path) -> Path:
         (place / folder).mkdir()
@@ -125,12 +125,12 @@ def numbered_through(content: str) -> str:
 
 
 def merged(content: str) -> str:
-    """With the name of a video in its first row alone."""
+    """Keep each video's name only in its first row, like merged cells."""
     return "\n".join(line if ",0," in line else line[line.index(",") :] for line in content.split("\n") if line)
 
 
 def with_columns(head: str, cells: Callable[[str, int, float, int], str]) -> Callable[[Path], Path]:
-    """A table whose rows are made of video, frame, score and label, sorted by score."""
+    """Build a table sorted by score, with rows formatted from video, frame, score and label."""
     rows = [(v, f, s, int(labels()[v][f])) for v, row in perfect().items() for f, s in enumerate(row.tolist())]
     return text("\n".join([head, *(cells(*row) for row in sorted(rows, key=lambda row: row[2])), ""]))
 
@@ -177,7 +177,7 @@ def test_perfect_scores_stay_perfect(tmp_path: Path, truth: Path, write: Callabl
 
 
 @pytest.mark.parametrize("first", [0, 1, 8])
-def test_rows_of_clips_may_name_any_frame_of_them(tmp_path: Path, first: int) -> None:
+def test_clip_rows_may_be_indexed_by_any_of_their_frames(tmp_path: Path, first: int) -> None:
     rows = [f"{video},{frame},{frame}" for video, frames in FRAMES.items() for frame in range(first, frames - 15, 16)]
     (tmp_path / "s.csv").write_text("\n".join(["video,frame,score", *sorted(rows)]), encoding="utf-8")
     found = read_values(tmp_path / "s.csv")
@@ -185,7 +185,7 @@ def test_rows_of_clips_may_name_any_frame_of_them(tmp_path: Path, first: int) ->
 
 
 @pytest.mark.parametrize("ending", [".csv", "_table.npy"])
-def test_what_features_export_writes(tmp_path: Path, truth: Path, ending: str) -> None:
+def test_output_of_features_export_is_read(tmp_path: Path, truth: Path, ending: str) -> None:
     scores = exported(ending)(tmp_path)
     assert auc(scores, truth, column="motion") == auc(scores, scores, column="motion") == 100
     assert auc(scores, truth, column="other") < 10
@@ -239,9 +239,7 @@ def test_what_features_export_writes(tmp_path: Path, truth: Path, ending: str) -
         (text(table(perfect(), first=1, end=1)), "--scores-from 1 if frame 0 is unscored, or --scores-from 0 if"),
     ],
 )
-def test_tables_that_leave_open_which_frame_is_meant(
-    tmp_path: Path, truth: Path, write: Callable[[Path], Path], says: str
-) -> None:
+def test_ambiguous_tables_are_rejected(tmp_path: Path, truth: Path, write: Callable[[Path], Path], says: str) -> None:
     with pytest.raises(DatasetError, match=says):
         auc(write(tmp_path), truth)
 
@@ -287,7 +285,7 @@ def test_tables_of_labels(
 
 @pytest.mark.parametrize("lacking", [1, 4, 8, 15])
 @pytest.mark.parametrize("one_row", [False, True])
-def test_scores_that_begin_later_give_no_figure_until_somebody_says_where(
+def test_shortened_scores_need_an_explicit_first_frame(
     tmp_path: Path, truth: Path, lacking: int, one_row: bool
 ) -> None:
     """With 8 missing, 40 frames have as many scores as two clips."""
@@ -307,7 +305,7 @@ def test_scores_that_begin_later_give_no_figure_until_somebody_says_where(
 
 
 def workbook(path: Path, columns: Rows) -> None:
-    """An xlsx file with one column of numbers for each name."""
+    """Write an xlsx file with one numeric column per name."""
     rows = [[f'<c t="str"><v>{name}</v></c>' for name in columns]]
     rows += [[f"<c><v>{value}</v></c>" for value in row] for row in zip(*columns.values(), strict=True)]
     schemas = "http://schemas.openxmlformats.org"
@@ -334,7 +332,7 @@ def test_folders_of_workbooks(tmp_path: Path) -> None:
     assert auc(tmp_path / "s", tmp_path / "labels") == 100
 
 
-def test_two_sources_of_labels_for_one_video_are_refused(tmp_path: Path) -> None:
+def test_two_label_sources_for_one_video_are_rejected(tmp_path: Path) -> None:
     said = {"first_frame": 0, "last_included": True, "videos": {"c": {"frames": 2, "abnormal": []}}}
     (tmp_path / "Intervals.json").write_text(json.dumps(said))
     (tmp_path / "c.txt").write_text("0\n1\n")
@@ -342,7 +340,7 @@ def test_two_sources_of_labels_for_one_video_are_refused(tmp_path: Path) -> None
         ground_truth_from_file(tmp_path, perfect(), [])
 
 
-def test_labels_in_every_form_of_the_folder(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+def test_label_folder_may_mix_formats(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     np.savez(tmp_path / "s.npz", allow_pickle=False, **perfect(), d=np.arange(8.0), e=np.arange(4.0), f=np.arange(4.0))
     (tmp_path / "labels").mkdir()
     known = labels()
@@ -362,7 +360,7 @@ def test_labels_in_every_form_of_the_folder(tmp_path: Path, caplog: pytest.LogCa
     assert list(ground_truth_from_file(tmp_path / "labels/intervals.json", perfect(), []).labels) == ["c"]
 
 
-def test_a_data_set_names_videos_whose_labels_cannot_be_read(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+def test_dataset_names_videos_with_unreadable_labels(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     layouts.files(tmp_path, "a.mp4", "b.mp4", "labels/a.txt", "labels/b.txt")
     (tmp_path / "labels/a.txt").write_text("0\n1\n")
     (tmp_path / "labels/b.txt").write_text("0\nx\n")

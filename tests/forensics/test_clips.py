@@ -1,4 +1,4 @@
-"""Two sets of clip features: each difference is made on purpose, and named."""
+"""Comparing two sets of clip features: each injected difference is identified."""
 
 from collections.abc import Callable
 
@@ -34,7 +34,7 @@ def ten(pixels: Array) -> Array:
 
 
 def said(found: DiffResult, topic: str) -> str:
-    """What is said of a topic."""
+    """Return the findings on a topic, joined into one string."""
     return "; ".join(finding.said for finding in found.findings if finding.topic == topic)
 
 
@@ -44,13 +44,13 @@ def test_a_set_is_equal_to_itself(plain: Array) -> None:
     assert found.verdict == "equal: all values are identical"
 
 
-def test_rounding_is_no_difference_and_said(plain: Array) -> None:
+def test_rounding_errors_count_as_equal_and_are_reported(plain: Array) -> None:
     found = compare_clips(*both(plain, plain * np.float32(1 + 1e-6)))
     assert found.equal
     assert "max relative difference" in found.verdict
 
 
-def test_a_number_that_is_none_is_never_equal(plain: Array) -> None:
+def test_nan_is_never_equal(plain: Array) -> None:
     holed = plain.copy()
     holed[3, 0, 7] = np.nan
     for one, other in ((plain, holed), (holed, plain), (holed, holed)):
@@ -95,9 +95,7 @@ def test_each_difference_is_named(
         ("torchvision", True, "b's crops are a's 5 6 7 8 9 0 1 2 3 4: the frames are mirrored"),
     ],
 )
-def test_crops_at_other_places_are_found_and_their_numbers_equal(
-    crops: str, mirrored: bool, words: str, pixels: Array, ten: Array
-) -> None:
+def test_reordered_crops_are_matched(crops: str, mirrored: bool, words: str, pixels: Array, ten: Array) -> None:
     found = compare_clips(*both(ten, features(pixels, crops=crops, mirrored=mirrored)))
     assert words in said(found, "crops")
     assert found.verdict == "the values are equal, apart from the differences listed above"
@@ -110,7 +108,7 @@ def test_one_crop_is_found_among_ten(ten: Array) -> None:
 
 
 @pytest.mark.parametrize("frames", [5, 8, 11])
-def test_a_shift_by_a_part_of_a_clip_is_told_in_frames(frames: int, pixels: Array, plain: Array) -> None:
+def test_sub_clip_shift_is_reported_in_frames(frames: int, pixels: Array, plain: Array) -> None:
     found = compare_clips(*both(plain, features(pixels, frames=tuple(range(frames, FRAMES)))))
     assert "clips later, about" in said(found, "time")
     assert float(found.figures["drift"]) * 16 == pytest.approx(frames, abs=2)  # type: ignore[arg-type]
@@ -119,7 +117,7 @@ def test_a_shift_by_a_part_of_a_clip_is_told_in_frames(frames: int, pixels: Arra
 
 @pytest.mark.parametrize("rule", SEGMENT_RULES)
 @pytest.mark.parametrize("divided", [True, False])
-def test_segments_of_unit_length_are_traced_to_their_clips(rule: str, divided: bool, plain: Array) -> None:
+def test_normalised_segments_are_traced_to_their_clips(rule: str, divided: bool, plain: Array) -> None:
     means = segment_means(plain, SEGMENT_RULES[rule](len(plain), 32))
     found = compare_clips(*both(plain, l2_normalise(means) if divided else means))
     assert f"by the rule {rule} (1 by feature values" in said(found, "time")
@@ -131,12 +129,12 @@ def test_segments_of_unit_length_are_traced_to_their_clips(rule: str, divided: b
     )
 
 
-def test_segments_may_stand_first(plain: Array) -> None:
+def test_segments_may_be_the_first_set(plain: Array) -> None:
     means = segment_means(plain, SEGMENT_RULES["linspace"](len(plain), 32))
     assert "a: its rows are segments of the clips" in said(compare_clips(*both(means, plain)), "time")
 
 
-def test_features_divided_batch_by_batch_are_told_from_a_factor(ten: Array) -> None:
+def test_batchwise_normalisation_is_distinguished_from_scaling(ten: Array) -> None:
     batches = [ten[:8], ten[8:16], ten[16:]]
     divided = np.concatenate([batch / np.linalg.norm(batch, axis=(0, 2), keepdims=True) for batch in batches])
     found = compare_clips(*both(ten, divided))
@@ -145,39 +143,39 @@ def test_features_divided_batch_by_batch_are_told_from_a_factor(ten: Array) -> N
     )
 
 
-def test_of_two_streams_side_by_side_the_one_that_differs_is_named(pixels: Array, plain: Array) -> None:
+def test_differing_stream_of_a_concatenation_is_named(pixels: Array, plain: Array) -> None:
     """The flow's second component replaced by its first, as in the released extractor of AR-Net."""
     flow, twice = features(pixels[..., :2]), features(pixels[..., [0, 0]])
     found = compare_clips(*both(np.concatenate([plain, flow], 2), np.concatenate([plain, twice], 2)))
     assert "the first half of the channels agrees, the last does not" in said(found, "halves")
 
 
-def test_one_stream_is_found_in_two_side_by_side(pixels: Array, plain: Array) -> None:
+def test_single_stream_is_found_in_a_concatenation(pixels: Array, plain: Array) -> None:
     streams = np.concatenate([plain, features(pixels[..., :2], checkpoint=3)], axis=2)
     found = compare_clips(*both(streams, plain))
     assert said(found, "channels").startswith("b's channels are the first 256 of a's")
     assert found.verdict == "the values are equal, apart from the differences listed above"
 
 
-def test_other_widths_are_compared_by_how_alike_clips_are_to_each_other(pixels: Array, plain: Array) -> None:
+def test_different_dimensions_are_compared_by_self_similarity(pixels: Array, plain: Array) -> None:
     other = features(pixels, checkpoint=5)[..., :200]
     found = compare_clips(*both(plain, other))
     assert "by self-similarity" in said(found, "time")
     assert found.verdict == "probably the same video, different feature dimensions: the values cannot be compared"
 
 
-def test_another_film_is_not_held_to_be_the_same(plain: Array) -> None:
+def test_different_video_is_not_reported_as_the_same(plain: Array) -> None:
     found = compare_clips(*both(plain, features(film(5))))
     assert "no evidence that both are from the same video" in said(found, "time")
     assert found.verdict.startswith("same network and weights, but different frames")
     assert "time" not in found.figures
 
 
-def test_few_clips_tell_nothing_of_their_times(plain: Array) -> None:
+def test_too_few_clips_cannot_be_aligned(plain: Array) -> None:
     assert said(compare_clips(*both(plain[:3], 2 * plain[:3])), "time") == "too few clips to align them in time"
 
 
-def test_only_the_first_clips_of_long_videos_are_looked_at_but_equality_is_of_all() -> None:
+def test_equality_covers_all_clips_of_long_videos() -> None:
     long = np.random.default_rng(0).random((MAX_COMPARED_CLIPS + 50, 1, 8), np.float32)
     other = long.copy()
     other[-1] += 1
@@ -186,7 +184,7 @@ def test_only_the_first_clips_of_long_videos_are_looked_at_but_equality_is_of_al
 
 
 class Counting:
-    """Features that remember how many clips were read at once."""
+    """A feature array that records the largest number of clips read at once."""
 
     def __init__(self, values: Array) -> None:
         self.values, self.most = values, 0
@@ -202,7 +200,7 @@ class Counting:
 
 
 @pytest.mark.parametrize("change", [lambda values: values, lambda values: values + 1])
-def test_never_more_than_the_first_clips_are_in_memory(change: Callable[[Array], Array]) -> None:
+def test_clips_in_memory_are_bounded(change: Callable[[Array], Array]) -> None:
     values = np.random.default_rng(0).random((3 * MAX_COMPARED_CLIPS, 1, 8), np.float32)
     one, other = (Counting(entry) for entry in (values, change(values)))
     compare_clips(*both(one, other))  # type: ignore[arg-type]

@@ -1,4 +1,4 @@
-"""features diff: artifacts, data sets, files and folders."""
+"""`features diff` on artifacts, datasets, files and folders."""
 
 import json
 from collections.abc import Sequence
@@ -25,7 +25,7 @@ def key(number: int) -> str:
 
 @pytest.fixture
 def store(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Store:
-    """A data set `sht` of three videos with clips."""
+    """A dataset `sht` of three videos with clips."""
     store = Store(tmp_path / "store", create=True)
     monkeypatch.setenv("FEATURES_STORE", str(store.path))
     for number, (name, values) in enumerate(CLIPS.items(), 1):
@@ -44,7 +44,7 @@ def put(store: Store, name: str, values: Array, names: Sequence[str] = ()) -> No
 
 @pytest.fixture
 def files(tmp_path: Path) -> Path:
-    """The same features as files, those of the second video divided by their norms."""
+    """The same features as files, L2-normalised for the second video."""
     folder = tmp_path / "files"
     folder.mkdir()
     for name, values in CLIPS.items():
@@ -70,14 +70,14 @@ def test_an_artifact_and_itself(store: Store, features: Run) -> None:
     assert out.splitlines()[-1].split(maxsplit=1) == ["values", "equal: all values are identical"]
 
 
-def test_an_artifact_and_a_file_whatever_it_is_called(store: Store, files: Path, features: Run) -> None:
+def test_artifact_and_a_file_of_any_name(store: Store, files: Path, features: Run) -> None:
     assert features("diff", "sht/train/01_001/clips", files / "01_001_i3d.npy")[0] == 0
     code, out, _ = features("diff", "sht/train/01_001/clips", files / "01_003_i3d.npy")
     assert code == 1
     assert "no evidence that both are from the same video" in out
 
 
-def test_a_data_set_and_a_folder_video_by_video(store: Store, files: Path, features: Run) -> None:
+def test_dataset_and_a_folder_video_by_video(store: Store, files: Path, features: Run) -> None:
     code, out, _ = features("diff", "sht/clips", files)
     assert code == 1
     rows = {line.split()[0]: line.split()[1:] for line in out.splitlines()[1:4]}
@@ -87,7 +87,7 @@ def test_a_data_set_and_a_folder_video_by_video(store: Store, files: Path, featu
     assert "1 video: the same features, but normalised differently" in out
 
 
-def test_what_differs_beside_the_verdict_is_told_of_all_videos(store: Store, tmp_path: Path, features: Run) -> None:
+def test_secondary_differences_are_summarised_over_videos(store: Store, tmp_path: Path, features: Run) -> None:
     folder = tmp_path / "moved"
     folder.mkdir()
     for name, values in CLIPS.items():
@@ -98,9 +98,7 @@ def test_what_differs_beside_the_verdict_is_told_of_all_videos(store: Store, tmp
     assert "3 of 3 videos differ in crops: " in out
 
 
-def test_a_folder_of_a_data_set_is_compared_and_two_videos_of_one_name_refused(
-    store: Store, files: Path, features: Run
-) -> None:
+def test_subfolder_is_compared_and_duplicate_names_are_rejected(store: Store, files: Path, features: Run) -> None:
     assert features("diff", "sht/train/clips", files) == features("diff", "sht/clips", files)
     sources = {f"{split}/01_001": key(101 + number) for number, split in enumerate(("train", "test"))}
     store.write_root(
@@ -115,7 +113,7 @@ def test_a_folder_of_a_data_set_is_compared_and_two_videos_of_one_name_refused(
     assert features("diff", "two/train/clips", files / "01_001_i3d.npy")[0] == 0
 
 
-def test_a_data_set_of_one_video_may_end_like_it(store: Store, files: Path, features: Run) -> None:
+def test_dataset_name_may_end_with_its_video_name(store: Store, files: Path, features: Run) -> None:
     root = Manifest(
         "one", "user", "/p", 0.0, {"set01_001": {"01_001": key(101)}}, {"set01_001": {"clips": {key(101): key(1)}}}, {}
     )
@@ -124,7 +122,7 @@ def test_a_data_set_of_one_video_may_end_like_it(store: Store, files: Path, feat
     assert features("diff", "set01_001/01_001/clips", key(1)[:8])[0] == 0
 
 
-def test_a_video_without_clips_is_told_and_others_go_on(store: Store, files: Path, features: Run) -> None:
+def test_video_without_clips_is_reported_and_skipped(store: Store, files: Path, features: Run) -> None:
     sources = {f"train/{name}": key(number + 100) for number, name in enumerate(CLIPS, 1)}
     clips = {key(101): key(1), key(103): key(3)}
     store.write_root("mine", Manifest("mine", "user", "/p", 0.0, {"sht": sources}, {"sht": {"clips": clips}}, {}))
@@ -157,12 +155,12 @@ def test_a_set_and_one_of_its_videos_differ_by_the_others(store: Store, files: P
     assert "2 videos only in sht/clips: 01_002, 01_003" in out
 
 
-def test_one_video_that_is_named_is_compared_alone(store: Store, files: Path, features: Run) -> None:
+def test_single_named_video_is_compared_alone(store: Store, files: Path, features: Run) -> None:
     code, out, _ = features("diff", "sht/train/01_001/clips", files)
     assert code == 0 and "only in" not in out
 
 
-def test_so_many_videos_as_json(store: Store, files: Path, features: Run) -> None:
+def test_video_limit_with_json_output(store: Store, files: Path, features: Run) -> None:
     found = json.loads(features("diff", "sht/clips", files, "-n", "2", "--json")[1])
     assert [each["equal"] for each in found.values()] == [True, False]
     assert found["01_002"]["figures"]["cosine"] == pytest.approx(1, abs=1e-6)
@@ -190,7 +188,7 @@ def test_one_file_of_many_videos(tmp_path: Path, features: Run) -> None:
     assert "3 videos: equal: all values are identical" in out
 
 
-def test_a_damaged_file_is_told_and_others_go_on(store: Store, files: Path, features: Run) -> None:
+def test_corrupt_file_is_reported_and_skipped(store: Store, files: Path, features: Run) -> None:
     path = files / "01_001_i3d.npy"
     path.write_bytes(path.read_bytes()[:2000])
     code, out, _ = features("diff", "sht/clips", files)
@@ -207,7 +205,7 @@ def test_a_damaged_file_is_told_and_others_go_on(store: Store, files: Path, feat
         (["sht/train/01_009/clips", "{files}"], "no video 'train/01_009' in sht"),
     ],
 )
-def test_mistakes_are_one_line(words: list[str], message: str, store: Store, files: Path, features: Run) -> None:
+def test_errors_are_one_line(words: list[str], message: str, store: Store, files: Path, features: Run) -> None:
     (files.parent / "empty").mkdir()
     code, _, err = features("diff", *(word.format(files=files, empty=files.parent / "empty") for word in words))
     assert code == 2

@@ -1,4 +1,4 @@
-"""Rows with `start` and `end` stand for all their frames; and small things that people's files have."""
+"""Tables with `start` and `end` columns, and other quirks of user files."""
 
 import json
 from pathlib import Path
@@ -85,7 +85,7 @@ def test_a_no_break_space_is_a_space(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("frames", [4, 4.0, "4", "4.0"])
-def test_a_frame_count_may_be_typed_in_any_way(tmp_path: Path, frames: object) -> None:
+def test_frame_count_may_be_a_number_or_a_string(tmp_path: Path, frames: object) -> None:
     content = {"first_frame": 0, "last_included": True, "videos": {"a": {"frames": frames, "abnormal": [[1, 2]]}}}
     path = table(tmp_path, json.dumps(content), "intervals.json")
     assert read_intervals(path)["a"].read().tolist() == [0, 1, 1, 0]

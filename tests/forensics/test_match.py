@@ -1,4 +1,4 @@
-"""features match: files described, videos computed again, recipes ranked, differences named."""
+"""`features match`: describing feature files, recomputing videos, ranking recipes and naming differences."""
 
 import json
 from collections.abc import Callable
@@ -39,7 +39,7 @@ Publish = Callable[..., Path]
 
 @cache
 def computed(videos: Path, weights: Path, changes: str) -> dict[str, Array]:
-    """The features of all videos by a preset, changed as said (JSON)."""
+    """Compute the features of all videos with a preset and the overrides in `changes` (JSON)."""
     choice = {"preset": "ours", "stream": "rgb", "weights": weights.name, **json.loads(changes)}
     sources = {name: IndexedVideo(videos / name, make_index(videos / name)) for name in FRAMES}
     with temporary_flow_cache(Machine()) as kept:
@@ -50,7 +50,7 @@ def computed(videos: Path, weights: Path, changes: str) -> dict[str, Array]:
 
 @pytest.fixture
 def publish(tmp_path: Path, videos: Path, weights: Path) -> Publish:
-    """A folder of features as somebody published them; `change` is what was done to each video's."""
+    """A factory for folders of precomputed features. `change` is applied to each video's features."""
 
     def write(change: Callable[[Array], Array] = lambda found: found, **choice: Any) -> Path:
         folder = tmp_path / "published"
@@ -62,9 +62,7 @@ def publish(tmp_path: Path, videos: Path, weights: Path) -> Publish:
     return write
 
 
-def test_the_recipe_is_found_and_others_are_ranked_below(
-    publish: Publish, videos: Path, weights: Path, features: Run
-) -> None:
+def test_correct_recipe_ranks_first(publish: Publish, videos: Path, weights: Path, features: Run) -> None:
     found = matched(features, publish(), "--videos", videos, "--weights", weights)
     assert recipes(found["ranking"]) == ["ours", "theirs"]
     assert found["ranking"][0]["cosine"] == pytest.approx(1, abs=1e-6)
@@ -78,7 +76,7 @@ def test_the_recipe_is_found_and_others_are_ranked_below(
     }
 
 
-def test_the_command_for_the_rest_names_the_recipe_and_its_weights(
+def test_suggested_command_names_the_recipe_and_its_weights(
     publish: Publish, videos: Path, weights: Path, features: Run
 ) -> None:
     command = matched(features, publish(), "--videos", videos, "--weights", weights)["command"]
@@ -97,7 +95,7 @@ def test_the_command_for_the_rest_names_the_recipe_and_its_weights(
         pytest.param({"fps": 30.0}, "30 frames per second", marks=pytest.mark.slow),
     ],
 )
-def test_what_was_done_otherwise_is_named(
+def test_changed_setting_is_named(
     choice: dict[str, Any], words: str, publish: Publish, videos: Path, weights: Path, features: Run
 ) -> None:
     found = matched(features, publish(**choice), "--videos", videos, "--weights", weights, "-n", "1")
@@ -106,7 +104,7 @@ def test_what_was_done_otherwise_is_named(
     assert found["changed"][0]["cosine"] == pytest.approx(1, abs=1e-5)
 
 
-def test_every_change_is_one_of_some_preset(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_every_variation_applies_to_some_preset(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.undo()
     file = tmp_path / "weights.pt"
     for each in (file, tmp_path / "raft-sintel.pth"):
@@ -139,7 +137,7 @@ def test_the_checkpoint_is_found_among_several(
     assert found["ranking"][0]["cosine"] == pytest.approx(1, abs=1e-6)
 
 
-def test_a_wrong_checkpoint_is_told_from_another_input(
+def test_wrong_checkpoint_is_distinguished_from_different_input(
     publish: Publish, videos: Path, features: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("features.forensics.match.SEARCH_ROUNDS", 0)
@@ -159,9 +157,7 @@ def test_segments_are_traced_to_recipe_and_rule(publish: Publish, videos: Path, 
     assert found["command"].endswith("--layout segments")
 
 
-def test_a_video_with_more_clips_than_its_frames_give_is_told(
-    publish: Publish, videos: Path, weights: Path, features: Run
-) -> None:
+def test_video_with_too_many_clips_is_reported(publish: Publish, videos: Path, weights: Path, features: Run) -> None:
     folder = publish()
     more = np.load(folder / "c_i3d.npy")
     np.save(folder / "c_i3d.npy", np.concatenate([more, more[-3:]]))
@@ -170,7 +166,7 @@ def test_a_video_with_more_clips_than_its_frames_give_is_told(
     assert said.startswith("15 clips, 12 expected for 192 frames") and "re-timed by a factor of 1.25" in said
 
 
-def test_without_weights_counts_and_values_are_told_all_the_same(publish: Publish, videos: Path, features: Run) -> None:
+def test_counts_and_values_are_described_without_weights(publish: Publish, videos: Path, features: Run) -> None:
     found = matched(features, publish(), "--videos", videos)
     topics = {finding["topic"]: finding["said"] for finding in found["findings"]}
     assert topics["shape"] == "3 videos of 6 to 12 rows, 10 crops of 256 channels"
@@ -178,7 +174,7 @@ def test_without_weights_counts_and_values_are_told_all_the_same(publish: Publis
     assert found["impossible"]["ours"] == "may fit, but needs weights; pass --weights FILE"
 
 
-def test_numbers_of_frames_stand_in_for_videos(publish: Publish, features: Run, tmp_path: Path) -> None:
+def test_frame_counts_can_replace_videos(publish: Publish, features: Run, tmp_path: Path) -> None:
     listed = tmp_path / "frames.txt"
     listed.write_text("a 100\nb,0,133\n")
     topics = {
@@ -196,7 +192,7 @@ def test_only_the_first_clips_of_some_videos_are_computed(
     assert found["ranking"][0]["cosine"] == pytest.approx(1, abs=1e-6)
 
 
-def test_weights_of_another_network_are_one_line_among_the_impossible(
+def test_unreadable_weights_make_a_preset_impossible(
     publish: Publish, videos: Path, features: Run, tmp_path: Path
 ) -> None:
     (tmp_path / "broken.pt").write_bytes(b"no weights")
@@ -205,7 +201,7 @@ def test_weights_of_another_network_are_one_line_among_the_impossible(
     assert "is not a torch file that can be read safely" in found["impossible"]["ours"]
 
 
-def test_a_video_that_cannot_be_read_is_told_and_others_go_on(
+def test_unreadable_video_is_reported_and_skipped(
     publish: Publish, videos: Path, weights: Path, features: Run, tmp_path: Path
 ) -> None:
     folder = tmp_path / "videos"
@@ -217,7 +213,7 @@ def test_a_video_that_cannot_be_read_is_told_and_others_go_on(
     assert "a.mp4" in found["videos"]["a"][0]
 
 
-def test_a_video_that_is_too_short_for_a_recipe_is_left_out_with_a_warning(
+def test_too_short_video_is_skipped_with_a_warning(
     videos: Path, weights: Path, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     write_film(tmp_path / "short", 0, 5)
@@ -246,7 +242,7 @@ def test_the_text_begins_with_the_ranking(publish: Publish, videos: Path, weight
         (["{published}", "--frames", "{published}/a_i3d.npy"], "is not a valid list of frames"),
     ],
 )
-def test_mistakes_are_one_line(words: list[str], message: str, publish: Publish, features: Run, tmp_path: Path) -> None:
+def test_errors_are_one_line(words: list[str], message: str, publish: Publish, features: Run, tmp_path: Path) -> None:
     (tmp_path / "empty").mkdir()
     folder = publish()
     code, _, err = features("match", *(word.format(published=folder, empty=tmp_path / "empty") for word in words))

@@ -23,12 +23,12 @@ def text(project) -> str:
     return (project / "docs/guides/match.md").read_text(encoding="utf-8")
 
 
-def test_every_kind_and_order_is_there(text: str) -> None:
+def test_every_kind_and_crop_order_is_documented(text: str) -> None:
     assert all(f"| `{kind}` | " in text for kind in COMPARERS_BY_KIND if kind != "clips")
     assert all(f"`{order}`" in text for order in CROP_ORDERS)
 
 
-def test_every_change_that_is_tried_is_there(text: str) -> None:
+def test_every_variation_is_documented(text: str) -> None:
     table = text.split("| setting | values tried |")[1].split("\n\n")[0]
     said = [
         words.removeprefix("crops in ").removesuffix("'s order").removesuffix(" frames per second")
@@ -37,7 +37,7 @@ def test_every_change_that_is_tried_is_there(text: str) -> None:
     assert [words for words in said if re.split(r"[ ,]", words)[-1] not in table] == []
 
 
-def test_the_figures_are_those_of_the_code(text: str) -> None:
+def test_documented_thresholds_match_the_code(text: str) -> None:
     flat = " ".join(text.split())
     assert f"by more than {TOLERANCE:.0e} of the largest".replace("e-04", "e-4") in flat
     assert f"centered cosine of {MIN_SHIFTED_COSINE} ({MIN_ALIGNED_COSINE} for no change)" in flat

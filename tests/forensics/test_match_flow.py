@@ -1,4 +1,4 @@
-"""features match, of features that a network made of flow."""
+"""`features match` on features of an optical flow stream."""
 
 import logging
 from collections.abc import Callable
@@ -29,13 +29,13 @@ Publish = Callable[..., Path]
 
 @pytest.fixture(autouse=True)
 def moving(small: None, monkeypatch: pytest.MonkeyPatch) -> None:
-    """One preset, whose network sees pictures and flow."""
+    """Use a single preset, with RGB and flow streams."""
     for module in (recipe, match_recipes, match_files):
         monkeypatch.setattr(module, "PRESETS", {"moving": MOVING})
 
 
 def walk(seed: int, frames: int) -> np.ndarray:
-    """uint8 (frames, 28, 36, 3): a texture seen through a window that wanders."""
+    """Return uint8 (frames, 28, 36, 3): a texture seen through a randomly moving window."""
     steps = np.random.default_rng(seed).integers(-2, 3, (frames, 2))
     steps += np.sin(np.arange(frames)[:, None] / [7, 11]).round().astype(int)
     places = steps.cumsum(axis=0)
@@ -47,7 +47,7 @@ def walk(seed: int, frames: int) -> np.ndarray:
 
 @pytest.fixture(scope="module")
 def videos(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Videos in which something moves, as folders of images."""
+    """Videos with motion, as folders of images."""
     folder = tmp_path_factory.mktemp("walks")
     for seed, (name, frames) in enumerate(FRAMES.items()):
         (folder / name).mkdir()
@@ -62,7 +62,7 @@ def weights(tmp_path: Path) -> dict[str, Path]:
 
 
 def shown(seed: int, frames: int, stream: str, **flow: Any) -> np.ndarray:
-    """float32 (clips, planes, 16, 20, 20): what the network sees of a video, made without the pipeline."""
+    """Return the network input, float32 (clips, planes, 16, 20, 20), computed without the pipeline."""
     pictures = walk(seed, frames)
     if stream == "rgb":
         seen = pictures[:-1].transpose(0, 3, 1, 2)
@@ -79,7 +79,7 @@ def shown(seed: int, frames: int, stream: str, **flow: Any) -> np.ndarray:
 
 @pytest.fixture
 def publish(tmp_path: Path) -> Publish:
-    """A folder of features of these streams side by side."""
+    """A factory for folders with the concatenated features of the given streams."""
 
     def write(*streams: str, **flow: Any) -> Path:
         folder = tmp_path / "published"
@@ -100,7 +100,7 @@ def test_features_of_flow_are_found(publish: Publish, videos: Path, weights: dic
     assert found["impossible"] == {}
 
 
-def test_the_command_for_the_rest_asks_for_the_flow_too(
+def test_suggested_command_includes_the_flow(
     publish: Publish, videos: Path, weights: dict[str, Path], features: Run
 ) -> None:
     command = matched(features, publish("flow"), "--videos", videos, "--weights", weights["flow"])["command"]
@@ -116,7 +116,7 @@ def test_each_half_of_two_streams_is_computed_with_its_weights(
     assert found["impossible"] == {}
 
 
-def test_a_component_that_stands_twice_is_named(
+def test_duplicated_flow_component_is_named(
     publish: Publish, videos: Path, weights: dict[str, Path], features: Run
 ) -> None:
     folder = publish("flow", components="xx")

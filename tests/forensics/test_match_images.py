@@ -1,4 +1,4 @@
-"""features match, of CLIP's features: rows first, then presets, then one change after the other, by relative L2."""
+"""`features match` on CLIP features: row counts, then presets, then a greedy search by relative L2 error."""
 
 from pathlib import Path
 from typing import Any
@@ -22,7 +22,7 @@ FRAMES = 70
 
 @pytest.fixture(autouse=True)
 def small(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A small network in the place of CLIP's."""
+    """Replace CLIP with a small network."""
 
     def network(_: str) -> Any:
         vision = {"layers": 1, "width": 32, "patch_size": 32, "image_size": 224, "head_width": 16}
@@ -47,7 +47,7 @@ def weights(tmp_path: Path) -> Path:
 
 
 def published(video: IndexedVideo, weights: Path, preset: str, **changes: Any) -> np.ndarray:
-    """All features (clips, crops, 512) by a preset, changed as said, in half precision as VadCLIP's are."""
+    """Compute features (clips, crops, 512) with a modified preset, rounded to half precision like VadCLIP's."""
     attempt = CandidateRecipe(
         "", {"preset": preset, "stream": "rgb", "weights": weights.name, **changes}, weights.parent
     )
@@ -60,7 +60,7 @@ def matched(video: IndexedVideo, weights: Path, features: np.ndarray) -> MatchRe
     return match_recipe({"v": ClipSet("v", features)}, {"v": video}, [weights], Machine(), 4)
 
 
-def test_the_number_of_rows_leaves_presets_out_and_the_recipe_is_found(video: IndexedVideo, weights: Path) -> None:
+def test_row_count_excludes_presets_and_the_recipe_is_found(video: IndexedVideo, weights: Path) -> None:
     found = matched(video, weights, published(video, weights, "vadclip")[:, [6]])
     best, *others = found.ranking
     assert best.name == "vadclip" and best.found and best.apart < 1e-3 and not found.changed
@@ -81,13 +81,13 @@ def test_changes_are_found_one_after_the_other(
     assert best.found and {"frame 7 of each clip", "squeezed to 340x256"} < {*best.name.split(", ")}
 
 
-def test_rows_that_no_preset_gives_settle_how_clips_are_cut(video: IndexedVideo, weights: Path) -> None:
+def test_unusual_row_count_determines_the_clip_length(video: IndexedVideo, weights: Path) -> None:
     every = {"length": 64, "stride": 64, "shown": (0,)}
     found = matched(video, weights, published(video, weights, "cliptsa", **every))
     assert found.ranking[0].name.endswith("clips of 64 frames, tail 'drop'") and found.ranking[0].found
 
 
-def test_distances_forgive_lost_norms_and_one_factor() -> None:
+def test_relative_error_ignores_normalisation_and_a_known_factor() -> None:
     features = np.random.default_rng(0).normal(size=(5, 1, 8))
     unit = features / np.linalg.norm(features, axis=-1, keepdims=True)
     assert relative_error(features, unit) < 1e-9 and relative_error(features, 100 * features) < 1e-9

@@ -1,4 +1,4 @@
-"""Flow, boxes, poses and any other arrays of two artifacts: each difference is made on purpose, and named."""
+"""Comparing flow, boxes, poses and other arrays of two artifacts: each injected difference is identified."""
 
 from pathlib import Path
 
@@ -29,14 +29,14 @@ def said(found: DiffResult, topic: str) -> str:
 
 @pytest.fixture(scope="module")
 def flow() -> Array:
-    """float32 (12, 2, 20, 24): motion that wanders, more across than down."""
+    """Randomly drifting flow, float32 (12, 2, 20, 24), larger in x than in y."""
     random = np.random.default_rng(1)
     drift = random.normal(0, 1, (12, 2, 1, 1)).cumsum(axis=0)
     return ((drift + random.normal(0, 0.5, (12, 2, 20, 24))) * [[[3.0]], [[1.0]]]).astype(np.float32)
 
 
 class TestFlow:
-    def test_steps_of_what_is_stored_are_no_difference(self, flow: Array) -> None:
+    def test_differences_below_the_quantisation_step_count_as_equal(self, flow: Array) -> None:
         found = compare_flow(flow, flow + np.float32(1 / 256))
         assert found.equal
         assert found.verdict == "equal within 1/64 px, the quantisation step"
@@ -54,7 +54,7 @@ class TestFlow:
             (lambda flow: np.random.default_rng(5).normal(0, 1, flow.shape), "a different video, or not optical flow"),
         ],
     )
-    def test_what_was_done_to_vectors_is_named(self, change, words: str, flow: Array) -> None:
+    def test_vector_transformation_is_named(self, change, words: str, flow: Array) -> None:
         found = compare_flow(flow, change(flow))
         assert not found.equal
         assert words in found.verdict
@@ -64,7 +64,7 @@ class TestFlow:
         one, other = (flow[:-1], flow[1:]) if first else (flow[1:], flow[:-1])
         assert words in said(compare_flow(one, other), "time")
 
-    def test_pixels_without_a_vector_are_left_out_and_one_sided_ones_a_difference(self, flow: Array) -> None:
+    def test_missing_vectors_are_excluded_and_differ_if_one_sided(self, flow: Array) -> None:
         holed = flow.copy()
         holed[2, :, :3, :5] = np.nan
         found = compare_flow(flow, holed)
@@ -86,7 +86,7 @@ def table(rows: Array, frames: Array, columns: tuple[str, ...]) -> Table:
 
 @pytest.fixture(scope="module")
 def people() -> Table:
-    """Three persons who cross the picture, with joints."""
+    """Three persons with joints who cross the frame."""
     random = np.random.default_rng(2)
     frames = np.repeat(np.arange(FRAMES), 3)
     left = np.tile([20.0, 120.0, 220.0], FRAMES) + 5 * frames
@@ -111,12 +111,12 @@ class TestBoxes:
     def test_equal_tables(self, people: Table) -> None:
         assert compare_boxes(people, people).equal
 
-    def test_boxes_of_one_only_are_counted(self, people: Table) -> None:
+    def test_unmatched_boxes_are_counted(self, people: Table) -> None:
         found = compare_boxes(people, kept(people, np.arange(len(people)) % 3 > 0))
         assert said(found, "rows") == "60 boxes in both, 30 in a only, 0 in b only"
         assert found.figures["matched_share"] == pytest.approx(0.8)
 
-    def test_boxes_that_are_a_little_elsewhere(self, people: Table) -> None:
+    def test_slightly_shifted_boxes(self, people: Table) -> None:
         found = compare_boxes(people, changed(people, people.values + np.float32(2)))
         assert found.verdict.startswith("100.0 % match; mean IoU 0.87")
 
@@ -146,7 +146,7 @@ class TestPoses:
         other[:, JOINTS] = table_keypoints(people)[:, list(FLIP_INDICES)].reshape(len(people), -1)
         assert "left and right are swapped in b" in said(compare_poses(people, changed(people, other)), "joints")
 
-    def test_joints_that_lie_elsewhere_are_measured_by_the_person(self, people: Table) -> None:
+    def test_joint_displacement_is_relative_to_person_height(self, people: Table) -> None:
         other = people.values.copy()
         other[:, JOINTS] += np.tile([3.0, 4.0, 0.0], 17)
         found = compare_poses(people, changed(people, other))
@@ -179,21 +179,21 @@ class TestArtifacts:
             out.append(name, values)
         return store.open(kind, key)
 
-    def test_a_kind_that_is_not_known_is_compared_array_by_array(self, store: Store) -> None:
+    def test_unknown_kind_is_compared_array_by_array(self, store: Store) -> None:
         values = np.arange(12, dtype=np.float32).reshape(6, 2)
         with self.put(store, "cubes", values) as one, self.put(store, "cubes", values + 0.5) as other:
             found = compare_artifacts(one, other)
             assert said(found, "arrays") == "masks (6, 2): max difference 0.5"
             assert compare_artifacts(one, one).equal
 
-    def test_arrays_of_one_only_and_other_shapes_are_named(self, store: Store) -> None:
+    def test_missing_arrays_and_shape_mismatches_are_named(self, store: Store) -> None:
         values = np.zeros((6, 2), np.float32)
         with self.put(store, "cubes", values) as one, self.put(store, "cubes", values[:5]) as other:
             assert said(compare_artifacts(one, other), "arrays") == "masks: shapes (6, 2) and (5, 2)"
         with self.put(store, "cubes", values) as one, self.put(store, "cubes", values, "edges") as other:
             assert "only one has edges, masks" in said(compare_artifacts(one, other), "arrays")
 
-    def test_two_kinds_are_refused(self, store: Store, flow: Array) -> None:
+    def test_different_kinds_are_rejected(self, store: Store, flow: Array) -> None:
         with self.put(store, "flow", flow, "flow") as one, self.put(store, "cubes", flow) as other:
             with pytest.raises(ConfigError, match="flow cannot be compared with cubes"):
                 compare_artifacts(one, other)

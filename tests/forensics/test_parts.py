@@ -1,4 +1,4 @@
-"""What comparisons are made of: crops, guesses about time, values, numbers of clips, uncertainty."""
+"""The building blocks of comparisons: crops, time alignment, values, clip counts and uncertainty."""
 
 from pathlib import Path
 
@@ -47,21 +47,21 @@ Array = np.ndarray
 
 
 def noise(seed: int, *shape: int) -> Array:
-    """What a rectifier leaves: numbers from 0, some of them exactly 0."""
+    """Return ReLU-like noise: non-negative values, some of them exactly 0."""
     return np.random.default_rng(seed).normal(0.3, 1, shape).clip(0).astype(np.float32)
 
 
 class TestCrops:
-    def test_the_orders_are_those_of_ten_crops_that_networks_can_be_shown(self) -> None:
+    def test_orders_are_the_supported_ten_crop_orders(self) -> None:
         assert set(CROP_ORDERS) == {name for name, count in CROP_COUNTS.items() if count == 10}
         assert all(sorted(order) == sorted(CROP_ORDERS["gowtham"]) for order in CROP_ORDERS.values())
 
-    def test_a_mirrored_corner_shows_what_the_other_corner_shows(self) -> None:
+    def test_mirror_pairs(self) -> None:
         assert mirror_pairs(CROP_ORDERS["torchvision"]) == [(0, 6), (1, 5), (2, 8), (3, 7), (4, 9)]
         assert mirror_pairs(CROP_ORDERS["gowtham"]) == [(0, 6), (1, 5), (2, 7), (3, 9), (4, 8)]
 
     @pytest.mark.parametrize("order", CROP_ORDERS)
-    def test_the_order_is_told_by_crops_that_show_the_same_part_of_the_scene(self, order: str) -> None:
+    def test_order_is_detected_from_mirror_pairs(self, order: str) -> None:
         parts = {name: noise(seed, 20, 64) for seed, name in enumerate(("tl", "tr", "bl", "br", "c"))}
         shown = [name.translate(str.maketrans("lr", "rl"))[:-1] if "-" in name else name for name in CROP_ORDERS[order]]
         ten = np.stack([parts[name] for name in shown], axis=1)
@@ -73,13 +73,13 @@ class TestCrops:
 
     @given(st.permutations(range(10)))
     @settings(max_examples=20)
-    def test_any_change_of_places_is_found(self, places: list[int]) -> None:
+    def test_any_permutation_is_found(self, places: list[int]) -> None:
         ten = noise(1, 8, 10, 128)
         found = match_crops(ten, ten[:, places] + 0.1 * noise(2, 8, 10, 128))
         assert found.places == tuple(places)
         assert found.moved == (places != list(range(10)))
 
-    def test_a_change_of_places_between_known_orders_has_a_name(self) -> None:
+    def test_permutation_between_known_orders_is_named(self) -> None:
         assert explain_permutation((0, 1, 4, 2, 3, 5, 6, 9, 7, 8)) == "reordered from torchvision's order to gowtham's"
         assert explain_permutation((5, 6, 7, 8, 9, 0, 1, 2, 3, 4)) == "the frames are mirrored"
         assert explain_permutation((1, 0, 2, 3, 4, 5, 6, 7, 8, 9)) == ""
@@ -88,17 +88,17 @@ class TestCrops:
 class TestTime:
     @given(st.integers(1, 60), st.integers(1, 60))
     @settings(max_examples=50)
-    def test_every_row_of_a_guess_is_a_mean_of_clips(self, clips: int, rows: int) -> None:
+    def test_every_row_of_a_candidate_map_is_a_mean_of_clips(self, clips: int, rows: int) -> None:
         for guess in candidate_maps(clips, rows):
             assert guess.weights.shape == (len(guess.rows), clips)
             np.testing.assert_allclose(guess.weights.sum(axis=1), 1)
             assert (np.diff(guess.rows) == 1).all() and guess.rows[-1] < rows
 
-    def test_the_plainest_guess_comes_first(self) -> None:
+    def test_simplest_candidate_comes_first(self) -> None:
         assert [guess.shift for guess in candidate_maps(30, 30)][:3] == [0, -1, 1]
         assert next(candidate_maps(30, 32)).name == ""
 
-    def test_what_guesses_say(self) -> None:
+    def test_candidate_map_weights(self) -> None:
         assert shift_map(10, 10, 2).weights.argmax(axis=1).reshape(-1).tolist() == [2, 3, 4, 5, 6, 7, 8, 9]
         np.testing.assert_allclose(retime_map(5, 6, 25 / 30, "").weights.toarray()[1], [0.2, 0.8, 0, 0, 0], atol=1e-9)
         # As text 0, 1, 10, 100 to 109, 11, 110, 111 come first: four frames of the first clip, twelve of the seventh.
@@ -106,24 +106,24 @@ class TestTime:
         assert first[0] == pytest.approx(4 / 16) and first[6] == pytest.approx(12 / 16)
 
     @pytest.mark.parametrize("rows", [0, 3])
-    def test_too_few_clips_have_no_time(self, rows: int) -> None:
+    def test_too_few_clips_cannot_be_aligned(self, rows: int) -> None:
         assert estimate_alignment(noise(0, rows, 1, 8), noise(1, rows, 1, 8)) is None
 
-    def test_several_videos_tell_what_one_does_not(self) -> None:
+    def test_several_videos_give_more_evidence_than_one(self) -> None:
         assert not are_same_videos([0.4])
         assert are_same_videos([0.35, 0.23, 0.19, 0.47, 0.42, 0.6, 0.51])
         assert not are_same_videos([0.3, -0.1, 0.1, 0.0, 0.15])
 
     @given(st.integers(2, 30))
     @settings(max_examples=20)
-    def test_how_alike_clips_are_is_free_of_their_distance_in_time(self, count: int) -> None:
+    def test_self_similarity_is_centred_at_each_time_lag(self, count: int) -> None:
         found = self_similarity(noise(count, count, 16))
         for distance in range(count):
             assert np.diagonal(found, distance).mean() == pytest.approx(0, abs=1e-5)
 
 
 class TestVectors:
-    def test_what_is_equal_in_all_clips_leaves_nothing(self) -> None:
+    def test_centring_constant_features_gives_zeros(self) -> None:
         assert (centre_rows(np.full((5, 4), 3.3, np.float32)) == 0).all()
 
     def test_features_of_zeros_have_no_direction(self) -> None:
@@ -148,13 +148,13 @@ class TestVectors:
 
 
 class TestChannels:
-    def test_one_network_is_known_by_its_channels_in_another_film(self) -> None:
+    def test_network_is_recognised_by_its_channels_in_another_video(self) -> None:
         one, other = features(film(1)), features(film(2))
         assert (found := correlate_channels(one, other)) is not None and found.same
         assert (found := correlate_channels(one, features(film(1), checkpoint=1))) is not None and not found.same
         assert correlate_channels(one, other[..., :9]) is None
 
-    def test_streams_side_by_side(self) -> None:
+    def test_concatenated_streams(self) -> None:
         wide = np.concatenate([features(film(1)), features(film(1), checkpoint=1)], axis=2)
         assert find_matching_half(wide, features(film(2), checkpoint=1)) == channel_halves(512)[1]
         assert find_matching_half(wide, features(film(2), checkpoint=2)) is None
@@ -169,19 +169,19 @@ class TestCounts:
     @pytest.mark.parametrize(
         ("frames", "clips", "best"),
         [
-            # Clips of real videos as published: see the table of `docs/features/clips.md`.
+            # Clip counts of real precomputed features; see the table in `docs/features/clips.md`.
             ({"01_001": 764, "01_047": 1056}, (48, 67), "repeat-extra"),
             ({"Assault006": 8096, "Abuse": 100}, (506, 7), "repeat"),
             ({"a": 481, "b": 480}, (30, 29), "drop-last"),
             ({"v_GGSY1Qvo990": 355}, (5,), "one-more"),
         ],
     )
-    def test_the_rule_is_read_off_the_numbers(self, frames: dict[str, int], clips: tuple[int, ...], best: str) -> None:
+    def test_rule_is_inferred_from_the_counts(self, frames: dict[str, int], clips: tuple[int, ...], best: str) -> None:
         found = {name: (count, made) for (name, count), made in zip(frames.items(), clips, strict=True)}
         assert [rule.tail for rule in best_rules(found)] == [best]
         assert clip_remarks(found) == {}
 
-    def test_videos_that_do_not_fit_are_told_with_both_numbers(self) -> None:
+    def test_mismatching_videos_are_reported_with_both_counts(self) -> None:
         clips = {"a": (160, 10), "b": (325, 20), "x": (330, 20), "c": (330, 21), "d": (330, 24), "e": (900, 4)}
         found = clip_remarks(clips)
         assert found["c"] == (
@@ -195,7 +195,7 @@ class TestCounts:
         assert best_rules({"a": (100, 77)}) == {}
 
     @pytest.mark.parametrize(("name", "text"), [("n.txt", "a 100\nb,1,133\n\n"), ("n.json", '{"a": 100, "b": 133}')])
-    def test_numbers_of_frames_are_read(self, name: str, text: str, tmp_path: Path) -> None:
+    def test_frame_counts_are_read(self, name: str, text: str, tmp_path: Path) -> None:
         (tmp_path / name).write_text(text)
         assert read_frame_counts(tmp_path / name) == {"a": 100, "b": 133}
 
@@ -203,24 +203,24 @@ class TestCounts:
         ("n.txt", "a many\n"), ("n.txt", "01_002\n"), ("n.txt", "a 100\na 101\n"), ("n.json", "[1, 2]"),
         ("n.json", "{"),
     ])  # fmt: skip
-    def test_other_files_are_refused(self, name: str, text: str, tmp_path: Path) -> None:
+    def test_invalid_frame_lists_are_rejected(self, name: str, text: str, tmp_path: Path) -> None:
         (tmp_path / name).write_text(text)
         with pytest.raises(ConfigError, match="is not a valid list of frames"):
             read_frame_counts(tmp_path / name)
 
 
 class TestUncertainty:
-    def test_a_mean_of_noise_is_not_clear_and_one_far_from_it_is(self) -> None:
+    def test_mean_is_significant_only_if_far_from_zero(self) -> None:
         values = np.random.default_rng(0).normal(0, 1, 200)
         assert not jackknife_mean(values - values.mean() + 0.05).clear
         assert jackknife_mean(values - values.mean() + 1).clear
 
-    def test_too_few_parts_tell_nothing(self) -> None:
+    def test_too_few_samples_are_not_significant(self) -> None:
         assert not jackknife(5.0, np.array([5.0, 5.0])).clear
 
 
 @pytest.mark.parametrize(
     ("value", "said"), [(0.91234, "0.9123"), (0.9999987, "0.9999987"), (1.0, "1"), (233.61, "233.6")]
 )
-def test_numbers_near_one_are_told_from_one(value: float, said: str) -> None:
+def test_numbers_near_one_keep_enough_digits(value: float, said: str) -> None:
     assert format_number(value) == said

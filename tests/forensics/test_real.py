@@ -1,4 +1,4 @@
-"""What is told of real published features: that, and nothing more."""
+"""Findings on real precomputed features are correct and claim no more than the data supports."""
 
 import json
 from itertools import pairwise
@@ -27,13 +27,13 @@ def rtfm(shared: Path) -> dict[str, Array]:
 
 @pytest.fixture(scope="module")
 def fork(shared: Path) -> Array:
-    """A user's ten-crop features of video 01_002: BGR, ImageNet's mean, divided by norms of batches."""
+    """Third-party ten-crop features of video 01_002: BGR, ImageNet mean, normalised per batch."""
     return arrays(shared / "data/shanghaitech_video_01_002/fork_tencrop.npz")["features"]
 
 
 @pytest.fixture(scope="module")
 def segments(shared: Path) -> dict[str, Array]:
-    """32 segments of unit length of the training videos, extractor not stated."""
+    """32 L2-normalised segments per training video, from an unstated extractor."""
     found = arrays(shared / "data/shanghaitech_i3d/features_32seg_train.npz")
     return {name: values[:, None] for name, values in found.items()}
 
@@ -42,7 +42,7 @@ def topics(found) -> dict[str, str]:
     return {finding.topic: finding.said for finding in found.findings}
 
 
-def test_of_rtfm_files_scale_crop_order_and_clip_rule_are_told(shared: Path, rtfm: dict[str, Array]) -> None:
+def test_rtfm_scale_crop_order_and_clip_rule_are_detected(shared: Path, rtfm: dict[str, Array]) -> None:
     split = json.loads((shared / "data/shanghaitech_i3d/weak_split.json").read_text())
     frames = {video["name"]: video.get("frames") for part in split.values() for video in part}
     found = describe_features([ClipSet(name, values, frames=frames[name]) for name, values in rtfm.items()])
@@ -56,7 +56,7 @@ def test_of_rtfm_files_scale_crop_order_and_clip_rule_are_told(shared: Path, rtf
     assert not found.remarks
 
 
-def test_of_the_fork_the_division_by_batches_is_told(fork: Array) -> None:
+def test_batchwise_normalisation_of_the_fork_is_detected(fork: Array) -> None:
     said = topics(describe_features([ClipSet("01_002", fork, frames=481)]))
     assert "batches begin at clip 0, 15" in said["norm"]
     assert said["crops"].startswith("ten crops in torchvision's order")
@@ -64,7 +64,7 @@ def test_of_the_fork_the_division_by_batches_is_told(fork: Array) -> None:
     assert "tail 'drop'" in said["clips"] and "'repeat'" not in said["clips"]
 
 
-def test_of_the_segments_their_layout_and_norm_are_told_and_no_rule(segments: dict[str, Array]) -> None:
+def test_segment_layout_and_norm_are_detected_without_a_clip_rule(segments: dict[str, Array]) -> None:
     few = [ClipSet(name, values, frames=500) for name, values in list(segments.items())[:30]]
     said = topics(describe_features(few))
     assert said["rows"].startswith("32 in each video: segments (means of clips) rather than clips")
@@ -82,7 +82,7 @@ def test_fork_and_rtfm_are_one_network_and_no_more_is_claimed(rtfm: dict[str, Ar
     assert "tail" not in said
 
 
-def test_the_segments_are_of_another_network_and_of_all_but_the_last_clip(
+def test_segments_come_from_another_network_and_omit_the_last_clip(
     rtfm: dict[str, Array], segments: dict[str, Array]
 ) -> None:
     said = topics(compare_clips(ClipSet("rtfm", rtfm["01_002"]), ClipSet("segments", segments["01_002"])))
@@ -90,7 +90,7 @@ def test_the_segments_are_of_another_network_and_of_all_but_the_last_clip(
     assert said["verdict"] == "probably the same video, unrelated channels: a different network, layer or checkpoint"
 
 
-def test_two_videos_by_one_network_are_not_taken_for_one(rtfm: dict[str, Array]) -> None:
+def test_different_videos_from_one_network_are_not_confused(rtfm: dict[str, Array]) -> None:
     for one, other in pairwise(rtfm):
         said = topics(compare_clips(ClipSet("a", rtfm[one]), ClipSet("b", rtfm[other])))
         assert "no evidence that both are from the same video" in said["time"]
@@ -104,10 +104,8 @@ def test_two_videos_by_one_network_are_not_taken_for_one(rtfm: dict[str, Array])
         ("None_None_None", "None_None_None", "equal"),
     ],
 )
-def test_stacks_of_other_lengths_in_seconds_are_told_as_re_timed(
-    one: str, other: str, words: str, shared: Path
-) -> None:
-    """Stacks of 24 frames every 24 at 25 fps, and every 12 at 15 fps: 0.96 and 0.8 seconds from one to the next."""
+def test_different_stack_durations_are_reported_as_retiming(one: str, other: str, words: str, shared: Path) -> None:
+    """Stacks of 24 frames with stride 24 at 25 fps and stride 12 at 15 fps, i.e. every 0.96 s and 0.8 s."""
     first, second = (
         arrays(shared / f"golden/video_features/i3d__v_GGSY1Qvo990_None_raft_{name}.npz")["rgb"][:, None]
         for name in (one, other)
@@ -115,7 +113,7 @@ def test_stacks_of_other_lengths_in_seconds_are_told_as_re_timed(
     assert words in " ".join(topics(compare_clips(ClipSet("a", first), ClipSet("b", second))).values())
 
 
-def test_of_two_streams_by_two_flow_networks_the_flow_is_named(shared: Path) -> None:
+def test_differing_flow_stream_is_named(shared: Path) -> None:
     sets = [
         arrays(shared / f"golden/video_features/i3d__v_GGSY1Qvo990_None_{name}_24_24_25.npz")
         for name in ("raft", "pwc")

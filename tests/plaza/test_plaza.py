@@ -1,4 +1,4 @@
-"""The rendered plaza against its own truth, frame by frame and pixel by pixel."""
+"""The synthetic plaza dataset against its ground truth, per frame and per pixel."""
 
 import json
 from collections.abc import Iterator
@@ -31,7 +31,7 @@ def small(tmp_path_factory: pytest.TempPathFactory) -> Plaza:
 
 @pytest.fixture(scope="module")
 def full(tmp_path_factory: pytest.TempPathFactory) -> Plaza:
-    """The plaza as the demo has it; nothing is rendered."""
+    """The demo's plaza, without rendered videos."""
     return Plaza(None, tmp_path_factory.mktemp("full"))
 
 
@@ -41,7 +41,7 @@ def decoded(path: Path) -> Iterator[np.ndarray]:
 
 
 def empty_square(truth: Truth) -> np.ndarray:
-    """What is seen where nobody is: the median over time."""
+    """Estimate the background as the temporal median."""
     return np.median([truth.image(frame) for frame in range(0, truth.frames, 9)], axis=0)
 
 
@@ -66,7 +66,7 @@ def test_the_layout_is_that_of_njust(small: Plaza) -> None:
     assert all(video.path.is_file() for video in small.videos())
 
 
-def test_other_options_lie_in_another_folder(tmp_path: Path) -> None:
+def test_different_options_use_different_folders(tmp_path: Path) -> None:
     options = [{}, {"seed": 1}, {"frames": 20}, {"size": "640x480"}, {"clips": 2}]
     assert len({Plaza(None, tmp_path, **chosen).folder for chosen in options}) == len(options)
     assert Plaza(tmp_path / "root", tmp_path / "work").folder.parent == tmp_path / "root"
@@ -80,7 +80,7 @@ def test_rendering_twice_gives_the_same_bytes(small: Plaza, tmp_path: Path) -> N
 
 
 def test_the_encoder_gives_the_same_bytes_every_time(tmp_path: Path) -> None:
-    """One rendering proves little: with macroblock trees 8 % of the encodings of these frames were different."""
+    """Encode repeatedly: with macroblock trees enabled, 8 % of the encodings of these frames differed."""
     clip = Plaza(None, tmp_path, **SMALL).truth("test/1").clip
     images = [add_sensor_noise(render_frame(clip, frame).image, clip, frame) for frame in range(clip.frames)]
     found = set()
@@ -90,7 +90,7 @@ def test_the_encoder_gives_the_same_bytes_every_time(tmp_path: Path) -> None:
     assert len(found) == 1
 
 
-def test_two_that_render_at_once_do_not_disturb_each_other(tmp_path: Path) -> None:
+def test_concurrent_rendering_is_safe(tmp_path: Path) -> None:
     plazas = [Plaza(None, tmp_path, clips=1, frames=4, size="96x64") for _ in range(2)]
     with ThreadPoolExecutor(2) as pool:
         list(pool.map(Plaza.prepare, plazas))
@@ -108,7 +108,7 @@ def test_an_interrupted_rendering_leaves_nothing(tmp_path: Path, monkeypatch: py
     assert not plaza.ready() and not list(tmp_path.iterdir())
 
 
-def test_videos_show_what_is_true_up_to_noise_and_compression(small: Plaza) -> None:
+def test_videos_match_the_ground_truth_up_to_noise_and_compression(small: Plaza) -> None:
     truth = small.truth("test/1")
     frames = list(decoded(small.videos()[3].path))
     assert len(frames) == truth.frames == 12 and frames[0].shape == (120, 160, 3)
@@ -123,13 +123,13 @@ def test_videos_decode_from_closed_groups_of_a_second(small: Plaza) -> None:
 
 
 @pytest.mark.parametrize("video", ROLES)
-def test_test_clips_hold_one_abnormal_person(full: Plaza, video: str) -> None:
+def test_test_clips_contain_one_abnormal_person(full: Plaza, video: str) -> None:
     people = {person.track: person for frame in (60, 80) for person in full.truth(video).people(frame)}
     abnormal = [person.role for person in people.values() if person.abnormal]
     assert abnormal == [ROLES[video]]
 
 
-def test_training_clips_hold_walkers_alone(full: Plaza) -> None:
+def test_training_clips_contain_only_walkers(full: Plaza) -> None:
     roles = {actor.role for n in range(1, 7) for actor in full.truth(f"train/{n}").clip.actors}
     assert roles == {"walker"}
     assert not full.labels("train/1").any()
@@ -176,7 +176,7 @@ def test_people_stand_out_from_the_empty_square(full: Plaza) -> None:
             assert changed[y1:y2, x1:x2].mean() > 0.25
 
 
-def test_visible_share_falls_behind_others_and_furniture(full: Plaza) -> None:
+def test_visible_fraction_drops_under_occlusion(full: Plaza) -> None:
     shares = {person.track: person.visible for person in full.truth("test/1").people(50)}
     assert shares[1] == 1 and shares[2] == 0 and 0.2 < shares[7] < 0.6
 
@@ -197,13 +197,13 @@ def test_keypoints_lie_on_their_person(full: Plaza, video: str) -> None:
             assert not person.keypoints[~inside].any()
 
 
-def test_a_covered_person_has_hidden_keypoints(full: Plaza) -> None:
+def test_occluded_person_has_hidden_keypoints(full: Plaza) -> None:
     covered = next(person for person in full.truth("test/1").people(50) if person.visible == 0)
     assert set(covered.keypoints[:, 2]) == {1}
 
 
-def test_left_and_right_follow_the_gaze(full: Plaza) -> None:
-    """Seen from the front, a person's left is on the right of the picture; from behind it is the other way round."""
+def test_left_and_right_follow_the_heading(full: Plaza) -> None:
+    """From the front, a person's left is on the right of the image; from behind, on the left."""
     left, right = COCO17.index("left_shoulder"), COCO17.index("right_shoulder")
     nose = COCO17.index("nose")
     for actor in full.truth("train/3").clip.actors:
@@ -216,13 +216,13 @@ def test_left_and_right_follow_the_gaze(full: Plaza) -> None:
 
 
 @pytest.mark.parametrize("video, frame", [("train/1", 40), ("test/1", 60), ("test/2", 60), ("test/3", 50)])
-def test_flow_carries_each_frame_into_the_next(full: Plaza, video: str, frame: int) -> None:
+def test_flow_warps_each_frame_to_the_next(full: Plaza, video: str, frame: int) -> None:
     truth = full.truth(video)
     flow, valid = truth.flow(frame)
     rows, columns = np.indices(valid.shape, dtype=np.float32)
     warped = cv2.remap(truth.image(frame + 1), columns + flow[0], rows + flow[1], cv2.INTER_LINEAR)
     moving = valid & (np.hypot(*flow) > 0.3)
-    # Pixels at the edge of a part mix two motions; truth follows the nearer one.
+    # Pixels at the edge of a body part mix two motions; the ground truth follows the nearer one.
     inner = cv2.erode(moving.astype(np.uint8), np.ones((3, 3))) > 0
     error = np.abs(warped.astype(float) - truth.image(frame)).mean(axis=-1)
     unmoved = np.abs(truth.image(frame + 1).astype(float) - truth.image(frame)).mean(axis=-1)
@@ -230,7 +230,7 @@ def test_flow_carries_each_frame_into_the_next(full: Plaza, video: str, frame: i
     assert error[inner].mean() < 6 < unmoved[inner].mean() / 2
 
 
-def test_flow_is_zero_where_nobody_is_and_unknown_where_somebody_comes(full: Plaza) -> None:
+def test_flow_is_zero_on_the_background_and_invalid_where_it_becomes_occluded(full: Plaza) -> None:
     truth = full.truth("test/1")
     flow, valid = truth.flow(60)
     now, then = (render_frame(truth.clip, frame).identity for frame in (60, 61))
@@ -245,8 +245,8 @@ def test_the_last_frame_has_no_flow(small: Plaza) -> None:
         small.truth("train/1").flow(11)
 
 
-def test_speeds_tell_the_roles_apart(full: Plaza) -> None:
-    """Pixels per frame, of the fastest tenth of each person."""
+def test_speeds_distinguish_the_roles(full: Plaza) -> None:
+    """Speed is the median flow over a person's pixels, in pixels per frame."""
 
     def fastest(video: str, track: int, frame: int) -> float:
         truth = full.truth(video)
@@ -303,7 +303,7 @@ def test_poses_are_written_with_the_fields_of_njust(small: Plaza) -> None:
     ({"clips": 0}, r"option 'clips' .*greater than or equal to 1"),
     ({"frames": "many"}, r"option 'frames' .*found 'many'"),
 ])  # fmt: skip
-def test_wrong_options_are_refused(tmp_path: Path, options: dict[str, object], problem: str) -> None:
+def test_invalid_options_are_rejected(tmp_path: Path, options: dict[str, object], problem: str) -> None:
     with pytest.raises(ConfigError, match=problem):
         Plaza(None, tmp_path, **options)
 
@@ -316,7 +316,7 @@ def test_any_seed_and_size_can_be_drawn(tmp_path: Path, seed: int, size: str) ->
 
 
 def test_a_person_is_drawn_inside_the_box_and_nowhere_else(full: Plaza) -> None:
-    """Against the same clip without that person: what differs lies in the box, or is shadow, which only darkens."""
+    """Compared with the clip without that person, pixels outside the box only get darker (shadow)."""
     truth = full.truth("train/1")
     person = next(person for person in truth.people(50) if person.visible == 1)
     without = replace(truth.clip)
@@ -328,7 +328,7 @@ def test_a_person_is_drawn_inside_the_box_and_nowhere_else(full: Plaza) -> None:
     assert difference.max() < 8
 
 
-def test_abnormal_training_clips_come_after_the_normal_ones_and_say_what_happens_but_not_when(tmp_path: Path) -> None:
+def test_abnormal_training_clips_come_last_and_have_only_video_labels(tmp_path: Path) -> None:
     square = Plaza(tmp_path, tmp_path, clips=2, abnormal=2)
     train = {video.id: video.annotation.category for video in square.videos() if video.split == "train"}
     assert train == {"train/1": "normal", "train/2": "normal", "train/3": "fall", "train/4": "cyclist"}
@@ -336,7 +336,7 @@ def test_abnormal_training_clips_come_after_the_normal_ones_and_say_what_happens
     assert any(actor.role == "fall" for actor in square.truth("train/3").clip.actors)
 
 
-def test_abnormal_training_clips_leave_the_other_clips_as_they_were(tmp_path: Path) -> None:
+def test_abnormal_training_clips_do_not_change_other_clips(tmp_path: Path) -> None:
     alone, beside = (Plaza(tmp_path, tmp_path, clips=2, abnormal=count) for count in (0, 2))
     assert alone.folder != beside.folder
     for name in ("train/2", "test/1"):

@@ -1,4 +1,4 @@
-"""The plaza filmed by a drone: a window of the picture that a camera at rest takes, and its truth."""
+"""The plaza seen from a drone, as a moving crop of the static camera's view, and its ground truth."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -21,7 +21,7 @@ def truth(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def still(truth):
-    """The whole picture, of which the drone shows a part."""
+    """The full static view that the drone's frames are cropped from."""
     return replace(truth, clip=replace(truth.clip, film=None))
 
 
@@ -30,12 +30,12 @@ def corner(truth, frame):
     return np.array([window.left, window.top])
 
 
-def test_it_is_a_plaza_of_its_own(tmp_path):
+def test_drone_plaza_has_its_own_folder(tmp_path):
     still, flown = Plaza(None, tmp_path), Plaza(None, tmp_path, camera="drone")
     assert flown.folder.name == f"{still.folder.name}-drone"
 
 
-def test_it_is_rendered_with_the_size_that_was_asked_for_and_the_same_bytes_again(tmp_path):
+def test_rendering_has_the_requested_size_and_is_reproducible(tmp_path):
     plazas = [Plaza(None, tmp_path / name, **OPTIONS) for name in ("one", "other")]
     for plaza in plazas:
         plaza.prepare()
@@ -48,7 +48,7 @@ def test_it_is_rendered_with_the_size_that_was_asked_for_and_the_same_bytes_agai
     assert plazas[0].labels("test/1").tolist() == [mask.any() for mask in plazas[0].masks("test/1")]
 
 
-def test_a_frame_is_the_part_of_the_still_picture_under_the_window(truth, still):
+def test_frame_is_a_crop_of_the_static_view(truth, still):
     left, top = corner(truth, 40)
     height, width = truth.image(40).shape[:2]
     assert (height, width) == (240, 320)
@@ -56,8 +56,8 @@ def test_a_frame_is_the_part_of_the_still_picture_under_the_window(truth, still)
     np.testing.assert_array_equal(truth.mask(40), still.mask(40)[top : top + height, left : left + width])
 
 
-def test_the_drone_drifts_and_shakes_inside_the_picture(truth):
-    """At most what two sines allow: half the spare picture times the sum of amplitude x 2 pi / period, in a frame."""
+def test_drone_drifts_and_shakes_within_the_static_view(truth):
+    """The step per frame is at most half the margin times the sum of amplitude x 2 pi / period of two sines."""
     corners = np.array([corner(truth, frame) for frame in range(truth.frames)])
     spare = np.array([400, 300]) - [320, 240]
     fastest = spare / 2 * 2 * np.pi * (0.65 / 2.0 + 0.35 / 0.4) / 25 + 1
@@ -66,7 +66,7 @@ def test_the_drone_drifts_and_shakes_inside_the_picture(truth):
     assert (steps <= fastest).all() and (steps.max(axis=0) > fastest / 3).all()
 
 
-def test_every_clip_is_flown_in_another_way(tmp_path):
+def test_every_clip_has_a_different_flight_path(tmp_path):
     plaza = Plaza(None, tmp_path, clips=3, camera="drone")
     flights = {tuple(corner(plaza.truth(f"{split}/{n}"), 10)) for split in ("train", "test") for n in (1, 2, 3)}
     assert len(flights) == 6
@@ -88,7 +88,7 @@ def test_boxes_and_keypoints_move_with_the_window(truth, still):
 
 
 @pytest.mark.parametrize("frame", [20, 60])
-def test_flow_carries_each_frame_into_the_next_the_ground_too(truth, frame):
+def test_flow_includes_the_camera_motion(truth, frame):
     flow, valid = truth.flow(frame)
     shift = corner(truth, frame) - corner(truth, frame + 1)
     ground = render_frame(truth.clip, frame).identity < PARTS
@@ -100,7 +100,7 @@ def test_flow_carries_each_frame_into_the_next_the_ground_too(truth, frame):
     assert error[inner].mean() < 2
 
 
-def test_each_test_clip_shows_somebody_abnormal_in_some_frames_but_not_in_all(tmp_path: Path):
+def test_each_test_clip_has_both_normal_and_abnormal_frames(tmp_path: Path):
     plaza = Plaza(None, tmp_path, clips=3, camera="drone")
     for number in (1, 2, 3):
         labels = [plaza.truth(f"test/{number}").mask(frame).any() for frame in range(0, 110, 5)]

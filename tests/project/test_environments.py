@@ -1,4 +1,4 @@
-"""What an installation gets, by `make setup` and by conda: the lock files, against what the project says of them."""
+"""The environments that `make setup` and conda install, checked against the lock files."""
 
 import importlib.util
 import os
@@ -16,7 +16,7 @@ from features.pipeline.workflow import PLAN_VARIABLE, load_workflow
 from tests.support.paths import PROJECT
 
 
-def test_the_installation_can_send_jobs_where_the_profiles_say() -> None:
+def test_executor_plugins_of_the_profiles_are_locked() -> None:
     profiles = [yaml.safe_load(path.read_text(encoding="utf-8")) for path in PROJECT.glob("profiles/*/config.yaml")]
     executors = {profile["executor"] for profile in profiles if "executor" in profile}
     assert "slurm" in executors
@@ -28,8 +28,8 @@ def test_the_installation_can_send_jobs_where_the_profiles_say() -> None:
     ("name", "locks"),
     [("core", ["base"]), ("torch", ["base", "torch-cpu", "openmmlab"]), ("cuda", ["base", "torch-cuda", "openmmlab"])],
 )
-def test_conda_installs_what_the_lock_files_name(name: str, locks: list[str]) -> None:
-    """Snakemake copies the file to another folder, so every package stands in it, and no path."""
+def test_conda_environments_match_the_lock_files(name: str, locks: list[str]) -> None:
+    """Snakemake copies the file to another folder, so it must list every package and contain no paths."""
     listed = yaml.safe_load((PROJECT / f"envs/{name}.yaml").read_text(encoding="utf-8"))["dependencies"][-1]["pip"]
     texts = [(PROJECT / f"requirements/{lock}.lock").read_text(encoding="utf-8") for lock in locks]
     locked = {Requirement(line) for line in re.findall(r"^([a-z].*==.*) \\$", "\n".join(texts), flags=re.MULTILINE)}
@@ -38,7 +38,7 @@ def test_conda_installs_what_the_lock_files_name(name: str, locks: list[str]) ->
     assert sorted(pin.name for pin in found - locked) == ["decord", *["torch", "torch"] * (name == "torch")]
 
 
-def test_pip_adds_nothing_to_the_packages_that_conda_is_told(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_pip_installs_no_extra_dependencies_under_conda(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("PIP_NO_DEPS", raising=False)
     monkeypatch.setenv(PLAN_VARIABLE, str(tmp_path / "gone"))
     with pytest.raises(SystemExit):
@@ -110,7 +110,7 @@ def test_other_pythons_and_arm_get_the_cpu_build_from_pytorch(install: Any) -> N
     assert install.packages == ["flatbuffers", "onnxruntime"]
 
 
-def test_only_auto_takes_cuda_where_no_cpu_build_is_in_reach(install: Any, capsys: Any) -> None:
+def test_only_auto_falls_back_to_cuda_if_no_cpu_build_is_reachable(install: Any, capsys: Any) -> None:
     install.failing = [1, 2, 4, 5]
     assert install.install_torch("auto") == ""
     assert "out of reach" in capsys.readouterr().out
@@ -131,7 +131,7 @@ def test_macos_gets_the_cpu_builds_of_pypi(install: Any) -> None:
 @pytest.mark.parametrize(
     ("version", "build"), [("2.13.0+cpu", "cpu"), ("2.13.0+cu126", "cuda12"), ("2.13.0", "cuda13")]
 )
-def test_one_build_takes_the_place_of_another(install: Any, version: str, build: str, monkeypatch: Any) -> None:
+def test_switching_builds_uninstalls_the_previous_one(install: Any, version: str, build: str, monkeypatch: Any) -> None:
     removed = []
     monkeypatch.setattr(install.subprocess, "run", lambda words, check: removed.append(words[-3:]))
     install.is_installed = ["torch", "onnxruntime"].__contains__
@@ -143,13 +143,13 @@ def test_one_build_takes_the_place_of_another(install: Any, version: str, build:
     assert removed == [["torch", "onnxruntime", "nvidia-cudnn-cu13"]]
 
 
-def test_an_editable_install_puts_the_package_on_the_path_that_conda_jobs_get() -> None:
+def test_editable_install_is_visible_to_conda_jobs() -> None:
     """With any other `package-dir`, setuptools installs an import hook, which a job's Python does not load."""
     settings = tomllib.loads((PROJECT / "pyproject.toml").read_text(encoding="utf-8"))
     assert settings["tool"]["setuptools"]["package-dir"] == {"": "."}
 
 
-def test_no_installation_holds_two_onnxruntimes() -> None:
+def test_no_installation_has_two_onnxruntimes() -> None:
     """onnxruntime and onnxruntime-gpu write the same files."""
     texts = {lock.name: lock.read_text(encoding="utf-8") for lock in (PROJECT / "requirements").glob("*.lock")}
     holders = {name for name, text in texts.items() if re.search(r"^onnxruntime", text, flags=re.MULTILINE)}
@@ -160,7 +160,7 @@ def test_no_installation_holds_two_onnxruntimes() -> None:
     ]
 
 
-def test_the_container_gets_what_its_installation_reads() -> None:
+def test_container_copies_all_required_files() -> None:
     definition = (PROJECT / "envs/container.def").read_text(encoding="utf-8")
     copied = dict(re.findall(r"^ +(\S+) /opt/vad/(\S+)$", definition, flags=re.MULTILINE))
     needed = {"requirements", "features", "pyproject.toml", "setup.py", "README.md", "LICENSE"}

@@ -37,9 +37,9 @@ def built(project: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(scope="module")
 def bash(built: Path, tmp_path_factory: pytest.TempPathFactory) -> Bash:
-    """Runs a command line in a new environment with the wheel; its other packages are those of this environment.
+    """Run a shell command in a new environment with the wheel and this environment's other packages.
 
-    Nothing there leads to the project's folder: paths of this environment are taken over, but not its `.pth` files.
+    The project folder is not importable there: this environment's paths are reused, but not its `.pth` files.
     """
     folder = tmp_path_factory.mktemp("environment")
     venv.create(folder, symlinks=True)
@@ -59,7 +59,7 @@ def bash(built: Path, tmp_path_factory: pytest.TempPathFactory) -> Bash:
     return run
 
 
-def test_the_workflow_comes_along_also_by_the_source_distribution(built: Path, project: Path, tmp_path: Path) -> None:
+def test_wheel_and_sdist_include_the_workflow(built: Path, project: Path, tmp_path: Path) -> None:
     with zipfile.ZipFile(next(built.glob("*.whl"))) as file:
         names = file.namelist()
         inside = {name.partition("/workflow/")[2]: file.read(name) for name in names if "/workflow/" in name}
@@ -91,7 +91,7 @@ def test_it_runs_from_any_folder(bash: Bash, project: Path, tmp_path: Path) -> N
 
 
 @pytest.mark.parametrize("name", ["ucsdped2", "ucsdped2.yaml", "config/ucsdped2.yaml"])
-def test_a_config_that_comes_along_is_found_by_its_name(
+def test_bundled_config_is_found_by_name(
     name: str, project: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -101,16 +101,14 @@ def test_a_config_that_comes_along_is_found_by_its_name(
     assert find_config_file(name) == Path(name), "the user's own file comes first"
 
 
-def test_a_folder_without_a_config_has_the_demo_s(
-    project: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_default_config_falls_back_to_the_demo(project: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     assert default_config() == project / "config.yaml"
     Path("config.yaml").touch()
     assert default_config() == Path("config.yaml")
 
 
-def test_an_unknown_config_gets_the_nearest_name(
+def test_unknown_config_suggests_the_closest_name(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -132,9 +130,7 @@ def test_an_unknown_config_gets_the_nearest_name(
         ),
     ],
 )
-def test_pip_gets_the_rest_from_where_the_package_came(
-    origin: str, command: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_install_command_uses_the_original_source(origin: str, command: str, monkeypatch: pytest.MonkeyPatch) -> None:
     class Distribution:
         def read_text(self, name: str) -> str:
             return origin if name == "direct_url.json" else ""
@@ -143,8 +139,8 @@ def test_pip_gets_the_rest_from_where_the_package_came(
     assert pipeline_install_command() == command
 
 
-def test_nobody_is_told_to_install_it_by_its_name_alone(project: Path) -> None:
-    """No index has the package, so the name would find nothing, or a stranger's."""
+def test_no_instructions_install_by_bare_package_name(project: Path) -> None:
+    """The package is on no index, so its bare name would resolve to nothing or to an unrelated package."""
     texts = [
         project / "README.md",
         *(path for name in ("docs", "features", "examples") for path in (project / name).rglob("*.*")),

@@ -1,4 +1,4 @@
-"""The folders show the architecture: imports run downward only, and reading stays light."""
+"""The layered architecture: imports only go downward, and reading needs no heavy packages."""
 
 import ast
 import subprocess
@@ -16,7 +16,7 @@ HEAVY = ("torch", "torchvision", "snakemake", "cv2", "pydantic", "rfc8785", "skl
 
 
 def imported_modules(path: Path) -> Iterator[str]:
-    """Every module that a file imports, at its head or inside a function."""
+    """Yield every module that a file imports, including inside functions."""
     for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
         if isinstance(node, ast.Import):
             yield from (alias.name for alias in node.names)
@@ -25,7 +25,7 @@ def imported_modules(path: Path) -> Iterator[str]:
 
 
 @pytest.mark.parametrize("layer", LAYERS)
-def test_a_folder_imports_only_from_those_below_it(project: Path, layer: str) -> None:
+def test_layer_imports_only_from_lower_layers(project: Path, layer: str) -> None:
     above = LAYERS[: LAYERS.index(layer)]
     upward = [
         f"{path.relative_to(project)} imports {module}"
@@ -41,7 +41,7 @@ def test_every_folder_of_the_package_is_a_layer(project: Path) -> None:
     assert folders == set(LAYERS)
 
 
-def test_imports_have_no_circles(project: Path) -> None:
+def test_no_import_cycles(project: Path) -> None:
     graph = {
         ".".join(path.relative_to(project).with_suffix("").parts).removesuffix(".__init__"): set(at_head(path))
         for path in (project / "features").rglob("*.py")
@@ -50,14 +50,14 @@ def test_imports_have_no_circles(project: Path) -> None:
 
 
 def at_head(path: Path) -> Iterator[str]:
-    """Modules of this package that a file imports when it is imported itself."""
+    """Yield the modules of this package that a file imports at the top level."""
     for node in ast.parse(path.read_text(encoding="utf-8")).body:
         if isinstance(node, ast.ImportFrom) and (node.module or "").startswith("features"):
             yield node.module or ""
 
 
 def circles(graph: dict[str, set[str]]) -> Iterator[str]:
-    """Modules that import themselves by way of others."""
+    """Yield the modules that are part of an import cycle."""
     for start in graph:
         reached, waiting = set(), list(graph[start])
         while waiting:
@@ -77,7 +77,7 @@ def test_importing_features_loads_nothing_heavy() -> None:
 
 
 def test_planning_with_any_backend_loads_no_torch() -> None:
-    """Every recipe is found and its module imported: networks are loaded by jobs alone."""
+    """Importing every recipe loads no network; only jobs do."""
     code = (
         "import sys; from features.registry import BUILTIN, find\n"
         "for group, names in BUILTIN.items():\n"

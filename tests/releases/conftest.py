@@ -1,4 +1,4 @@
-"""What earlier versions left, in a folder of its own: `tests/golden/releases/VERSION`, see `tests.releases.keep`."""
+"""Fixtures for testing against the release samples in `tests/golden/releases`; see `tests.releases.keep`."""
 
 from collections.abc import Iterator
 

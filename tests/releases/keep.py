@@ -1,4 +1,4 @@
-"""Keeps what a release writes and offers, so that later versions are tested with it.
+"""Records the output and the public interface of a release, to test later versions against.
 
     python -m tests.releases.keep VERSION
 
@@ -13,7 +13,7 @@ Run this once, with the code of the release, and commit `tests/golden/releases/V
     names.json    every importable name without an underscore, with its signature
     answers.json  the fields that commands print with --json
 
-What is there is never written again: it shows what users of that version have.
+An existing sample is never rewritten, because it represents what users of that version have.
 """
 
 import argparse
@@ -52,9 +52,9 @@ PEOPLE_ASKED: dict[str, Any] = {
     "features": {"poses": "import", "tracks": "import"},
     "models": [{"name": "stgnf", "epochs": 1}],
 }
-# What `features run` asks for on a computer without networks. So the sample needs no weights.
+# The features that `features run` uses without downloaded networks, so the sample needs no weights.
 LOBBY_ASKED = "{frames: {fps: 10, max_side: 640}, flow: {backend: dis, size: 480}, boxes: motion, objects: {look: off}}"
-# What a project can do without.
+# Files that a project does not need.
 ASIDE = (
     *("store/leases", "store/refused", "store/sources", "store/trash", ".snakemake"),
     *("work/*/films", "work/*/*.html", "work/*/*.log"),
@@ -66,7 +66,7 @@ IMPORT = re.compile(r"^from (features[\w.]*) import ([\w, ]+)$", re.MULTILINE)
 RULE = re.compile(r"^ *rule (\w+):", re.MULTILINE)
 
 
-# What programs hold in their hands: the functions and classes of the documentation's first pages.
+# The main functions and classes of the documented API.
 HELD = (
     *("features:open", "features.store.library:Library", "features.store.library:Variant"),
     *("features.store.artifact:Artifact", "features.store.lazy:LazyArray", "features.store.table:Table"),
@@ -80,7 +80,7 @@ HELD = (
 
 
 def keep_videos(folder: Path) -> None:
-    """Two configs ask for flow, one after the other."""
+    """Record a store in which two configs computed flow, one after the other."""
     lab = Lab(folder)
     write_video(lab.videos / "train" / "walk.mp4", frames=8, seed=0)
     write_video(lab.videos / "test" / "run.mp4", frames=8, speed=6.0, seed=8)
@@ -91,13 +91,13 @@ def keep_videos(folder: Path) -> None:
 
 
 def keep_people(folder: Path) -> None:
-    """The people of the demo."""
+    """Record a store with the demo's poses and tracks."""
     Lab(folder).run(**PEOPLE_ASKED)
     shutil.rmtree(folder / "work")
 
 
 def keep_lobby(folder: Path) -> None:
-    """Two normal videos, a new one, and one that is no video."""
+    """Record a project with two normal videos, a new one and a corrupt one."""
     for number in range(2):
         write_video(folder / "normal" / f"walk {number}.mp4", frames=50, seed=number)
     write_video(folder / "lobby" / "run.mp4", frames=50, speed=9, seed=2)
@@ -106,7 +106,7 @@ def keep_lobby(folder: Path) -> None:
 
 
 def keep_marked(folder: Path) -> None:
-    """A project with `motion`, an `unusual` model, and one alarm that was marked as normal."""
+    """Record a project with `motion`, an `unusual` model and one alarm marked as normal."""
     for number in range(2):
         write_video(folder / "normal" / f"walk {number}.mp4", frames=100, speed=1, seed=number)
     write_video(folder / "yard" / "run.mp4", frames=75, speed=4, seed=2)
@@ -116,7 +116,7 @@ def keep_marked(folder: Path) -> None:
 
 
 def keep_programs(folder: Path) -> None:
-    """Each page's blocks are one program: a block may use what the blocks before it have made."""
+    """Record the examples, configs and Python blocks. The blocks of each page form one program."""
     shutil.copytree(PROJECT / "examples", folder / "examples", ignore=shutil.ignore_patterns("__pycache__"))
     shutil.copytree(PROJECT / "config", folder / "config", ignore=shutil.ignore_patterns("*.json", "*.md"))
     (folder / "docs").mkdir()
@@ -127,7 +127,7 @@ def keep_programs(folder: Path) -> None:
 
 
 def _is_program(block: str) -> bool:
-    """False for a line to be put into a program."""
+    """Return whether a block compiles by itself, i.e. is not a fragment."""
     try:
         compile(block, "block", "exec")
     except SyntaxError:
@@ -136,7 +136,7 @@ def _is_program(block: str) -> bool:
 
 
 def surface() -> dict[str, Any]:
-    """All that users name."""
+    """Return every name in the user-facing interface."""
     commands: dict[str, list[str]] = {}
     for name in COMMANDS:
         parser = argparse.ArgumentParser()
@@ -165,7 +165,7 @@ def surface() -> dict[str, Any]:
 
 
 def _members(entry: str) -> set[str]:
-    """The arguments of a function, or the attributes of a class and the arguments of its methods: `read(recipe)`."""
+    """Return a function's arguments, or a class's attributes and method arguments, e.g. `read(recipe)`."""
     module, _, name = entry.partition(":")
     found = getattr(importlib.import_module(module), name)
     members = {name: found} if inspect.isfunction(found) else dict(inspect.getmembers(found))
@@ -179,7 +179,7 @@ def _members(entry: str) -> set[str]:
 
 
 def _options(parser: argparse.ArgumentParser, name: str) -> dict[str, list[str]]:
-    """Command -> its options, and the words that each argument takes, as `ARGUMENT=WORD`; `ARGUMENT=*` for any."""
+    """Map each command to its options and accepted values, as `ARGUMENT=VALUE` or `ARGUMENT=*` for any."""
     found: dict[str, list[str]] = {name: []}
     for action in parser._actions:
         if isinstance(action, argparse._SubParsersAction):
@@ -192,12 +192,12 @@ def _options(parser: argparse.ArgumentParser, name: str) -> dict[str, list[str]]
 
 
 def _parameters(entry: Any) -> list[str]:
-    """What a config can say of a backend, a model or a data set."""
+    """Return the config options of a backend, model or dataset."""
     described = entry if isinstance(entry, type) and issubclass(entry, Recipe) else getattr(entry, "offers", None)
     return sorted(described.model_fields) if described else []
 
 
-# Part of the sample -> what is asked there.
+# Part of the sample -> the commands to run on it.
 QUESTIONS = {
     "people": ("runs --project all", "pin --project all"),
     "lobby": (
@@ -208,7 +208,7 @@ QUESTIONS = {
 
 
 def answers(sample: Path) -> dict[str, list[str]]:
-    """Command -> the places of all fields in its answer about a copy of a part of the sample."""
+    """Map each command to the field paths of its JSON output on a copy of the sample."""
     found: dict[str, list[str]] = {}
     with tempfile.TemporaryDirectory() as folder, chdir(shutil.copytree(sample, folder, dirs_exist_ok=True)):
         for question in QUESTIONS[sample.name]:
@@ -219,7 +219,7 @@ def answers(sample: Path) -> dict[str, list[str]]:
 
 
 def fields(value: Any, place: str = "") -> set[str]:
-    """The places of all fields in a JSON value, e.g. `datasets[].videos`."""
+    """Return the paths of all fields in a JSON value, e.g. `datasets[].videos`."""
     if isinstance(value, list):
         return {f"{place}[]"}.union(*(fields(entry, f"{place}[]") for entry in value))
     if isinstance(value, dict):
@@ -237,7 +237,7 @@ PARTS: dict[str, Callable[[Path], None]] = {
 
 
 def keep(release: Path, part: str) -> None:
-    """Write one part of a release's sample: in another folder first, so that it names none of this checkout."""
+    """Write one part of a release's sample, via a temporary folder so that it contains no checkout paths."""
     with tempfile.TemporaryDirectory(prefix="release-") as place, chdir(place), a_narrow_network():
         PARTS[part](Path(place))
         for path in (path for name in ASIDE for path in Path(place).glob(name)):
@@ -247,7 +247,7 @@ def keep(release: Path, part: str) -> None:
 
 if __name__ == "__main__":
     release = RELEASES / sys.argv[1]
-    release.mkdir()  # fails if there is a sample: it stays as it is
+    release.mkdir()  # fails if the sample exists, so it is never overwritten
     for part in PARTS:
         keep(release, part)
     answered = {part: answers(release / part) for part in QUESTIONS}

@@ -13,7 +13,7 @@ RELEASES = Path(__file__).parents[1] / "golden" / "releases"
 
 
 def kept(part: str) -> list[pytest.param]:
-    """This part of the sample of each version that has one."""
+    """Return this part of every release sample that has it, as pytest parameters."""
     found = sorted(RELEASES.glob(f"*/{part}"))
     return [
         pytest.param(path, id=" ".join({path.relative_to(RELEASES).parts[0]: None, path.stem: None})) for path in found
@@ -21,7 +21,7 @@ def kept(part: str) -> list[pytest.param]:
 
 
 def put(sample: Path, folder: Path) -> Path:
-    """Copy a sample, and name the folder in it as if it had been written there."""
+    """Copy a sample into a folder and rewrite its paths as if it had been created there."""
     shutil.copytree(sample, folder, dirs_exist_ok=True)
     roots = sorted((folder / "store" / "roots").glob("*.json"))
     former = json.loads(roots[0].read_bytes())

@@ -1,4 +1,4 @@
-"""A project that `features run --normal` left in an earlier version goes on as if nothing had happened."""
+"""A project created by `features run --normal` in an earlier version keeps working."""
 
 import json
 from pathlib import Path
@@ -22,15 +22,17 @@ AGAIN = ("run", "lobby", "--normal", "normal", "--cores", 1)
 
 @pytest.fixture(params=kept("lobby"))
 def lobby(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """The project. It has learned from two videos, and judged one; another one failed."""
+    """A project trained on two videos, with one scored video and one failed video."""
     monkeypatch.chdir(put(request.param, tmp_path))
     monkeypatch.setattr(launcher, "run_workflow", in_this_process)
     monkeypatch.setattr(stream, "WAIT_SECONDS", 1.0)
     return tmp_path
 
 
-def test_a_second_run_computes_only_what_was_wrong(lobby: Path, features: Run, request: pytest.FixtureRequest) -> None:
-    """Ten of 25 frames a second are not equally far apart. At 3f63f9d, speeds took the mean step for each."""
+def test_second_run_recomputes_only_corrected_results(
+    lobby: Path, features: Run, request: pytest.FixtureRequest
+) -> None:
+    """Frames sampled at 10 of 25 fps are unevenly spaced, but 3f63f9d computed speeds from the mean interval."""
     corrected = {"objects", "train", "score", "evaluate"} if "3f63f9d" in request.node.name else set()
     for wrong in (corrected, set()):
         status, said, _ = features(*AGAIN, "--config", f"features={LOBBY_ASKED}")
@@ -46,7 +48,7 @@ def test_the_same_command_keeps_the_projects_model(lobby: Path, features: Run) -
         assert len(scores["scores"][:]) == 20
 
 
-def test_new_videos_are_judged_by_what_was_learned(lobby: Path, features: Run) -> None:
+def test_new_videos_are_scored_with_the_existing_model(lobby: Path, features: Run) -> None:
     write_video(lobby / "new.mp4", frames=50, speed=7, seed=5)
     status, said, errors = features("score", "new.mp4", "--cores", 1)
     assert status == 0, errors
@@ -57,7 +59,7 @@ def test_new_videos_are_judged_by_what_was_learned(lobby: Path, features: Run) -
     assert json.loads(said.splitlines()[0])["alarm"] == 1
 
 
-def test_another_default_learns_anew_and_leaves_the_names(
+def test_changed_defaults_retrain_and_keep_names_unambiguous(
     lobby: Path, features: Run, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     features_now = {**yaml.safe_load(LOBBY_ASKED), "frames": {"fps": 5}}
@@ -68,12 +70,12 @@ def test_another_default_learns_anew_and_leaves_the_names(
     write_video(lobby / "new.mp4", frames=50, speed=7, seed=5)
     status, said, errors = features("score", "new.mp4", "--model", "lobby", "--cores", 1)
     assert status == 0, errors
-    status, said, errors = features("ls", "lobby")  # the name means one thing, the new one
+    status, said, errors = features("ls", "lobby")  # the name is unambiguous and refers to the new run
     assert status == 0, errors
     assert "run " in said
 
 
-def test_a_model_of_another_version_of_its_recipe_is_refused_in_one_line(
+def test_model_of_another_recipe_version_is_rejected_in_one_line(
     lobby: Path, features: Run, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(AttributesRecipe, "version", AttributesRecipe.version + 1)

@@ -53,15 +53,15 @@ UCF: dict[str, Any] = {
     "features": {"flow": "dis", "clips": PLAZA["features"]["clips"], "things": "siglip"},
     "models": [],
 }
-# Addresses and folders of others -> what stands for them.
+# External URLs and folders -> their replacements here.
 PLACES = {"https://example.org/store": "store", "/scratch/plain": "plain"}
-# Pages that list what no model has all of: a line may be refused, but not be unknown.
+# Pages that list outputs which no single model has. Their lines may raise this error, but no other.
 LISTS = {"evaluation": NotStored}
 
 
 @pytest.fixture(scope="module")
 def world(tmp_path_factory: pytest.TempPathFactory, project: Path) -> Iterator[Path]:
-    """A folder in which all that the programs read is there."""
+    """A folder with everything that the programs read."""
     folder = tmp_path_factory.mktemp("world")
     lab = Lab(folder)
     write_video(lab.videos / "Test" / "Test001.mp4")
@@ -86,7 +86,7 @@ def world(tmp_path_factory: pytest.TempPathFactory, project: Path) -> Iterator[P
 
 @pytest.fixture
 def known(world: Path) -> dict[str, Any]:
-    """What the pages speak of before their blocks."""
+    """The variables that the pages assume to be defined."""
     import torch
 
     library = package.open("store")
@@ -99,7 +99,7 @@ def known(world: Path) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("page", kept("programs/docs/*.py"))
-@pytest.mark.filterwarnings("ignore")  # of other packages
+@pytest.mark.filterwarnings("ignore")  # warnings from other packages
 def test_a_page_runs(page: Path, known: dict[str, Any]) -> None:
     text = page.read_text(encoding="utf-8")
     for there, here in PLACES.items():
@@ -110,9 +110,9 @@ def test_a_page_runs(page: Path, known: dict[str, Any]) -> None:
 
 
 @pytest.mark.parametrize("file", kept("programs/config/*.yaml"))
-def test_a_config_is_understood(file: Path, tmp_path: Path) -> None:
+def test_config_is_valid(file: Path, tmp_path: Path) -> None:
     config = load_config(file, store=tmp_path / "store", root=tmp_path)
-    with suppress(MissingWeights):  # they are looked for when all else is right
+    with suppress(MissingWeights):  # weights are resolved last, after all other validation
         assert resolve(config, config.dataset_name).features
 
 
@@ -135,7 +135,7 @@ def test_programs_that_read_a_store_run(
 
 
 @pytest.mark.parametrize("examples", kept("programs/examples"))
-def test_programs_that_write_data_sets_run(
+def test_programs_that_write_datasets_run(
     examples: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     columns = {name: np.repeat([1, 2], 3) for name in ("video", "person")}
@@ -185,7 +185,7 @@ def test_plug_ins_run(examples: Path, tmp_path: Path, monkeypatch: pytest.Monkey
 def test_a_workflow_that_uses_the_pipeline_is_planned_and_reads(
     examples: Path, world: Path, project: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    for entry in project.iterdir():  # the workflow names the Snakefile by its place beside the examples
+    for entry in project.iterdir():  # the workflow refers to the Snakefile relative to the examples
         if entry.name != "examples" and not entry.name.startswith("."):
             (tmp_path / entry.name).symlink_to(entry)
     shutil.copytree(examples, tmp_path / "examples" / "own_workflow")

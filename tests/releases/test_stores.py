@@ -1,4 +1,4 @@
-"""Stores that earlier versions wrote open whole, and are used again."""
+"""Stores written by earlier versions open completely and are reused."""
 
 import json
 import shutil
@@ -22,7 +22,7 @@ from tests.support.lab import Lab, computed
 
 @pytest.fixture(params=kept("videos"))
 def lab(request: pytest.FixtureRequest, project: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
-    """A project with two videos and a broken one. Their data set is called `folder`, or like the folder `videos`."""
+    """A project with two videos and a broken one. Its dataset is named `folder`, or `videos` after its folder."""
     monkeypatch.chdir(put(request.param, tmp_path))
     shutil.copy(project / "config.yaml", tmp_path)
     return Lab(tmp_path)
@@ -35,13 +35,13 @@ def people(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.M
     return tmp_path
 
 
-def test_every_artifact_is_sound(lab: Lab) -> None:
+def test_every_artifact_is_intact(lab: Lab) -> None:
     artifacts = list(Store("store").artifacts())
     assert {artifact.format for artifact in artifacts} == {"zarr", "hdf5"}
     assert [problem for artifact in artifacts for problem in verify_artifact(artifact.path)] == []
 
 
-def test_names_and_numbers_are_read(lab: Lab) -> None:
+def test_names_and_values_are_read(lab: Lab) -> None:
     library = package.open("store")
     assert set(library.videos("folder")) == {"train/walk", "test/run", "test/broken"}
     for video in ("train/walk", "test/run"):
@@ -54,13 +54,13 @@ def test_names_and_numbers_are_read(lab: Lab) -> None:
 
 def test_a_run_reuses_everything(lab: Lab, features: Run) -> None:
     assert set(computed(lab.run(**VIDEOS_ASKED))) <= {"index", "evaluate"}
-    # The old names are those of the new run, and are listed once.
+    # The old names resolve to the new run and are listed once.
     assert package.open("store").datasets() == ["videos"]
     status, said, _ = features("ls", "folder")
     assert status == 0 and said.count("yes") == 6
 
 
-def test_a_name_that_could_mean_several_folders_is_refused(lab: Lab, features: Run) -> None:
+def test_ambiguous_dataset_name_is_rejected(lab: Lab, features: Run) -> None:
     lab.run(**VIDEOS_ASKED)
     shutil.copytree(lab.videos, lab.folder / "yard")
     lab.run("other.yaml", root=lab.folder / "yard", **VIDEOS_ASKED)
@@ -86,7 +86,7 @@ READING = [
 
 @pytest.mark.parametrize(("command", "said", "words"), READING, ids=[entry[0] for entry in READING])
 def test_a_command_reads_it(lab: Lab, features: Run, command: str, said: str, words: str) -> None:
-    if command == "publish":  # it needs to know the frames and labels of videos, which earlier versions did not write
+    if command == "publish":  # needs video metadata and labels, which earlier versions did not write
         lab.run(**VIDEOS_ASKED)
     status, out, errors = features(*words.split())
     assert status == 0, errors
@@ -106,7 +106,7 @@ def test_people_and_the_scores_of_a_model_are_read(people: Path) -> None:
 
 
 @pytest.mark.parametrize("odd", ['{"version": 1, "datasets": []}', '{"version": 1, "path": 7}', "[]"])
-def test_an_odd_root_stops_only_what_could_do_harm(
+def test_invalid_manifest_blocks_only_destructive_commands(
     people: Path, features: Run, caplog: pytest.LogCaptureFixture, odd: str
 ) -> None:
     Path("store/roots/odd.json").write_text(odd)
@@ -125,7 +125,7 @@ def test_evaluations_are_listed(people: Path, features: Run) -> None:
     assert "stgnf" in said and "80.95" in said
 
 
-def test_an_evaluation_of_a_later_version_stops_nobody(
+def test_evaluation_from_a_later_version_is_skipped_with_a_warning(
     people: Path, features: Run, caplog: pytest.LogCaptureFixture
 ) -> None:
     store = Store("store")
@@ -144,7 +144,7 @@ def test_an_evaluation_of_a_later_version_stops_nobody(
 
 
 def test_earlier_versions_read_what_is_written_now(lab: Lab) -> None:
-    """Version 3f63f9d refuses a root or a failure with one more field, as docs/reference/store-format.md says."""
+    """Version 3f63f9d rejects manifests and failure records with extra fields (docs/reference/store-format.md)."""
     (former,) = (RELEASES / "3f63f9d" / "lobby" / "store" / "roots").glob("*.json")
     lab.run(**VIDEOS_ASKED)
     Store("store").fail("flow", "ab" * 32, "no frames", name="test/run")

@@ -1,4 +1,4 @@
-"""What users can name stays: everything in `tests/golden/releases/VERSION/surface.json` is there today."""
+"""Every user-facing name in `tests/golden/releases/VERSION/surface.json` still exists."""
 
 import importlib
 import json
@@ -16,12 +16,12 @@ NOW = surface()
 
 
 @pytest.mark.parametrize("file", kept("surface.json"))
-def test_nothing_that_users_name_is_gone(file: Path) -> None:
+def test_no_user_facing_name_is_removed(file: Path) -> None:
     assert list(losses(json.loads(file.read_text(encoding="utf-8")), NOW)) == []
 
 
 def losses(then: Mapping[str, Any], now: Mapping[str, Any]) -> Iterator[str]:
-    """What was there then, and is not now."""
+    """Yield the recorded names that are missing from the current interface."""
     for command, entries in then["commands"].items():
         yield from (f"features {command}: {entry}" for entry in entries if not accepted(command, entry, now))
     yield from (f"import {entry}" for entry in then["imports"] if not is_there(entry))
@@ -33,7 +33,7 @@ def losses(then: Mapping[str, Any], now: Mapping[str, Any]) -> Iterator[str]:
 
 
 def accepted(command: str, entry: str, now: Mapping[str, Any]) -> bool:
-    """True if a command still takes an option, or a word for an argument. A word may have become a command below it."""
+    """Return whether a command still accepts an option or argument value, possibly as a subcommand."""
     commands: Mapping[str, Sequence[str]] = now["commands"]
     argument, equals, word = entry.partition("=")
     if equals and word != "*" and (f"{command} {word}" in commands or f"{argument}=*" in commands.get(command, ())):
@@ -50,8 +50,8 @@ def is_there(entry: str) -> bool:
 
 
 @pytest.mark.parametrize("file", kept("answers.json"))
-def test_what_commands_print_as_json_keeps_its_fields(file: Path) -> None:
-    """Programs read these answers."""
+def test_json_output_keeps_its_fields(file: Path) -> None:
+    """User programs parse this output."""
     for part, known in json.loads(file.read_text(encoding="utf-8")).items():
         now = answers(file.parent / part)
         for question, then in known.items():

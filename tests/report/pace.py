@@ -1,4 +1,4 @@
-"""A model that needs no training: a person is as abnormal as fast. It notes all that a model of persons may note."""
+"""A training-free mock model that scores persons by speed and records everything a person model can."""
 
 from collections.abc import Callable, Sequence
 from pathlib import Path
@@ -29,7 +29,7 @@ class PaceRecipe(ModelRecipe):
 
 
 class EmptyRecipe(ModelRecipe):
-    """No parameters; reads poses alone."""
+    """Has no parameters and reads only poses."""
 
     backend: ClassVar[str] = "empty"
 
@@ -42,7 +42,7 @@ class EmptyRecipe(ModelRecipe):
 
 
 class Pace(Model[Any]):
-    """The distance of a person's centre from where it was in the frame before, from the second frame on."""
+    """Scores the displacement of a person's centre from the previous frame."""
 
     def train(
         self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: Callable[[str], None]
@@ -63,7 +63,7 @@ class Pace(Model[Any]):
 
 
 class Empty(Pace):
-    """Scores nobody."""
+    """Scores no persons."""
 
     def score(
         self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: Callable[[str], None]

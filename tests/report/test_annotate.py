@@ -74,7 +74,7 @@ def test_curve_shows_future_alarms():
 
 
 @pytest.mark.parametrize("scores", [[0, 1, 1e6], [0, 0, 0.1], [5, 6, 7], [np.nan, 0, 2], [-np.inf] * 3])
-def test_any_scores_make_a_curve(scores):
+def test_any_scores_can_be_plotted(scores):
     picture = annotate_frame(FRAME, FrameInfo(curve=ScoreCurve(np.array(scores, np.float64), 1.0), now=1))
     assert picture.shape[0] > 540
 
