@@ -18,6 +18,9 @@ endif
 SLURM := munge slurmctld slurmd slurm-client slurm-wlm-basic-plugins slurmdbd slurm-wlm-mysql-plugin mariadb-server \
 	bindfs fuse3
 
+# machine and unusual_videos are helper modules; training_reads needs arguments and extra packages.
+BENCHMARKS := $(filter-out $(addprefix bench/,machine.py unusual_videos.py training_reads.py),$(wildcard bench/*.py))
+
 .PHONY: help setup demo test-fast test test-full test-gpu test-slurm check format docs site lock bench clean
 
 help: ## list the targets
@@ -69,8 +72,8 @@ site: $(READY) ## build the manual into build/site, in strict mode
 lock: ## update the lock files from requirements/*.in (needs uv); then `make docs`
 	@requirements/lock
 
-bench: $(READY) ## run every benchmark against its baseline; results go to bench/results
-	@for script in $(filter-out bench/machine.py,$(wildcard bench/*.py)); do $(BIN)/python -m bench.$$(basename $$script .py) || exit 1; done
+bench: $(READY) ## run the benchmarks against their baselines; results go to bench/results
+	@for script in $(BENCHMARKS); do $(BIN)/python -m bench.$$(basename $$script .py) || exit 1; done
 
 clean: ## remove the demo's store and work folder
 	@rm -rf work store

@@ -1,4 +1,4 @@
-"""Puts the workflow into the package: what lies here beside `features` is in `features/workflow` of a wheel."""
+"""Build hook that copies the Snakemake workflow into `features/workflow` in the wheel."""
 
 from pathlib import Path
 
@@ -12,15 +12,15 @@ WORKFLOW = (
 
 
 def workflow_files() -> list[str]:
-    """The files of the workflow, relative to this folder."""
+    """List the workflow's files, relative to this folder."""
     return sorted(str(path) for pattern in WORKFLOW for path in Path().glob(pattern))
 
 
 class BuildWithWorkflow(build_py):
-    """Builds the package, and copies the workflow into it. An editable installation uses it where it lies."""
+    """A build step that adds the workflow to the package. Editable installs use the workflow in place."""
 
     def run(self) -> None:
-        """Build."""
+        """Build the package and copy the workflow."""
         super().run()
         for name in [] if self.editable_mode else workflow_files():
             target = Path(self.build_lib, "features/workflow", name)
@@ -28,7 +28,7 @@ class BuildWithWorkflow(build_py):
             self.copy_file(name, str(target))
 
     def get_source_files(self) -> list[str]:
-        """What a source distribution needs to build the same package."""
+        """List the files that a source distribution needs to build the same package."""
         return [*super().get_source_files(), *workflow_files()]
 
 

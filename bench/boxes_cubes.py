@@ -1,11 +1,11 @@
-"""Boxes and cubes per second against code that takes one frame at a time, as the published scripts do.
+"""Throughput of motion boxes and cubes, against frame-by-frame processing as in the reference scripts.
 
     python -m bench.boxes_cubes --clip UCSDped2/Test001.mkv --boxes vec_boxes_test.npz
 
-Baselines: the window of each frame is read from image files (`files`, as in LBR-SPR and VEC) or taken from memory
-(`memory`, the kindest reading of it); blurs, crops and resizes are done frame by frame. Equal results are checked.
-Without arguments: rendered noise and boxes of Ped2's size. The ways take turns; every figure is the best of `--repeat`
-runs, one thread. Writes bench/results/boxes_cubes.json.
+The baselines blur, crop and resize frame by frame. `files` reads each frame's window from image files, as LBR-SPR and
+VEC do; `memory` takes it from memory. `ours` also starts from memory, so only `memory` does the same work. All must
+give equal results. Without arguments, the input is synthetic noise and boxes of Ped2's size. The variants are
+interleaved on one thread, and the best of `--repeat` runs counts. Writes bench/results/boxes_cubes.json.
 """
 
 import argparse
@@ -29,13 +29,13 @@ CONTEXT, SIZE = 2, 32
 
 
 def main() -> None:
-    """Measure, print, write results/boxes_cubes.json."""
+    """Run the benchmark, then print and save the results."""
     arguments = parser().parse_args()
     cv2.setNumThreads(1)
-    frames = clip(arguments.clip) if arguments.clip else noise()
-    boxes = published(arguments.boxes, arguments.clip) if arguments.boxes else grid(len(frames))
+    frames = read_clip(arguments.clip) if arguments.clip else noise_frames()
+    boxes = load_boxes(arguments.boxes, arguments.clip) if arguments.boxes else grid_boxes(len(frames))
     with tempfile.TemporaryDirectory() as folder:
-        files = image_files(frames, Path(folder))
+        files = write_images(frames, Path(folder))
         rows = [
             *measure_boxes(frames, boxes, files, arguments.repeat),
             *measure_cubes(frames, boxes, files, arguments.repeat),
@@ -54,49 +54,49 @@ def main() -> None:
 
 
 def parser() -> argparse.ArgumentParser:
-    found = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    found.add_argument("--clip", type=Path)
-    found.add_argument("--boxes", type=Path, help="npz with <clip>_boxes and <clip>_offsets")
-    found.add_argument("--repeat", type=int, default=3)
-    return found
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--clip", type=Path)
+    parser.add_argument("--boxes", type=Path, help="npz with <clip>_boxes and <clip>_offsets")
+    parser.add_argument("--repeat", type=int, default=3)
+    return parser
 
 
-def clip(path: Path) -> np.ndarray:
+def read_clip(path: Path) -> np.ndarray:
     import av
 
     with av.open(str(path)) as file:
         return np.stack([frame.to_ndarray(format="rgb24") for frame in file.decode(video=0)])
 
 
-def noise() -> np.ndarray:
-    ground = np.random.default_rng(0).integers(0, 256, (240, 360, 3), np.uint8)
-    return np.stack([np.roll(ground, step, axis=1) for step in range(120)])
+def noise_frames() -> np.ndarray:
+    texture = np.random.default_rng(0).integers(0, 256, (240, 360, 3), np.uint8)
+    return np.stack([np.roll(texture, step, axis=1) for step in range(120)])
 
 
-def published(path: Path, video: Path) -> list[np.ndarray]:
+def load_boxes(path: Path, video: Path) -> list[np.ndarray]:
     file = np.load(path)
     boxes, offsets = file[f"{video.stem}_boxes"], file[f"{video.stem}_offsets"]
     return [boxes[start:stop] for start, stop in pairwise(offsets)]
 
 
-def grid(frames: int) -> list[np.ndarray]:
+def grid_boxes(frames: int) -> list[np.ndarray]:
     x, y = np.meshgrid(np.arange(20, 320, 60), np.arange(20, 200, 60))
     corners = np.stack([x.ravel(), y.ravel()], axis=1).astype(np.float32)
     return [np.concatenate([corners, corners + np.float32([13, 28])], axis=1)] * frames
 
 
-def image_files(frames: np.ndarray, folder: Path) -> list[str]:
+def write_images(frames: np.ndarray, folder: Path) -> list[str]:
     paths = [str(folder / f"{number:04d}.tif") for number in range(len(frames))]
     for path, frame in zip(paths, frames, strict=True):
         cv2.imwrite(path, frame[..., ::-1])
     return paths
 
 
-def measure_boxes(frames: np.ndarray, found: list[np.ndarray], files: list[str], repeat: int) -> list[dict[str, Any]]:
+def measure_boxes(frames: np.ndarray, boxes: list[np.ndarray], files: list[str], repeat: int) -> list[dict[str, Any]]:
     nothing = np.empty((0, 4), np.float32)
 
     def ours() -> list[np.ndarray]:
-        blocks = blocks_with_neighbours(Array(frames), 16)
+        blocks = blocks_with_neighbours(MemoryVideo(frames), 16)
         return [
             gradient_boxes(step, nothing, RECIPE)
             for block in blocks
@@ -108,7 +108,7 @@ def measure_boxes(frames: np.ndarray, found: list[np.ndarray], files: list[str],
             one_frame_boxes([image(n) for n in window_indices(i, len(frames), 1, "hard")]) for i in range(len(frames))
         ]
 
-    return compared(
+    return compare(
         "boxes",
         len(frames),
         repeat,
@@ -118,7 +118,7 @@ def measure_boxes(frames: np.ndarray, found: list[np.ndarray], files: list[str],
 
 
 def one_frame_boxes(images: list[np.ndarray]) -> np.ndarray:
-    """VEC's get_mt_bboxes, step by step: every image is blurred for each of its pairs."""
+    """Reproduce VEC's get_mt_bboxes, which blurs an image again for each pair that it belongs to."""
     total = np.zeros_like(images[0])
     for one, other in pairwise(images):
         blurred = [cv2.GaussianBlur(image, (RECIPE.blur, RECIPE.blur), 0) for image in (one, other)]
@@ -134,8 +134,8 @@ def one_frame_boxes(images: list[np.ndarray]) -> np.ndarray:
 
 def measure_cubes(frames: np.ndarray, boxes: list[np.ndarray], files: list[str], repeat: int) -> list[dict[str, Any]]:
     def ours() -> list[np.ndarray]:
-        held = sliding_windows(frames, len(frames), CONTEXT, "hard")
-        return [crop_cubes(images, rows, SIZE) for images, rows in zip(held, boxes, strict=True)]
+        windows = sliding_windows(frames, len(frames), CONTEXT, "hard")
+        return [crop_cubes(images, rows, SIZE) for images, rows in zip(windows, boxes, strict=True)]
 
     def one_by_one(image: Callable[[int], np.ndarray]) -> list[np.ndarray]:
         return [
@@ -143,7 +143,7 @@ def measure_cubes(frames: np.ndarray, boxes: list[np.ndarray], files: list[str],
             for i, rows in enumerate(boxes)
         ]
 
-    return compared(
+    return compare(
         "cubes",
         len(frames),
         repeat,
@@ -153,7 +153,7 @@ def measure_cubes(frames: np.ndarray, boxes: list[np.ndarray], files: list[str],
 
 
 def one_frame_cubes(images: list[np.ndarray], boxes: np.ndarray) -> np.ndarray:
-    """LBR-SPR's get_foreground, step by step."""
+    """Reproduce LBR-SPR's get_foreground."""
     batch = np.array(images)
     cubes = []
     for box in boxes:
@@ -163,8 +163,8 @@ def one_frame_cubes(images: list[np.ndarray], boxes: np.ndarray) -> np.ndarray:
     return np.array(cubes, np.uint8).reshape(-1, len(images), SIZE, SIZE, 3)
 
 
-class Array:
-    """A video in memory."""
+class MemoryVideo:
+    """An in-memory video."""
 
     def __init__(self, frames: np.ndarray) -> None:
         self.frames = frames
@@ -178,23 +178,23 @@ def reader(files: list[str]) -> Callable[[int], np.ndarray]:
     return lambda number: cv2.imread(files[number])[..., ::-1].copy()
 
 
-def compared(
+def compare(
     what: str,
     frames: int,
     repeat: int,
     ours: Callable[[], list[np.ndarray]],
     others: dict[str, Callable[[], list[np.ndarray]]],
 ) -> list[dict[str, Any]]:
-    """One row per way, after a check that all give the same."""
+    """Time each variant, check that their results are equal, and return one row per variant."""
     expected = ours()
-    ways = {**others, "ours": ours}
-    best = dict.fromkeys(ways, float("inf"))
+    variants = {**others, "ours": ours}
+    best = dict.fromkeys(variants, float("inf"))
     for _ in range(repeat):
-        for how, function in ways.items():
+        for how, function in variants.items():
             begin = time.perf_counter()
-            found = function()
+            result = function()
             best[how] = min(best[how], time.perf_counter() - begin)
-            assert all(np.array_equal(one, other) for one, other in zip(expected, found, strict=True)), how
+            assert all(np.array_equal(one, other) for one, other in zip(expected, result, strict=True)), how
     count = sum(map(len, expected))
     return [
         {

@@ -1,10 +1,10 @@
-"""How well `cells` judges clips that it has not seen, with and without the place of a cell.
+"""Accuracy of `cells` on held-out clips, with and without the cell's location as an input.
 
     python -m bench.cells_clips
 
-UCSD Ped2, test clips 1 to 8. Six clips teach and two are judged, or two teach and six are judged; each clip teaches as
-often as any other. Normal training clips teach, too, unless the model is `by_place`. Needs the folder of the test data.
-Writes bench/results/cells_clips.json.
+Cross-validation on UCSD Ped2 test clips 1 to 8: train on six and evaluate on two, or the reverse. Every clip is used
+for training equally often. Without `by_place`, the normal training clips are added. Needs external data
+(docs/development/testing.md). Writes bench/results/cells_clips.json.
 """
 
 import argparse
@@ -17,7 +17,7 @@ from pathlib import Path
 
 import numpy as np
 
-from bench.machine import save, shared
+from bench.machine import ped2_folder, save
 from bench.unusual import run
 from features.config.writer import write_config
 from features.evaluate.metrics import LabelledFrames, auc, average_precision, pool_frames
@@ -27,14 +27,14 @@ from features.models.cells import TOP_K_CELLS, CellsModelRecipe, fit_trees, iter
 from features.store.library import Library
 
 FOLDS = 4
-WIDTH = 360  # pixels of a mask
-STRETCH = 20  # normal frames that a clip must have to be judged against all abnormal ones
+WIDTH = 360  # mask width in pixels
+MIN_NORMAL_FRAMES = 20  # normal frames that a clip needs to count toward the worst-case AUC
 RECIPES = {"by place": CellsModelRecipe(), "not by place": CellsModelRecipe(by_place=False)}
 
 
 @dataclass(frozen=True)
 class Clip:
-    """The feature `cells` of a clip, which of its cells are abnormal, and which frames, int8."""
+    """A clip's `cells` feature, its cell labels and its int8 frame labels."""
 
     cells: np.ndarray
     abnormal: np.ndarray
@@ -42,34 +42,34 @@ class Clip:
 
 
 def main() -> None:
-    """Measure, print and save."""
+    """Run the benchmark, then print and save the results."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--cores", type=int, default=2)
-    parser.add_argument("--folder", type=Path, help="keep the features here")
+    parser.add_argument("--folder", type=Path, help="keep the computed features in this folder")
     args = parser.parse_args()
     with ExitStack() as stack:
         folder = args.folder or Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        clips = read(folder.absolute(), args.cores)
+        clips = load_clips(folder.absolute(), args.cores)
     tests = sorted(name for name in clips if name.startswith("Test"))
-    parts = [tests[number::FOLDS] for number in range(FOLDS)]
+    fold_clips = [tests[number::FOLDS] for number in range(FOLDS)]
     splits = {
-        "six teach": [([name for name in tests if name not in part], part) for part in parts],
-        "two teach": [(part, [name for name in tests if name not in part]) for part in parts],
+        "six teach": [([name for name in tests if name not in part], part) for part in fold_clips],
+        "two teach": [(part, [name for name in tests if name not in part]) for part in fold_clips],
     }
     rows = []
     for split, pairs in splits.items():
         for name, recipe in RECIPES.items():
-            found = [figures(clips, teachers, judged, recipe) for teachers, judged in pairs]
-            row = {key: round(float(np.mean([each[key] for each in found])), 1) for key in found[0]}
-            row["lowest"] = round(min(each["lowest"] for each in found), 1)
+            folds = [evaluate_fold(clips, train_clips, test_clips, recipe) for train_clips, test_clips in pairs]
+            row = {key: round(float(np.mean([each[key] for each in folds])), 1) for key in folds[0]}
+            row["lowest"] = round(min(each["lowest"] for each in folds), 1)
             rows.append({"split": split, "model": name, **row})
             print(rows[-1], flush=True)
     save("cells_clips", {"rows": rows})
 
 
-def read(folder: Path, cores: int) -> dict[str, Clip]:
-    """The clips, after their features are computed."""
-    root, config = shared("data", "ucsdped2"), folder / "cells" / "config.yaml"
+def load_clips(folder: Path, cores: int) -> dict[str, Clip]:
+    """Compute the features and load all clips."""
+    root, config = ped2_folder(), folder / "cells" / "config.yaml"
     keys = {
         "dataset": {"name": "ucsd", "part": "ped2"},
         "root": str(root),
@@ -79,7 +79,7 @@ def read(folder: Path, cores: int) -> dict[str, Clip]:
     run(config, cores, "cells")
     library = Library(folder / "store", project=config.parent)
     (dataset,) = library.datasets()
-    found = {}
+    clips = {}
     with np.load(root / "masks_test_01_08.npz") as packed:
         for video in library.videos(dataset):
             name = video.rpartition("/")[2]
@@ -90,38 +90,41 @@ def read(folder: Path, cores: int) -> dict[str, Clip]:
             )
             truth = FrameTruth(masks.any(axis=(1, 2)).astype(np.int8), partial(iter, masks.astype(bool)))
             abnormal = label_cells(truth, (cells.shape[1], cells.shape[2]), CellsModelRecipe().share)
-            found[name] = Clip(cells, abnormal, truth.labels)
-    return found
+            clips[name] = Clip(cells, abnormal, truth.labels)
+    return clips
 
 
-def figures(
-    clips: Mapping[str, Clip], teachers: Sequence[str], judged: Sequence[str], recipe: CellsModelRecipe
+def evaluate_fold(
+    clips: Mapping[str, Clip], train_clips: Sequence[str], test_clips: Sequence[str], recipe: CellsModelRecipe
 ) -> dict[str, float]:
-    """In per cent: AUC of frames, the lowest AUC if the normal frames are those of one clip, and AP of cells."""
-    calm = [] if recipe.by_place else [name for name in clips if name.startswith("Train")]
-    seen, known = [], []
-    for clip in (clips[name] for name in (*teachers, *calm)):
-        for start, there, rows in iter_chunks(clip.cells, recipe.by_place):
-            seen.append(rows)
-            known.append(clip.abnormal[start : start + len(there)][there])
-    trees = fit_trees(np.concatenate(seen), np.concatenate(known), recipe)
+    """Return frame AUC, worst-case AUC (one clip's normal frames against all anomalous ones) and cell AP, in %."""
+    normal_clips = [] if recipe.by_place else [name for name in clips if name.startswith("Train")]
+    inputs, targets = [], []
+    for clip in (clips[name] for name in (*train_clips, *normal_clips)):
+        for start, active, rows in iter_chunks(clip.cells, recipe.by_place):
+            inputs.append(rows)
+            targets.append(clip.abnormal[start : start + len(active)][active])
+    trees = fit_trees(np.concatenate(inputs), np.concatenate(targets), recipe)
     frames, cells = {}, {}
-    for name in judged:
+    for name in test_clips:
         scores = predict_cells(clips[name].cells, *trees, by_place=recipe.by_place)
-        highest = np.sort(scores.reshape(len(scores), -1), axis=1)[:, -TOP_K_CELLS:].mean(axis=1)
-        frames[name] = LabelledFrames(clips[name].labels, highest)
+        top_k_mean = np.sort(scores.reshape(len(scores), -1), axis=1)[:, -TOP_K_CELLS:].mean(axis=1)
+        frames[name] = LabelledFrames(clips[name].labels, top_k_mean)
         cells[name] = LabelledFrames(clips[name].abnormal.ravel().astype(np.int8), scores.ravel())
-    abnormal = pool_frames({name: only(each, 1) for name, each in frames.items()})
-    alone = [normal for each in frames.values() if len((normal := only(each, 0)).labels) >= STRETCH]
+    abnormal = pool_frames({name: with_label(each, 1) for name, each in frames.items()})
+    normal_by_clip = [
+        normal for each in frames.values() if len((normal := with_label(each, 0)).labels) >= MIN_NORMAL_FRAMES
+    ]
     return {
         "auc": 100 * (auc(pool_frames(frames)).value or 0),
-        "lowest": 100 * min(auc(pool_frames({"abnormal": abnormal, "normal": each})).value or 0 for each in alone),
+        "lowest": 100
+        * min(auc(pool_frames({"abnormal": abnormal, "normal": each})).value or 0 for each in normal_by_clip),
         "cell_ap": 100 * (average_precision(pool_frames(cells)).value or 0),
     }
 
 
-def only(frames: LabelledFrames, label: int) -> LabelledFrames:
-    """The frames with this label."""
+def with_label(frames: LabelledFrames, label: int) -> LabelledFrames:
+    """Select the frames with this label."""
     return LabelledFrames(frames.labels[frames.labels == label], frames.scores[frames.labels == label])
 
 

@@ -1,9 +1,9 @@
-"""Networks over clips as the pipeline drives them, against their published formulation, one clip at a time, on the CPU.
+"""CPU speed of the pipeline's clip networks, against the unoptimized architecture run on one clip at a time.
 
     python -m bench.clips [--network i3d] [--side 224] [--frames 16] [--clips 8] [--rounds 5] [--threads 1 2]
 
-Both take turns, so that a busy machine slows both. The weights are drawn: the same work, other vectors. Writes
-bench/results/clips_<network>_<side>.json.
+The two variants are interleaved, so background load affects both. The weights are random, which does not change the
+amount of work. Writes bench/results/clips_<network>_<side>.json.
 """
 
 import argparse
@@ -17,7 +17,7 @@ import numpy as np
 import torch
 from torch import Tensor, nn
 
-from bench.machine import as_a_job, save
+from bench.machine import restart_with_huge_pages, save
 from features.extract.clips.inception import InceptionI3d
 from features.extract.clips.network import NetworkBackend, NetworkRecipe
 from features.extract.clips.recipe import ClipsRecipe
@@ -29,7 +29,7 @@ from features.extract.runtime.networks import init_random
 from features.recipe import Context
 
 SEED = 0
-# The config entry whose vector is the mean of the last maps for any size, and the network of that recipe as published.
+# Network -> a config entry that average-pools the last feature map at any input size, and the unoptimized network.
 CHOICES: dict[str, tuple[dict[str, str], Callable[[], nn.Module]]] = {
     "i3d": ({"preset": "urdmu", "variant": "slash", "pooling": "mean"}, lambda: InceptionI3d(3, "slash")),
     "resnet50-i3d": ({"preset": "rtfm"}, ResNet3d),
@@ -37,13 +37,13 @@ CHOICES: dict[str, tuple[dict[str, str], Callable[[], nn.Module]]] = {
 Embed = Callable[[np.ndarray], np.ndarray]
 
 
-def noise(count: int, frames: int, side: int) -> np.ndarray:
-    """float32 (count, 3, frames, side, side): what a network is shown, as far as time is concerned."""
+def random_clips(count: int, frames: int, side: int) -> np.ndarray:
+    """Return random input, float32 (count, 3, frames, side, side). The values do not affect the timing."""
     return np.random.default_rng(0).normal(size=(count, 3, frames, side, side)).astype(np.float32)
 
 
-def as_published(network: nn.Module) -> Embed:
-    """The network as it was written, called with one clip at a time."""
+def reference_embedder(network: nn.Module) -> Embed:
+    """Wrap the unoptimized network, called on one clip at a time."""
 
     def embed(clips: np.ndarray) -> np.ndarray:
         with torch.inference_mode():
@@ -53,8 +53,8 @@ def as_published(network: nn.Module) -> Embed:
     return embed
 
 
-def as_pipeline(backend: NetworkBackend) -> Embed:
-    """The backend, with the batches of the pipeline."""
+def pipeline_embedder(backend: NetworkBackend) -> Embed:
+    """Wrap the backend, called with the pipeline's batch size."""
 
     def embed(clips: np.ndarray) -> np.ndarray:
         size = backend.together(clips.shape[2])
@@ -66,12 +66,12 @@ def as_pipeline(backend: NetworkBackend) -> Embed:
 
 
 def measure(published: Embed, pipeline: Embed, clips: np.ndarray, rounds: int) -> dict[str, Any]:
-    """Median seconds per clip of either way over rounds in turns, and the largest difference of their vectors."""
+    """Return each variant's median seconds per clip over interleaved rounds, and the largest output difference."""
     seconds: dict[str, list[float]] = {"published": [], "pipeline": []}
     for _ in range(rounds + 1):
-        for name, way in (("published", published), ("pipeline", pipeline)):
+        for name, embed in (("published", published), ("pipeline", pipeline)):
             start = time.perf_counter()
-            vectors = way(clips)
+            vectors = embed(clips)
             seconds[name].append((time.perf_counter() - start) / len(clips))
             if name == "published":
                 expected = vectors
@@ -86,32 +86,32 @@ def measure(published: Embed, pipeline: Embed, clips: np.ndarray, rounds: int) -
 
 
 def main() -> None:
-    """Measure, print, and write the result."""
+    """Run the benchmark, then print and save the results."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--network", choices=list(CHOICES), default="i3d")
-    parser.add_argument("--side", type=int, default=224, help="of the square pictures, in pixels")
-    parser.add_argument("--frames", type=int, default=16, help="of a clip")
+    parser.add_argument("--side", type=int, default=224, help="side of the square frames, in pixels")
+    parser.add_argument("--frames", type=int, default=16, help="frames per clip")
     parser.add_argument("--clips", type=int, default=8)
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--threads", type=int, nargs="+", default=[1, 2])
-    wished = parser.parse_args()
-    as_a_job()
-    choice, make = CHOICES[wished.network]
+    args = parser.parse_args()
+    restart_with_huge_pages()
+    choice, make = CHOICES[args.network]
     context = Context("bench", (), {"frames": FramesRecipe()})
     recipe = ClipsRecipe.resolve({**choice, "weights": "random", "seed": SEED}, context)
     assert isinstance(recipe.source, NetworkRecipe)
     backend = recipe.source.load(Machine("cpu", BATCH_SIZES["cpu"]))
-    ways = as_published(init_random(make, SEED)), as_pipeline(backend)
-    clips = noise(wished.clips, wished.frames, wished.side)
+    variants = reference_embedder(init_random(make, SEED)), pipeline_embedder(backend)
+    clips = random_clips(args.clips, args.frames, args.side)
     result: dict[str, Any] = {
-        "network": wished.network,
-        "clip": [wished.frames, wished.side, wished.side],
-        "clips": wished.clips,
+        "network": args.network,
+        "clip": [args.frames, args.side, args.side],
+        "clips": args.clips,
     }
-    for threads in wished.threads:
+    for threads in args.threads:
         torch.set_num_threads(threads)
-        result[f"threads_{threads}"] = measure(*ways, clips, wished.rounds)
-    save(f"clips_{wished.network}_{wished.side}", result)
+        result[f"threads_{threads}"] = measure(*variants, clips, args.rounds)
+    save(f"clips_{args.network}_{args.side}", result)
     print(json.dumps(result, indent=1))
 
 

@@ -1,10 +1,11 @@
-"""Bytes of stored flow against float32 `.npy`: `python -m bench.flow_bytes`.
+"""Size of stored optical flow against float32 `.npy`: `python -m bench.flow_bytes`.
 
-Flow of DIS (medium preset) and of RAFT-small, 40 pairs of Ped2, grey, and of a colour clip of people, written as the
-flow feature writes it, int16 at 1/64 pixel, in each form that the store has. For each: the ratio to float32 `.npy`, the
-largest error against the float32 flow (1/128 pixel is the bound), MB of float32 written and read per second.
+Computes DIS (medium preset) and RAFT-small flow for 40 frame pairs of a grayscale Ped2 clip and of a color clip. The
+flow is quantized to int16 at 1/64 pixel, as in the pipeline, and written in every store format. Reports the compression
+ratio (a factor of 2 comes from the quantization), the maximum error (at most 1/128 pixel), and write and read speed in
+MB of float32 per second.
 
-Writes results/flow_bytes.json. Needs the test data folder (`FEATURES_SHARED`).
+Needs external data (docs/development/testing.md). Writes bench/results/flow_bytes.json.
 """
 
 import tempfile
@@ -37,18 +38,20 @@ BACKENDS: dict[str, dict[str, Any]] = {
     "dis at 512x384": {"backend": "dis", "size": (512, 384)},
     "raft-small": {"preset": "raft-small"},
 }
-FORMS = [("zarr", "default"), ("zarr", "portable"), ("zarr", "zstd"), ("hdf5", "default")]
+FORMATS = [("zarr", "default"), ("zarr", "portable"), ("zarr", "zstd"), ("hdf5", "default")]
 
 
 def main() -> None:
-    """Measure, print, save."""
+    """Run the benchmark, then print and save the results."""
     rows = []
-    for clip, parts, first in CLIPS:
-        frames = colour_frames(shared(*parts), first, PAIRS + 1)
+    paths = {clip: shared(*parts) for clip, parts, _ in CLIPS}
+    weights = shared("weights", needs=["raft-small.pth"])
+    for clip, _, first in CLIPS:
+        frames = read_frames(paths[clip], first, PAIRS + 1)
         for backend, choice in BACKENDS.items():
             with tempfile.TemporaryDirectory() as folder:
-                found = measure(flow_of(choice, frames), Path(folder))
-            rows += [{"clip": clip, "backend": backend, **row} for row in found]
+                measurements = measure(compute_flow(choice, frames, weights), Path(folder))
+            rows += [{"clip": clip, "backend": backend, **row} for row in measurements]
     head = f"{'clip':28} {'backend':15} {'form':16}"
     print(f"{head} {'bytes':>12} {'ratio':>7} {'max error px':>13} {'write MB/s':>11} {'read MB/s':>10}")
     for row in rows:
@@ -59,49 +62,49 @@ def main() -> None:
     print(f"saved {save('flow_bytes', {'pairs': PAIRS, 'rows': rows})}")
 
 
-def colour_frames(path: Path, first: int, count: int) -> np.ndarray:
-    """uint8 (count, h, w, 3) RGB frames, consecutive."""
+def read_frames(path: Path, first: int, count: int) -> np.ndarray:
+    """Read consecutive frames as uint8 (count, h, w, 3) RGB."""
     with av.open(str(path)) as container:
         frames = (frame.to_ndarray(format="rgb24") for frame in container.decode(video=0))
         return np.stack([frame for number, frame in enumerate(frames) if first <= number < first + count])
 
 
-def flow_of(choice: dict[str, Any], frames: np.ndarray) -> np.ndarray:
-    """float32 (pairs, 2, h, w) flow in pixels of the frames."""
-    recipe = FlowRecipe.resolve(choice, Context("bench", (shared("weights"),), {"frames": FramesRecipe()}))
+def compute_flow(choice: dict[str, Any], frames: np.ndarray, weights: Path) -> np.ndarray:
+    """Compute the flow of consecutive frames, float32 (pairs, 2, h, w) in pixels."""
+    recipe = FlowRecipe.resolve(choice, Context("bench", (weights,), {"frames": FramesRecipe()}))
     method = find("flow", recipe.backend)(recipe, Machine())
     height, width = frames.shape[1:3]
-    size = flow_geometry(height, width, recipe.seen(height, width), method.min_side, method.multiple)
-    seen = size.frames(frames)
-    pairs = [size.vectors(method.pairs(one[None], other[None]))[0] for one, other in pairwise(seen)]
+    geometry = flow_geometry(height, width, recipe.seen(height, width), method.min_side, method.multiple)
+    resized = geometry.frames(frames)
+    pairs = [geometry.vectors(method.pairs(one[None], other[None]))[0] for one, other in pairwise(resized)]
     return np.stack(pairs).astype(np.float32)
 
 
 def measure(flow: np.ndarray, folder: Path) -> list[dict[str, Any]]:
-    """One row per form, `.npy` first."""
+    """Return one row per format, starting with `.npy`."""
     start = time.perf_counter()
     np.save(folder / "flow.npy", flow)
     written = time.perf_counter()
     np.load(folder / "flow.npy")
     read = time.perf_counter()
-    whole, megabytes = (folder / "flow.npy").stat().st_size, flow.nbytes / 1e6
+    npy_bytes, megabytes = (folder / "flow.npy").stat().st_size, flow.nbytes / 1e6
     speeds = {"write": megabytes / (written - start), "read": megabytes / (read - written)}
-    rows = [{"form": "float32 .npy", "bytes": whole, "ratio": 1.0, "error": 0.0, **speeds}]
-    for form, codec in FORMS:
+    rows = [{"form": "float32 .npy", "bytes": npy_bytes, "ratio": 1.0, "error": 0.0, **speeds}]
+    for form, codec in FORMATS:
         path = folder / f"{codec}{SUFFIXES[form]}"
         times = [time.perf_counter()]
         write(path, form, codec, flow)
         times.append(time.perf_counter())
         with read_artifact(path) as artifact:
-            found = artifact["flow"][:]
+            restored = artifact["flow"][:]
         times.append(time.perf_counter())
         size = path.stat().st_size
         rows.append(
             {
                 "form": f"{form} {codec}",
                 "bytes": size,
-                "ratio": whole / size,
-                "error": float(np.abs(found - flow).max()),
+                "ratio": npy_bytes / size,
+                "error": float(np.abs(restored - flow).max()),
                 "write": megabytes / (times[1] - times[0]),
                 "read": megabytes / (times[2] - times[1]),
             }
@@ -110,7 +113,7 @@ def measure(flow: np.ndarray, folder: Path) -> list[dict[str, Any]]:
 
 
 def write(path: Path, form: str, codec: str, flow: np.ndarray) -> None:
-    """Flow as the store keeps it, frame by frame."""
+    """Write flow frame by frame, as the pipeline does."""
     spec = replace(flow_array_spec(*flow.shape[2:], 64), codec=codec)
     with path.open("w+b") as file:
         writer = open_writer(file, form, "0" * 64, "flow", {})

@@ -1,10 +1,11 @@
-"""The model `cells` on UCSD Ped1's published blocks, one clip left out at a time.
+"""Leave-one-clip-out accuracy of the `cells` model on precomputed block features of UCSD Ped1.
 
     python -m bench.ped1_cells
 
-The blocks are those of sudhir5595/Anomaly_Detection: 10 x 10 pixels with foreground, of 10 test clips. Its own model, a
-decision tree of depth 5 that sees a block alone, is measured in the same run. Writes bench/results/ped1_cells.json.
-Needs the test data folder (`FEATURES_SHARED`).
+The features come from sudhir5595/Anomaly_Detection: the 10 x 10 pixel foreground blocks of 10 test clips. The baseline
+is that repository's model, a decision tree of depth 5 that sees one block at a time. Its F1 uses the tree's own
+decisions, whereas the F1 values of `cells` use a tuned threshold. Needs external data (docs/development/testing.md).
+Writes bench/results/ped1_cells.json.
 """
 
 from collections.abc import Mapping
@@ -20,68 +21,72 @@ PIXELS, SIDE = 100, 10
 GRID = 16, 24
 
 
-def clips() -> dict[str, tuple[np.ndarray, tuple[np.ndarray, ...], np.ndarray]]:
-    """Clip -> its array of the feature `cells`, the places (frame, row, column) of its blocks, and their labels."""
-    found = {}
-    with np.load(shared() / "data" / "ped1_gt" / "block_features_10clips.npz") as file:
+def load_clips() -> dict[str, tuple[np.ndarray, tuple[np.ndarray, ...], np.ndarray]]:
+    """Return, per clip, its `cells` array, the (frame, row, column) indices of its blocks, and their labels."""
+    loaded = {}
+    with np.load(shared("data", "ped1_gt", "block_features_10clips.npz")) as file:
         for clip in sorted({name.partition("_")[0] for name in file.files}):
-            numbers, speed, labels = (file[f"{clip}_{part}"] for part in ("int", "magnitude", "label"))
-            rows, columns = numbers[:, 11] // SIDE, numbers[:, 13] // SIDE
-            # The file does not say which frame a block is of, but each frame lists its blocks from the top left.
+            values, speed, labels = (file[f"{clip}_{part}"] for part in ("int", "magnitude", "label"))
+            rows, columns = values[:, 11] // SIDE, values[:, 13] // SIDE
+            # The file has no frame numbers, but each frame lists its blocks in row-major order.
             frames = np.append(0, np.cumsum(np.diff(rows.astype(int) * GRID[1] + columns) <= 0))
             cells = np.zeros((frames[-1] + 1, *GRID, 11), np.float32)
-            cells[frames, rows, columns] = np.column_stack([numbers[:, :9] / PIXELS, numbers[:, 10] / PIXELS, speed])
-            found[clip] = cells, (frames, rows, columns), labels.astype(bool)
-    return found
+            cells[frames, rows, columns] = np.column_stack([values[:, :9] / PIXELS, values[:, 10] / PIXELS, speed])
+            loaded[clip] = cells, (frames, rows, columns), labels.astype(bool)
+    return loaded
 
 
-def measured(scored: Mapping[str, LabelledFrames]) -> dict[str, float | None]:
-    """The figures of all blocks together."""
-    whole = pool_frames(scored)
-    figures = {
+def compute_metrics(scored: Mapping[str, LabelledFrames]) -> dict[str, float | None]:
+    """Compute the metrics over all blocks."""
+    pooled = pool_frames(scored)
+    metrics = {
         "f1_elsewhere": cross_validated_f1(scored),
-        "f1_best": best_f1(whole),
-        "ap": average_precision(whole),
-        "auc": auc(whole),
+        "f1_best": best_f1(pooled),
+        "ap": average_precision(pooled),
+        "auc": auc(pooled),
     }
-    return {name: figure.value for name, figure in figures.items()}
+    return {name: metric.value for name, metric in metrics.items()}
 
 
 def boosted_trees() -> dict[str, float | None]:
-    """The model as it is by default."""
-    known, recipe = clips(), CellsModelRecipe()
-    seen = {clip: cell_features(cells)[places] for clip, (cells, places, _) in known.items()}
+    """Evaluate the `cells` model with its default options."""
+    data, recipe = load_clips(), CellsModelRecipe()
+    inputs = {clip: cell_features(cells)[indices] for clip, (cells, indices, _) in data.items()}
     scored = {}
-    for clip, (cells, places, labels) in known.items():
-        others = [other for other in known if other != clip]
+    for clip, (cells, indices, labels) in data.items():
+        others = [other for other in data if other != clip]
         trees = fit_trees(
-            np.concatenate([seen[other] for other in others]),
-            np.concatenate([known[other][2] for other in others]),
+            np.concatenate([inputs[other] for other in others]),
+            np.concatenate([data[other][2] for other in others]),
             recipe,
         )
-        scored[clip] = LabelledFrames(labels.astype(np.int8), predict_cells(cells, *trees)[places])
-    return measured(scored)
+        scored[clip] = LabelledFrames(labels.astype(np.int8), predict_cells(cells, *trees)[indices])
+    return compute_metrics(scored)
 
 
-def published_tree() -> dict[str, float]:
-    """F1 of the published model: a block is abnormal if the tree says so."""
-    known = clips()
-    seen = {clip: np.column_stack([cells[places], *places[1:]]) for clip, (cells, places, _) in known.items()}
+def reference_tree() -> dict[str, float]:
+    """Return the F1 of the reference decision tree."""
+    data = load_clips()
+    inputs = {clip: np.column_stack([cells[indices], *indices[1:]]) for clip, (cells, indices, _) in data.items()}
     hits = alarms = truth = 0
-    for clip, (_, _, labels) in known.items():
-        others = [other for other in known if other != clip]
+    for clip, (_, _, labels) in data.items():
+        others = [other for other in data if other != clip]
         tree = DecisionTreeClassifier(max_depth=5, random_state=0)
         tree.fit(
-            np.concatenate([seen[other] for other in others]), np.concatenate([known[other][2] for other in others])
+            np.concatenate([inputs[other] for other in others]), np.concatenate([data[other][2] for other in others])
         )
-        said = tree.predict(seen[clip])
-        hits, alarms, truth = hits + int((said & labels).sum()), alarms + int(said.sum()), truth + int(labels.sum())
+        predicted = tree.predict(inputs[clip])
+        hits, alarms, truth = (
+            hits + int((predicted & labels).sum()),
+            alarms + int(predicted.sum()),
+            truth + int(labels.sum()),
+        )
     return {"f1": 2 * hits / (alarms + truth)}
 
 
 def main() -> None:
-    """Measure, print and save."""
-    results = {"decision tree of depth 5": published_tree(), "cells": boosted_trees()}
+    """Run the benchmark, then print and save the results."""
+    results = {"decision tree of depth 5": reference_tree(), "cells": boosted_trees()}
     for name, figures in results.items():
         print(name, ", ".join(f"{figure} {value:.3f}" for figure, value in figures.items() if value is not None))
     save("ped1_cells", results)

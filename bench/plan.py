@@ -1,9 +1,9 @@
-"""Planning at scale: `snakemake -n` over a data set of N videos that were scanned once, and the start of a sub-job.
+"""Planning at scale: `snakemake -n` on N already scanned videos, and the startup time of a cluster job.
 
-    python -m bench.plan [N ...]      by default 100 1000 10000 100000; 1000000 takes some minutes to set up
+    python -m bench.plan [N ...]      default: 100 1000 10000 100000; 1000000 takes minutes to set up
 
-The baseline, in the same run, is Snakemake's own start: a dry run of a workflow of one rule. Videos are empty files;
-the scan cache is filled as scans would fill it. Nothing is in the store, so that everything has to be planned.
+The baseline is Snakemake's own startup: a dry run of a one-rule workflow. The videos are empty files with prefilled
+scan cache entries. The store is empty, so every job has to be planned.
 """
 
 import json
@@ -51,40 +51,47 @@ def main(sizes: list[int]) -> None:
         (base / "trivial").write_text(TRIVIAL)
         start = dry_run(base, base / "trivial")
         for size in sizes:
-            lab = base / str(size)
-            # In a process of its own: what a parent has in memory counts in its children's peak.
-            maker = get_context("spawn").Process(target=make_lab, args=(lab, size))
+            project = base / str(size)
+            # Use a separate process, because a parent's memory counts toward its children's peak.
+            maker = get_context("spawn").Process(target=make_project, args=(project, size))
             maker.start()
             maker.join()
-            planned = dry_run(lab, PROJECT / "Snakefile")
-            job = sub_job(lab)
+            planned = dry_run(project, PROJECT / "Snakefile")
+            job = sub_job(project)
             rows.append({"videos": size, "snakemake": start, "dry_run": planned, "sub_job": job})
-            print(f"{size:>9} videos: dry run {show(planned)}; sub-job {show(job)}; Snakemake alone {show(start)}")
-            shutil.rmtree(lab)
+            print(
+                f"{size:>9} videos: dry run {format_usage(planned)}; "
+                f"sub-job {format_usage(job)}; Snakemake alone {format_usage(start)}"
+            )
+            shutil.rmtree(project)
     save("plan", {"rows": rows})
     plot(rows)
 
 
 def plot(rows: list[dict[str, Any]]) -> None:
-    """Processor seconds over videos, for the docs."""
+    """Plot CPU seconds against the number of videos, for the manual."""
     with charts.styled_figure(640, 320) as figure:
         axes = figure.add_axes((0.1, 0.16, 0.86, 0.78))
         videos = [row["videos"] for row in rows]
-        for name, what in (("dry_run", "dry run"), ("sub_job", "start of a sub-job"), ("snakemake", "Snakemake alone")):
-            axes.plot(videos, [row[name]["cpu_s"] for row in rows], marker="o", label=what)
-        axes.set(xscale="log", yscale="log", xlabel="videos", ylabel="processor seconds")
+        for name, label in (
+            ("dry_run", "dry run"),
+            ("sub_job", "start of a sub-job"),
+            ("snakemake", "Snakemake alone"),
+        ):
+            axes.plot(videos, [row[name]["cpu_s"] for row in rows], marker="o", label=label)
+        axes.set(xscale="log", yscale="log", xlabel="videos", ylabel="CPU seconds")
         axes.legend(frameon=False)
         charts.save(figure, PROJECT / "docs" / "images" / "plan.svg")
 
 
-def make_lab(lab: Path, size: int) -> None:
-    """A folder of `size` empty videos that the scan cache knows."""
-    (lab / "config.yaml").parent.mkdir(parents=True)
-    (lab / "config.yaml").write_text(CONFIG)
-    sources = lab / "store" / "sources"
+def make_project(project: Path, size: int) -> None:
+    """Create a project with `size` empty videos and their scan cache entries."""
+    (project / "config.yaml").parent.mkdir(parents=True)
+    (project / "config.yaml").write_text(CONFIG)
+    sources = project / "store" / "sources"
     lines = []
     for number in range(size):
-        folder = lab / "videos" / "test" / f"{number // 1000:04d}"
+        folder = project / "videos" / "test" / f"{number // 1000:04d}"
         if number % 1000 == 0:
             folder.mkdir(parents=True)
         path = folder / f"{number:07d}.mp4"
@@ -94,37 +101,37 @@ def make_lab(lab: Path, size: int) -> None:
         index = {"frames": 250, "height": 360, "width": 640}
         facts = {"signature": signature.value.hex(), "digest": digest("bench", number)}
         lines.append(json.dumps({**facts, "time": time.time(), "settled": True, "index": index, "display": {}}))
-    Store(lab / "store", create=True)
+    Store(project / "store", create=True)
     (sources / "bench.jsonl").write_text("".join(f"{line}\n" for line in lines))
     ScanCache(sources).lookup([])
 
 
 def dry_run(folder: Path, snakefile: Path) -> dict[str, float]:
-    """Seconds and megabytes of `snakemake -n`."""
-    return measured([sys.executable, "-m", "snakemake", "-n", "-q", "all", "-s", str(snakefile)], folder)
+    """Measure the time and memory of `snakemake -n`."""
+    return measure([sys.executable, "-m", "snakemake", "-n", "-q", "all", "-s", str(snakefile)], folder)
 
 
-def sub_job(lab: Path) -> dict[str, float]:
-    """Seconds and megabytes of what a cluster job starts, up to its script: one batch of flow, as a dry run."""
-    subprocess.run([sys.executable, "-c", SAVE_PLAN], cwd=lab, check=True)  # a dry run saves none
-    folder = max((lab / "work" / "plans").iterdir())
+def sub_job(project: Path) -> dict[str, float]:
+    """Measure a cluster job's startup, up to its script, with a dry run of one flow batch."""
+    subprocess.run([sys.executable, "-c", SAVE_PLAN], cwd=project, check=True)  # a dry run saves no plan
+    folder = max((project / "work" / "plans").iterdir())
     plan = load_plan(folder)
     batch = plan.batches["flow"][0].id
-    words = ["--target-jobs", f"flow_batch:batch={batch}", "--allowed-rules", "flow_batch", "--mode", "subprocess"]
+    options = ["--target-jobs", f"flow_batch:batch={batch}", "--allowed-rules", "flow_batch", "--mode", "subprocess"]
     start = [sys.executable, "-m", "snakemake", "-n", "-q", "all", "-s", str(PROJECT / "Snakefile"), "--nolock"]
-    return measured([*start, *words, "--force"], lab, FEATURES_PLAN=str(folder))
+    return measure([*start, *options, "--force"], project, FEATURES_PLAN=str(folder))
 
 
-def measured(command: list[str], folder: Path, **environment: str) -> dict[str, float]:
+def measure(command: list[str], folder: Path, **environment: str) -> dict[str, float]:
     start = time.perf_counter()
     process = subprocess.Popen(
         command, cwd=folder, env={**os.environ, **environment}, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE
     )
     assert process.stderr
-    said = process.stderr.read().decode()
+    stderr = process.stderr.read().decode()
     _, status, usage = os.wait4(process.pid, 0)
     if status:
-        raise SystemExit(f"{' '.join(command)} failed:\n{said}")
+        raise SystemExit(f"{' '.join(command)} failed:\n{stderr}")
     return {
         "wall_s": round(time.perf_counter() - start, 2),
         "cpu_s": round(usage.ru_utime + usage.ru_stime, 2),
@@ -132,8 +139,8 @@ def measured(command: list[str], folder: Path, **environment: str) -> dict[str, 
     }
 
 
-def show(figures: dict[str, float]) -> str:
-    return f"{figures['wall_s']} s ({figures['cpu_s']} CPU s, {figures['peak_mb']:.0f} MB)"
+def format_usage(usage: dict[str, float]) -> str:
+    return f"{usage['wall_s']} s ({usage['cpu_s']} CPU s, {usage['peak_mb']:.0f} MB)"
 
 
 if __name__ == "__main__":

@@ -1,13 +1,17 @@
-"""Top-down poses: crops of many boxes and frames at once against one box at a time, as published scripts do.
+"""Top-down pose estimation: batched crops against one box at a time, as in the reference scripts.
 
     python -m bench.poses --clip one-by-one-person-detection.mp4 --frames 60
 
-The network is `ultralight_simplepose_256x192.onnx` of the weights' folder. Its file takes one image at a time; a copy
-whose batch axis is free takes more. Ways: `one` (a box cut, shown, read, put back, then the next), `batched` (blocks
-of 16 frames, `--batch` crops at a time), `shipped` (the same code with the file as it is). Boxes are a grid of people's
-size, `--persons` to a frame. Equal joints are checked. The ways take turns; every figure is the best of `--repeat`
-runs, one thread unless OMP_NUM_THREADS says more. Then the parts of `batched`, each alone. Without --clip: rendered
-frames of plaza. Writes bench/results/poses.json.
+The network, `ultralight_simplepose_256x192.onnx` (see docs/development/testing.md), has a fixed batch size of 1, so the
+benchmark makes a copy with a dynamic batch axis. The variants must give equal keypoints:
+
+    one      crop, infer and decode one box at a time
+    shipped  blocks of 16 frames, with the original file
+    batched  blocks of 16 frames, `--batch` crops per forward pass
+
+Each frame has `--persons` person-sized boxes. Without --clip, the frames come from the plaza dataset. The variants are
+interleaved, on one thread unless OMP_NUM_THREADS is set, and the best of `--repeat` runs counts. The stages of
+`batched` are also timed separately. Writes bench/results/poses.json.
 """
 
 import argparse
@@ -36,15 +40,15 @@ STRIDE = (4.0, 4.0)
 
 
 def main() -> None:
-    """Measure, print, write results/poses.json."""
+    """Run the benchmark, then print and save the results."""
     arguments = parser().parse_args()
     os.environ.setdefault("OMP_NUM_THREADS", "1")
     weights = shared("weights", "onnx", WEIGHTS)
-    frames = film(arguments.clip, arguments.frames) if arguments.clip else plaza(arguments.frames)
-    boxes = [grid(frames.shape[1:3], arguments.persons)] * len(frames)
+    frames = read_frames(arguments.clip, arguments.frames) if arguments.clip else plaza_frames(arguments.frames)
+    boxes = [grid_boxes(frames.shape[1:3], arguments.persons)] * len(frames)
     with tempfile.TemporaryDirectory() as folder:
-        free = with_free_batch(weights, Path(folder) / WEIGHTS)
-        rows = measure(frames, boxes, estimator(free, arguments.batch), estimator(weights, 1), arguments.repeat)
+        dynamic = with_dynamic_batch(weights, Path(folder) / WEIGHTS)
+        rows = measure(frames, boxes, estimator(dynamic, arguments.batch), estimator(weights, 1), arguments.repeat)
     result = {
         "clip": arguments.clip.name if arguments.clip else "plaza",
         "frames": len(frames),
@@ -60,31 +64,31 @@ def main() -> None:
 
 
 def parser() -> argparse.ArgumentParser:
-    found = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    found.add_argument("--clip", type=Path)
-    found.add_argument("--frames", type=int, default=32)
-    found.add_argument("--persons", type=int, default=6, help="boxes of a frame")
-    found.add_argument("--batch", type=int, default=16, help="crops of a forward pass")
-    found.add_argument("--repeat", type=int, default=3)
-    return found
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--clip", type=Path)
+    parser.add_argument("--frames", type=int, default=32)
+    parser.add_argument("--persons", type=int, default=6, help="boxes per frame")
+    parser.add_argument("--batch", type=int, default=16, help="crops per forward pass")
+    parser.add_argument("--repeat", type=int, default=3)
+    return parser
 
 
-def film(path: Path, frames: int) -> np.ndarray:
+def read_frames(path: Path, frames: int) -> np.ndarray:
     import av
 
     with av.open(str(path)) as file:
         return np.stack([frame.to_ndarray(format="rgb24") for frame in islice(file.decode(video=0), frames)])
 
 
-def plaza(frames: int) -> np.ndarray:
+def plaza_frames(frames: int) -> np.ndarray:
     from features.plaza import Plaza
 
     truth = Plaza(None, Path(), clips=1, size=(640, 480)).truth("test/1")
     return np.stack([truth.image(number) for number in range(frames)])
 
 
-def grid(size: tuple[int, int], persons: int) -> np.ndarray:
-    """float32 (persons, 5): boxes a third of the frame high, spread over it."""
+def grid_boxes(size: tuple[int, int], persons: int) -> np.ndarray:
+    """Return float32 (persons, 5) boxes, a third of the frame high and spread across it."""
     height, width = size
     left = np.linspace(0, width * 0.85, persons)
     top = np.linspace(0, height * 0.6, persons)
@@ -92,8 +96,8 @@ def grid(size: tuple[int, int], persons: int) -> np.ndarray:
     return np.stack(columns, axis=1).astype(np.float32)
 
 
-def with_free_batch(path: Path, into: Path) -> Path:
-    """A copy of a network that takes any number of images at a time; its reshapes must not know the number."""
+def with_dynamic_batch(path: Path, into: Path) -> Path:
+    """Copy a network with a dynamic batch axis. Its reshape nodes must not hard-code the batch size."""
     import onnx
 
     model = onnx.load(str(path))
@@ -110,28 +114,28 @@ def estimator(path: Path, batch: int) -> OnnxTopDown:
 
 
 def measure(
-    frames: np.ndarray, boxes: list[np.ndarray], free: OnnxTopDown, shipped: OnnxTopDown, repeat: int
+    frames: np.ndarray, boxes: list[np.ndarray], dynamic: OnnxTopDown, shipped: OnnxTopDown, repeat: int
 ) -> list[dict[str, Any]]:
-    """One row per way and per part."""
+    """Return one row per variant and per stage."""
 
     def blocks(network: OnnxTopDown) -> list[np.ndarray]:
         starts = range(0, len(frames), BLOCK)
         return [joints for at in starts for joints in network.persons(frames[at : at + BLOCK], boxes[at : at + BLOCK])]
 
-    ways = {
-        "one": lambda: [one_by_one(free, frame, rows) for frame, rows in zip(frames, boxes, strict=True)],
+    variants = {
+        "one": lambda: [one_by_one(dynamic, frame, rows) for frame, rows in zip(frames, boxes, strict=True)],
         "shipped": lambda: blocks(shipped),
-        "batched": lambda: blocks(free),
+        "batched": lambda: blocks(dynamic),
     }
-    expected = ways["one"]()
-    best = dict.fromkeys(ways, float("inf"))
+    expected = variants["one"]()
+    best = dict.fromkeys(variants, float("inf"))
     for _ in range(repeat):
-        for how, function in ways.items():
+        for how, function in variants.items():
             begin = time.perf_counter()
-            found = function()
+            result = function()
             best[how] = min(best[how], time.perf_counter() - begin)
-            check(expected, found, how)
-    for part, function in parts(frames, boxes, free).items():
+            check(expected, result, how)
+    for part, function in stages(frames, boxes, dynamic).items():
         best[part] = min(timed(function) for _ in range(repeat))
     persons = sum(map(len, boxes))
     return [
@@ -146,31 +150,31 @@ def measure(
 
 
 def one_by_one(network: OnnxTopDown, frame: np.ndarray, boxes: np.ndarray) -> np.ndarray:
-    found = []
+    keypoints = []
     for box in boxes:
         region = crop_regions(box[None], network.width / network.height, network.recipe.padding)
         crop = warp_crop(frame, region[0], network.height, network.width)
-        found.append(crop_to_frame(network.joints(crop[None]), region, network.height, network.width)[0])
-    return np.array(found)
+        keypoints.append(crop_to_frame(network.joints(crop[None]), region, network.height, network.width)[0])
+    return np.array(keypoints)
 
 
-def check(expected: list[np.ndarray], found: list[np.ndarray], how: str) -> None:
-    """Rounding within the network may turn a quarter cell's shift the other way: in one joint of a thousand at most."""
-    one, other = np.concatenate(expected), np.concatenate(found)
+def check(expected: list[np.ndarray], actual: list[np.ndarray], how: str) -> None:
+    """Check that keypoints agree. Rounding may flip the quarter-cell offset in up to one joint per thousand."""
+    one, other = np.concatenate(expected), np.concatenate(actual)
     assert (np.abs(one - other).max(axis=2) > 1e-3).mean() < 1e-3, how
 
 
-def parts(frames: np.ndarray, boxes: list[np.ndarray], network: OnnxTopDown) -> dict[str, Callable[[], Any]]:
-    """The steps of `batched` on their own, for all persons."""
+def stages(frames: np.ndarray, boxes: list[np.ndarray], network: OnnxTopDown) -> dict[str, Callable[[], Any]]:
+    """Return the stages of `batched` as separate functions over all people."""
     height, width = network.height, network.width
     owners = np.repeat(np.arange(len(frames)), [len(rows) for rows in boxes])
-    places = crop_regions(np.concatenate(boxes), width / height, network.recipe.padding)
-    crops = [warp_crop(frames[owner], place, height, width) for owner, place in zip(owners, places, strict=True)]
+    regions = crop_regions(np.concatenate(boxes), width / height, network.recipe.padding)
+    crops = [warp_crop(frames[owner], region, height, width) for owner, region in zip(owners, regions, strict=True)]
     batches = [np.stack(crops[at : at + network.batch]) for at in range(0, len(crops), network.batch)]
     maps = [network.network.run(batch)[0] for batch in batches]
     return {
         "cutting": lambda: [
-            warp_crop(frames[o], place, height, width) for o, place in zip(owners, places, strict=True)
+            warp_crop(frames[o], region, height, width) for o, region in zip(owners, regions, strict=True)
         ],
         "network": lambda: [network.network.run(batch) for batch in batches],
         "reading": lambda: [decode_msra(batch, STRIDE) for batch in maps],

@@ -1,10 +1,10 @@
-"""Processor time of `snakemake clips` with R(2+1)D, beside the steps of the published extractor.
+"""CPU time of `snakemake clips` with R(2+1)D, against the steps of the reference extractor.
 
     python -m bench.r2plus1d [--former CHECKOUT] [--rounds 5]
 
-These are v-iashin/video_features @a2f61b7, models/r21d: all frames of a video are read, resized, normalised and
-cropped, then torchvision's network sees one clip after the other. Everything runs in processes of its own, on one
-core, and in turns. Both read the same weights, which are drawn. Needs the folder of the test data. Writes
+The baseline follows v-iashin/video_features @a2f61b7, models/r21d: it reads, resizes, normalizes and crops all frames
+of a video, then runs torchvision's network on one clip at a time. The variants are interleaved, each in its own process
+on one core, and load the same random weights. Needs external data (docs/development/testing.md). Writes
 bench/results/r2plus1d.json.
 """
 
@@ -23,7 +23,7 @@ from features.extract.clips.r2plus1d_network import R2Plus1d
 from features.extract.runtime.networks import init_random
 
 CONFIG = "dataset: folder\nroot: videos\nweights: {}\nfeatures: {{clips: r2plus1d}}\nmodels: []\n"
-PUBLISHED = """
+REFERENCE_SCRIPT = """
 import sys
 import av
 import numpy as np
@@ -46,14 +46,14 @@ for number, path in enumerate(sys.argv[2:]):
         clips = [network(pictures[:, :, start : start + 16]) for start in range(0, len(frames) - 15, 16)]
     np.save(f"{number}.npy", torch.cat(clips))
 """
-# Videos of 856x480, and the frames of each.
+# Number of 856x480 videos, and frames per video.
 CASES = ((1, 48), (10, 16), (1, 355))
 
 
 def main() -> None:
-    """Measure, print and save."""
+    """Run the benchmark, then print and save the results."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--former", type=Path, help="a checkout of another version")
+    parser.add_argument("--former", type=Path, help="also measure the version in this checkout")
     parser.add_argument("--rounds", type=int, default=5)
     args = parser.parse_args()
     street = shared("data", "shanghaitech_clip", "01_0015.mp4")
@@ -67,31 +67,31 @@ def main() -> None:
                 encoded(base / f"{frames}_{number}.mp4", street, frames, 856, 480, frames * number)
                 for number in range(videos)
             ]
-            ways = {"ours": partial(ours, PROJECT, weights.parent, paths)}
+            variants = {"ours": partial(time_pipeline, PROJECT, weights.parent, paths)}
             if args.former:
-                ways["former"] = partial(ours, args.former.resolve(), weights.parent, paths)
-            ways["published"] = partial(published, weights, paths)
-            spent: dict[str, list[float]] = {name: [] for name in ways}
+                variants["former"] = partial(time_pipeline, args.former.resolve(), weights.parent, paths)
+            variants["published"] = partial(time_reference, weights, paths)
+            spent: dict[str, list[float]] = {name: [] for name in variants}
             for _ in range(args.rounds):
-                for name, way in ways.items():
-                    with tempfile.TemporaryDirectory(dir=base) as place:
-                        spent[name].append(way(Path(place)))
-            seconds = {name: round(median(found), 1) for name, found in spent.items()}
+                for name, variant in variants.items():
+                    with tempfile.TemporaryDirectory(dir=base) as scratch:
+                        spent[name].append(variant(Path(scratch)))
+            seconds = {name: round(median(times), 1) for name, times in spent.items()}
             ratios = [a / b for a, b in zip(spent["ours"], spent["published"], strict=True)]
             rows.append({"videos": videos, "frames": frames, **seconds, "ratio": round(median(ratios), 2)})
             print(rows[-1], flush=True)
     save("r2plus1d", {"rounds": args.rounds, "rows": rows})
 
 
-def ours(code: Path, weights: Path, videos: list[Path], place: Path) -> float:
-    """The workflow of a checkout, for videos that were never read."""
-    videos_in(place, *videos)
-    return snakemake(place, code, "clips", CONFIG.format(weights))
+def time_pipeline(code: Path, weights: Path, videos: list[Path], folder: Path) -> float:
+    """Return the CPU seconds of a checkout's workflow on videos that it has not scanned yet."""
+    videos_in(folder, *videos)
+    return snakemake(folder, code, "clips", CONFIG.format(weights))
 
 
-def published(weights: Path, videos: list[Path], place: Path) -> float:
-    """The published steps."""
-    return processor_seconds(place, PROJECT, "-c", PUBLISHED, str(weights), *map(str, videos))
+def time_reference(weights: Path, videos: list[Path], folder: Path) -> float:
+    """Return the CPU seconds of the reference extractor's steps."""
+    return processor_seconds(folder, PROJECT, "-c", REFERENCE_SCRIPT, str(weights), *map(str, videos))
 
 
 if __name__ == "__main__":

@@ -1,10 +1,10 @@
-"""Training steps of STG-NF per second: the graph-matrix formulation against ours.
+"""STG-NF training steps per second: the reference formulation with a graph matrix against ours.
 
     python -m bench.stgnf --threads 1
 
-Both start from the same parameters and take the same normalised windows, the same optimiser settings and the same
-clipping of gradients. "graph matrix" is the network as published: the graph convolution multiplies every joint with an
-18 x 18 matrix, every convolution runs over all joints, and Adamax goes from parameter to parameter.
+Both use the same initial parameters, normalized windows, optimizer settings and gradient clipping. "graph matrix"
+reimplements the reference network: the graph convolution multiplies by an 18 x 18 adjacency matrix, every convolution
+runs over all joints, and Adamax loops over the parameters.
 """
 
 import argparse
@@ -25,7 +25,7 @@ TrainStep = Callable[[int], float]
 
 
 def main() -> None:
-    """Time both for the two published window lengths, print the rows and write them to results/."""
+    """Run the benchmark for both window lengths of the paper, then print and save the results."""
     arguments = parser().parse_args()
     torch.set_num_threads(arguments.threads)
     rows = []
@@ -38,41 +38,41 @@ def main() -> None:
 
 
 def parser() -> argparse.ArgumentParser:
-    found = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    found.add_argument("--threads", type=int, default=1)
-    found.add_argument("--rounds", type=int, default=20)
-    found.add_argument("--device", default="cpu")
-    return found
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--threads", type=int, default=1)
+    parser.add_argument("--rounds", type=int, default=20)
+    parser.add_argument("--device", default="cpu")
+    return parser
 
 
 def compare(seg_len: int, device: str, rounds: int) -> list[dict[str, Any]]:
-    """One row per way, after a check that the first five losses are the same."""
-    windows = torch.from_numpy(made(seg_len)).to(device)
+    """Check that the first five losses agree, then return one row per variant."""
+    windows = torch.from_numpy(random_windows(seg_len)).to(device)
     torch.manual_seed(0)
     start = NormalisingFlow(seg_len).state_dict()
-    ways = {"graph matrix": graph_matrix(start, seg_len, windows), "ours": ours(start, seg_len, windows)}
-    losses = {how: [step(number) for number in range(5)] for how, step in ways.items()}
+    variants = {"graph matrix": graph_matrix(start, seg_len, windows), "ours": ours(start, seg_len, windows)}
+    losses = {how: [step(number) for number in range(5)] for how, step in variants.items()}
     np.testing.assert_allclose(losses["ours"], losses["graph matrix"], rtol=1e-4)
-    seconds: dict[str, list[float]] = {how: [] for how in ways}
+    seconds: dict[str, list[float]] = {how: [] for how in variants}
     for number in range(rounds):
-        for how, step in ways.items():
+        for how, step in variants.items():
             begin = time.perf_counter()
             step(number)
             seconds[how].append(time.perf_counter() - begin)
-    middle = {how: float(np.median(times)) for how, times in seconds.items()}
+    medians = {how: float(np.median(times)) for how, times in seconds.items()}
     return [
         {
             "how": how,
             "seg_len": seg_len,
-            "steps_per_second": 1 / middle[how],
-            "times_graph_matrix": middle["graph matrix"] / middle[how],
+            "steps_per_second": 1 / medians[how],
+            "times_graph_matrix": medians["graph matrix"] / medians[how],
         }
-        for how in ways
+        for how in variants
     ]
 
 
-def made(seg_len: int) -> np.ndarray:
-    """float32 (n, 2, seg_len, 18): smooth noise, of mean 0 and variance 1 in each window."""
+def random_windows(seg_len: int) -> np.ndarray:
+    """Return float32 (n, 2, seg_len, 18) random walks, with mean 0 and variance 1 in each window."""
     random = np.random.default_rng(0).standard_normal((WINDOWS, 2, seg_len, JOINTS)).cumsum(axis=2)
     centred = random - random.mean(axis=(2, 3), keepdims=True)
     return (centred / centred.std(axis=(1, 2, 3), keepdims=True)).astype(np.float32)
@@ -113,7 +113,7 @@ def graph_matrix(start: dict[str, Tensor], seg_len: int, windows: Tensor) -> Tra
 
 
 class MatrixBlock(nn.Module):
-    """The ST-GCN block as published, with the graph as a matrix."""
+    """The reference ST-GCN block, with an explicit adjacency matrix."""
 
     def __init__(self, taps: int, residual: bool) -> None:
         super().__init__()
@@ -133,7 +133,7 @@ class MatrixBlock(nn.Module):
 
 
 class MatrixFlow(NormalisingFlow):
-    """The flow as published, over windows (n, 2, t, joints) in one tensor."""
+    """The reference normalizing flow, which keeps windows (n, 2, t, joints) in one tensor."""
 
     def __init__(self, seg_len: int) -> None:
         super().__init__(seg_len)

@@ -1,9 +1,10 @@
-"""Trackers on the plaza, whose truth is known: errors, and frames per second of the tracking alone.
+"""Tracking accuracy and speed (excluding detection) on the plaza dataset, which has exact ground truth.
 
-    python -m bench.tracks [--detector yolox_nano.onnx --weights ../shared/weights/onnx]
+    python -m bench.tracks [--detector yolox_nano.onnx --weights FOLDER]
 
-Six test clips, filmed from a mast and by a drone. Boxes are the true ones, those a fair detector might give (the noise
-of tests/extract/tracks/scenes.py, three seeds), and with --detector those of a network. Writes `tracks.json`.
+Uses six test clips, each from a static camera and from a drone. The input boxes are the ground truth (`true`),
+simulated detections (`fair`: the noise model of tests/extract/tracks/scenes.py, three seeds) and, with --detector, a
+network's detections. Writes bench/results/tracks.json.
 """
 
 import argparse
@@ -39,34 +40,36 @@ TRACKERS: dict[str, dict[str, Any]] = {
 
 
 def main() -> None:
-    """Measure, print, write results/tracks.json."""
+    """Run the benchmark, then print and save the results."""
     arguments = parser().parse_args()
     cv2.setNumThreads(1)
     rows = []
     for camera in ("still", "drone"):
         plaza = Plaza(None, Path("unrendered"), camera=camera)
         clips = [filmed(plaza.truth(f"test/{number}")) for number in CLIPS]
-        for boxes, given in sources(clips, arguments).items():
+        for boxes, inputs in detections_by_source(clips, arguments).items():
             for name in TRACKERS:
-                rows.append({"camera": camera, "boxes": boxes, "tracker": name, **measured(name, given)})
+                rows.append({"camera": camera, "boxes": boxes, "tracker": name, **evaluate_tracker(name, inputs)})
                 print(*rows[-1].values(), sep="  ", flush=True)
     save("tracks", {"clips": len(CLIPS), "rows": rows})
 
 
 def parser() -> argparse.ArgumentParser:
-    """The command line."""
-    found = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    found.add_argument("--detector", help="name of an ONNX file")
-    found.add_argument("--weights", type=Path, default=Path("weights"), help="its folder")
-    return found
+    """Build the argument parser."""
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("--detector", help="file name of an ONNX detector")
+    parser.add_argument("--weights", type=Path, default=Path("weights"), help="folder that contains the detector")
+    return parser
 
 
-Given = list[tuple[Trajectories, Pictured, Detections]]
+TrackerInputs = list[tuple[Trajectories, Pictured, Detections]]
 
 
-def sources(clips: list[tuple[Trajectories, Pictured]], arguments: argparse.Namespace) -> dict[str, Given]:
-    """Boxes of all clips, by where they come from."""
-    found = {
+def detections_by_source(
+    clips: list[tuple[Trajectories, Pictured]], arguments: argparse.Namespace
+) -> dict[str, TrackerInputs]:
+    """Return the detections of all clips, by source."""
+    by_source = {
         "true": [(people, video, detected(people, video.frames, Noise(), 0)) for people, video in clips],
         "fair": [
             (people, video, detected(people, video.frames, FAIR, 1000 * seed + number))
@@ -77,26 +80,28 @@ def sources(clips: list[tuple[Trajectories, Pictured]], arguments: argparse.Name
     if arguments.detector:
         context = Context("plaza", (arguments.weights,), {"frames": FramesRecipe()})
         network = OnnxDetectorRecipe.configured({"weights": arguments.detector}, context).load(Machine(batch=4))
-        found[arguments.detector] = [(people, video, table(list(persons(network, video)))) for people, video in clips]
-    return found
+        by_source[arguments.detector] = [
+            (people, video, table(list(detect_people(network, video)))) for people, video in clips
+        ]
+    return by_source
 
 
-def persons(network: OnnxDetector, video: Pictured) -> Iterator[list[list[float]]]:
-    """The persons that a network finds in each frame: corners and score."""
+def detect_people(network: OnnxDetector, video: Pictured) -> Iterator[list[list[float]]]:
+    """Yield the corners and scores of the people that a network detects in each frame."""
     for block in blocks_with_neighbours(video, 16):
-        for found in network.boxes(block, [np.empty((0, 7))] * len(block.numbers)):
-            yield found[(found[:, 5] == PERSON) & (found[:, 4] > SCORE), :5].tolist()
+        for detections in network.boxes(block, [np.empty((0, 7))] * len(block.numbers)):
+            yield detections[(detections[:, 5] == PERSON) & (detections[:, 4] > SCORE), :5].tolist()
 
 
-def measured(name: str, given: Given) -> dict[str, Any]:
-    """One tracker on some clips."""
+def evaluate_tracker(name: str, inputs: TrackerInputs) -> dict[str, Any]:
+    """Evaluate one tracker on a list of clips."""
     backend, total, seconds = tracker(TRACKERS[name]), TrackingCounts(), 0.0
-    for people, video, rows in given:
+    for people, video, rows in inputs:
         start = time.perf_counter()
         tracked = backend.track(video, rows, lambda frames: None)
         seconds += time.perf_counter() - start
         total += count_tracking_errors(people, Trajectories(rows.frames, tracked.ids, rows.boxes))
-    frames = sum(video.frames for _, video, _ in given)
+    frames = sum(video.frames for _, video, _ in inputs)
     return {
         "true_boxes": total.truth,
         "mota": round(float(total.mota.value or 0), 3),

@@ -1,13 +1,13 @@
-"""Random windows of flow for a training, per second, against other ways to keep the same numbers.
+"""Throughput of random flow windows for training, against other storage formats with the same values.
 
     pip install litdata webdataset
     python -m bench.training_reads STORE DATASET
 
-A window has 5 frames as float32. Each way reads them in batches of 8, with 0, 2 and 4 workers, in an order of its own.
-The ways take turns, and the best round of each counts. Without workers, rounds are short and many, so that each way
-finds a quiet moment on a busy machine. LitData and WebDataset keep windows that were cut before; the store and the
-memory maps can cut any. "unpacked" is the store with `Windows(unpacked=FOLDER)`, once all is unpacked; how long that
-takes is measured, too. "raw" are windows of 16-bit integers, as with `raw=True`.
+A window is 5 frames of float32. Each variant reads batches of 8 in its own order, with 0, 2 and 4 workers. The variants
+are interleaved and the best round counts. Without workers, rounds are short and numerous to limit the effect of
+background load. LitData and WebDataset store precut windows; the store and the memory maps can read any window.
+"unpacked" is the store with `Windows(unpacked=FOLDER)` after unpacking, which is timed separately. "raw" returns 16-bit
+integers, as with `raw=True`.
 
 Writes bench/results/training_reads.json.
 """
@@ -30,12 +30,12 @@ from bench.machine import save
 from features.torch import Shuffled, Windows
 
 LENGTH, BATCH = 5, 8
-ROUNDS = {0: (20, 80), 2: (3, 304), 4: (3, 304)}  # workers -> how many rounds, of how many windows
+ROUNDS = {0: (20, 80), 2: (3, 304), 4: (3, 304)}  # workers -> rounds, windows per round
 Loader = Callable[[int], Iterator[Any]]
 
 
 class Flow(Dataset[torch.Tensor]):
-    """The flow alone, so that all ways give the same."""
+    """Only the flow of each window, so that all variants return the same data."""
 
     def __init__(self, windows: Windows) -> None:
         self.windows = windows
@@ -47,8 +47,8 @@ class Flow(Dataset[torch.Tensor]):
         return self.windows[number]["flow"]
 
 
-class Maps(Dataset[torch.Tensor]):
-    """Memory maps of `.npy` files, one for each video."""
+class MemoryMaps(Dataset[torch.Tensor]):
+    """Memory-mapped `.npy` files, one per video."""
 
     def __init__(self, files: list[Path]) -> None:
         self.files = files
@@ -69,18 +69,18 @@ class Maps(Dataset[torch.Tensor]):
         return torch.from_numpy(np.array(self.opened[row][start : start + LENGTH]))
 
 
-def shuffled(dataset: Any, workers: int) -> Iterator[Any]:
-    """Batches in random order."""
+def shuffled_batches(dataset: Any, workers: int) -> Iterator[Any]:
+    """Return an iterator over shuffled batches."""
     return iter(DataLoader(dataset, BATCH, sampler=Shuffled(len(dataset)), num_workers=workers))
 
 
-def numbered(windows: Flow, number: int) -> dict[str, np.ndarray]:
-    """A window as LitData keeps it."""
+def litdata_sample(windows: Flow, number: int) -> dict[str, np.ndarray]:
+    """Return a window as a LitData sample."""
     return {"flow": windows[number].numpy()}
 
 
-def unpacked(windows: Windows) -> dict[str, float]:
-    """Unpack everything; what that took."""
+def unpack(windows: Windows) -> dict[str, float]:
+    """Unpack all videos and return the time and disk space used."""
     start = time.perf_counter()
     for row in range(len(windows.videos)):
         windows.window(row, 0)
@@ -88,8 +88,8 @@ def unpacked(windows: Windows) -> dict[str, float]:
     return {"seconds": time.perf_counter() - start, "megabytes": size / 1e6}
 
 
-def prepared(windows: Windows, plain: Windows, whole: Windows, folder: Path) -> dict[str, Loader]:
-    """Every way, with its files written."""
+def prepare_loaders(windows: Windows, plain: Windows, raw: Windows, folder: Path) -> dict[str, Loader]:
+    """Write the files of every variant and return their loaders."""
     flow = Flow(windows)
     files = []
     for row, video in enumerate(windows.videos):
@@ -98,7 +98,7 @@ def prepared(windows: Windows, plain: Windows, whole: Windows, folder: Path) -> 
         np.save(files[-1], np.concatenate(parts))
     litdata, webdataset = import_module("litdata"), import_module("webdataset")
     litdata.optimize(
-        partial(numbered, flow), list(range(len(flow))), str(folder / "lit"), chunk_bytes="64MB", num_workers=1
+        partial(litdata_sample, flow), list(range(len(flow))), str(folder / "lit"), chunk_bytes="64MB", num_workers=1
     )
     with webdataset.ShardWriter(str(folder / "%03d.tar"), maxcount=20, verbose=0) as shards:
         for number in range(len(flow)):
@@ -106,25 +106,25 @@ def prepared(windows: Windows, plain: Windows, whole: Windows, folder: Path) -> 
     tars = sorted(map(str, folder.glob("*.tar")))
 
     def web(workers: int) -> Iterator[Any]:
-        found = webdataset.WebDataset(tars, shardshuffle=len(tars), seed=0).shuffle(20).decode().to_tuple("flow.npy")
-        return iter(DataLoader(found, BATCH, num_workers=workers))
+        dataset = webdataset.WebDataset(tars, shardshuffle=len(tars), seed=0).shuffle(20).decode().to_tuple("flow.npy")
+        return iter(DataLoader(dataset, BATCH, num_workers=workers))
 
     def lit(workers: int) -> Iterator[Any]:
-        found = litdata.StreamingDataset(str(folder / "lit"), shuffle=True)
-        return iter(litdata.StreamingDataLoader(found, batch_size=BATCH, num_workers=workers))
+        dataset = litdata.StreamingDataset(str(folder / "lit"), shuffle=True)
+        return iter(litdata.StreamingDataLoader(dataset, batch_size=BATCH, num_workers=workers))
 
     return {
-        "store": partial(shuffled, flow),
-        "store, unpacked": partial(shuffled, Flow(plain)),
-        "store, unpacked and raw": partial(shuffled, Flow(whole)),
-        ".npy memory maps": partial(shuffled, Maps(files)),
+        "store": partial(shuffled_batches, flow),
+        "store, unpacked": partial(shuffled_batches, Flow(plain)),
+        "store, unpacked and raw": partial(shuffled_batches, Flow(raw)),
+        ".npy memory maps": partial(shuffled_batches, MemoryMaps(files)),
         "LitData": lit,
         "WebDataset": web,
     }
 
 
-def rate(loader: Loader, workers: int, windows: int) -> float:
-    """Windows per second, without the start of the workers and the first batch of each."""
+def measure_rate(loader: Loader, workers: int, windows: int) -> float:
+    """Return windows per second, excluding worker startup and each worker's first batch."""
     batches = loader(workers)
     for _ in range(max(1, workers)):
         next(batches)
@@ -134,26 +134,31 @@ def rate(loader: Loader, workers: int, windows: int) -> float:
 
 
 def main() -> None:
-    """Measure, print and save."""
+    """Run the benchmark, then print and save the results."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("store")
     parser.add_argument("dataset")
     parser.add_argument("--workers", type=int, nargs="+", default=list(ROUNDS), choices=list(ROUNDS))
     args = parser.parse_args()
-    found: dict[str, dict[str, float]] = {}
+    results: dict[str, dict[str, float]] = {}
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
         plain = Windows(args.store, args.dataset, ["flow"], length=LENGTH, unpacked=folder / "unpacked")
-        unpacking = unpacked(plain)
-        whole = Windows(args.store, args.dataset, ["flow"], length=LENGTH, unpacked=folder / "unpacked", raw=True)
-        unpacked(whole)
-        ways = prepared(Windows(args.store, args.dataset, ["flow"], length=LENGTH), plain, whole, folder)
+        unpacking = unpack(plain)
+        raw = Windows(args.store, args.dataset, ["flow"], length=LENGTH, unpacked=folder / "unpacked", raw=True)
+        unpack(raw)
+        variants = prepare_loaders(Windows(args.store, args.dataset, ["flow"], length=LENGTH), plain, raw, folder)
         for workers in args.workers:
             count, windows = ROUNDS[workers]
-            rounds = [{way: rate(loader, workers, windows) for way, loader in ways.items()} for _ in range(count)]
-            best = found[f"{workers} workers"] = {way: max(each[way] for each in rounds) for way in ways}
-            print(workers, "workers:", ", ".join(f"{way} {speed:.0f}/s" for way, speed in best.items()))
-    save("training_reads", {"windows_per_second": found, "unpacking": unpacking})
+            rounds = [
+                {variant: measure_rate(loader, workers, windows) for variant, loader in variants.items()}
+                for _ in range(count)
+            ]
+            best = results[f"{workers} workers"] = {
+                variant: max(each[variant] for each in rounds) for variant in variants
+            }
+            print(workers, "workers:", ", ".join(f"{variant} {speed:.0f}/s" for variant, speed in best.items()))
+    save("training_reads", {"windows_per_second": results, "unpacking": unpacking})
 
 
 if __name__ == "__main__":

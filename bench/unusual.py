@@ -1,11 +1,11 @@
-"""How well `unusual` finds moments in videos that nobody has prepared, and how much normal video it needs.
+"""Accuracy of `unusual` on raw videos, and how it depends on the amount of normal footage.
 
-    python -m bench.unusual                          # all data sets
-    python -m bench.unusual ped2 --folder /tmp/kept  # one; if it is stopped, the next one goes on from there
+    python -m bench.unusual                          # all datasets
+    python -m bench.unusual ped2 --folder /tmp/kept  # one dataset; resumes if it is interrupted
 
-First a table of AUCs with `attributes` and the baselines beside it, then `unusual` after little and much normal video.
-Everything runs as `features run` does it, from the videos on. Needs the folder of the test data. Writes
-bench/results/unusual_NAME.json for each data set.
+Prints the AUCs of `unusual`, `attributes` and the baselines, and of `unusual` with increasing amounts of normal
+footage. Everything is computed from the videos, as by `features run`. Needs external data
+(docs/development/testing.md). Writes bench/results/unusual_NAME.json for each dataset.
 """
 
 import argparse
@@ -32,41 +32,47 @@ from features.store.library import Library
 PROJECT = Path(__file__).resolve().parent.parent
 PROTOCOLS = ["raw", "gaussian-per-video"]
 ALL = float("inf")
-# What `attributes` reads (docs/models/attributes.md), beside the frames that own videos have.
+# The features that `attributes` needs (docs/models/attributes.md), in addition to the default frames.
 OBJECTS = {"flow": {"backend": "dis", "size": 480}, "boxes": "motion", "objects": "corrected"}
 SKELETONS = {"poses": "import", "tracks": "import"}
-LEARNED = ("train", "score")
-WITHOUT = "unusual without networks"
-READ = {"unusual": ["motion", "tracks"], WITHOUT: ["motion"], "attributes": ["objects"]}
-# What is computed before a feature.
-BEFORE = {"boxes": ["flow"], "poses": ["boxes"], "tracks": ["poses"], "objects": ["flow", "boxes", "tracks"]}
+# Without these files, `default_features` would silently choose other networks or none.
+PERSON_WEIGHTS = ("onnx/yolox_nano.onnx", "onnx/ultralight_simplepose_256x192.onnx")
+APPEARANCE_WEIGHTS = ("mobilenet_v2_imagenet.pt",)
+MODEL_STEPS = ("train", "score")
+MOTION_ONLY = "unusual without networks"
+MODEL_INPUTS = {"unusual": ["motion", "tracks"], MOTION_ONLY: ["motion"], "attributes": ["objects"]}
+# Feature -> the features that it depends on.
+DEPENDENCIES = {"boxes": ["flow"], "poses": ["boxes"], "tracks": ["poses"], "objects": ["flow", "boxes", "tracks"]}
 
 
 @dataclass(frozen=True)
 class Case:
-    """What is measured on some videos.
+    """One benchmark case.
 
-    videos    the name of a function in `bench.unusual_videos`
-    normal    seconds of normal video in the table
-    growing   other seconds of it, for `unusual` alone
+    videos    name of a function in `bench.unusual_videos`
+    normal    seconds of normal footage for the main table
+    growing   other amounts of normal footage, tried with `unusual` only
     """
 
     videos: str
     normal: float = ALL
     growing: tuple[float, ...] = ()
 
-    def runs(self, networks: bool) -> tuple["Asked", "Asked"]:
-        """What is asked for `unusual`, with or without the networks for persons, and what for `attributes`."""
+    def runs(self, networks: bool) -> tuple["RunConfig", "RunConfig"]:
+        """Return the configs for `unusual`, with or without the person networks, and for `attributes`."""
         if self.videos == "skeletons":
-            return Asked(["unusual"], SKELETONS), Asked(["attributes"], {**SKELETONS, "objects": {"look": "off"}})
-        own = default_features([shared("weights")] if networks else [])
-        models = [*(["unusual"] if networks else []), {"name": "unusual", "label": WITHOUT, "use": ["speed"]}]
-        return Asked(models, own), Asked(["attributes"], {"frames": own["frames"], **OBJECTS})
+            return RunConfig(["unusual"], SKELETONS), RunConfig(
+                ["attributes"], {**SKELETONS, "objects": {"look": "off"}}
+            )
+        weights = shared("weights", needs=[*(PERSON_WEIGHTS if networks else ()), *APPEARANCE_WEIGHTS])
+        defaults = default_features([weights] if networks else [])
+        models = [*(["unusual"] if networks else []), {"name": "unusual", "label": MOTION_ONLY, "use": ["speed"]}]
+        return RunConfig(models, defaults), RunConfig(["attributes"], {"frames": defaults["frames"], **OBJECTS})
 
 
 @dataclass(frozen=True)
-class Asked:
-    """Models and features of a config."""
+class RunConfig:
+    """The models and features of a config."""
 
     models: list[Any]
     features: dict[str, Any]
@@ -82,10 +88,10 @@ CASES = {
 
 
 @dataclass(frozen=True)
-class Line:
-    """AUC of one system in per cent: of all frames, raw and smoothed; and smoothed, the mean of videos and of cameras.
+class SystemRow:
+    """One system's AUCs in percent: micro (raw and smoothed), and smoothed means over videos and over cameras.
 
-    ms  processor time for each frame, with all features that the system reads; None if it was not measured
+    ms  CPU time per frame, including all features that the system reads; None if it was not measured
     """
 
     system: str
@@ -97,104 +103,107 @@ class Line:
 
 
 def main() -> None:
-    """Measure, print, and write results."""
+    """Run the benchmark, then print and save the results."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("cases", nargs="*", metavar="NAME", help=f"default: {' '.join(CASES)}")
     parser.add_argument("--cores", type=int, default=2)
-    parser.add_argument("--folder", type=Path, help="keep the videos and the store here")
-    parser.add_argument("--no-networks", action="store_true", help="do not look for persons, which takes longest")
+    parser.add_argument("--folder", type=Path, help="keep the videos and the store in this folder")
+    parser.add_argument("--no-networks", action="store_true", help="skip person detection and poses, the slowest steps")
     args = parser.parse_args()
     with ExitStack() as stack:
         folder = args.folder or Path(stack.enter_context(tempfile.TemporaryDirectory()))
         for name in args.cases or CASES:
-            for found in measured(name, CASES[name], folder.absolute(), args.cores, not args.no_networks):
-                save(f"unusual_{name}", {"cores": args.cores, **found})
+            for result in measure_case(name, CASES[name], folder.absolute(), args.cores, not args.no_networks):
+                save(f"unusual_{name}", {"cores": args.cores, **result})
 
 
-def measured(name: str, case: Case, folder: Path, cores: int, networks: bool) -> Iterator[dict[str, Any]]:
-    """The table of one data set, and how `unusual` grows with normal video. Then the same with `attributes`."""
-    own, others = case.runs(networks)
-    table, growth = lines(case, case.normal, folder, cores, own), []
+def measure_case(name: str, case: Case, folder: Path, cores: int, networks: bool) -> Iterator[dict[str, Any]]:
+    """Yield one dataset's results for `unusual`, then again with `attributes` added."""
+    unusual_config, attributes_config = case.runs(networks)
+    table, growth = evaluate_config(case, case.normal, folder, cores, unusual_config), []
     show(f"{name}: raw, smoothed, videos, cameras, ms", table)
     for seconds in case.growing:
-        found = lines(case, seconds, folder, cores, own)[: len(own.models)]
-        show(f"{name}, {seconds} s of normal video", found)
-        growth += [{"normal_s": seconds, **asdict(line)} for line in found]
+        rows = evaluate_config(case, seconds, folder, cores, unusual_config)[: len(unusual_config.models)]
+        show(f"{name}, {seconds} s of normal video", rows)
+        growth += [{"normal_s": seconds, **asdict(line)} for line in rows]
     yield {"table": [asdict(line) for line in table], "growth": growth}
-    # The baselines beside `attributes` are left out: its boxes are not those that own videos have.
-    table += lines(case, case.normal, folder, cores, others)[:1]
+    # Drop the baselines of the `attributes` run, because its boxes differ from the default ones.
+    table += evaluate_config(case, case.normal, folder, cores, attributes_config)[:1]
     show(name, table[-1:])
     yield {"table": [asdict(line) for line in table], "growth": growth}
 
 
-def show(title: str, table: Sequence[Line]) -> None:
-    """Print rows in Markdown."""
+def show(title: str, table: Sequence[SystemRow]) -> None:
+    """Print rows as a Markdown table."""
     print(f"\n{title}")
-    for system, *figures in map(astuple, table):
-        print(f"| {system} |", " | ".join("" if each is None else f"{each:.1f}" for each in figures), "|", flush=True)
+    for system, *values in map(astuple, table):
+        print(f"| {system} |", " | ".join("" if each is None else f"{each:.1f}" for each in values), "|", flush=True)
 
 
-def lines(case: Case, seconds: float, folder: Path, cores: int, asked: Asked) -> list[Line]:
-    """The figures of models after so many seconds of normal video, and then of the baselines."""
+def evaluate_config(case: Case, seconds: float, folder: Path, cores: int, run_config: RunConfig) -> list[SystemRow]:
+    """Run a config with `seconds` of normal footage. Return the rows of the models, then of the baselines."""
     videos = folder / f"{case.videos}_{seconds:g}"
-    work = videos.with_name(f"{videos.name}_{'attributes' if 'attributes' in asked.models else 'unusual'}")
-    places = {"weights": [str(shared("weights"))], "store": str(folder / "store"), "work": str(work)}
+    work = videos.with_name(f"{videos.name}_{'attributes' if 'attributes' in run_config.models else 'unusual'}")
+    weights = [] if case.videos == "skeletons" else [str(shared("weights"))]
+    paths = {"weights": weights, "store": str(folder / "store"), "work": str(work)}
     config = work / "config.yaml"
-    write_config(config, {**made(videos, case.videos, seconds), **places, **asdict(asked), "protocols": PROTOCOLS})
+    write_config(
+        config, {**prepare_videos(videos, case.videos, seconds), **paths, **asdict(run_config), "protocols": PROTOCOLS}
+    )
     run(config, cores)
     library = Library(folder / "store", project=work)
     (dataset,) = library.datasets()
     with library.read_named(dataset, "evaluation") as stored:
-        found = Evaluation.from_json(stored.meta["statistics"]["result"])
+        evaluation = Evaluation.from_json(stored.meta["statistics"]["result"])
     frames = sum(video.frames for video in library.dataset(dataset).values())
-    spent = processor_seconds(work) if seconds == ALL else {}  # others find the features of test videos in the store
+    spent = cpu_seconds(work) if seconds == ALL else {}  # other runs reuse the test videos' features
     ms = {name: 1000 * spent[name] / frames for name in spent}
-    systems = dict.fromkeys(row.system for row in found.rows if row.role != "oracle")
-    return [line(found, system, ms, asked.features) for system in systems]
+    systems = dict.fromkeys(row.system for row in evaluation.rows if row.role != "oracle")
+    return [system_row(evaluation, system, ms, run_config.features) for system in systems]
 
 
 @cache
-def made(folder: Path, videos: str, seconds: float) -> Mapping[str, Any]:
-    """Make the folder anew, and give the keys of a config that say which videos are in it."""
+def prepare_videos(folder: Path, videos: str, seconds: float) -> Mapping[str, Any]:
+    """Recreate the video folder and return the config keys that select it."""
     shutil.rmtree(folder, ignore_errors=True)
     keys: Mapping[str, Any] = getattr(unusual_videos, videos)(folder, seconds)
     return keys
 
 
 def run(config: Path, cores: int, target: str = "all") -> None:
-    """Run a config in its folder; ends the program with what Snakemake said if that fails."""
-    words = [sys.executable, "-m", "snakemake", target, "--cores", str(cores), "--configfile", str(config)]
-    places = ["--snakefile", str(PROJECT / "Snakefile"), "--directory", str(config.parent)]
-    done = subprocess.run([*words, *places], capture_output=True, text=True)
-    if done.returncode:
-        raise SystemExit(done.stderr[-3000:])
+    """Run a config in its folder. Exit with Snakemake's error output if it fails."""
+    command = [sys.executable, "-m", "snakemake", target, "--cores", str(cores), "--configfile", str(config)]
+    paths = ["--snakefile", str(PROJECT / "Snakefile"), "--directory", str(config.parent)]
+    process = subprocess.run([*command, *paths], capture_output=True, text=True)
+    if process.returncode:
+        raise SystemExit(process.stderr[-3000:])
 
 
-def line(found: Evaluation, system: str, ms: Mapping[str, float], features: Iterable[str]) -> Line:
-    """The figures of one system. `ms` is what each step takes for a frame."""
-    raw, smoothed = (found.row(system, protocol) for protocol in PROTOCOLS)
-    read = BASELINES[system].reads if system in BASELINES else (*READ[system], *LEARNED)
-    steps = closed(read) & {*features, *LEARNED}
+def system_row(evaluation: Evaluation, system: str, ms: Mapping[str, float], features: Iterable[str]) -> SystemRow:
+    """Build the row of one system. `ms` holds each step's CPU time per frame."""
+    raw, smoothed = (evaluation.row(system, protocol) for protocol in PROTOCOLS)
+    read = BASELINES[system].reads if system in BASELINES else (*MODEL_INPUTS[system], *MODEL_STEPS)
+    steps = with_dependencies(read) & {*features, *MODEL_STEPS}
     spent = round(sum(ms[step] for step in steps), 1) if steps <= ms.keys() else None
-    micro = (per_cent(row, "micro_auc") for row in (raw, smoothed))
-    return Line(system, *micro, per_cent(smoothed, "macro_auc"), per_cent(smoothed, "camera_auc"), spent)
+    micro = (percent(row, "micro_auc") for row in (raw, smoothed))
+    return SystemRow(system, *micro, percent(smoothed, "macro_auc"), percent(smoothed, "camera_auc"), spent)
 
 
-def per_cent(row: ResultRow, metric: str) -> float | None:
-    """A figure in per cent, if it is defined."""
+def percent(row: ResultRow, metric: str) -> float | None:
+    """Return a metric in percent, or None if it is undefined."""
     value = row.metrics[metric].value if metric in row.metrics else None
     return None if value is None else round(100 * value, 2)
 
 
-def closed(kinds: Iterable[str]) -> set[str]:
-    """These kinds of feature, and all that are computed before them."""
-    return {*kinds, *(each for kind in kinds for each in closed(BEFORE.get(kind, ())))}
+def with_dependencies(kinds: Iterable[str]) -> set[str]:
+    """Return these features and all their transitive dependencies."""
+    return {*kinds, *(each for kind in kinds for each in with_dependencies(DEPENDENCIES.get(kind, ())))}
 
 
-def processor_seconds(work: Path) -> dict[str, float]:
-    """Step or feature -> processor seconds of its jobs. Their start is left out: it is all that `survey` does.
+def cpu_seconds(work: Path) -> dict[str, float]:
+    """Return the CPU seconds of each step or feature, minus job startup (measured by the `survey` job).
 
-    It is empty if there was another run before, which may have done a part.
+    The result is empty if an earlier run may have done part of the work.
     """
     plans = list(work.glob("plans/*/benchmarks"))
     jobs: dict[str, list[float]] = {}
@@ -203,7 +212,7 @@ def processor_seconds(work: Path) -> dict[str, float]:
             spent = [float(row["cpu_time"]) for row in csv.DictReader(table, delimiter="\t")]
         jobs.setdefault(file.parent.name, []).extend(spent)
     start = min(jobs.get("survey", [0.0]))
-    return {name: sum(max(0.0, each - start) for each in found) for name, found in jobs.items()}
+    return {name: sum(max(0.0, each - start) for each in times) for name, times in jobs.items()}
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
-"""The videos on which `bench.unusual` measures, each with as much normal video as is asked for.
+"""The input videos of `bench.unusual`, with a chosen amount of normal footage.
 
-Each function takes a folder that is not there yet, and the seconds of normal video. It gives the keys of a config that
-say which videos these are.
+Each case function takes a folder to create and the seconds of normal footage, and returns the config keys that select
+these videos.
 """
 
 import tempfile
@@ -13,71 +13,81 @@ from typing import Any
 import av
 import numpy as np
 
-from bench.machine import shared
+from bench.machine import ped2_folder, shared
 from examples.trajectories_from_npz import write_tree
 
-RATE = 24.0  # of ShanghaiTech's skeletons
+RATE = 24.0  # frame rate of ShanghaiTech's skeletons
+CAMERAS = ("01", "02", "04", "07", "08")
+STREET_CLIPS = ("01_0014", "01_0015", "01_0016")
 Keys = dict[str, Any]
 
 
 def ped2(folder: Path, seconds: float) -> Keys:
-    """UCSD Ped2: test clips 1 to 8, and four training clips."""
-    clips = shared("data", "ucsdped2", "clips")
+    """Prepare UCSD Ped2: test clips 1 to 8 and four training clips."""
+    clips = ped2_folder() / "clips"
     tests = sorted(clips.glob("Test*"))
     with np.load(shared("data", "ucsdped2", "masks_test_01_08.npz")) as masks:
         labels = {clip.stem: masks[clip.stem].any(axis=(1, 2)) for clip in tests}
-    return videos(folder, tests, labels, clips.glob("Train*"), seconds)
+    return make_video_folder(folder, tests, labels, clips.glob("Train*"), seconds)
 
 
 def shanghaitech(folder: Path, seconds: float) -> Keys:
-    """Three test clips of ShanghaiTech's camera 01, and one training clip."""
-    clips = sorted(shared("data", "shanghaitech_clip").glob("*.mp4"))
-    masks = shared("data", "hr_shanghaitech_skeletons", "test_frame_mask")
+    """Prepare three test clips and one training clip from ShanghaiTech's camera 01."""
+    clips = [shared("data", "shanghaitech_clip", f"{name}.mp4") for name in STREET_CLIPS]
+    masks = shared("data", "hr_shanghaitech_skeletons", "test_frame_mask", needs=[f"{n}.npy" for n in STREET_CLIPS])
     labels = {clip.stem: np.load(masks / f"{clip.stem}.npy") for clip in clips}
-    return videos(folder, clips, labels, [shared("data", "shanghaitech_video_01_002", "01_002.avi")], seconds)
+    return make_video_folder(
+        folder, clips, labels, [shared("data", "shanghaitech_video_01_002", "01_002.avi")], seconds
+    )
 
 
 def plaza(folder: Path, seconds: float) -> Keys:
-    """The rendered data set. It has normal videos of its own, and all of them are taken."""
+    """Select the synthetic dataset, always with all its normal videos."""
     return {"dataset": "plaza"}
 
 
 def skeletons(folder: Path, seconds: float) -> Keys:
-    """Published skeletons of five cameras of HR-ShanghaiTech, with so much normal video of each camera."""
+    """Prepare the precomputed skeletons of five HR-ShanghaiTech cameras, with `seconds` of training data each."""
     folder.mkdir()
-    with tempfile.TemporaryDirectory() as kept:
-        for path in shared("data", "hr_shanghaitech_skeletons").glob("training_*.npz"):
+    with tempfile.TemporaryDirectory() as scratch:
+        for path in skeleton_archives().glob("training_*.npz"):
             with np.load(path) as arrays:
-                np.savez(Path(kept, path.name), **beginning(arrays, seconds))
-        write_tree(Path(kept), folder)
-    (folder / "testing").symlink_to(tested(folder.parent / "tested") / "testing")
+                np.savez(Path(scratch, path.name), **first_seconds(arrays, seconds))
+        write_tree(Path(scratch), folder)
+    (folder / "testing").symlink_to(write_test_tree(folder.parent / "tested") / "testing")
     return {"dataset": "trajectories", "root": str(folder)}
 
 
+def skeleton_archives() -> Path:
+    """Return the folder with the skeleton archives of all five cameras and the test masks."""
+    archives = [f"{split}_{camera}.npz" for split in ("training", "testing") for camera in CAMERAS]
+    return shared("data", "hr_shanghaitech_skeletons", needs=[*archives, "test_frame_mask"])
+
+
 @cache
-def tested(folder: Path) -> Path:
-    """The folder with the test clips of all five cameras, which is written once."""
-    with tempfile.TemporaryDirectory() as kept:
-        archives = shared("data", "hr_shanghaitech_skeletons")
+def write_test_tree(folder: Path) -> Path:
+    """Write the test clips of all five cameras, once, and return their folder."""
+    with tempfile.TemporaryDirectory() as scratch:
+        archives = skeleton_archives()
         for path in (*archives.glob("testing_*.npz"), archives / "test_frame_mask"):
-            Path(kept, path.name).symlink_to(path)
-        write_tree(Path(kept), folder)
+            Path(scratch, path.name).symlink_to(path)
+        write_tree(Path(scratch), folder)
     return folder
 
 
-def beginning(arrays: Mapping[str, np.ndarray], seconds: float) -> dict[str, np.ndarray]:
-    """The skeletons of the first seconds of some videos, which follow each other."""
+def first_seconds(arrays: Mapping[str, np.ndarray], seconds: float) -> dict[str, np.ndarray]:
+    """Keep the skeletons of the first `seconds` of the concatenated videos."""
     video, frame = arrays["video"], arrays["frame"]
-    numbers, which = np.unique(video, return_inverse=True)
+    numbers, video_index = np.unique(video, return_inverse=True)
     lengths = [frame[video == number].max() + 1 for number in numbers]
-    there = (np.cumsum([0, *lengths])[which] + frame) / RATE < seconds
-    return {name: arrays[name][..., there] for name in ("frame", "video", "person", "xy")}
+    keep = (np.cumsum([0, *lengths])[video_index] + frame) / RATE < seconds
+    return {name: arrays[name][..., keep] for name in ("frame", "video", "person", "xy")}
 
 
-def videos(
+def make_video_folder(
     folder: Path, clips: Iterable[Path], labels: Mapping[str, np.ndarray], normal: Iterable[Path], seconds: float
 ) -> Keys:
-    """A folder as users have one: clips with a file of labels for each, and another folder with normal videos."""
+    """Lay out the clips as a user would: one label file per clip, and a separate folder of normal videos."""
     (folder / "clips/labels").mkdir(parents=True)
     for clip in clips:
         (folder / "clips" / clip.name).symlink_to(clip)
@@ -86,13 +96,16 @@ def videos(
     if seconds > 0:
         (folder / "normal").mkdir()
         for clip in sorted(normal):
-            seconds -= copied(clip, folder / "normal" / clip.name, seconds) if seconds > 0 else 0
+            seconds -= copy_start(clip, folder / "normal" / clip.name, seconds) if seconds > 0 else 0
         dataset["normal"] = str(folder / "normal")
     return {"dataset": dataset, "root": str(folder / "clips")}
 
 
-def copied(clip: Path, to: Path, seconds: float) -> float:
-    """Copy the first seconds of a video without encoding it anew, always to the same bytes. Returns how many it has."""
+def copy_start(clip: Path, to: Path, seconds: float) -> float:
+    """Remux the first `seconds` of a video, deterministically, and return the copied duration.
+
+    If `seconds` is infinite, link the whole file and return 0.
+    """
     if seconds == float("inf"):
         to.symlink_to(clip)
         return 0.0

@@ -1,9 +1,9 @@
-"""Training steps per second of the models of clips.
+"""Training steps per second of the weakly supervised models.
 
     python -m bench.weak --threads 1 --rounds 5
 
-Training is as published but for the data, which are random: 60 or 64 videos of one crop with 32 segments of 2048
-numbers, or as many windows of 5 clips.
+Uses the papers' training settings on random data. A batch has 60 or 64 single-crop videos of 32 segments with 2048
+dimensions, or the same number of 5-clip windows.
 """
 
 import argparse
@@ -21,14 +21,14 @@ from torch import Tensor, nn
 from bench.machine import save
 from features.datasets.base import ABNORMAL, NORMAL, Annotation
 from features.models.arnet import model
-from features.models.arnet.network import init_random as drawn_arnet
+from features.models.arnet.network import init_random as init_arnet
 from features.models.arnet.recipe import ArNetRecipe
-from features.models.arnet.sampling import ArNetSampler as ArNetSampler
+from features.models.arnet.sampling import ArNetSampler
 from features.models.bags import Bags, split_by_label
 from features.models.lad import model as lad
 from features.models.lad.network import LadNetwork
 from features.models.lad.recipe import LadRecipe
-from features.models.lad.sampling import LadSampler as LadSampler
+from features.models.lad.sampling import LadSampler
 from features.models.networks import Precision
 from features.models.rtfm import model as rtfm
 from features.models.rtfm.network import init_random
@@ -40,25 +40,25 @@ Step = Callable[[int], Tensor]
 
 
 def main() -> None:
-    """Time all, print the rows and write them to results/."""
+    """Run the benchmark, then print and save the results."""
     arguments = parser().parse_args()
     torch.set_num_threads(arguments.threads)
     precisions: tuple[Precision, ...] = ("float32", "bfloat16")
-    rows = [training(name, precision, arguments.rounds) for name in STEPS for precision in precisions]
+    rows = [measure_training(name, precision, arguments.rounds) for name in STEPS for precision in precisions]
     for row in rows:
         print(f"{row['model']:6} {row['precision']:9} {row['steps_per_second']:6.2f} steps/s")
     save("weak", {"threads": arguments.threads, "device": "cpu", "rows": rows})
 
 
 def parser() -> argparse.ArgumentParser:
-    found = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    found.add_argument("--threads", type=int, default=1)
-    found.add_argument("--rounds", type=int, default=5)
-    return found
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--threads", type=int, default=1)
+    parser.add_argument("--rounds", type=int, default=5)
+    return parser
 
 
-def made(*row: int) -> Bags:
-    """Half of the videos abnormal."""
+def random_bags(*row: int) -> Bags:
+    """Return random bags, half of them anomalous."""
     rows = np.random.default_rng(0).random((VIDEOS * SEGMENTS, *row), np.float32)
     annotations = tuple(Annotation(ABNORMAL if video % 2 else NORMAL) for video in range(VIDEOS))
     return Bags(rows, np.arange(VIDEOS + 1) * SEGMENTS, annotations, ())
@@ -66,18 +66,18 @@ def made(*row: int) -> Bags:
 
 def arnet_step(precision: Precision) -> tuple[nn.Module, Step]:
     recipe = ArNetRecipe(precision=precision)
-    network = drawn_arnet(recipe, CHANNELS)
-    return network, partial(model.step_losses, network, ArNetSampler(made(CHANNELS), recipe), recipe)
+    network = init_arnet(recipe, CHANNELS)
+    return network, partial(model.step_losses, network, ArNetSampler(random_bags(CHANNELS), recipe), recipe)
 
 
 def rtfm_step(precision: Precision) -> tuple[nn.Module, Step]:
-    recipe, bags = RtfmRecipe(precision=precision), made(1, CHANNELS)
+    recipe, bags = RtfmRecipe(precision=precision), random_bags(1, CHANNELS)
     network = init_random(CHANNELS, recipe)
     return network, partial(rtfm.step_losses, network, bags, split_by_label(bags, recipe.sample_size), recipe)
 
 
 def lad_step(precision: Precision) -> tuple[nn.Module, Step]:
-    recipe, bags = LadRecipe(precision=precision), made(CHANNELS)
+    recipe, bags = LadRecipe(precision=precision), random_bags(CHANNELS)
     labels = np.repeat(bags.abnormal, SEGMENTS)[:, None].repeat(16, axis=1).astype(np.int8)
     network = LadNetwork(CHANNELS, 2, recipe)
     return network, partial(lad.step_losses, network, LadSampler(bags, labels, recipe), recipe)
@@ -86,19 +86,19 @@ def lad_step(precision: Precision) -> tuple[nn.Module, Step]:
 STEPS = {"arnet": arnet_step, "rtfm": rtfm_step, "lad": lad_step}
 
 
-def training(name: str, precision: Precision, rounds: int) -> dict[str, Any]:
-    """The middle of the times from one step to the next."""
+def measure_training(name: str, precision: Precision, rounds: int) -> dict[str, Any]:
+    """Measure the training speed from the median time between steps."""
     network, step = STEPS[name](precision)
-    begun: list[float] = []
+    start_times: list[float] = []
 
     def timed(number: int) -> Tensor:
-        begun.append(time.perf_counter())
+        start_times.append(time.perf_counter())
         return step(number)
 
     with tempfile.TemporaryDirectory() as folder:
         state = CheckpointPaths(Path(folder), name)
         train_steps(network, timed, TrainingSchedule(rounds + 2, 1e-4, 5e-4, 0, 0), state, lambda line: None)
-    seconds = float(np.median(np.diff(begun)[1:]))
+    seconds = float(np.median(np.diff(start_times)[1:]))
     return {"model": name, "precision": precision, "steps_per_second": 1 / seconds}
 
 

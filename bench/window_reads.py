@@ -1,25 +1,27 @@
-"""Random windows of 5 frames of flow, against other ways of keeping them: `python -m bench.window_reads`.
+"""Latency of reading random 5-frame flow windows from each storage format: `python -m bench.window_reads`.
 
-DIS flow of 100 pairs of Ped2 (240x360). Each way opens its file once, then reads 5 consecutive frames at random places;
-they take turns, so that a busy machine slows all of them. Milliseconds per window, tenth percentile and median, from a
-warm page cache; `float32` as physical values, `raw` as stored integers. JPEG is what reading as many frames of the
-video from a folder of images costs.
+The data is the DIS flow of 100 frame pairs of Ped2 (240x360). Each variant opens its file once and reads from a warm
+page cache; the variants are interleaved, so background load affects all of them. Reports the 10th percentile and the
+median in milliseconds. `float32` returns physical values and `raw` the stored integers. For scale, the JPEG row reads
+five video frames, not flow, from image files.
 
-Writes results/window_reads.json. Needs the test data folder (`FEATURES_SHARED`).
+Needs external data (docs/development/testing.md). Writes bench/results/window_reads.json.
 """
 
 import tempfile
 import time
 from collections.abc import Callable
+from itertools import islice, pairwise
 from pathlib import Path
 
+import av
 import cv2
 import h5py
 import numpy as np
 import zarr
 from zarr.storage import ZipStore
 
-from bench.flow_bytes import dis, grey_frames, write
+from bench.flow_bytes import write
 from bench.machine import save, shared
 from features.store.artifact import read_artifact
 
@@ -28,11 +30,11 @@ Read = Callable[[int], object]
 
 
 def main() -> None:
-    """Measure, print, save."""
+    """Run the benchmark, then print and save the results."""
     frames = grey_frames(shared("data", "ucsdped2", "clips", "Test004.mkv"), 0, PAIRS + 1)
     with tempfile.TemporaryDirectory() as folder:
-        ways, sizes = prepare(dis(frames), frames, Path(folder))
-        times = measure(ways)
+        readers, sizes = prepare(dis(frames), frames, Path(folder))
+        times = measure(readers)
     rows = [
         {"way": way, "p10_ms": np.percentile(spent, 10), "p50_ms": np.percentile(spent, 50), "bytes": sizes[way]}
         for way, spent in times.items()
@@ -43,11 +45,24 @@ def main() -> None:
     print(f"saved {save('window_reads', {'pairs': PAIRS, 'window': WINDOW, 'windows': WINDOWS, 'rows': rows})}")
 
 
+def grey_frames(path: Path, first: int, count: int) -> list[np.ndarray]:
+    """Read consecutive frames as uint8 (h, w)."""
+    with av.open(str(path)) as container:
+        frames = islice(container.decode(video=0), first, first + count)
+        return [np.ascontiguousarray(frame.to_ndarray(format="gray")) for frame in frames]
+
+
+def dis(frames: list[np.ndarray]) -> np.ndarray:
+    """Compute DIS flow with the medium preset, float32 (pairs, 2, h, w) in pixels."""
+    method = cv2.DISOpticalFlow_create(cv2.DISOPTICAL_FLOW_PRESET_MEDIUM)
+    return np.stack([method.calc(a, b, None) for a, b in pairwise(frames)]).transpose(0, 3, 1, 2).copy()
+
+
 def prepare(flow: np.ndarray, frames: list[np.ndarray], folder: Path) -> tuple[dict[str, Read], dict[str, int]]:
-    """Every way, with its file open, and the bytes it takes."""
+    """Write and open the files of every variant. Return the readers and the file sizes in bytes."""
     np.save(folder / "flow.npy", flow)
     memory = np.load(folder / "flow.npy", mmap_mode="r")
-    ways: dict[str, Read] = {".npy memory map, float32": lambda at: np.array(memory[at : at + WINDOW])}
+    readers: dict[str, Read] = {".npy memory map, float32": lambda at: np.array(memory[at : at + WINDOW])}
     files = {".npy memory map, float32": [folder / "flow.npy"]}
     for form, codec, suffix in [
         ("zarr", "default", ".zarr.zip"),
@@ -59,29 +74,29 @@ def prepare(flow: np.ndarray, frames: list[np.ndarray], folder: Path) -> tuple[d
         artifact = read_artifact(path)
         for view, array in (("float32", artifact["flow"]), ("raw", artifact.raw("flow"))):
             way = f"{form}{f' {codec}' if codec else ''}, {view}"
-            ways[way] = lambda at, array=array: array[at : at + WINDOW]  # type: ignore[misc]
+            readers[way] = lambda at, array=array: array[at : at + WINDOW]  # type: ignore[misc]
             files[way] = [path]
     group = zarr.open_group(ZipStore(folder / "portable.zarr.zip", mode="r"), mode="r")
-    ways["portable by zarr-python, raw"] = lambda at: group["flow"][at : at + WINDOW]
+    readers["portable by zarr-python, raw"] = lambda at: group["flow"][at : at + WINDOW]
     files["portable by zarr-python, raw"] = [folder / "portable.zarr.zip"]
     plain = h5py.File(folder / "plain.h5", "r", locking=False)
-    ways["hdf5 by h5py, raw"] = lambda at: plain["flow"][at : at + WINDOW]
+    readers["hdf5 by h5py, raw"] = lambda at: plain["flow"][at : at + WINDOW]
     files["hdf5 by h5py, raw"] = [folder / "plain.h5"]
     names = [folder / f"{number:04}.jpg" for number in range(len(frames))]
     for name, frame in zip(names, frames, strict=True):
         cv2.imwrite(str(name), frame)
-    ways["JPEG files of the frames"] = lambda at: [cv2.imread(str(name)) for name in names[at : at + WINDOW]]
+    readers["JPEG files of the frames"] = lambda at: [cv2.imread(str(name)) for name in names[at : at + WINDOW]]
     files["JPEG files of the frames"] = names
-    return ways, {way: sum(path.stat().st_size for path in paths) for way, paths in files.items()}
+    return readers, {way: sum(path.stat().st_size for path in paths) for way, paths in files.items()}
 
 
-def measure(ways: dict[str, Read]) -> dict[str, list[float]]:
-    """Milliseconds of each window, by way."""
+def measure(readers: dict[str, Read]) -> dict[str, list[float]]:
+    """Return the read times of each variant, in milliseconds."""
     rng = np.random.default_rng(0)
-    times: dict[str, list[float]] = {way: [] for way in ways}
+    times: dict[str, list[float]] = {way: [] for way in readers}
     for _ in range(WINDOWS):
-        for way, read in ways.items():
-            # Another place for each: HDF5 shares its cache of chunks among those who have a file open.
+        for way, read in readers.items():
+            # Draw a new position for each variant, because HDF5 shares its chunk cache between handles of one file.
             at = int(rng.integers(0, PAIRS - WINDOW + 1))
             start = time.perf_counter()
             read(at)

@@ -1,8 +1,8 @@
-"""Reading features from another project: numpy, and zarr or h5py, are all it needs.
+"""Read features from another project. This needs only NumPy, and zarr or h5py.
 
     python examples/read_features.py STORE
 
-prints what each feature of every data set holds, of the first video that has it.
+For each feature of each dataset, prints the arrays of the first video that has it.
 """
 
 import sys
@@ -20,7 +20,7 @@ def main(store: str) -> None:
             for video in library.videos(dataset):
                 try:
                     artifact = library.read(dataset, video, kind)
-                except NotStored:  # a video may have failed, and a copy of a store may hold only some
+                except NotStored:  # a video may have failed, or the store may be a partial copy
                     continue
                 with artifact:
                     show(f"{dataset}/{video}/{kind}", artifact)
@@ -29,11 +29,11 @@ def main(store: str) -> None:
 
 def show(name: str, artifact: Artifact) -> None:
     """Print the arrays of an artifact."""
-    for each in artifact.names:
-        array = artifact[each]
-        # Slicing reads only the chunks it needs; numbers come in physical units.
+    for array_name in artifact.names:
+        array = artifact[array_name]
+        # Slicing reads only the chunks that it needs. Values are in physical units.
         first = array[:5]
-        print(f"{name}: {each} {array.shape} {first.dtype}, first rows {first.shape}")
+        print(f"{name}: {array_name} {array.shape} {first.dtype}, first rows {first.shape}")
 
 
 if __name__ == "__main__":

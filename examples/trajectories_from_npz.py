@@ -1,12 +1,13 @@
-"""HR-ShanghaiTech's tree of CSV files from archives with one array for each column.
+"""Build HR-ShanghaiTech's tree of CSV files from `.npz` archives with one array per column.
 
     python examples/trajectories_from_npz.py ARCHIVES HR-ShanghaiTech
 
-reads `testing_01.npz`, `training_01.npz`, ... and `test_frame_mask/*.npy` in ARCHIVES and writes
-`testing/trajectories/01/0014/0001.csv`, `training/trajectories/01/01_006/0001.csv` and
-`testing/frame_level_masks/01/01_0014.npy`. Then `dataset=trajectories root=HR-ShanghaiTech` is a data set.
+Reads `testing_01.npz`, `training_01.npz`, ... and `test_frame_mask/*.npy` from ARCHIVES. Writes
+`testing/trajectories/01/0014/0001.csv`, `training/trajectories/01/01_006/0001.csv`,
+`testing/frame_level_masks/01/01_0014.npy` and so on. Use the result with `dataset=trajectories root=HR-ShanghaiTech`.
 
-An archive holds `frame`, `video` and `person` (rows,) and `xy` float32 (34, rows): x and y of the 17 joints of COCO.
+An archive holds `frame`, `video` and `person`, each (rows,), and `xy`, float32 (34, rows): x and y of the 17 COCO
+joints.
 """
 
 import re
@@ -19,7 +20,7 @@ import numpy as np
 
 
 def write_tree(archives: Path, tree: Path) -> int:
-    """Write the tree of all archives in a folder, with the masks of the test videos; how many persons there are."""
+    """Convert all archives in a folder and copy the test masks. Return the number of trajectories."""
     persons = 0
     for archive in sorted(archives.glob("*.npz")):
         match = re.fullmatch(r"(training|testing)_(\d\d)", archive.stem)
@@ -37,7 +38,7 @@ def write_tree(archives: Path, tree: Path) -> int:
 
 
 def trajectories(archive: Path) -> Iterator[tuple[int, int, np.ndarray]]:
-    """(video, person, float64 (frames, 35)) of each person: the frame, then x and y of each joint."""
+    """Yield (video, person, float64 (frames, 35)) per person. Columns: the frame, then x and y of each joint."""
     with np.load(archive, allow_pickle=False) as file:
         video, person, frame, xy = (file[name] for name in ("video", "person", "frame", "xy"))
     table = np.concatenate([frame[None], xy.astype(np.float64)]).T
@@ -48,7 +49,7 @@ def trajectories(archive: Path) -> Iterator[tuple[int, int, np.ndarray]]:
 
 
 def copy_masks(masks: Path, testing: Path) -> None:
-    """Masks of the test videos that have trajectories, into a folder for each camera."""
+    """Copy the masks of the test videos that have trajectories into one folder per camera."""
     for mask in sorted(masks.glob("*.npy")):
         camera, video = mask.stem.split("_")
         if (testing / "trajectories" / camera / video).is_dir():
@@ -58,4 +59,4 @@ def copy_masks(masks: Path, testing: Path) -> None:
 
 
 if __name__ == "__main__":
-    print(f"{write_tree(Path(sys.argv[1]), Path(sys.argv[2]))} persons written below {sys.argv[2]}")
+    print(f"{write_tree(Path(sys.argv[1]), Path(sys.argv[2]))} trajectories written to {sys.argv[2]}")

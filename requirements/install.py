@@ -1,4 +1,4 @@
-"""install.py auto|cpu|cuda|cuda12|cuda13: install the lock files and this project for this Python, with progress.
+"""install.py auto|cpu|cuda|cuda12|cuda13: install the locked dependencies and this project, showing progress.
 
 `auto` and `cuda` choose the CUDA version that the machine's GPUs and driver support. Without a driver, `auto` installs
 the CPU build.
@@ -22,23 +22,23 @@ PYTORCH_INDEX = "https://download.pytorch.org/whl"
 # The oldest driver for each CUDA version, and the compute capabilities that its build of torch supports.
 CUDA13_DRIVER, CUDA13_OLDEST_GPU = 580, 7.5
 CUDA12_DRIVER, CUDA12_OLDEST_GPU, CUDA12_NEWEST_GPU = 525, 5.0, 9.0
-# What differs between the builds. The last two hold the same module.
+# Packages that differ between builds. The last two provide the same module.
 BUILT = ("torch", "torchvision", "onnxruntime", "onnxruntime-gpu")
 FILE = re.compile(
     r" *(?:Downloading|Using cached|Processing) (?:\S*/)?([^/ ]+?)-\d\S*\.(?:whl|gz)(?: \((?:from .*|(\S+) (\w+))\))?$"
 )
-# What sees how things look, for the demo and for users' own videos.
+# The appearance backbone that the demo and runs on users' videos use by default.
 NETWORK = "mobilenet_v2_imagenet.pt"
 MEGABYTES = {None: 0.0, "kB": 0.001, "MB": 1.0, "GB": 1000.0}
 
 
 def main(build: str) -> int:
-    """Install everything, in the order of need. Returns the exit status."""
+    """Install everything in dependency order. Return the exit status."""
     if build not in BUILDS:
-        print(f"TORCH={build} is not known; use one of {', '.join(BUILDS)}", file=sys.stderr)
+        print(f"unknown build TORCH={build}; use one of {', '.join(BUILDS)}", file=sys.stderr)
         return 2
-    print("setting up .venv, once: 600 MB to load, 2.3 GB on the disk, some minutes", flush=True)
-    reason = (
+    print("setting up .venv (first run only): 600 MB to download, 2.3 GB on disk, a few minutes", flush=True)
+    error = (
         install_lock("base")
         or install_torch(build)
         or install_lock("dev")
@@ -46,39 +46,39 @@ def main(build: str) -> int:
         or install("this project", 1, "--no-deps", "--no-build-isolation", "--editable", str(HERE.parent))
         or install_network()
     )
-    if reason:
-        print(reason, file=sys.stderr)
-    return bool(reason)
+    if error:
+        print(error, file=sys.stderr)
+    return bool(error)
 
 
 def install_torch(build: str) -> str:
-    """Install torch, torchvision and onnxruntime. Returns why it failed, or ""."""
+    """Install torch, torchvision and onnxruntime. Return an error message, or "" on success."""
     if sys.platform == "darwin":
         if build.startswith("cuda"):
             return "macOS has no CUDA; run make setup TORCH=cpu"
         return install_lock("torch-cuda")  # its markers select the CPU builds on macOS
     chosen = choose_build(build)
-    reason = install_build(chosen)
-    if reason and (build, chosen) == ("auto", "cpu"):
-        print(f"  {PYTORCH_INDEX}/cpu is out of reach; using the build on PyPI, which also runs on a CPU", flush=True)
+    error = install_build(chosen)
+    if error and (build, chosen) == ("auto", "cpu"):
+        print(f"  {PYTORCH_INDEX}/cpu is unreachable; using the build on PyPI, which also runs on a CPU", flush=True)
         return install_build("cuda13")
-    return reason
+    return error
 
 
 def choose_build(build: str) -> str:
-    """Resolve `auto` and `cuda` to cpu, cuda12 or cuda13, by the GPUs and the driver of this machine."""
+    """Resolve `auto` and `cuda` to cpu, cuda12 or cuda13, based on this machine's GPUs and driver."""
     if build not in ("auto", "cuda"):
         return build
     if not any(Path(driver).exists() for driver in DRIVERS):
         return "cpu" if build == "auto" else "cuda13"
-    # Older drivers cannot report the compute capability, so the two are asked for separately.
+    # Older drivers cannot report the compute capability, so query the two fields separately.
     driver = min(query_gpus("driver_version"), default=CUDA13_DRIVER)
     capabilities = query_gpus("compute_cap") or [CUDA13_OLDEST_GPU]
     oldest, newest = min(capabilities), max(capabilities)
     if driver >= CUDA13_DRIVER and oldest >= CUDA13_OLDEST_GPU:
         return "cuda13"
     if newest > CUDA12_NEWEST_GPU:
-        print(f"  these GPUs need CUDA 13: driver {CUDA13_DRIVER} or newer, and GPUs from Turing on", flush=True)
+        print(f"  these GPUs need CUDA 13: driver {CUDA13_DRIVER} or newer, and Turing or newer GPUs", flush=True)
         return "cuda13"
     if driver < CUDA12_DRIVER or newest < CUDA12_OLDEST_GPU:
         print(
@@ -90,7 +90,7 @@ def choose_build(build: str) -> str:
 
 
 def query_gpus(field: str) -> list[float]:
-    """Return a numeric field of nvidia-smi, as major.minor, for each GPU; [] if it does not answer."""
+    """Return a numeric nvidia-smi field, as major.minor, for each GPU, or [] if the query fails."""
     command = ["nvidia-smi", f"--query-gpu={field}", "--format=csv,noheader"]
     try:
         answer = subprocess.run(command, capture_output=True, text=True, timeout=60, check=True)
@@ -100,12 +100,12 @@ def query_gpus(field: str) -> list[float]:
 
 
 def install_build(build: str) -> str:
-    """Install one build. Another one is removed first: pip would keep its torch, and mix the two onnxruntimes."""
+    """Install a build. Remove any other build first, since pip would keep its torch and mix two onnxruntimes."""
     present = [*filter(is_installed, BUILT)]
     if present and installed_build() != build:
         subprocess.run([*PIP, "uninstall", "--quiet", "--yes", *present, *cuda_libraries()], check=True)
     if build != "cpu":
-        print("  torch with CUDA takes 4 GB more", flush=True)
+        print("  torch with CUDA needs another 4 GB", flush=True)
     if build == "cuda13":
         return install_lock("torch-cuda")
     if build == "cuda12":
@@ -117,9 +117,9 @@ def install_build(build: str) -> str:
 
 
 def install_from_pytorch(variant: str) -> str:
-    """Install the locked versions of torch and torchvision from PyTorch's index, with the CUDA libraries they need.
+    """Install the locked versions of torch and torchvision from PyTorch's index, with their CUDA libraries.
 
-    pip checks the files against the hashes that the index publishes. Returns why it failed, or "".
+    pip checks the files against the hashes that the index publishes. Returns an error message, or "" on success.
     """
     versions = dict(re.findall(r"^(torch\w*)==([\d.]+)", (HERE / "torch-cpu.in").read_text(), flags=re.MULTILINE))
     pins = [f"torch=={versions['torch']}+{variant}", f"torchvision=={versions['torchvision']}"]
@@ -127,7 +127,7 @@ def install_from_pytorch(variant: str) -> str:
 
 
 def installed_build() -> str:
-    """Return which build this Python has: cpu, cuda12 or cuda13; "" without torch."""
+    """Return the installed build: cpu, cuda12 or cuda13, or "" without torch."""
     if not is_installed("torch"):
         return ""
     return {"cpu": "cpu", "cu126": "cuda12"}.get(distribution("torch").version.partition("+")[2], "cuda13")
@@ -135,11 +135,13 @@ def installed_build() -> str:
 
 def cuda_libraries() -> list[str]:
     """Return the installed CUDA libraries. Those for CUDA 12 and 13 write some of the same files."""
-    return sorted(found.name for found in distributions() if found.name.startswith(("nvidia-", "nvidia_", "cuda-")))
+    return sorted(
+        package.name for package in distributions() if package.name.startswith(("nvidia-", "nvidia_", "cuda-"))
+    )
 
 
 def is_installed(package: str) -> bool:
-    """True if this Python has the package."""
+    """Return whether the package is installed."""
     try:
         return bool(distribution(package))
     except PackageNotFoundError:
@@ -147,7 +149,7 @@ def is_installed(package: str) -> bool:
 
 
 def install_lock(name: str, without: tuple[str, ...] = ()) -> str:
-    """Install what a lock file names, `without` some packages. Returns why it failed, or ""."""
+    """Install a lock file, except the packages in `without`. Return an error message, or "" on success."""
     entries = re.split(r"^(?=\w)", (HERE / f"{name}.lock").read_text(), flags=re.MULTILINE)
     kept = [entry for entry in entries if entry and entry.partition("==")[0] not in without]
     with tempfile.TemporaryDirectory() as folder:
@@ -157,7 +159,7 @@ def install_lock(name: str, without: tuple[str, ...] = ()) -> str:
 
 
 def install(name: str, total: int, *words: str) -> str:
-    """Run pip with these words, for `total` packages (0: unknown). Returns its last lines if it fails, else ""."""
+    """Run `pip install` for `total` packages (0 if unknown). Return its last lines on failure, otherwise ""."""
     command = [*PIP, "install", "--progress-bar", "off", *words]
     pip = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     assert pip.stdout
@@ -165,11 +167,11 @@ def install(name: str, total: int, *words: str) -> str:
     count, size = 0, 0.0
     for line in pip.stdout:
         last.append(line)
-        if found := FILE.match(line):
-            count, size = count + 1, size + float(found[2] or 0) * MEGABYTES[found[3]]
-            show(f"  {name}: {count} of {total or '?'} packages, {size:.0f} MB: {found[1]}")
+        if match := FILE.match(line):
+            count, size = count + 1, size + float(match[2] or 0) * MEGABYTES[match[3]]
+            show(f"  {name}: {count} of {total or '?'} packages, {size:.0f} MB: {match[1]}")
         elif line.startswith("Installing collected packages"):
-            show(f"  {name}: {count} packages, {size:.0f} MB, now unpacked")
+            show(f"  {name}: {count} packages, {size:.0f} MB, unpacking")
     if pip.wait():
         return "".join(last)
     show(f"  {name}" + (f": {count} packages" if count else "") + (f", {size:.0f} MB" if size else "") + "\n")
@@ -177,16 +179,16 @@ def install(name: str, total: int, *words: str) -> str:
 
 
 def install_network() -> str:
-    """Put a small network where every run finds it. Returns why it failed, or ""."""
+    """Download the default backbone for all projects. Return an error message, or "" on success."""
     command = [str(Path(sys.executable).parent / "features"), "weights", "get", NETWORK, "--everywhere"]
-    done = subprocess.run(command, capture_output=True, text=True, check=False)
-    if not done.returncode:
-        show(f"  the network {NETWORK}\n")
-    return done.stderr if done.returncode else ""
+    process = subprocess.run(command, capture_output=True, text=True, check=False)
+    if not process.returncode:
+        show(f"  pretrained weights: {NETWORK}\n")
+    return process.stderr if process.returncode else ""
 
 
 def show(text: str) -> None:
-    """Write a line over the last one. A file or a pipe gets the last one alone."""
+    """Overwrite the current terminal line. A file or pipe receives only completed lines."""
     if sys.stdout.isatty():
         print(f"\r\033[K{text}", end="", flush=True)
     elif text.endswith("\n"):

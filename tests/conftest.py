@@ -23,7 +23,7 @@ disable_telemetry()
 def shared() -> Path:
     """The folder with golden data, weights and videos. Tests that need it are skipped if it is missing."""
     if not (SHARED / "golden").is_dir():
-        pytest.skip(f"no golden data at {SHARED}; set FEATURES_SHARED to its folder")
+        pytest.skip(f"no golden data at {SHARED}; set FEATURES_SHARED as described in docs/development/testing.md")
     return SHARED
 
 

@@ -1,4 +1,4 @@
-"""A flow backend: Farneback's method by OpenCV.
+"""Example flow backend: OpenCV's implementation of Farneback's method.
 
 Farneback, "Two-Frame Motion Estimation Based on Polynomial Expansion" (SCIA 2003).
 """
@@ -14,9 +14,9 @@ from features.plugin import FlowRecipe, PairBackend
 
 
 class FarnebackRecipe(FlowRecipe):
-    """Farneback's method.
+    """Farneback optical flow.
 
-    window  side in pixels of the area whose motion is averaged
+    window  side of the averaging window, in pixels
     """
 
     backend: ClassVar[str] = "farneback"
@@ -26,18 +26,18 @@ class FarnebackRecipe(FlowRecipe):
 
 
 class Farneback(PairBackend):
-    """Flow of gray frames."""
+    """Dense optical flow between grayscale frames."""
 
     recipe: FarnebackRecipe
     min_side: ClassVar[int] = 32
-    """Smaller frames are enlarged to this side before `encode` sees them."""
+    """Smaller frames are upscaled to this size before they are passed to `encode`."""
 
     def encode(self, frames: np.ndarray) -> Sequence[np.ndarray]:
-        """Each frame in gray, uint8 (height, width), from uint8 (n, height, width, 3) RGB."""
+        """Convert uint8 (n, height, width, 3) RGB frames to uint8 (height, width) grayscale."""
         return [cv2.cvtColor(frame, cv2.COLOR_RGB2GRAY) for frame in frames]
 
     def match(self, first: Sequence[np.ndarray], second: Sequence[np.ndarray]) -> np.ndarray:
-        """float32 (n, 2, height, width): the vectors (x, y) in pixels from each first frame to its second."""
+        """Return the flow from each first frame to its second: float32 (n, 2, height, width), (x, y) in pixels."""
         return np.stack([self._flow(one, other) for one, other in zip(first, second, strict=True)])
 
     def _flow(self, first: np.ndarray, second: np.ndarray) -> np.ndarray:

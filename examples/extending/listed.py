@@ -1,7 +1,7 @@
-"""A data set: videos that a CSV file lists.
+"""Example dataset: videos listed in a CSV file.
 
-`videos.csv` in the data set's folder has a line for each video. `first` and `last` are its abnormal frames; both are
-empty where there are none:
+`videos.csv` in the dataset's folder has one row per video. `first` and `last` are the first and last anomalous frame,
+and are empty for a normal video:
 
     path,split,frames,first,last
     day1/0001.mp4,train,250,,
@@ -20,20 +20,21 @@ COLUMNS = {"path", "split", "frames", "first", "last"}
 
 
 class Listed(Dataset):
-    """The videos of `videos.csv`, training videos first. An id is the video's path. It has no options."""
+    """The videos in `videos.csv`, identified by their paths. The dataset has no options."""
 
     name = "listed"
 
     def videos(self) -> Sequence[Video]:
-        """One for each line.
+        """Return one video per row, training videos first.
 
-        Raises DatasetError where the file is missing or is no such list.
+        Raises:
+            DatasetError: The file is missing or malformed.
         """
-        found = [Video(name, self.folder / name, line["split"]) for name, line in self._lines.items()]
-        return sorted(found, key=lambda video: (video.split == "test", video.id))
+        videos = [Video(name, self.folder / name, line["split"]) for name, line in self._lines.items()]
+        return sorted(videos, key=lambda video: (video.split == "test", video.id))
 
     def published_labels(self, video_id: str) -> FrameLabels:
-        """The frames of a video, and the abnormal ones among them."""
+        """Return a video's frame count and anomalous interval."""
         line = self._lines[video_id]
         runs = [(int(line["first"]), int(line["last"]) + 1)] if line["first"] else []
         return IntervalLabels(int(line["frames"]), runs)

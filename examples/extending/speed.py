@@ -1,4 +1,4 @@
-"""A feature: how fast the fastest part of each frame moves. It is made of the feature `flow`."""
+"""Example feature: the speed of the fastest motion in each frame, derived from `flow`."""
 
 from collections.abc import Mapping
 from typing import Any, ClassVar
@@ -21,9 +21,9 @@ from features.plugin import (
 
 
 class SpeedRecipe(PlainRecipe, FeatureRecipe, Extractor):
-    """The flow says it all, so nothing is decoded. There is no network, so the recipe does the work itself.
+    """A percentile of the flow magnitude. It needs no video or network, so the recipe is its own extractor.
 
-    percentile  of the lengths of a frame's vectors: 99 leaves out the fastest hundredth of the pixels
+    percentile  percentile of each frame's flow magnitudes; 99 ignores the fastest 1% of the pixels
     """
 
     kind: ClassVar[str] = "speed"
@@ -35,18 +35,18 @@ class SpeedRecipe(PlainRecipe, FeatureRecipe, Extractor):
 
     @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "SpeedRecipe":
-        """The recipe for `speed: percentile` or `speed: {percentile: 95}`."""
+        """Build the recipe for `speed: percentile` or `speed: {percentile: 95}`."""
         if isinstance(choice, str):
             require_known("speed", [choice], ["percentile"], "preset")
             choice = {}
         return validate_options(cls, "speed", choice)
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
-        """One number for each frame."""
+        """Return the size of one float32 per frame."""
         return 4 * frames
 
     def extract(self, video: VideoInput, out: ArtifactWriter, progress: Progress) -> None:
-        """Write `speed` float32 (rows of the flow,), in pixels per frame. One row of the flow is in memory."""
+        """Write `speed`, float32 (flow fields,) in pixels per frame, reading one flow field at a time."""
         out.add(ArraySpec("speed", "float32", (), 4096, ("frame",), "px"))
         flow = video.upstream["flow"]["flow"]
         for row in range(len(flow)):

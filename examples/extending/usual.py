@@ -1,4 +1,4 @@
-"""A model: a frame is as abnormal as its speed is far from the usual speed. It reads the feature `speed`."""
+"""Example model: the anomaly score is the absolute z-score of a frame's `speed` feature."""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -21,9 +21,9 @@ from features.plugin import (
 
 
 class UsualRecipe(ModelRecipe):
-    """The usual speed.
+    """A Gaussian model of normal speed.
 
-    margin  pixels per frame that are added to the standard deviation, so that it is never 0
+    margin  added to the standard deviation to keep it positive, in pixels per frame
     """
 
     backend: ClassVar[str] = "usual"
@@ -35,25 +35,25 @@ class UsualRecipe(ModelRecipe):
 
 
 class Usual(Model[UsualRecipe]):
-    """Mean and standard deviation of the speed in the training videos."""
+    """The mean and standard deviation of the speed in the training videos."""
 
     def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: ProgressCallback) -> None:
-        """Write `usual` float64 (2,): mean and standard deviation. It takes no time, so it is never resumed."""
+        """Write `usual`, float64 (2,): mean and standard deviation. Fitting is instant, so `resume` is unused."""
         speeds = np.concatenate([video.open("speed")["speed"][:] for video in videos]).astype(np.float64)
         if len(speeds) == 0:
-            raise DatasetError("usual: nothing to learn from: no training video has two frames")
+            raise DatasetError("usual: cannot fit the model: no training video has two frames")
         out.add(ArraySpec("usual", "float64", row_shape=()))
         out.append("usual", np.array([speeds.mean(), speeds.std() + self.recipe.margin]))
 
     def score(
         self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: ProgressCallback
     ) -> None:
-        """How many standard deviations each frame is from the mean."""
+        """Score each frame by its distance from the mean, in standard deviations."""
         mean, deviation = model["usual"][:]
         scores = ScoresWriter(out)
         for video in videos:
-            # Flow leads from each frame to the next. So the last frame has no row, and gets the score before it. The
-            # only frame of a video has none before it, and counts as usual.
+            # Flow goes from each frame to the next, so the last frame has no row and repeats the previous score. A
+            # single-frame video has no flow and scores 0.
             speeds = video.open("speed")["speed"][:] if video.frames > 1 else np.array([mean])
             rows = np.minimum(np.arange(video.frames), len(speeds) - 1)
             scores.video(video.source, np.abs(speeds - mean)[rows] / deviation)

@@ -1,4 +1,4 @@
-"""Writes how fast the pixels of each video move: the mean length of its flow."""
+"""Write the mean optical flow magnitude of each video to a CSV file."""
 
 import csv
 from pathlib import Path

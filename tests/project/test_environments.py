@@ -113,7 +113,7 @@ def test_other_pythons_and_arm_get_the_cpu_build_from_pytorch(install: Any) -> N
 def test_only_auto_falls_back_to_cuda_if_no_cpu_build_is_reachable(install: Any, capsys: Any) -> None:
     install.failing = [1, 2, 4, 5]
     assert install.install_torch("auto") == ""
-    assert "out of reach" in capsys.readouterr().out
+    assert "unreachable" in capsys.readouterr().out
     assert install.install_torch("cpu") == "failed"
     assert install.calls == ["torch-cpu", CPU_INDEX, "torch-cuda", "torch-cpu", CPU_INDEX]
 
@@ -163,7 +163,7 @@ def test_no_installation_has_two_onnxruntimes() -> None:
 def test_container_copies_all_required_files() -> None:
     definition = (PROJECT / "envs/container.def").read_text(encoding="utf-8")
     copied = dict(re.findall(r"^ +(\S+) /opt/vad/(\S+)$", definition, flags=re.MULTILINE))
-    needed = {"requirements", "features", "pyproject.toml", "setup.py", "README.md", "LICENSE"}
+    needed = {"requirements", "features", "pyproject.toml", "setup.py", "README.md", "LICENSE", "NOTICE"}
     workflow = {"Snakefile", "config.yaml", "rules", "scripts", "profiles", "config", "envs"}
     assert needed | workflow == set(copied) == set(copied.values())
     assert all((PROJECT / name).exists() for name in copied)

@@ -17,7 +17,7 @@ from features.installation import default_config, find_config_file, pipeline_ins
 from tests.support.commands import commands
 from tests.support.lab import write_video
 
-FILES = ("pyproject.toml", "setup.py", "README.md", "LICENSE", "Snakefile", "config.yaml")
+FILES = ("pyproject.toml", "setup.py", "README.md", "LICENSE", "NOTICE", "Snakefile", "config.yaml")
 FOLDERS = ("features", "rules", "scripts", "envs", "profiles", "config", "requirements")
 BUILD = "import sys; from setuptools import build_meta as b; to = sys.argv[1]; b.build_wheel(to); b.build_sdist(to)"
 Bash = Callable[..., str]

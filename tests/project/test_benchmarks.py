@@ -1,0 +1,37 @@
+"""A benchmark without its data fails with one line."""
+
+import importlib
+import sys
+from pathlib import Path
+
+import pytest
+
+from bench.machine import shared
+
+COMMANDS = [
+    *("cells_clips", "commands", "flow_bytes", "ped1_cells", "ped2", "poses", "r2plus1d", "window_reads"),
+    *("unusual ped2", "unusual shanghaitech", "unusual skeletons", "unusual plaza", "unusual plaza --no-networks"),
+]
+
+
+@pytest.mark.parametrize("command", COMMANDS)
+def test_a_benchmark_fails_without_its_data(command: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("FEATURES_SHARED", str(tmp_path))
+    monkeypatch.setattr(sys, "argv", command.split())
+    with pytest.raises(SystemExit) as error:
+        importlib.import_module(f"bench.{command.split()[0]}").main()
+    # Python prints a string exit code to stderr and exits with status 1.
+    (line,) = error.value.code.splitlines()
+    assert line.startswith(f"missing benchmark data: {tmp_path}")
+    assert line.endswith("docs/development/testing.md")
+
+
+def test_incomplete_data_counts_as_missing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("FEATURES_SHARED", str(tmp_path))
+    (tmp_path / "clips").mkdir()
+    with pytest.raises(SystemExit, match="clips; "):
+        shared("clips")
+    (tmp_path / "clips" / "a.mp4").touch()
+    assert shared("clips", needs=["a.mp4"]) == tmp_path / "clips"
+    with pytest.raises(SystemExit, match=r"b\.mp4; "):
+        shared("clips", needs=["a.mp4", "b.mp4"])
