@@ -16,13 +16,13 @@ FRAMES = {"a_1": 40, "b_2": 33, "c%3": 70}
 
 
 def labels() -> dict[str, np.ndarray]:
-    found = {video: np.zeros(frames, np.int8) for video, frames in FRAMES.items()}
-    found["a_1"][25:] = 1
-    found["b_2"][20:] = 1
-    return found
+    rows = {video: np.zeros(frames, np.int8) for video, frames in FRAMES.items()}
+    rows["a_1"][25:] = 1
+    rows["b_2"][20:] = 1
+    return rows
 
 
-def good() -> dict[str, np.ndarray]:
+def good_scores() -> dict[str, np.ndarray]:
     """Return scores that are higher on abnormal frames and have no ties."""
     random = np.random.default_rng(0)
     return {video: 0.4 * row + 0.5 * random.random(len(row)) for video, row in labels().items()}
@@ -37,9 +37,9 @@ def audit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.Captur
     """Run the command in a folder with labels, scores and a video list."""
     monkeypatch.chdir(tmp_path)
     save("labels.npz", labels())
-    save("scores.npz", good())
+    save("scores.npz", good_scores())
     np.save("labels.npy", np.concatenate(list(labels().values())))
-    np.save("scores.npy", np.concatenate(list(good().values())))
+    np.save("scores.npy", np.concatenate(list(good_scores().values())))
     Path("list.txt").write_text("".join(f"{video} {frames}\n" for video, frames in FRAMES.items()))
     Path("names.txt").write_text("".join(f"/features/{video}_i3d.npy\n" for video in FRAMES))
 
@@ -63,21 +63,21 @@ def audit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.Captur
 )
 def test_scores_and_labels_are_matched_in_any_format(audit: Audit, words: tuple[str, ...]) -> None:
     code, out, err = audit(*words, "--json")
-    found = json.loads(out)
-    assert (code, err) == (0, "") and found["passed"]
-    assert (found["videos"], found["abnormal_videos"], found["frames"], found["abnormal_frames"]) == (3, 2, 143, 28)
-    assert found["scorers"][0]["figures"]["micro_auc"]["value"] > 0.9
+    result = json.loads(out)
+    assert (code, err) == (0, "") and result["passed"]
+    assert (result["videos"], result["abnormal_videos"], result["frames"], result["abnormal_frames"]) == (3, 2, 143, 28)
+    assert result["scorers"][0]["figures"]["micro_auc"]["value"] > 0.9
 
 
 def test_clip_scores_match_a_flat_array_with_16_labels_per_clip(audit: Audit) -> None:
-    save("scores.npz", {video: row[::16] for video, row in good().items()})
+    save("scores.npz", {video: row[::16] for video, row in good_scores().items()})
     np.save("labels.npy", np.concatenate([np.resize(row, 16 * -(-len(row) // 16)) for row in labels().values()]))
     _, out, err = audit("scores.npz", "--ground-truth", "labels.npy", "--list", "names.txt", "--json")
     assert err == "" and json.loads(out)["frames"] == 16 * (3 + 3 + 5)
 
 
 def test_list_gives_the_video_order_of_a_flat_array(audit: Audit) -> None:
-    back = dict(reversed(good().items()))
+    back = dict(reversed(good_scores().items()))
     np.save("scores.npy", np.concatenate(list(back.values())))
     Path("names.txt").write_text("".join(f"{video}\n" for video in back))
     assert audit("scores.npy", "--ground-truth", "labels.npz", "--list", "names.txt")[0] == 0
@@ -103,8 +103,8 @@ def test_undefined_metric_gives_a_reason(audit: Audit) -> None:
     save("normal.npz", {video: np.zeros(frames, np.int8) for video, frames in FRAMES.items()})
     _, out, _ = audit("scores.npz", "--ground-truth", "normal.npz", "--html", "audit.html")
     page = Path("audit.html").read_text(encoding="utf-8")
-    for said in ("Micro AUC: only normal frames", "AUC, abnormal videos: no frame with a known label"):
-        assert f"\n- {said}\n" in out and f"<li>{said}</li>" in page
+    for output in ("Micro AUC: only normal frames", "AUC, abnormal videos: no frame with a known label"):
+        assert f"\n- {output}\n" in out and f"<li>{output}</li>" in page
 
 
 def test_latex_row_names_its_columns(audit: Audit) -> None:
@@ -163,6 +163,6 @@ def test_annotation_alone_is_enough(audit: Audit) -> None:
     random = np.random.default_rng(0)
     save("ucf.npz", {"Arson011": random.random(4), "Normal_Videos_003": random.random(7)})
     _, out, _ = audit("ucf.npz", "--dataset", "ucf_crime", "--root", "ucf", "--json")
-    found = json.loads(out)
-    assert found["rule"] == "one score per 16-frame clip with tail rule 'repeat'"
-    assert (found["abnormal_videos"], found["abnormal_frames"], found["frames"]) == (1, 21, 176)
+    result = json.loads(out)
+    assert result["rule"] == "one score per 16-frame clip with tail rule 'repeat'"
+    assert (result["abnormal_videos"], result["abnormal_frames"], result["frames"]) == (1, 21, 176)

@@ -40,8 +40,8 @@ def test_a_chain_plans_every_stage_without_weights_and_skips_models_without_labe
     draft = draft_plan(load_config(project / "config" / f"{name}.yaml", root="vids"), cores=4)
     assert list(draft.plan.stages.features) == ["frames", "flow", "boxes", "poses", "tracks", "cubes", "clips"]
     assert [batch.name for batch in draft.plan.batches["train"]] == ["lbrspr"]
-    status, said, _ = features("plan", "--config-file", name, "--config", "root=vids")
-    assert status == 0 and all(f"skipping model {model}: " in said for model in ("stgnf", "arnet", "lad"))
+    status, output, _ = features("plan", "--config-file", name, "--config", "root=vids")
+    assert status == 0 and all(f"skipping model {model}: " in output for model in ("stgnf", "arnet", "lad"))
     assert [path.name for path in Path().iterdir()] == ["vids"]
 
 
@@ -76,9 +76,9 @@ def test_second_project_needs_no_weights_for_reused_artifacts(features: Run, sha
     shutil.copytree("vids", "second/copies")
     monkeypatch.chdir("second")
     stores = ("--config", "store=[store, ../store]")
-    status, said, errors = features("run", "copies", "--config-file", "../boxes.yaml", *stores)
+    status, output, errors = features("run", "copies", "--config-file", "../boxes.yaml", *stores)
     assert status == 0, errors
-    assert ["boxes", "1", "of", "1", "0", "1"] in [line.split()[:6] for line in said.splitlines()]
+    assert ["boxes", "1", "of", "1", "0", "1"] in [line.split()[:6] for line in output.splitlines()]
     with package.open("store").read("copies", "a", "boxes") as boxes:
         assert "boxes" in boxes.names
 
@@ -122,9 +122,9 @@ def test_all_config_errors_are_reported_at_once(features: Run) -> None:
 def test_a_second_run_reports_what_it_reused(features: Run) -> None:
     totals = []
     for _ in range(2):
-        status, said, _ = features("run", "vids", "--cores", 1)
-        totals += [line.split()[1:3] for line in said.splitlines() if line.startswith("total")]
-        assert status == 0 and "Nothing failed." in said
+        status, output, _ = features("run", "vids", "--cores", 1)
+        totals += [line.split()[1:3] for line in output.splitlines() if line.startswith("total")]
+        assert status == 0 and "Nothing failed." in output
     assert totals == [["4", "0"], ["0", "4"]]
 
 
@@ -139,9 +139,9 @@ def test_a_project_keeps_its_model_when_the_defaults_change(features: Run, monke
         )
         assert features("run", "vids", "--cores", 1)[0] == 0
     before = choices()
-    status, said, _ = features("run", "vids", "--cores", 1)
+    status, output, _ = features("run", "vids", "--cores", 1)
     assert (status, choices(), before[1]) == (0, before, ["attributes"])
-    assert "vids keeps its features (flow, boxes, objects) and its model (attributes)" in said
+    assert "vids keeps its features (flow, boxes, objects) and its model (attributes)" in output
     assert features("run", "vids", "--cores", 1, "--new-defaults")[0] == 0
     assert choices()[1] == ["unusual"]
 

@@ -24,9 +24,9 @@ def _without_torch(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_disk_checks_leave_no_files(features: Run, tmp_path: Path) -> None:
     before = sorted(tmp_path.rglob("*"))
-    found = {row["what"]: row for row in json.loads(features("doctor", "--json")[1])}
-    assert {"free space", "store writable", "hard links", "store layout", "python"} <= found.keys()
-    assert found["hard links"]["state"] == "ok"
+    checks = {row["what"]: row for row in json.loads(features("doctor", "--json")[1])}
+    assert {"free space", "store writable", "hard links", "store layout", "python"} <= checks.keys()
+    assert checks["hard links"]["state"] == "ok"
     assert sorted(tmp_path.rglob("*")) == before
 
 
@@ -76,10 +76,12 @@ def test_reports_partition_limits_and_preemption_modes(
         (tmp_path / name).write_text(f"#!/bin/sh\n/bin/cat <<'END'\n{text}\nEND\n", encoding="utf-8")
         (tmp_path / name).chmod(0o755)
     monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
-    found = {row["what"]: row["says"] for row in json.loads(features("doctor", "--json")[1])}
-    assert found["partition main"] == "no time limit; nodes with unknown cores, unknown memory and 0 GPUs, the default"
-    assert found["partition cheap"].endswith("2 GPUs; preempted jobs are cancelled and resubmitted")
-    assert found["partition day"].endswith("0 GPUs; preempted jobs are requeued")
+    messages = {row["what"]: row["says"] for row in json.loads(features("doctor", "--json")[1])}
+    assert (
+        messages["partition main"] == "no time limit; nodes with unknown cores, unknown memory and 0 GPUs, the default"
+    )
+    assert messages["partition cheap"].endswith("2 GPUs; preempted jobs are cancelled and resubmitted")
+    assert messages["partition day"].endswith("0 GPUs; preempted jobs are requeued")
 
 
 def test_a_real_frame_is_decoded(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -28,8 +28,8 @@ def test_missing_viewer_gives_a_one_line_install_hint(
 ) -> None:
     monkeypatch.setattr(importlib.util, "find_spec", lambda name: None)
     assert explore(place) == 2
-    said = "features explore: the Rerun viewer is not installed; pip install rerun-sdk\n"
-    assert capsys.readouterr().err == said
+    message = "features explore: the Rerun viewer is not installed; pip install rerun-sdk\n"
+    assert capsys.readouterr().err == message
 
 
 @NEEDS_RERUN

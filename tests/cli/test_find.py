@@ -53,15 +53,15 @@ def test_search_ranks_and_shows_events(features: Run, tmp_path: Path) -> None:
     status, _, errors = features("run", "lobby", "--search", "--cores", 1)
     assert status == 0, errors
 
-    status, said, errors = features("find", "a person riding", "lobby", "--html", "found.html")
+    status, output, errors = features("find", "a person riding", "lobby", "--html", "found.html")
     assert status == 0, errors
-    assert "lobby/" in said and "they may show something else; open found.html" in said
-    assert (tmp_path / "found.html").read_text(encoding="utf-8").count("data:image/jpeg") == said.count("lobby/")
+    assert "lobby/" in output and "they may show something else; open found.html" in output
+    assert (tmp_path / "found.html").read_text(encoding="utf-8").count("data:image/jpeg") == output.count("lobby/")
 
-    found = json.loads(features("find", "a person riding", "lobby/b", "--json")[1])
-    assert {moment["video"] for moment in found["moments"]} == {"b"}
-    assert found["moments"][0]["value"] >= found["usual"] and found["moments"][0]["kind"] == "person"
-    assert found["moments"][0]["source_frame"] == round(25 * found["moments"][0]["seconds"])
+    result = json.loads(features("find", "a person riding", "lobby/b", "--json")[1])
+    assert {event["video"] for event in result["moments"]} == {"b"}
+    assert result["moments"][0]["value"] >= result["usual"] and result["moments"][0]["kind"] == "person"
+    assert result["moments"][0]["source_frame"] == round(25 * result["moments"][0]["seconds"])
 
     library = package.open(tmp_path / "store")
     assert "things" not in load_trained_stages(library, "lobby").features  # a new video is scored without it
@@ -69,11 +69,11 @@ def test_search_ranks_and_shows_events(features: Run, tmp_path: Path) -> None:
     with pytest.raises(MissingWeights, match="run features weights get hf-hub:google/siglip-base-patch16-224"):
         search(library, "a red car")
     everything = search(library, "a red car", weights=[tmp_path / "elsewhere"])
-    values = [moment.value for moment in everything.moments]
+    values = [event.value for event in everything.moments]
     assert values == sorted(values, reverse=True)
-    with library.read("lobby", everything.moments[0].video, "things") as things:
-        assert things["picture"][0].tobytes().startswith(b"\xff\xd8")
-        np.testing.assert_allclose(np.linalg.norm(things["look"][:].astype(float), axis=1), 1, atol=1e-3)
+    with library.read("lobby", everything.moments[0].video, "things") as detections:
+        assert detections["picture"][0].tobytes().startswith(b"\xff\xd8")
+        np.testing.assert_allclose(np.linalg.norm(detections["look"][:].astype(float), axis=1), 1, atol=1e-3)
         seconds = library.dataset("lobby")[everything.moments[0].video].seconds
-        seen = seconds[np.unique(things.table("things").frame_numbers())]
+        seen = seconds[np.unique(detections.table("things").frame_numbers())]
         np.testing.assert_allclose(seen, np.arange(len(seen)), atol=0.05)  # one frame a second

@@ -22,23 +22,23 @@ def garbage(store: Store) -> Store:
     return store
 
 
-def there(store: Store) -> set[str]:
+def stored_keys(store: Store) -> set[str]:
     return {stored.key for stored in store.artifacts()}
 
 
 def test_only_unreferenced_artifacts_are_deleted_and_only_on_request(features: Run, garbage: Store) -> None:
     _, out, _ = features("gc", "--days", "0")
-    assert "nothing was deleted" in out and there(garbage) == {FIRST, SECOND, UNUSED}
+    assert "nothing was deleted" in out and stored_keys(garbage) == {FIRST, SECOND, UNUSED}
     size = garbage.size("flow", UNUSED)
-    found = json.loads(features("gc", *NOW, "--json")[1])
-    assert found["kinds"] == [{"kind": "flow", "artifacts": 1, "bytes": size}]
-    assert there(garbage) == {FIRST, SECOND}
+    result = json.loads(features("gc", *NOW, "--json")[1])
+    assert result["kinds"] == [{"kind": "flow", "artifacts": 1, "bytes": size}]
+    assert stored_keys(garbage) == {FIRST, SECOND}
 
 
 def test_recent_artifacts_are_kept(features: Run, garbage: Store) -> None:
     _, out, _ = features("gc", "--delete")
     assert out.startswith("kept: 1 unused artifact from the last 14 days\nnothing to delete")
-    assert UNUSED in there(garbage)
+    assert UNUSED in stored_keys(garbage)
 
 
 def test_corrupt_manifest_aborts_gc(features: Run, garbage: Store) -> None:
@@ -46,10 +46,10 @@ def test_corrupt_manifest_aborts_gc(features: Run, garbage: Store) -> None:
     code, _, err = features("gc", *NOW)
     assert (code, err.count("\n")) == (2, 1)
     assert "nothing is deleted" in err and "theirs.json is not a valid manifest" in err
-    assert there(garbage) == {FIRST, SECOND, UNUSED}
+    assert stored_keys(garbage) == {FIRST, SECOND, UNUSED}
 
 
-def changed(store: Store) -> None:
+def change_config(store: Store) -> None:
     """Simulate a run of a changed config that references only the second artifact."""
     root = replace(store.root("mine"), project="11" * 8, config="config.yaml", recipes="22" * 32)
     (store.path / "roots" / "mine.json").unlink()
@@ -60,28 +60,28 @@ def changed(store: Store) -> None:
 
 
 def test_earlier_results_of_a_config_are_kept_without_the_changed_flag(features: Run, store: Store) -> None:
-    changed(store)
+    change_config(store)
     features("gc", *NOW)
-    assert there(store) == {FIRST, SECOND}
+    assert stored_keys(store) == {FIRST, SECOND}
     features("gc", "--changed", "--delete")
-    assert there(store) == {FIRST, SECOND}  # the change is recent
+    assert stored_keys(store) == {FIRST, SECOND}  # the change is recent
     features("gc", "--changed", *NOW)
-    assert (there(store), len(store.root_names())) == ({SECOND}, 1)
+    assert (stored_keys(store), len(store.root_names())) == ({SECOND}, 1)
 
 
 def test_a_pin_keeps_results_and_their_names_when_the_config_is_gone(features: Run, store: Store) -> None:
     assert "ped2" in features("pin", "ped2")[1]
     (store.path / "roots" / "mine.json").unlink()
     features("gc", "--changed", *NOW)
-    assert there(store) == {FIRST, SECOND}
+    assert stored_keys(store) == {FIRST, SECOND}
     assert Library(store).key("ped2", "Test/a", "flow") == FIRST
     assert "ped2" not in features("pin", "--remove", "ped2")[1]
     features("gc", *NOW)
-    assert there(store) == set()
+    assert stored_keys(store) == set()
 
 
 def test_pin_does_not_make_names_of_a_changed_config_ambiguous(features: Run, store: Store) -> None:
-    changed(store)
+    change_config(store)
     before = Library(store).roots
     features("pin", "ped2")
     assert Library(store).roots == before
@@ -102,4 +102,4 @@ def test_the_second_store_of_a_config_is_never_cleaned(
     assert "ped2" in features("ls")[1]
     code, _, err = features("gc", *NOW)
     assert (code, "no feature store at absent" in err) == (2, True)
-    assert UNUSED in there(garbage)
+    assert UNUSED in stored_keys(garbage)

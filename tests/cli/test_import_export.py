@@ -25,9 +25,9 @@ CONFIG = "{dataset: folder, root: videos, store: store, work: work, device: cpu}
 
 def walkers(seed: int, frames: int = FRAMES) -> People:
     """Return two persons in a 96 x 72 frame."""
-    found = crowd(persons=2, frames=frames)
-    found.keypoints[..., :2] = found.keypoints[..., :2] % 60 + seed
-    return found
+    people = crowd(persons=2, frames=frames)
+    people.keypoints[..., :2] = people.keypoints[..., :2] % 60 + seed
+    return people
 
 
 @pytest.fixture
@@ -93,8 +93,8 @@ class TestImport:
         assert (poses["imported"], poses["there"]) == (1, 2)
 
     def test_one_based_frame_numbers(self, project: Path, features: Run) -> None:
-        found = walkers(1)
-        late = make_people(found.frames + 1, found.ids, found.keypoints, found.scores)
+        people = walkers(1)
+        late = make_people(people.frames + 1, people.ids, people.keypoints, people.scores)
         pose_format("tracked-person").write(late, project / "published" / "1.json")
         code, out, _ = features("import", "poses", "published")
         assert code == 1
@@ -163,9 +163,9 @@ class TestNames:
         assert features("import", "poses", "others", "--config", "published={}")[0] == 1
         # Videos that are missing from the import have only the run's poses.
         assert features("show", "videos/test/2/poses")[0] == 0
-        code, _, refusal = features("show", "videos/train/1/poses")
-        assert code == 2 and "differs between the configs" in refusal
-        configs = re.findall(r"'.*?'|config\.yaml(?=[,;])", refusal.split("between the configs ")[1])
+        code, _, error = features("show", "videos/train/1/poses")
+        assert code == 2 and "differs between the configs" in error
+        configs = re.findall(r"'.*?'|config\.yaml(?=[,;])", error.split("between the configs ")[1])
         assert len(configs) == 2
         for config in configs:
             assert features("show", "videos/train/1/poses", "--config-file", *shlex.split(config))[0] == 0
@@ -202,14 +202,14 @@ class TestExportPoses:
         (project / "config.yaml").write_text(CONFIG.replace("}", f", {frames}}}"))
         features("import", "poses", "published")
         features("export", "poses", "videos/test/2", "--out", "out")
-        found = pose_format("tracked-person").read(Path("out/2_alphapose_tracked_person.json"))
+        people = pose_format("tracked-person").read(Path("out/2_alphapose_tracked_person.json"))
         whole = walkers(2)
-        assert found.frames.tolist() == [frame for frame in range(0, FRAMES, 2) for _ in range(2)]
-        np.testing.assert_allclose(found.keypoints, whole.keypoints[whole.frames % 2 == 0])
+        assert people.frames.tolist() == [frame for frame in range(0, FRAMES, 2) for _ in range(2)]
+        np.testing.assert_allclose(people.keypoints, whole.keypoints[whole.frames % 2 == 0])
 
     def test_formats_that_need_ids_reject_poses_without_tracks(self, project: Path, features: Run) -> None:
-        found = walkers(2)
-        nameless = make_people(found.frames, np.full(len(found), -1), found.keypoints, found.scores)
+        people = walkers(2)
+        nameless = make_people(people.frames, np.full(len(people), -1), people.keypoints, people.scores)
         pose_format("alphapose").write(nameless, project / "published" / "2.json")
         features("import", "poses", "published", "--tracks", "off")
         code, out, _ = features("export", "poses", "videos/test/2", "--out", "out")
@@ -248,12 +248,12 @@ class TestExportLabels:
     @pytest.fixture
     def labels(self, project: Path) -> dict[str, np.ndarray]:
         """Frame labels of the two test videos (1 = abnormal)."""
-        found = {"2": np.repeat([0, 1], FRAMES // 2), "3": np.zeros(FRAMES, int)}
+        by_video = {"2": np.repeat([0, 1], FRAMES // 2), "3": np.zeros(FRAMES, int)}
         folder = project / "videos" / "labels" / "test"
         folder.mkdir(parents=True)
-        for name, values in found.items():
+        for name, values in by_video.items():
             np.save(folder / f"{name}.npy", values.astype(np.uint8))
-        return found
+        return by_video
 
     @pytest.mark.parametrize(
         ("layout", "ending", "abnormal"), [("shanghaitech", ".npy", 1), ("ubnormal", "_tracks.txt", 0)]

@@ -37,28 +37,31 @@ def features(capsys: pytest.CaptureFixture[str], tmp_path: Path, monkeypatch: py
 
 def test_two_datasets_are_cross_evaluated(features: Run) -> None:
     files = config("lobby"), config("yard")
-    status, said, errors = features("matrix", *files, "--json")
+    status, output, errors = features("matrix", *files, "--json")
     assert status == 0, errors
-    found = json.loads(said)
-    assert found["tested"] == ["lobby", "yard"]
-    assert [(row["model"], row["learned"]) for row in found["rows"]] == [
+    result = json.loads(output)
+    assert result["tested"] == ["lobby", "yard"]
+    assert [(row["model"], row["learned"]) for row in result["rows"]] == [
         ("attributes", "lobby"),
         ("attributes", "yard"),
     ]
-    assert all(value is not None for row in found["rows"] for value in row["values"])
+    assert all(value is not None for row in result["rows"] for value in row["values"])
     assert "yard: scoring with the models trained on lobby" in errors
     before = set(Path("store", "objects").glob("*/*"))
-    status, said, _ = features("matrix", *files)
+    status, output, _ = features("matrix", *files)
     assert status == 0
     assert set(Path("store", "objects").glob("*/*")) == before, "nothing is computed twice"
-    assert "best baseline" in said
+    assert "best baseline" in output
 
 
 def test_dataset_without_labels_is_named(features: Run) -> None:
-    status, said, errors = features("matrix", config("lobby"), config("yard", labelled=False), "--json")
+    status, output, errors = features("matrix", config("lobby"), config("yard", labelled=False), "--json")
     assert status == 1
     assert "no Micro AUC on yard for at least one model" in errors and "AUC on lobby" not in errors
-    assert [(row["learned"], row["values"][1]) for row in json.loads(said)["rows"]] == [("lobby", None), ("yard", None)]
+    assert [(row["learned"], row["values"][1]) for row in json.loads(output)["rows"]] == [
+        ("lobby", None),
+        ("yard", None),
+    ]
 
 
 @pytest.mark.parametrize(

@@ -16,20 +16,20 @@ from features.pipeline import feedback, launcher
 from tests.support.commands import Run, commands
 from tests.support.in_process import in_this_process
 
-LEARN = ("run", "street", "--normal", "normal", "--name", "lobby", "--cores", "1")
+RUN_ARGUMENTS = ("run", "street", "--normal", "normal", "--name", "lobby", "--cores", "1")
 
 
-def film(path: Path, speed: float, top: int, seconds: float = 6) -> None:
+def write_moving_object(path: Path, speed: float, top: int, seconds: float = 6) -> None:
     """Write a video of an object moving back and forth at `speed` pixels per frame, `top` pixels from the top."""
     path.parent.mkdir(parents=True, exist_ok=True)
     ground = cv2.resize(np.random.default_rng(0).integers(60, 160, (15, 20, 3), np.uint8), (160, 120))
-    thing = cv2.resize(np.random.default_rng(1).integers(0, 256, (5, 4, 3), np.uint8), (20, 28))
+    detection = cv2.resize(np.random.default_rng(1).integers(0, 256, (5, 4, 3), np.uint8), (20, 28))
     with av.open(str(path), "w") as container:
         stream = container.add_stream("libx264", rate=10, options={"crf": "12"})
         stream.width, stream.height, stream.pix_fmt = 160, 120, "yuv420p"
         for number in range(round(10 * seconds)):
             image, left = ground.copy(), round(abs((speed * number + 130) % 260 - 130))
-            image[top : top + 28, left : left + 20] = thing
+            image[top : top + 28, left : left + 20] = detection
             container.mux(stream.encode(av.VideoFrame.from_ndarray(image, format="rgb24")))
         container.mux(stream.encode())
 
@@ -38,13 +38,13 @@ def film(path: Path, speed: float, top: int, seconds: float = 6) -> None:
 def learned(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A model trained on a slow object, and two test videos: a fast object above and a faster one below."""
     folder = tmp_path_factory.mktemp("normal")
-    film(folder / "normal" / "walk.mp4", 1, 50, seconds=20)
-    film(folder / "street" / "bike.mp4", 5, 10)
-    film(folder / "street" / "car.mp4", 9, 80)
+    write_moving_object(folder / "normal" / "walk.mp4", 1, 50, seconds=20)
+    write_moving_object(folder / "street" / "bike.mp4", 5, 10)
+    write_moving_object(folder / "street" / "car.mp4", 9, 80)
     with pytest.MonkeyPatch.context() as patch:
         patch.chdir(folder)
         patch.setattr(launcher, "run_workflow", in_this_process)
-        assert main(list(LEARN)) == 0
+        assert main(list(RUN_ARGUMENTS)) == 0
     return folder
 
 
@@ -64,26 +64,26 @@ def alarms(summary: str) -> set[str]:
 
 
 def test_next_run_drops_the_alarm_without_retraining(features: Run) -> None:
-    status, said, errors = features("normal", "bike", "0:04")
-    assert (status, errors) == (0, "") and said.startswith("bike  0:00")
-    assert "normal from now on: up to" in said and "times the usual speed" in said
-    status, said, progress = features(*LEARN)
+    status, output, errors = features("normal", "bike", "0:04")
+    assert (status, errors) == (0, "") and output.startswith("bike  0:00")
+    assert "normal from now on: up to" in output and "times the usual speed" in output
+    status, output, progress = features(*RUN_ARGUMENTS)
     assert status == 0 and "learning" not in progress
-    assert alarms(said) == {"car"}
+    assert alarms(output) == {"car"}
 
     assert "lobby  bike  0:00" in features("normal")[1]
     assert "bike has no alarm at 0:04.0; it has none" in features("normal", "bike", "0:04")[2]
     assert features("normal", "--undo", "bike", "0:04")[1].endswith("no longer marked as normal\n")
-    assert alarms(features(*LEARN)[1]) == {"car", "bike"}
+    assert alarms(features(*RUN_ARGUMENTS)[1]) == {"car", "bike"}
 
 
 def test_live_alarm_is_identified_by_its_image(features: Run, tmp_path: Path) -> None:
     watch = ("watch", "street/car.mp4", "--out", tmp_path)
-    _, said, errors = features(*watch)
-    picture = Path(json.loads(said.splitlines()[0])["picture"])
-    assert features("normal", picture)[1].startswith(f"{picture.stem}  normal from now on: up to"), errors
+    _, output, errors = features(*watch)
+    image = Path(json.loads(output.splitlines()[0])["picture"])
+    assert features("normal", image)[1].startswith(f"{image.stem}  normal from now on: up to"), errors
     assert features(*watch)[1] == ""
-    assert features("normal", "--undo", picture.with_suffix(".mp4"))[0] == 0
+    assert features("normal", "--undo", image.with_suffix(".mp4"))[0] == 0
     assert features(*watch)[1] != ""
 
 
@@ -99,8 +99,8 @@ def test_user_written_config_is_not_modified(features: Run, learned: Path) -> No
     written = file.read_text(encoding="utf-8")
     try:
         file.write_text(f"# mine\n{written}", encoding="utf-8")
-        said = features("normal", "bike", 4)[1]
-        assert f"{file} was not changed, since you wrote it; add this to its model: normal: [{{" in said
+        output = features("normal", "bike", 4)[1]
+        assert f"{file} was not changed, since you wrote it; add this to its model: normal: [{{" in output
         assert file.read_text(encoding="utf-8") == f"# mine\n{written}"
     finally:
         file.write_text(written, encoding="utf-8")
@@ -120,8 +120,8 @@ def test_user_written_config_is_not_modified(features: Run, learned: Path) -> No
     ],
 )
 def test_errors_are_one_line(features: Run, moment: tuple[str, ...], expected: str) -> None:
-    status, said, errors = features("normal", *moment)
-    assert (status, said) == (2, "") and expected in errors and errors.count("\n") == 1
+    status, output, errors = features("normal", *moment)
+    assert (status, output) == (2, "") and expected in errors and errors.count("\n") == 1
 
 
 @pytest.mark.parametrize("models", ["unusual", ["unusual"], [{"name": "unusual", "normal": ["old"]}]])

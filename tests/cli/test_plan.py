@@ -11,7 +11,7 @@ from features.cli import main
 from tests.support.lab import Lab
 
 
-class Asked:
+class PlanCommand:
     """Runs `features plan` in a lab folder with a config.yaml."""
 
     def __init__(self, lab: Lab, capsys: pytest.CaptureFixture[str]) -> None:
@@ -33,12 +33,12 @@ class Asked:
 
 
 @pytest.fixture
-def plan(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Asked:
+def plan(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> PlanCommand:
     monkeypatch.chdir(tmp_path)
-    return Asked(Lab(tmp_path).film(), capsys)
+    return PlanCommand(Lab(tmp_path).film(), capsys)
 
 
-def test_before_indexing_everything_is_pending_and_lengths_come_from_the_files(plan: Asked) -> None:
+def test_before_indexing_everything_is_pending_and_lengths_come_from_the_files(plan: PlanCommand) -> None:
     rows = plan.rows()
     assert list(rows) == ["flow", "boxes", "cubes"]
     for row in rows.values():
@@ -49,7 +49,7 @@ def test_before_indexing_everything_is_pending_and_lengths_come_from_the_files(p
         assert row["bytes"] > 0
 
 
-def test_table_shows_estimates_and_disk_space(plan: Asked) -> None:
+def test_table_shows_estimates_and_disk_space(plan: PlanCommand) -> None:
     code, out, _ = plan()
     assert code == 0
     lines = out.splitlines()
@@ -61,13 +61,13 @@ def test_table_shows_estimates_and_disk_space(plan: Asked) -> None:
     assert "~ estimated from frame size and codec; this recipe has not been timed" in out
 
 
-def test_planning_computes_nothing_and_saves_no_plan(plan: Asked) -> None:
+def test_planning_computes_nothing_and_saves_no_plan(plan: PlanCommand) -> None:
     plan()
     assert not list((plan.lab.folder / "store" / "objects").glob("*/*"))
     assert not list((plan.lab.folder / "work").glob("plans/*"))
 
 
-def test_after_a_run_everything_is_stored_and_measured(plan: Asked) -> None:
+def test_after_a_run_everything_is_stored_and_measured(plan: PlanCommand) -> None:
     plan.lab.run(models=[])
     for row in plan.rows().values():
         assert (row["there"], row["to_do"], row["frames"], row["seconds"], row["bytes"]) == (4, 0, 0, 0, 0)
@@ -77,7 +77,7 @@ def test_after_a_run_everything_is_stored_and_measured(plan: Asked) -> None:
     assert "0 B needed" in out
 
 
-def test_changed_key_recomputes_only_the_affected_feature(plan: Asked) -> None:
+def test_changed_key_recomputes_only_the_affected_feature(plan: PlanCommand) -> None:
     plan.lab.run(models=[])
     rows = plan.rows("--config", "features={flow: {backend: dis, quality: fast}, boxes: motion}", "protocols=[raw]")
     assert {name: row["to_do"] for name, row in rows.items()} == {"flow": 4, "boxes": 0}
@@ -85,13 +85,13 @@ def test_changed_key_recomputes_only_the_affected_feature(plan: Asked) -> None:
     assert not rows["flow"]["measured"], "the rate of another recipe says nothing about this one"
 
 
-def test_undecodable_video_is_failed_and_not_pending(plan: Asked) -> None:
+def test_undecodable_video_is_failed_and_not_pending(plan: PlanCommand) -> None:
     (plan.lab.videos / "test" / "broken.mp4").write_bytes(b"this is no video")
     plan.lab.run(models=[])
     assert {(row["videos"], row["failed"], row["to_do"]) for row in plan.rows().values()} == {(5, 1, 0)}
 
 
-def test_overrides_work_without_a_config_file(plan: Asked) -> None:
+def test_overrides_work_without_a_config_file(plan: PlanCommand) -> None:
     (plan.lab.folder / "config.yaml").unlink()
     assert plan.rows("--config", f"root={plan.lab.videos}", "features={flow: dis}")["flow"]["videos"] == 4
 
@@ -108,7 +108,7 @@ def test_overrides_work_without_a_config_file(plan: Asked) -> None:
         (["--config-file", "other.yaml"], "no config file at other.yaml"),
     ],
 )
-def test_invalid_argument_is_a_one_line_error(plan: Asked, words: list[str], message: str) -> None:
+def test_invalid_argument_is_a_one_line_error(plan: PlanCommand, words: list[str], message: str) -> None:
     code, out, err = plan(*words)
     assert (code, out) == (2, "")
     assert message in err

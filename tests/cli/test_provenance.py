@@ -53,11 +53,11 @@ def test_the_tree_leads_to_the_video_and_the_weights(features: Run) -> None:
 
 
 def test_json_lists_each_artifact_once_with_full_digests(features: Run) -> None:
-    found = json.loads(features("provenance", SCORES[:8], "--json")[1])
-    assert found["artifact"] == SCORES
-    assert found["made"].keys() == {SCORES, MODEL, FIRST, SECOND}
-    assert found["made"][MODEL]["inputs"] == {"annotations": LABELS, "flow": [FIRST, SECOND, MISSING]}
-    assert found["made"][FIRST]["recipe"]["parameters"] == {"iterations": 12}
+    result = json.loads(features("provenance", SCORES[:8], "--json")[1])
+    assert result["artifact"] == SCORES
+    assert result["made"].keys() == {SCORES, MODEL, FIRST, SECOND}
+    assert result["made"][MODEL]["inputs"] == {"annotations": LABELS, "flow": [FIRST, SECOND, MISSING]}
+    assert result["made"][FIRST]["recipe"]["parameters"] == {"iterations": 12}
 
 
 def test_provenance_continues_in_another_store(features: Run, store: Store) -> None:

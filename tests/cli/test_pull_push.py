@@ -22,7 +22,7 @@ def other(tmp_path: Path) -> Path:
     return tmp_path / "other"
 
 
-def there(folder: Path) -> set[str]:
+def stored_keys(folder: Path) -> set[str]:
     return {stored.key for stored in Store(folder).artifacts()}
 
 
@@ -37,9 +37,9 @@ def test_dataset_is_pushed_with_its_manifest(features: Run, store: Store, other:
 
 def test_only_selected_missing_artifacts_are_pulled(features: Run, store: Store, other: Path) -> None:
     for number, words in enumerate((["ped2/Test/a"], ["ped2/flow"], ["ped2"])):
-        found = json.loads(features("pull", store.path, *words, "--store", other, "--json")[1])
-        assert (found["there"], found["copied"]) == ((0, 1), (1, 1), (2, 0))[number]
-    assert there(other) == {FIRST, SECOND}
+        result = json.loads(features("pull", store.path, *words, "--store", other, "--json")[1])
+        assert (result["there"], result["copied"]) == ((0, 1), (1, 1), (2, 0))[number]
+    assert stored_keys(other) == {FIRST, SECOND}
 
 
 def test_interrupted_copy_resumes(features: Run, store: Store, other: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -53,7 +53,7 @@ def test_interrupted_copy_resumes(features: Run, store: Store, other: Path, monk
     with monkeypatch.context() as patch:
         patch.setattr("features.store.store.require_seal", interrupted)
         assert features("push", other, "ped2")[0] == 130
-    assert len(there(other)) == 1
+    assert len(stored_keys(other)) == 1
     out = features("push", other, "ped2")[1]
     assert out.startswith("1 artifact copied") and "1 was already present" in out
 
@@ -62,7 +62,7 @@ def test_interrupted_copy_resumes(features: Run, store: Store, other: Path, monk
 def test_a_damaged_file_is_named_and_the_others_are_copied(features: Run, store: Store, other: Path, at: float) -> None:
     path = flip(store, FIRST, at)
     code, out, _ = features("push", other, "ped2")
-    assert (code, there(other)) == (1, {SECOND})
+    assert (code, stored_keys(other)) == (1, {SECOND})
     assert f"not copied: {path}" in out
     assert list(other.rglob("*.tmp")) == []
 
@@ -72,7 +72,7 @@ def test_a_swapped_file_is_not_copied(features: Run, store: Store, other: Path) 
     assert one is not None and two is not None
     one.write_bytes(two.read_bytes())
     assert features("push", other, "ped2")[0] == 1
-    assert there(other) == {SECOND}
+    assert stored_keys(other) == {SECOND}
 
 
 def test_object_store_round_trip(features: Run, store: Store, other: Path, tmp_path: Path) -> None:
@@ -81,7 +81,7 @@ def test_object_store_round_trip(features: Run, store: Store, other: Path, tmp_p
     assert "2 were already present" in features("push", address, "ped2")[1]
     assert "2 artifacts copied" in features("pull", address, "ped2", "--store", other)[1]
     assert features("verify", "--store", other)[0] == 0
-    assert there(other) == there(store.path)
+    assert stored_keys(other) == stored_keys(store.path)
     assert RemoteStore(address).root("mine") == store.root("mine")
 
 
@@ -121,7 +121,7 @@ def test_invalid_store_or_name_is_a_one_line_error_and_creates_nothing(
 
 
 SOURCE = "aa" * 32
-ROOT = Manifest(
+MANIFEST = Manifest(
     "mine", "ann", "/p", 1.0,
     {"plaza": {"test/1": SOURCE, "test/10": "bb" * 32}, "plaza2": {"test/1": SOURCE}},
     {"plaza": {"flow": {SOURCE: "01" * 32, "bb" * 32: "02" * 32}, "boxes": {SOURCE: "03" * 32}},
@@ -146,7 +146,7 @@ ROOT = Manifest(
     ],
 )
 def test_name_selects_the_artifacts_that_ls_lists_under_it(name: str, numbers: set[int]) -> None:
-    assert {int(key[:2], 16) for _, key in select_artifacts(ROOT, name)} == numbers
+    assert {int(key[:2], 16) for _, key in select_artifacts(MANIFEST, name)} == numbers
 
 
 @pytest.mark.parametrize("age", [0.0, 9.0])

@@ -33,12 +33,12 @@ def features(capsys: pytest.CaptureFixture[str]) -> Run:
 
 
 def test_run_a_folder_then_score_a_new_file(lab: Lab, features: Run, monkeypatch: pytest.MonkeyPatch) -> None:
-    status, said, progress = features("run", "lobby", "--normal", "normal", "--cores", 2)
+    status, output, progress = features("run", "lobby", "--normal", "normal", "--cores", 2)
     assert status == 0, progress
     assert "training: done" in progress
     assert progress.startswith("lobby: 2 videos, computing motion") and "━" not in progress
-    assert said.split("\n\n")[1].startswith("Most unusual events:")
-    assert "Report: work/lobby/report.html" in said.replace(f"{lab.folder}/", "")
+    assert output.split("\n\n")[1].startswith("Most unusual events:")
+    assert "Report: work/lobby/report.html" in output.replace(f"{lab.folder}/", "")
     page = (lab.folder / "work" / "lobby" / "report.html").read_text(encoding="utf-8")
     assert "{new}" in page
     written = yaml.safe_load((lab.folder / "work" / "lobby" / "config.yaml").read_text(encoding="utf-8"))
@@ -51,7 +51,7 @@ def test_run_a_folder_then_score_a_new_file(lab: Lab, features: Run, monkeypatch
         assert status == 2 and f"'lobby' already names the training videos in {lab.folder}/lobby" in errors
 
     write_video(lab.folder / "{b}.mp4", frames=30, speed=5, seed=3)
-    status, said, progress = features("score", "{b}.mp4", "--cores", 2)
+    status, output, progress = features("score", "{b}.mp4", "--cores", 2)
     assert status == 0, progress
     assert "training" not in progress
     assert (lab.folder / "work" / "(b).mp4" / "report.html").is_file()
@@ -91,9 +91,9 @@ def test_run_with_a_failed_video_exits_with_1(lab: Lab, features: Run, monkeypat
     (lab.folder / "normal" / "deeper").mkdir()
     monkeypatch.chdir(lab.folder / "normal" / "deeper")
     for _ in range(2):  # the second run sees the first run's previews inside the folder
-        status, said, _ = features("run", "..", "--cores", 1)
+        status, output, _ = features("run", "..", "--cores", 1)
         assert status == 1
-        assert "dataset normal" in said and "1 of 2" in said
+        assert "dataset normal" in output and "1 of 2" in output
 
 
 @pytest.mark.parametrize(
@@ -114,8 +114,8 @@ def test_skipped_person_checks_are_reported_with_the_download_command(
 ) -> None:
     monkeypatch.setattr(installation, "SHARED_WEIGHTS_DIR", Path("nowhere"))
     monkeypatch.setattr(launcher, "run_workflow", in_this_process)
-    status, said, _ = features("run", "lobby", "--cores", 1)
-    assert status == 0 and said.splitlines()[-1] == (
+    status, output, _ = features("run", "lobby", "--cores", 1)
+    assert status == 0 and output.splitlines()[-1] == (
         "To also check how persons move and stand, run: features weights get --everywhere yolox_nano.onnx "
         "ultralight_simplepose_256x192.onnx"
     )
@@ -133,8 +133,8 @@ def test_person_detection_advice_names_the_missing_weights(shared: Path, monkeyp
 
 def test_default_features_use_the_available_weights(shared: Path) -> None:
     assert set(default_features([Path("nowhere")])) == {"frames", "motion"}
-    found = default_features([shared / "weights"])
-    assert found["boxes"]["weights"] == "onnx/yolox_nano.onnx" and {"motion", "poses", "tracks"} <= set(found)
+    chosen = default_features([shared / "weights"])
+    assert chosen["boxes"]["weights"] == "onnx/yolox_nano.onnx" and {"motion", "poses", "tracks"} <= set(chosen)
 
 
 def test_legacy_features_get_their_original_default_model() -> None:

@@ -29,7 +29,7 @@ LABELS = {"a": np.array([0, 0, 1, 1, 0]), "b": np.array([0, 1, 1, 0, 0])}
 GOOD = {"a": [1, 0, 3, 2, 1], "b": [0, 3, 2, 1, 1]}
 POOR = {"a": [3, 0, 2, 1, 0], "b": [0, 3, 2, 1, 1]}  # worse only in video a
 BASELINE = {"a": [0, 1, 1, 0, 0], "b": [1, 1, 1, 0, 0]}
-NEVER = datetime(2026, 1, 1).timestamp()
+START_TIME = datetime(2026, 1, 1).timestamp()
 
 
 def recipe(kind: str, backend: str, **parameters: Any) -> dict[str, Any]:
@@ -46,7 +46,7 @@ def systems(scored: Mapping[str, Mapping[str, list[int]]]) -> list[System]:
     return [System(name, roles[name], by_video[name]) for name in scored]  # type: ignore[arg-type]
 
 
-def add(
+def add_run(
     store: Store,
     config: str,
     scored: Mapping[str, Mapping[str, list[int]]],
@@ -71,7 +71,7 @@ def add(
         "evaluation": {dataset: key},
         "scores": {f"{dataset}/{name}": digest("scores", [key, name]) for name in made},
     }
-    root = Manifest("mine", "user", "/p", NEVER + 86400 * day, {dataset: {}}, {}, named, config, recipes=key)
+    root = Manifest("mine", "user", "/p", START_TIME + 86400 * day, {dataset: {}}, {}, named, config, recipes=key)
     root = replace(root, frozen={"features": features, "models": dict(made)})
     store.write_root(root.name, root)
     return root
@@ -82,14 +82,14 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Three configs. The first has two seeds and an earlier version with fewer epochs."""
     folder = tmp_path_factory.mktemp("runs")
     store = Store(folder / "store", create=True)
-    before = add(store, "one.yaml", {"net 0": POOR}, models(2, 0), day=1)
+    before = add_run(store, "one.yaml", {"net 0": POOR}, models(2, 0), day=1)
     store.write_root(before.earlier_name, before)
-    add(store, "one.yaml", {"net 0": GOOD, "net 1": POOR}, models(9, 0, 1), day=2)
-    two = add(
+    add_run(store, "one.yaml", {"net 0": GOOD, "net 1": POOR}, models(9, 0, 1), day=2)
+    two = add_run(
         store, "two.yaml", {"sharp": GOOD}, {"sharp": recipe("model", "net", epochs=9, seed=0)}, flow="fine", day=3
     )
     store.write_root(two.pin_name, two)  # a pin does not count as another run
-    add(store, "other.yaml", {"net 0": GOOD}, models(9, 0), dataset="avenue", day=4)
+    add_run(store, "other.yaml", {"net 0": GOOD}, models(9, 0), dataset="avenue", day=4)
     return folder
 
 
@@ -100,7 +100,7 @@ def runs(folder: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFi
     return commands(capsys)
 
 
-def shown(run: Run, *words: str) -> list[tuple[str, str]]:
+def listed_runs(run: Run, *words: str) -> list[tuple[str, str]]:
     """Return the (config, model) of each row."""
     return [(row["config"], row["model"]) for row in json.loads(run("runs", *words, "--json")[1])]
 
@@ -123,7 +123,7 @@ ONE, TWO, OTHER, EARLIER = ("one.yaml", "net"), ("two.yaml", "sharp"), ("other.y
     ],
 )
 def test_runs_are_sorted_and_filtered(runs: Run, words: tuple[str, ...], rows: list[tuple[str, str]]) -> None:
-    assert shown(runs, *words) == rows
+    assert listed_runs(runs, *words) == rows
 
 
 def test_seeds_are_one_row_with_mean_deviation_and_best_baseline(runs: Run) -> None:
@@ -156,8 +156,8 @@ def test_two_runs_are_compared_by_metric_recipe_and_video(runs: Run) -> None:
 
 def test_run_is_compared_with_an_earlier_version_of_its_config(runs: Run) -> None:
     rows = json.loads(runs("runs", "ped2", "--earlier", "--sort", "newest", "--json")[1])
-    found = json.loads(runs("runs", "--compare", rows[2]["run"][:9], rows[1]["run"][:9], "--json")[1])
-    assert [each["path"] for each in found["recipes"]["model"]] == ["epochs"] and found["recipes"].keys() == {"model"}
+    result = json.loads(runs("runs", "--compare", rows[2]["run"][:9], rows[1]["run"][:9], "--json")[1])
+    assert [each["path"] for each in result["recipes"]["model"]] == ["epochs"] and result["recipes"].keys() == {"model"}
 
 
 def test_runs_without_metrics_can_be_compared() -> None:

@@ -28,7 +28,7 @@ def test_a_flipped_bit_is_found_and_the_file_named(features: Run, store: Store, 
     assert code == 1
     assert str(path) in out and "1 damaged file; delete them and rerun the pipeline" in out
     findings = json.loads(features("verify", "--json")[1])["findings"]
-    assert {found["file"] for found in findings} == {str(path)}
+    assert {finding["file"] for finding in findings} == {str(path)}
 
 
 def test_corrupt_manifest_and_broken_link_are_named(features: Run, store: Store) -> None:

@@ -30,7 +30,7 @@ from tests.support.lab import Lab, write_video
 from tests.support.stream_server import serve
 from tests.support.web_server import serving
 
-ASKED = {
+CONFIG = {
     "features": {
         "frames": {"fps": 10},
         "flow": "dis",
@@ -53,7 +53,7 @@ def lobby(tmp_path_factory: pytest.TempPathFactory) -> Lab:
     rtmo_net(lab.folder / "weights" / "brightest.onnx", size=(72, 96))
     with pytest.MonkeyPatch.context() as patch:
         patch.chdir(lab.folder)
-        lab.run(dataset={"name": "folder", "as": "lobby"}, **ASKED)
+        lab.run(dataset={"name": "folder", "as": "lobby"}, **CONFIG)
         write_video(lab.folder / "run.mp4", frames=100, speed=9, seed=3)
         lab.run("new", dataset={"name": "folder", "as": "new"}, root=lab.folder / "run.mp4", learned="lobby")
     return lab
@@ -71,12 +71,12 @@ def test_live_scores_match_offline_scores(lobby: Lab, features: Run, seconds: fl
     stages = load_trained_stages(Library(lobby.folder / "store"), "lobby")
     watcher = LiveScorer(stages, Store(lobby.folder / "store"), configure_machine("cpu", 1))
     parts = read_chunks(str(lobby.folder / "run.mp4"), stages.sampling, seconds, live=False, paced=False)
-    found = np.concatenate([watcher.judge(piece).frames for piece in parts])
+    live_scores = np.concatenate([watcher.judge(chunk).frames for chunk in parts])
     with package.open(lobby.folder / "store").read_named("new/attributes", "scores") as artifact:
         scores = Scores(artifact)
         expected = scores.frames(scores.sources[0])
     # The sampled rate of the recorded video is 10.05 fps, not 10, because it ends between two sampled frames.
-    np.testing.assert_allclose(found, expected[1:-1], rtol=0.05, atol=1e-4)
+    np.testing.assert_allclose(live_scores, expected[1:-1], rtol=0.05, atol=1e-4)
 
 
 def test_chunk_is_long_enough_for_the_model_window(lobby: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -90,31 +90,31 @@ def test_chunk_is_long_enough_for_the_model_window(lobby: Lab, monkeypatch: pyte
 def test_chunks_overlap_by_two_frames_and_split_at_a_size_change() -> None:
     small, large = np.zeros((4, 6, 3), np.uint8), np.zeros((8, 12, 3), np.uint8)
     frames = [LiveFrame(number / 20, small if number < 50 else large, (8, 12)) for number in range(90)]
-    found = list(split_into_chunks(iter(frames), None, seconds=1.0))
-    assert [(piece.first, len(piece.pictures), piece.pictures.shape[1]) for piece in found] == [
+    chunks = list(split_into_chunks(iter(frames), None, seconds=1.0))
+    assert [(chunk.first, len(chunk.pictures), chunk.pictures.shape[1]) for chunk in chunks] == [
         (1, 21, 4),
         (20, 22, 4),
         (40, 11, 4),
         (51, 22, 8),
         (71, 20, 8),
     ]
-    assert found[0].fps == pytest.approx(20)
+    assert chunks[0].fps == pytest.approx(20)
 
 
 def test_alarm_produces_two_lines_an_image_and_a_clip(lobby: Lab, features: Run) -> None:
     store = lobby.folder / "store"
     run = "cat > said; cp $ALARM_PICTURE first.jpg"
-    status, said, progress = features(
+    status, output, progress = features(
         "watch", lobby.folder / "run.mp4", "--store", store, "--threshold", 0.05, "--run", run
     )
     assert status == 0, progress
     assert "the source has ended: 3.8 s scored" in progress
-    first, last = (json.loads(line) for line in said.splitlines())
+    first, last = (json.loads(line) for line in output.splitlines())
     assert (first["over"], last["over"]) == (False, True) and last["score"] > last["threshold"]
     assert set(first) == {"alarm", "over", "from", "at", "reason", "box", "picture", "score", "threshold"}
     assert last["from"] <= last["peak"] <= last["to"] and last["box"] and last["reason"]
-    with Image.open(last["picture"]) as picture:
-        assert picture.width >= 480
+    with Image.open(last["picture"]) as image:
+        assert image.width >= 480
     with av.open(last["clip"]) as clip:
         assert clip.streams.video[0].frames == 38
     assert json.loads(Path("said").read_text()) == first and Path("first.jpg").exists()
@@ -122,8 +122,8 @@ def test_alarm_produces_two_lines_an_image_and_a_clip(lobby: Lab, features: Run)
 
 def test_ignored_region_raises_no_alarm(lobby: Lab, features: Run) -> None:
     words = ("watch", lobby.folder / "run.mp4", "--store", lobby.folder / "store", "--threshold", 0.05)
-    status, said, progress = features(*words, "--ignore", "0,20 96,20 96,54 0,54")
-    assert (status, said) == (0, ""), progress
+    status, output, progress = features(*words, "--ignore", "0,20 96,20 96,54 0,54")
+    assert (status, output) == (0, ""), progress
 
 
 def test_camera_reconnects_until_interrupted(lobby: Lab, features: Run, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -136,14 +136,14 @@ def test_camera_reconnects_until_interrupted(lobby: Lab, features: Run, monkeypa
     monkeypatch.setattr(stream, "time", SimpleNamespace(monotonic=time.monotonic, sleep=sleep))
     write_video(Path("run.ts"), frames=100, speed=9, seed=3)
     address, store = serve(Path("run.ts").read_bytes(), 2), lobby.folder / "store"
-    status, said, progress = features("watch", address, "--store", store, "--threshold", 0.05)
+    status, output, progress = features("watch", address, "--store", store, "--threshold", 0.05)
     assert status == 130
     assert [line.partition(": ")[2] for line in progress.splitlines()][:2] == [
         "the source was lost; reconnecting",
         "the source is back after 0.001 s",
     ]
     assert "stopped: 7.6 s scored" in progress and progress.count("was lost") == 2
-    alarms = [json.loads(line) for line in said.splitlines()]
+    alarms = [json.loads(line) for line in output.splitlines()]
     assert [(alarm["alarm"], alarm["over"]) for alarm in alarms] == [(1, False), (1, True), (2, False), (2, True)]
     assert alarms[1]["to"] < alarms[2]["from"]
 
@@ -170,11 +170,11 @@ def test_missing_source_is_an_error(lobby: Lab, features: Run) -> None:
 
 
 def test_camera_start_time_is_that_of_its_first_frame(tmp_path: Path) -> None:
-    piece = Chunk(1, 0.0, 10.0, np.empty((0, 1, 1, 3), np.uint8), np.array([3600.0, 3602.0]), (1, 1))
-    began = datetime.fromisoformat(source_start_time("rtsp://camera.local/stream", piece))
+    chunk = Chunk(1, 0.0, 10.0, np.empty((0, 1, 1, 3), np.uint8), np.array([3600.0, 3602.0]), (1, 1))
+    began = datetime.fromisoformat(source_start_time("rtsp://camera.local/stream", chunk))
     assert abs((datetime.now() - began).total_seconds() - 3602) < 60
     (tmp_path / "20261224_085300.mp4").write_bytes(b"")
-    assert source_start_time(str(tmp_path / "20261224_085300.mp4"), piece) == "2026-12-24T08:53:00"
+    assert source_start_time(str(tmp_path / "20261224_085300.mp4"), chunk) == "2026-12-24T08:53:00"
 
 
 def test_the_password_is_in_no_alarm_file_or_hook(lobby: Lab, features: Run, monkeypatch: pytest.MonkeyPatch) -> None:

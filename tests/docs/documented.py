@@ -40,15 +40,15 @@ def fenced(*languages: str) -> Iterator[Example]:
     """Yield the code blocks of all pages that are in one of these languages."""
     for page in PAGES:
         text = page.read_text(encoding="utf-8")
-        for found in FENCE.finditer(text):
-            if found[1] in languages:
-                yield Example(_place(page, text, found.start(2)), found[2])
+        for match in FENCE.finditer(text):
+            if match[1] in languages:
+                yield Example(_place(page, text, match.start(2)), match[2])
 
 
 def commands() -> list[Example]:
     """Return the unique commands from code blocks, inline code, `--help`, and config and example headers."""
-    found = [*_in_fences(), *_in_text(), *_in_help(), *_in_files()]
-    return list({" ".join(example.words): example for example in reversed(found) if example.words}.values())[::-1]
+    examples = [*_in_fences(), *_in_text(), *_in_help(), *_in_files()]
+    return list({" ".join(example.words): example for example in reversed(examples) if example.words}.values())[::-1]
 
 
 def _in_fences() -> Iterator[Example]:
@@ -80,7 +80,7 @@ def _in_files() -> Iterator[Example]:
     for path in [*sorted(PROJECT.glob("config/*.yaml")), *sorted(PROJECT.glob("examples/**/*"))]:
         if path.suffix in (".py", ".yaml") or path.name == "Snakefile":
             text = path.read_text(encoding="utf-8")
-            yield from (Example(_place(path, text, found.start()), found[1]) for found in PROGRAM.finditer(text))
+            yield from (Example(_place(path, text, match.start()), match[1]) for match in PROGRAM.finditer(text))
 
 
 def _place(page: Path, text: str, start: int) -> str:

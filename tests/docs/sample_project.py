@@ -65,7 +65,7 @@ HUB: Mapping[str, tuple[str, dict[str, Any]]] = {
     "google/siglip-base-patch16-224": ("siglip", {}),
     "usyd-community/vitpose-base-simple": ("vitpose", {}),
 }
-FILMS = [("Arrest001_x264", 48, [[5, 10], [31, 40]]), ("Normal_Videos_003_x264", 32, [])]
+UCF_VIDEOS = [("Arrest001_x264", 48, [[5, 10], [31, 40]]), ("Normal_Videos_003_x264", 32, [])]
 TESTED = (1, 2, 3, 4)  # one per fold of the documented cross-validation
 CLIPS = ("Train/Train001", "Train/Train002", *(f"Test/Test00{number}" for number in TESTED))
 UCSD = "UCSD_Anomaly_Dataset.v1p2"
@@ -73,14 +73,14 @@ UCSD = "UCSD_Anomaly_Dataset.v1p2"
 OWN_WEIGHTS = ("rtmdet_nano.onnx", "my_i3d.pt", "mine.pth")
 
 
-def moving(folder: Path, speed: int) -> None:
+def write_moving_square(folder: Path, speed: int) -> None:
     """Write a folder of images with a moving bright square."""
     folder.mkdir(parents=True)
     ground = np.random.default_rng(speed).integers(60, 110, SIZE, np.uint8)
     for number in range(FRAMES):
-        picture = ground.copy()
-        picture[24:52, 5 + speed * number : 27 + speed * number] = 230
-        Image.fromarray(picture).save(folder / f"{number + 1:03d}.tif")
+        image = ground.copy()
+        image[24:52, 5 + speed * number : 27 + speed * number] = 230
+        Image.fromarray(image).save(folder / f"{number + 1:03d}.tif")
 
 
 def make_data(data: Path) -> None:
@@ -92,8 +92,8 @@ def make_data(data: Path) -> None:
     test_lad2000.write_tree(data / "LAD2000/shanghaitech", ["01_0014", "01_002"], ["01_0015"])
     labels = {name: np.arange(4) > 1 for name in ("01_0014", "01_002", "01_0015")}
     weak_layouts.pickled(data / "LAD2000/shanghaitech/GT/frame_label.pickle", labels)
-    told = [{"name": name, "frames": frames, "intervals": runs} for name, frames, runs in FILMS]
-    (data / "UCF-Crime/test_annotation.json").write_text(json.dumps(told))
+    annotation = [{"name": name, "frames": frames, "intervals": runs} for name, frames, runs in UCF_VIDEOS]
+    (data / "UCF-Crime/test_annotation.json").write_text(json.dumps(annotation))
     for name in ("SH_Train_ten_crop_i3d", "SH_ten_crop_i3d"):
         shutil.copytree(data / "ShanghaiTech-I3D/clips", data / name)
         np.save(data / name / "01_001.npy", np.ones((3, 4), np.float32))  # RTFM has one extra clip
@@ -114,7 +114,7 @@ def make_ucsd(data: Path) -> None:
     """Create UCSD Ped1 and Ped2, and precomputed boxes and flow for Ped2."""
     for part in ("UCSDped1", "UCSDped2"):
         for speed, clip in enumerate(CLIPS, 2):
-            moving(data / UCSD / part / clip, speed)
+            write_moving_square(data / UCSD / part / clip, speed)
         for number in TESTED:
             layouts.bmp_masks(data / UCSD / part / f"Test/Test00{number}_gt", [0] * 6 + [1] * 6, PUBLISHED)
     layouts.files(data / UCSD, "vec_boxes_train.npz", "vec_boxes_test.npz")
@@ -218,9 +218,9 @@ def make_files(folder: Path) -> None:
 def make_scores() -> None:
     """Create scores and labels in the formats that `features audit` accepts."""
     rng = np.random.default_rng(0)
-    np.savez("scores.npz", **{name: rng.random(frames) for name, frames, _ in FILMS})
-    weak_layouts.lines(Path("shanghai-test.txt"), *(f"{name} {frames}" for name, frames, _ in FILMS))
-    frames = sum(frames for _, frames, _ in FILMS)
+    np.savez("scores.npz", **{name: rng.random(frames) for name, frames, _ in UCF_VIDEOS})
+    weak_layouts.lines(Path("shanghai-test.txt"), *(f"{name} {frames}" for name, frames, _ in UCF_VIDEOS))
+    frames = sum(frames for _, frames, _ in UCF_VIDEOS)
     np.save("pred.npy", rng.random(frames))
     np.save("gt-sh2.npy", np.arange(frames) < 20)
     rows = [f"Test/Test00{clip},{frame},{rng.random()}" for clip in TESTED for frame in range(FRAMES)]

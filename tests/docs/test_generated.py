@@ -85,9 +85,9 @@ OPTIONS = [f"{group} {name}" for group, names in BUILTIN.items() if not group.en
 @pytest.mark.parametrize("words", [*OPTIONS, *NESTED_CLASSES])
 def test_every_option_has_a_description(words: str) -> None:
     (kind,) = select_classes(words).values()
-    said = field_descriptions(kind)
+    descriptions = field_descriptions(kind)
     how = f"describe it in the docstring of {kind}, on a line of its own: name, two spaces, meaning"
-    assert [option for option in option_fields(kind) if not said[option]] == [], how
+    assert [option for option in option_fields(kind) if not descriptions[option]] == [], how
 
 
 def test_every_recipe_has_its_options_in_a_page() -> None:

@@ -39,7 +39,7 @@ pytestmark = [
     pytest.mark.filterwarnings("ignore:This DataLoader will create"),
 ]
 # Commands that cannot run here: prefix -> reason.
-LEFT_OUT = {
+SKIPPED_COMMANDS = {
     "source ": "it is about the user's own shell",
     "mkdir store && chgrp ": "it needs a group of users",
     "chmod ": "it needs a group of users",
@@ -65,7 +65,7 @@ LEFT_OUT = {
     "python examples/trajectories_from_npz.py ": "it needs archives; tests/datasets make some",
 }
 # Paths and placeholders in the docs -> their replacements here.
-PLACES = {
+REPLACEMENTS = {
     r"(?<![\w./])/(?=(data|my|lab|tmp|scratch)/)": "elsewhere/",
     r"https://example\.org/": "elsewhere/lab/",
     r"(s3|hf)://(bucket|datasets/ann)/": "elsewhere/hub/",
@@ -100,12 +100,12 @@ CONFIGS = {
 }
 
 
-def here(words: list[str]) -> list[str]:
+def localise(words: list[str]) -> list[str]:
     """Replace a command's paths and placeholders with those of the sample project."""
-    for pattern, place in PLACES.items():
+    for pattern, place in REPLACEMENTS.items():
         words = [re.sub(pattern, place, word) for word in words]
-    said = " ".join(words[1:])
-    mine = next((file for pattern, file in CONFIGS.items() if re.match(pattern, said)), "my.yaml")
+    arguments = " ".join(words[1:])
+    mine = next((file for pattern, file in CONFIGS.items() if re.match(pattern, arguments)), "my.yaml")
     if mine != "my.yaml" and not {"--config-file", "--config"} & {*words}:
         words = [*words, "--config-file", mine]
     return [mine if word == "my.yaml" else word for word in words]
@@ -175,35 +175,35 @@ RUN: Mapping[str, Callable[[list[str]], int]] = {
 }
 
 
-def ends(example: Example) -> tuple[int, str]:
+def run_example(example: Example) -> tuple[int, str]:
     """Run a command and return its exit status and output."""
-    words, said = here(example.words), io.StringIO()
-    with contextlib.redirect_stdout(said), contextlib.redirect_stderr(said):
+    words, output = localise(example.words), io.StringIO()
+    with contextlib.redirect_stdout(output), contextlib.redirect_stderr(output):
         try:
             status = RUN[words[0]](words)
         except SystemExit as end:
             status = end.code if isinstance(end.code, int) else int(end.code is not None)
             print(end.code)
-    return status, said.getvalue()
+    return status, output.getvalue()
 
 
 # Commands that exit with 1 when they have findings.
 FINDING = ("features diff ", "features audit ")
 
 
-def fault_of(example: Example) -> str:
+def command_error(example: Example) -> str:
     """Return why a documented command fails, or "" if it works."""
     text = " ".join(example.words)
-    if text.startswith(tuple(LEFT_OUT)):
+    if text.startswith(tuple(SKIPPED_COMMANDS)):
         return ""
     if example.words[0] not in RUN:
-        return "nobody accounts for this line: run it in RUN, or give the reason in LEFT_OUT"
-    status, said = ends(example)
-    return "" if status <= text.startswith(FINDING) else f"it ends with {status}\n{said[-1500:]}"
+        return "unknown program: add it to RUN, or give a reason in SKIPPED_COMMANDS"
+    status, output = run_example(example)
+    return "" if status <= text.startswith(FINDING) else f"it ends with {status}\n{output[-1500:]}"
 
 
 @contextlib.contextmanager
-def kept(folder: Path) -> Iterator[None]:
+def restore_files(folder: Path) -> Iterator[None]:
     """Restore the folder's files and the store's manifests on exit."""
     there, places = set(folder.iterdir()), (folder, folder / "store/roots")
     files = {path: path.read_bytes() for place in places for path in place.iterdir() if path.is_file()}
@@ -231,38 +231,38 @@ def project(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
 
 def keys() -> dict[str, str]:
     """Map the example keys in the docs to keys in this store."""
-    found = {name: features.open("store").named_key(f"{name}/{model}", "scores") for name, model in SCORED.items()}
-    return {r"^(3fa9c1|88b56e)$": str(found["plaza"])[:12], "^77b0e2$": str(found["ucsdped2"])[:12]}
+    score_keys = {name: features.open("store").named_key(f"{name}/{model}", "scores") for name, model in SCORED.items()}
+    return {r"^(3fa9c1|88b56e)$": str(score_keys["plaza"])[:12], "^77b0e2$": str(score_keys["ucsdped2"])[:12]}
 
 
 def test_documented_examples_work(project: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """All examples share one test because the project is slow to build."""
     for pattern, key in keys().items():
-        monkeypatch.setitem(PLACES, pattern, key)
-    tried = [of_commands(project), of_configs(), of_blocks(project)]
-    assert [len(found) > least for found, least in zip(tried, (150, 50, 25), strict=True)] == [True] * 3
-    faults = {example: fault for found in tried for example, fault in found.items() if fault}
-    said = [f"{example.place}: {example.text.strip()}\n{fault}" for example, fault in faults.items()]
-    assert not said, "\n\n".join(said)
-    some_are_enough_for_the_reading_example(project)
+        monkeypatch.setitem(REPLACEMENTS, pattern, key)
+    tried = [check_commands(project), check_configs(), check_blocks(project)]
+    assert [len(match) > least for match, least in zip(tried, (150, 50, 25), strict=True)] == [True] * 3
+    faults = {example: fault for match in tried for example, fault in match.items() if fault}
+    messages = [f"{example.place}: {example.text.strip()}\n{fault}" for example, fault in faults.items()]
+    assert not messages, "\n\n".join(messages)
+    check_reading_example(project)
 
 
-def of_commands(project: Path) -> dict[Example, str]:
+def check_commands(project: Path) -> dict[Example, str]:
     """Return the error of each command."""
-    found = {}
+    errors = {}
     for example in commands():
-        with kept(project):
-            found[example] = fault_of(example)
-    return found
+        with restore_files(project):
+            errors[example] = command_error(example)
+    return errors
 
 
-def some_are_enough_for_the_reading_example(project: Path) -> None:
+def check_reading_example(project: Path) -> None:
     """Check that the reading example works on a store with only the test videos."""
-    with kept(project), contextlib.redirect_stdout(io.StringIO()) as said:
+    with restore_files(project), contextlib.redirect_stdout(io.StringIO()) as output:
         Path("copy").mkdir()
         assert main(["pull", "store", "plaza/test", "--store", "copy"]) == 0
         assert run_python(["python", "examples/read_features.py", "copy"]) == 0
-    assert "plaza/test/1/flow: flow (54, 2, " in said.getvalue()
+    assert "plaza/test/1/flow: flow (54, 2, " in output.getvalue()
 
 
 def test_documented_weights_are_in_the_catalog() -> None:
@@ -275,7 +275,7 @@ def test_documented_weights_are_in_the_catalog() -> None:
 
 
 # Configs that cannot be planned here: substring -> reason.
-CONFIGS_LEFT_OUT = {
+SKIPPED_CONFIGS = {
     "alphapose": "it needs AlphaPose",
     "dataset: listed": "it needs the examples as a package; tests/pipeline/test_extending.py has one",
 }
@@ -306,19 +306,19 @@ FEATURES = {
 def alternatives(example: Example) -> Iterator[Example]:
     """Yield the configs in a code block. A repeated key lists alternatives, one per line."""
     lines = example.text.splitlines()
-    keys = [found[0] if (found := re.match(r"  \w+:", line)) else "" for line in lines]
+    keys = [match[0] if (match := re.match(r"  \w+:", line)) else "" for line in lines]
     repeated = {key for key in keys if key and keys.count(key) > 1}
     for number in [number for number, key in enumerate(keys) if key in repeated] or [-1]:
         kept = [line for at, line in enumerate(lines) if keys[at] not in repeated or at == number]
         yield replace(example, text="\n".join([*["features:"] * lines[0].startswith("  "), *kept]))
 
 
-def whole(part: dict[str, Any]) -> dict[str, Any]:
+def complete_config(part: dict[str, Any]) -> dict[str, Any]:
     """Complete a config fragment from the docs."""
     chosen = part.get("features", {})
     if "tracks" in chosen and "poses" not in chosen:
         chosen = {"poses": "import", **chosen}
-    for kind in [kind for kind, around in IMPORTED.items() if imported(chosen.get(kind)) and "dataset" not in part]:
+    for kind in [kind for kind, around in IMPORTED.items() if is_imported(chosen.get(kind)) and "dataset" not in part]:
         part = {**IMPORTED[kind], **part}
     values = {"dataset": "ucsd", "weights": f"{DATA}/weights", **part}
     name = values["dataset"] if isinstance(values["dataset"], str) else values["dataset"]["name"]
@@ -326,32 +326,32 @@ def whole(part: dict[str, Any]) -> dict[str, Any]:
     return {"root": ROOTS.get(name), **values, "features": {**around, **chosen}}
 
 
-def imported(choice: Any) -> bool:
+def is_imported(choice: Any) -> bool:
     """Return whether a feature is imported from precomputed files."""
     return bool(choice == "import" or (isinstance(choice, dict) and choice.get("backend") == "import"))
 
 
-def of_configs() -> dict[Example, str]:
+def check_configs() -> dict[Example, str]:
     """Return the planning error of each config."""
-    return {each: planned(each) for fence in fenced("yaml") for each in alternatives(fence)}
+    return {each: planning_error(each) for fence in fenced("yaml") for each in alternatives(fence)}
 
 
-def planned(example: Example) -> str:
+def planning_error(example: Example) -> str:
     """Return why a config cannot be planned, or "" if it can."""
-    if any(part in example.text for part in CONFIGS_LEFT_OUT):
+    if any(part in example.text for part in SKIPPED_CONFIGS):
         return ""
-    text = re.sub(next(iter(PLACES)), f"{Path('elsewhere').absolute()}/", example.text)
+    text = re.sub(next(iter(REPLACEMENTS)), f"{Path('elsewhere').absolute()}/", example.text)
     part = yaml.safe_load(text) or {}
     part.get("features", {}).update(re.findall(r"# beside (\w+): (\w+)", text))
     try:
-        open_run(read_config(whole(part)))
+        open_run(read_config(complete_config(part)))
     except FeaturesError as error:
         return str(error)
     return ""
 
 
 # Python blocks that cannot run here: substring -> reason.
-BLOCKS_LEFT_OUT = {
+SKIPPED_BLOCKS = {
     '"farneback": ': "it is a line of a dictionary",
     "search(store, ": "it needs real networks; tests/cli/test_find.py has small ones",
     "scores.snapshots(digest)": "no model has all of these; tests/evaluate/test_scores.py makes such scores",
@@ -359,13 +359,13 @@ BLOCKS_LEFT_OUT = {
 }
 
 
-def of_blocks(project: Path) -> dict[Example, str]:
+def check_blocks(project: Path) -> dict[Example, str]:
     """Return the error of each Python block. The blocks of a page share one namespace."""
-    given, found, scopes = names(), {}, dict[str, dict[str, Any]]()
-    with kept(project):
+    given, errors, scopes = names(), {}, dict[str, dict[str, Any]]()
+    with restore_files(project):
         for example in fenced("python"):
-            found[example] = error_of(example, scopes.setdefault(example.page, {"__name__": "page", **given}))
-    return found
+            errors[example] = block_error(example, scopes.setdefault(example.page, {"__name__": "page", **given}))
+    return errors
 
 
 def names() -> dict[str, Any]:
@@ -382,13 +382,13 @@ def names() -> dict[str, Any]:
     }
 
 
-def error_of(example: Example, scope: dict[str, Any]) -> str:
+def block_error(example: Example, scope: dict[str, Any]) -> str:
     """Return the error that a block raises, or "" if it runs."""
-    if any(part in example.text for part in BLOCKS_LEFT_OUT):
+    if any(part in example.text for part in SKIPPED_BLOCKS):
         return ""
     key = str(features.open("store").key("plaza", "test/1", "flow"))
     text = example.text.replace("<key>", f"store/objects/{key[:2]}/{key}")
-    for pattern, place in PLACES.items():
+    for pattern, place in REPLACEMENTS.items():
         text = re.sub(pattern, place, text)
     try:
         with contextlib.redirect_stdout(io.StringIO()):

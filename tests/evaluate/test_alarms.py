@@ -11,7 +11,7 @@ from features.models.events import AnomalyEvent
 FPS = 10.0
 
 
-def found(scores: np.ndarray, sizes: list[int]) -> list[tuple[AnomalyEvent, bool]]:
+def stream_events(scores: np.ndarray, sizes: list[int]) -> list[tuple[AnomalyEvent, bool]]:
     """Return the events for scores fed in chunks of these sizes, followed by the remainder."""
     alarms, events = AlarmDetector(1.0, FPS), []
     for part in np.split(scores, np.minimum(np.cumsum(sizes), len(scores))):
@@ -29,7 +29,10 @@ def test_alarm_is_reported_at_its_start_and_its_end() -> None:
 
 
 def test_the_end_of_the_source_ends_an_alarm() -> None:
-    assert found(np.full(20, 2.0), [5]) == [(AnomalyEvent(0, 0, 0, 2.0), False), (AnomalyEvent(0, 19, 0, 2.0), True)]
+    assert stream_events(np.full(20, 2.0), [5]) == [
+        (AnomalyEvent(0, 0, 0, 2.0), False),
+        (AnomalyEvent(0, 19, 0, 2.0), True),
+    ]
 
 
 def test_state_is_reset_after_a_stream_break() -> None:
@@ -46,9 +49,9 @@ def test_state_is_reset_after_a_stream_break() -> None:
 @given(st.lists(st.integers(0, 30), max_size=12), st.integers(0, 99))
 def test_result_is_independent_of_chunk_sizes(sizes: list[int], seed: int) -> None:
     scores = np.repeat(np.random.default_rng(seed).choice([0.0, 2.0, 3.0], 40), 6)
-    assert found(scores, sizes) == found(scores, [])
+    assert stream_events(scores, sizes) == stream_events(scores, [])
 
 
 @pytest.mark.parametrize("scores", [np.zeros(0), np.zeros(50), np.full(50, np.nan)])
 def test_low_scores_give_no_alarm(scores: np.ndarray) -> None:
-    assert found(scores, [10]) == []
+    assert stream_events(scores, [10]) == []

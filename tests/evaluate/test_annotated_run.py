@@ -16,7 +16,7 @@ from features.store.store import Store
 from tests.extract.clips.tiny import VIEW
 from tests.support.lab import Lab, computed, planned, write_video
 
-ASKED = {"features": {}, "models": [], "protocols": ["raw"]}
+CONFIG = {"features": {}, "models": [], "protocols": ["raw"]}
 CATEGORIES = {"1": "Fighting", "2": "Fire", "3": NORMAL}
 Annotate = Callable[[Mapping[str, str]], None]
 
@@ -39,17 +39,17 @@ def annotate(monkeypatch: pytest.MonkeyPatch) -> Annotate:
 def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
     """Two abnormal videos and a longer normal one."""
     monkeypatch.chdir(tmp_path)
-    found = Lab(tmp_path)
-    (found.videos / "labels/test").mkdir(parents=True)
+    project = Lab(tmp_path)
+    (project.videos / "labels/test").mkdir(parents=True)
     for name, frames in (("1", 6), ("2", 7), ("3", 12)):
-        write_video(found.videos / "test" / f"{name}.mp4", frames, seed=int(name))
+        write_video(project.videos / "test" / f"{name}.mp4", frames, seed=int(name))
         labels = np.zeros(frames, np.int8)
         labels[2:4] = name != "3"
-        np.save(found.videos / "labels/test" / f"{name}.npy", labels)
-    return found
+        np.save(project.videos / "labels/test" / f"{name}.npy", labels)
+    return project
 
 
-def evaluated(lab: Lab) -> Evaluation:
+def read_evaluation(lab: Lab) -> Evaluation:
     (path,) = (lab.folder / "store/objects").rglob("*.evaluation.*")
     with Store(lab.folder / "store").open("evaluation", path.name.split(".")[0]) as artifact:
         return Evaluation.from_json(artifact.meta["statistics"]["result"])
@@ -57,8 +57,8 @@ def evaluated(lab: Lab) -> Evaluation:
 
 def test_annotated_table_has_oracles_and_abnormal_video_metrics(lab: Lab, annotate: Annotate) -> None:
     annotate(CATEGORIES)
-    lab.run(**ASKED)
-    result = evaluated(lab)
+    lab.run(**CONFIG)
+    result = read_evaluation(lab)
     assert [(row.system, row.role) for row in result.rows] == [
         ("everything abnormal", "baseline"),
         ("frame number", "baseline"),
@@ -78,18 +78,18 @@ def test_annotated_table_has_oracles_and_abnormal_video_metrics(lab: Lab, annota
 
 
 def test_unannotated_table_has_no_oracles_or_classes(lab: Lab) -> None:
-    lab.run(**ASKED)
-    assert [row.system for row in evaluated(lab).rows] == ["everything abnormal", "frame number", "video length"]
+    lab.run(**CONFIG)
+    assert [row.system for row in read_evaluation(lab).rows] == ["everything abnormal", "frame number", "video length"]
     page = (lab.folder / "work/report.html").read_text(encoding="utf-8")
     assert "uses test labels" not in page and "By anomaly class" not in page and "trapezoid" not in page
 
 
 def test_changed_class_triggers_a_new_evaluation(lab: Lab, annotate: Annotate) -> None:
     annotate(CATEGORIES)
-    lab.run(**ASKED)
-    assert planned(lab.plan(**ASKED)) == {}
+    lab.run(**CONFIG)
+    assert planned(lab.plan(**CONFIG)) == {}
     annotate({**CATEGORIES, "2": "Fighting"})
-    assert list(computed(lab.run(**ASKED))) == ["evaluate"]
+    assert list(computed(lab.run(**CONFIG))) == ["evaluate"]
 
 
 def test_cameras_get_their_own_metrics_and_change_the_key(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -101,15 +101,15 @@ def test_cameras_get_their_own_metrics_and_change_the_key(lab: Lab, monkeypatch:
 
         monkeypatch.setattr(Folder, "videos", videos)
 
-    lab.run(**ASKED)
+    lab.run(**CONFIG)
     film("gate", "gate", "gate")  # a single camera adds no information
-    assert planned(lab.plan(**ASKED)) == {}
+    assert planned(lab.plan(**CONFIG)) == {}
     film("gate", "yard", "yard")
-    assert list(computed(lab.run(**ASKED))) == ["evaluate"]
+    assert list(computed(lab.run(**CONFIG))) == ["evaluate"]
     page = (lab.folder / "work/report.html").read_text(encoding="utf-8")
     assert "AUC by camera" in page and "<bdi>yard</bdi></th>" in page
     film("yard", "gate", "yard")
-    assert list(computed(lab.run(**ASKED))) == ["evaluate"]
+    assert list(computed(lab.run(**CONFIG))) == ["evaluate"]
 
 
 def test_model_on_untrained_features_is_flagged(lab: Lab, annotate: Annotate, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -119,7 +119,7 @@ def test_model_on_untrained_features_is_flagged(lab: Lab, annotate: Annotate, mo
     annotate({**CATEGORIES, "4": "Fire", "5": NORMAL})
     models = [{"name": "arnet", "sample_size": 1, "epochs": 1}]
     lab.run(features={"clips": {"backend": "tiny", "weights": "random", **VIEW}}, models=models, protocols=["raw"])
-    assert any("arnet reads clips from a network with random weights" in note for note in evaluated(lab).notes)
+    assert any("arnet reads clips from a network with random weights" in note for note in read_evaluation(lab).notes)
     page = (lab.folder / "work/report.html").read_text(encoding="utf-8")
     assert (
         '<span class="tag warn">untrained clips</span>' in page and "arnet on untrained clips has a micro AUC" in page

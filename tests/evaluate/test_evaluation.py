@@ -13,7 +13,7 @@ from features.evaluate.baselines import BASELINES, available_baselines, baseline
 from features.evaluate.evaluation import Evaluation, System, evaluate
 from features.evaluate.protocols import find_protocols
 from features.store.table import Table
-from tests.evaluate.truths import judged
+from tests.evaluate.truths import evaluate_one
 
 LABELS = {"a": np.array([0, 0, 1, 1]), "b": np.array([0, 1, -1])}
 SCORES = {"a": np.array([0.1, 0.4, 0.35, 0.8]), "b": np.array([0.2, 0.3, 0.9])}
@@ -31,11 +31,11 @@ MORE_SCORES = {**SCORES, "c": np.array([0.6, 0.1])}
 
 
 def test_annotated_videos_have_more_metrics_and_round_trip() -> None:
-    result = judged(MORE_SCORES, MORE_LABELS, PROTOCOLS, classes=ANNOTATED)
+    result = evaluate_one(MORE_SCORES, MORE_LABELS, PROTOCOLS, classes=ANNOTATED)
     row = result.row("model", "raw")
     assert row.metrics["far_normal"].value == 0.5 and set(row.classes) == {"Fighting", "Fire"}
     assert Evaluation.from_json(json.loads(json.dumps(result.to_json(), allow_nan=False))) == result
-    assert "auc_abnormal" not in judged(MORE_SCORES, MORE_LABELS, PROTOCOLS).row("model", "raw").metrics
+    assert "auc_abnormal" not in evaluate_one(MORE_SCORES, MORE_LABELS, PROTOCOLS).row("model", "raw").metrics
 
 
 def test_cameras_with_different_scales_are_evaluated_separately() -> None:
@@ -71,7 +71,7 @@ def test_best_on_test_picks_the_best_snapshot_and_says_so() -> None:
     bad, last = {v: -s for v, s in SCORES.items()}, SCORES
     good = {v: np.maximum(known, 0) for v, known in LABELS.items()}
     snapshots = {v: np.stack([bad[v], good[v], last[v]], axis=1) for v in SCORES}
-    result = judged(SCORES, LABELS, picks, snapshots=snapshots)
+    result = evaluate_one(SCORES, LABELS, picks, snapshots=snapshots)
     best, plain = result.row("model", "best-on-test"), result.row("model", "raw")
     assert best.metrics["micro_auc"].value == 1 and plain.metrics["micro_auc"].value == pytest.approx(7 / 9)
     assert best.notes[0] == (
@@ -82,7 +82,7 @@ def test_best_on_test_picks_the_best_snapshot_and_says_so() -> None:
 
 
 def test_system_without_snapshots_has_no_best_on_test_row() -> None:
-    result = judged(SCORES, LABELS, find_protocols(["raw", "best-on-test"]))
+    result = evaluate_one(SCORES, LABELS, find_protocols(["raw", "best-on-test"]))
     assert [row.protocol for row in result.rows] == ["raw"]
     assert [protocol.name for protocol in result.protocols] == ["raw", "best-on-test"]
 
@@ -90,12 +90,14 @@ def test_system_without_snapshots_has_no_best_on_test_row() -> None:
 def test_mismatched_snapshot_counts_are_rejected() -> None:
     snapshots = {"a": np.zeros((4, 2)), "b": np.zeros((3, 3))}
     with pytest.raises(DatasetError, match="2 to 3 snapshots"):
-        judged(SCORES, LABELS, find_protocols(["best-on-test"]), snapshots=snapshots)
+        evaluate_one(SCORES, LABELS, find_protocols(["best-on-test"]), snapshots=snapshots)
 
 
 def test_list_of_single_class_videos_is_truncated() -> None:
     labels = {**LABELS, **{f"quiet {number}": np.zeros(2, int) for number in range(9)}}
-    (warning,) = judged({v: np.arange(len(row)) * 1.0 for v, row in labels.items()}, labels, PROTOCOLS[:1]).warnings
+    (warning,) = evaluate_one(
+        {v: np.arange(len(row)) * 1.0 for v, row in labels.items()}, labels, PROTOCOLS[:1]
+    ).warnings
     assert warning.endswith("quiet 4 (only normal frames) and 4 more")
 
 
@@ -120,7 +122,7 @@ def test_without_labels_the_table_has_no_rows() -> None:
 
 def test_missing_row_is_a_key_error() -> None:
     with pytest.raises(KeyError, match="'other'"):
-        judged(SCORES, LABELS, PROTOCOLS).row("other", "raw")
+        evaluate_one(SCORES, LABELS, PROTOCOLS).row("other", "raw")
 
 
 def boxes(*frames: list[list[float]]) -> Any:
@@ -148,8 +150,8 @@ FLOW = {"flow": np.array([[[[3.0]], [[4.0]]], [[[np.nan]], [[np.nan]]], [[[0.0]]
     ],
 )
 def test_baseline_scores_including_empty_frames(name: str, artifact: Any, expected: list[float]) -> None:
-    found = baseline_scores(BASELINES[name], {"v": 3}, lambda video, kind: artifact)
-    np.testing.assert_allclose(found["v"], expected)
+    scores = baseline_scores(BASELINES[name], {"v": 3}, lambda video, kind: artifact)
+    np.testing.assert_allclose(scores["v"], expected)
 
 
 def test_an_artifact_of_another_length_is_named() -> None:
@@ -185,10 +187,10 @@ def test_reference_baselines_on_ucsd_ped2(shared: Path) -> None:
     frames = {video: len(values) for video, values in labels.items()}
 
     def reached(baseline: str, protocol: str, metric: str) -> float | None:
-        found = baseline_scores(
+        scores = baseline_scores(
             BASELINES[baseline], frames, lambda video, kind: SimpleNamespace(table=lambda name: tables[video])
         )
-        result = judged(found, labels, find_protocols([protocol]), role="baseline")
+        result = evaluate_one(scores, labels, find_protocols([protocol]), role="baseline")
         return result.row("model", protocol).metrics[metric].value
 
     assert sum(frames.values()) == 1380 and sum(int(values.sum()) for values in labels.values()) == 1105

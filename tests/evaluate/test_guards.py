@@ -7,7 +7,7 @@ from features.errors import DatasetError
 from features.evaluate.metrics import LabelledFrames, auc
 from features.evaluate.protocols import PROTOCOLS, find_protocols
 from features.evaluate.validation import check_scores
-from tests.evaluate.truths import judged
+from tests.evaluate.truths import evaluate_one
 
 RAW = find_protocols(["raw"])
 LABELS = {"Test/Test002": np.array([0, 1, 1]), "Test/Test010": np.array([0, 0, 1, 1])}
@@ -46,27 +46,27 @@ def test_non_finite_scores_are_rejected_and_counted(bad: float) -> None:
 )
 def test_labels_are_1_0_or_unknown_and_one_per_frame(labels: np.ndarray) -> None:
     with pytest.raises(DatasetError, match="labels of video 'Test/Test002'"):
-        judged(SCORES, {**LABELS, "Test/Test002": labels}, RAW)
+        evaluate_one(SCORES, {**LABELS, "Test/Test002": labels}, RAW)
 
 
 def test_inverted_ground_truth_is_suspected() -> None:
     inverted = {video: 1 - values for video, values in LABELS.items()}
-    assert any("inverted" in warning for warning in judged(SCORES, inverted, RAW).warnings)
-    assert not any("inverted" in warning for warning in judged(SCORES, LABELS, RAW).warnings)
+    assert any("inverted" in warning for warning in evaluate_one(SCORES, inverted, RAW).warnings)
+    assert not any("inverted" in warning for warning in evaluate_one(SCORES, LABELS, RAW).warnings)
 
 
 def test_training_on_the_test_videos_is_noted() -> None:
-    assert "trained on them" in judged(SCORES, LABELS, RAW, training="trained on them").rows[0].notes
+    assert "trained on them" in evaluate_one(SCORES, LABELS, RAW, training="trained on them").rows[0].notes
 
 
 def test_videos_of_one_class_are_named() -> None:
-    result = judged({**SCORES, "c": np.zeros(2)}, {**LABELS, "c": np.ones(2, int)}, RAW)
+    result = evaluate_one({**SCORES, "c": np.zeros(2)}, {**LABELS, "c": np.ones(2, int)}, RAW)
     assert any("c (only abnormal frames)" in warning for warning in result.warnings)
     assert result.row("model", "raw").video_auc["c"].value is None
 
 
 def test_micro_and_macro_auc_are_separate_metrics() -> None:
-    metrics = judged(SCORES, LABELS, RAW).row("model", "raw").metrics
+    metrics = evaluate_one(SCORES, LABELS, RAW).row("model", "raw").metrics
     assert metrics["macro_auc"].value == 1.0
     assert metrics["micro_auc"].value == pytest.approx(10 / 12)
 

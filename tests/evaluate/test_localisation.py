@@ -21,10 +21,10 @@ def regions(rows: np.ndarray, boxes_from: int) -> RegionBoxes:
 @pytest.mark.parametrize("frames", [10, 120])
 def test_matches_the_reference_script(alpha: float, beta: float, frames: int) -> None:
     truth, detections = GOLDEN["gt"], GOLDEN["det"]
-    found = rbdc_tbdc(
+    result = rbdc_tbdc(
         regions(truth, 3), truth[:, 1].astype(int), regions(detections, 2), detections[:, 6], frames, alpha, beta
     )
-    assert found == pytest.approx(GOLDEN[f"a{alpha}_b{beta}_n{frames}"], abs=1e-12)
+    assert result == pytest.approx(GOLDEN[f"a{alpha}_b{beta}_n{frames}"], abs=1e-12)
 
 
 def one(video: int, frame: int, *box: float) -> RegionBoxes:
@@ -41,8 +41,8 @@ def one(video: int, frame: int, *box: float) -> RegionBoxes:
     ],
 )
 def test_one_region_and_one_detection(detection: RegionBoxes, expected: tuple[float, float]) -> None:
-    found = rbdc_tbdc(one(0, 3, 0, 0, 9, 9), np.array([0]), detection, np.array([1.0]), frames=5)
-    assert found == pytest.approx(expected)
+    result = rbdc_tbdc(one(0, 3, 0, 0, 9, 9), np.array([0]), detection, np.array([1.0]), frames=5)
+    assert result == pytest.approx(expected)
 
 
 def test_without_detections_nothing_is_found() -> None:
@@ -67,10 +67,10 @@ def test_iou_includes_both_end_pixels() -> None:
 
 
 def test_frame_is_detected_once_40_percent_of_its_mask_is_covered() -> None:
-    drawn, mask = np.arange(10.0).reshape(1, 10), np.zeros((1, 10), bool)
+    rendered, mask = np.arange(10.0).reshape(1, 10), np.zeros((1, 10), bool)
     mask[0, :5] = True  # scores 0..4; two of five pixels are marked from threshold 3 down
-    assert pixel_level_score(drawn, mask) == 3
-    assert pixel_level_score(drawn, ~np.ones((1, 10), bool)) == 9
+    assert pixel_level_score(rendered, mask) == 3
+    assert pixel_level_score(rendered, ~np.ones((1, 10), bool)) == 9
 
 
 def test_pixel_level_roc_requires_the_correct_location() -> None:
@@ -81,11 +81,11 @@ def test_pixel_level_roc_requires_the_correct_location() -> None:
     wrong = score_map(np.array([[10, 10, 15, 15, 2.0]]), 20, 20, -20)
     normal = score_map(np.array([[0, 0, 5, 5, 1.0]]), 20, 20, -20)
     empty = np.zeros((20, 20), bool)
-    for drawn, expected in ((right, 1.0), (wrong, 0.0)):
-        scores = np.array([pixel_level_score(drawn, mask), pixel_level_score(normal, empty)])
+    for rendered, expected in ((right, 1.0), (wrong, 0.0)):
+        scores = np.array([pixel_level_score(rendered, mask), pixel_level_score(normal, empty)])
         assert auc(LabelledFrames(np.array([1, 0]), scores)).value == expected
 
 
 def test_a_score_map_holds_the_highest_score_and_rounds_corners_up() -> None:
-    drawn = score_map(np.array([[0.2, 0, 3, 2, 1.0], [2, 1, 9, 9, 5.0]]), 3, 4, -20)
-    assert drawn.tolist() == [[-20, 1, 1, -20], [-20, 1, 5, 5], [-20, -20, 5, 5]]
+    rendered = score_map(np.array([[0.2, 0, 3, 2, 1.0], [2, 1, 9, 9, 5.0]]), 3, 4, -20)
+    assert rendered.tolist() == [[-20, 1, 1, -20], [-20, 1, 5, 5], [-20, -20, 5, 5]]

@@ -106,24 +106,24 @@ CLASSES = {"fight 1": "Fighting", "fight 2": "Fighting", "fire": "Fire", "quiet"
 
 
 def test_abnormal_video_metrics_exclude_normal_videos() -> None:
-    found = video_metrics(VIDEOS, {"fight 1", "fight 2", "fire"})
+    metrics = video_metrics(VIDEOS, {"fight 1", "fight 2", "fire"})
     # Abnormal 0.7, 0.1, 0.9 against normal 0.6, 0.2, 0.95: 4 of 9 pairs are right.
-    assert found["auc_abnormal"].value == pytest.approx(4 / 9)
-    assert found["far_normal"].value == 1 / 2
-    assert found["far"].value == 3 / 5
+    assert metrics["auc_abnormal"].value == pytest.approx(4 / 9)
+    assert metrics["far_normal"].value == 1 / 2
+    assert metrics["far"].value == 3 / 5
 
 
 def test_false_alarm_rate_needs_scores_between_0_and_1() -> None:
-    found = video_metrics({**VIDEOS, "fire": frames([1, 0], [9, 0.95])}, {"fight 1", "fight 2", "fire"})
-    assert found["far_normal"] == found["far"] == MetricValue(None, "scores range over 0..9, outside 0..1")
+    metrics = video_metrics({**VIDEOS, "fire": frames([1, 0], [9, 0.95])}, {"fight 1", "fight 2", "fire"})
+    assert metrics["far_normal"] == metrics["far"] == MetricValue(None, "scores range over 0..9, outside 0..1")
 
 
 def test_classes_are_evaluated_alone_and_with_normal_videos() -> None:
-    found = class_aucs(VIDEOS, CLASSES, "normal")
-    assert list(found) == ["Fighting", "Fire"] and found["Fighting"].videos == 2
+    by_class = class_aucs(VIDEOS, CLASSES, "normal")
+    assert list(by_class) == ["Fighting", "Fire"] and by_class["Fighting"].videos == 2
     # 0.7, 0.1 against 0.6, 0.2; then against 0.0, 0.5 as well.
-    assert (found["Fighting"].alone.value, found["Fighting"].with_normal.value) == (2 / 4, 5 / 8)
-    assert (found["Fire"].alone.value, found["Fire"].with_normal.value) == (0, pytest.approx(2 / 3))
+    assert (by_class["Fighting"].alone.value, by_class["Fighting"].with_normal.value) == (2 / 4, 5 / 8)
+    assert (by_class["Fire"].alone.value, by_class["Fire"].with_normal.value) == (0, pytest.approx(2 / 3))
 
 
 def test_single_anomaly_class_has_no_class_metrics() -> None:
@@ -147,15 +147,15 @@ def test_macro_auc_of_no_usable_video_is_undefined() -> None:
 
 def test_no_metric_is_ever_nan() -> None:
     one_class = {"a": frames([0, 0], [1, 2])}
-    found = all_metrics(one_class, {"a": auc(one_class["a"])})
-    assert all(figure.value is None and figure.reason for figure in found.values())
+    metrics = all_metrics(one_class, {"a": auc(one_class["a"])})
+    assert all(figure.value is None and figure.reason for figure in metrics.values())
 
 
 def test_perfect_scores_are_perfect() -> None:
     videos = {"a": frames([0, 1], [0, 1])}
-    found = {name: figure.value for name, figure in all_metrics(videos, {"a": auc(videos["a"])}).items()}
-    assert found["micro_auc"] == found["macro_auc"] == found["ap"] == found["f1"] == 1
-    assert found["eer"] == found["eer_nearest_fpr"] == found["eer_nearest_fnr"] == 0
+    metrics = {name: figure.value for name, figure in all_metrics(videos, {"a": auc(videos["a"])}).items()}
+    assert metrics["micro_auc"] == metrics["macro_auc"] == metrics["ap"] == metrics["f1"] == 1
+    assert metrics["eer"] == metrics["eer_nearest_fpr"] == metrics["eer_nearest_fnr"] == 0
 
 
 @given(st.lists(st.tuples(st.integers(0, 1), st.integers(-5, 5)), min_size=2, max_size=60))

@@ -51,5 +51,5 @@ def test_label_precedes_the_event_description(amount, reason, told):
 
 
 def test_event_without_a_label_keeps_its_description():
-    found = DescribedEvent(AnomalyEvent(0, 9, 5, 1.0), "too fast", amount="too fast: 3.1 times")
-    assert found.called("") == found
+    event = DescribedEvent(AnomalyEvent(0, 9, 5, 1.0), "too fast", amount="too fast: 3.1 times")
+    assert event.called("") == event

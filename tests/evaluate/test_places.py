@@ -22,7 +22,7 @@ from features.evaluate.localisation import (
 from features.evaluate.metrics import LabelledFrames, MetricValue, rates_above
 from features.evaluate.protocols import find_protocols
 from features.evaluate.scores import AlarmThreshold
-from tests.evaluate.truths import judged
+from tests.evaluate.truths import evaluate_one
 
 EMPTY, CORNER = np.zeros((24, 32), bool), np.zeros((24, 32), bool)
 CORNER[2:8, 3:9] = True
@@ -36,7 +36,7 @@ def objects(*rows: tuple[float, ...]) -> np.ndarray:
     return np.array(rows, float).reshape(-1, 6)
 
 
-def figures(videos: dict[str, MaskedVideo], *found: np.ndarray) -> list[Mapping[str, MetricValue]]:
+def metrics_of(videos: dict[str, MaskedVideo], *found: np.ndarray) -> list[Mapping[str, MetricValue]]:
     """Return the metrics of systems that detect these objects in every video."""
     systems = [System(str(n), "model", {}, objects=lambda name, rows=rows: rows) for n, rows in enumerate(found)]
     return [place.metrics for place in localisation_metrics(videos, systems)]
@@ -63,14 +63,14 @@ HIT, MISS, ALARM = (1, 3, 2, 8, 7, 5.0), (1, 20, 12, 26, 18, 5.0), (0, 20, 12, 2
     ],
 )
 def test_one_anomaly_in_two_frames(rows: list[tuple[float, ...]], rbdc: float, pixel_auc: float) -> None:
-    (found,) = figures({"v": video(EMPTY, CORNER)}, objects(*rows))
-    assert (found["rbdc"].value, found["pixel_auc"].value) == pytest.approx((rbdc, pixel_auc))
+    (metrics,) = metrics_of({"v": video(EMPTY, CORNER)}, objects(*rows))
+    assert (metrics["rbdc"].value, metrics["pixel_auc"].value) == pytest.approx((rbdc, pixel_auc))
 
 
 def test_frames_of_another_size_than_their_masks_are_scaled() -> None:
     half = objects((1, 1.5, 1, 4, 3.5, 5.0))
-    (found,) = figures({"v": video(EMPTY, CORNER, size=(12, 16))}, half)
-    assert found["rbdc"].value == 1 and found["pixel_auc"].value == 1
+    (metrics,) = metrics_of({"v": video(EMPTY, CORNER, size=(12, 16))}, half)
+    assert metrics["rbdc"].value == 1 and metrics["pixel_auc"].value == 1
 
 
 def test_masks_are_read_once_for_all_systems() -> None:
@@ -80,8 +80,8 @@ def test_masks_are_read_once_for_all_systems() -> None:
         read.append(1)
         return iter([EMPTY, CORNER])
 
-    found = figures({"v": MaskedVideo(masks, 24, 32)}, objects(HIT), objects(MISS))
-    assert [each["rbdc"].value for each in found] == [1, 0] and len(read) == 1
+    metrics = metrics_of({"v": MaskedVideo(masks, 24, 32)}, objects(HIT), objects(MISS))
+    assert [each["rbdc"].value for each in metrics] == [1, 0] and len(read) == 1
 
 
 def test_baselines_get_localisation_metrics_only_alongside_a_model() -> None:
@@ -97,9 +97,9 @@ def test_baselines_get_localisation_metrics_only_alongside_a_model() -> None:
 
 
 def test_metrics_without_regions_give_a_reason() -> None:
-    (found,) = figures({"v": video(EMPTY)}, objects(HIT))
-    assert found["rbdc"] == MetricValue(None, "no abnormal region")
-    assert found["pixel_auc"].reason == "only normal frames"
+    (metrics,) = metrics_of({"v": video(EMPTY)}, objects(HIT))
+    assert metrics["rbdc"] == MetricValue(None, "no abnormal region")
+    assert metrics["pixel_auc"].reason == "only normal frames"
 
 
 def test_objects_without_a_box_or_score_are_dropped() -> None:
@@ -122,8 +122,8 @@ def test_masks_that_end_too_early_are_named() -> None:
 )
 def test_alarms_are_the_frames_above_a_threshold(threshold: float, false_alarms: float, detections: float) -> None:
     labels, scores = {"v": np.array([0, 0, 1, 1, -1])}, {"v": np.array([0.0, 0.4, 0.4, 0.8, 9.0])}
-    found = evaluate_threshold("model", AlarmThreshold(0.99, threshold), scores, labels)
-    assert (found.false_alarms.value, found.detections.value) == (false_alarms, detections)
+    result = evaluate_threshold("model", AlarmThreshold(0.99, threshold), scores, labels)
+    assert (result.false_alarms.value, result.detections.value) == (false_alarms, detections)
 
 
 def test_rates_of_a_missing_class_give_a_reason() -> None:
@@ -133,7 +133,7 @@ def test_rates_of_a_missing_class_give_a_reason() -> None:
 
 def test_alarm_and_localisation_results_round_trip_through_json() -> None:
     labels, scores = {"v": np.array([0, 1])}, {"v": np.array([0.1, 0.9])}
-    result = judged(scores, labels, find_protocols(["raw"]), threshold=AlarmThreshold(0.99, 0.5))
+    result = evaluate_one(scores, labels, find_protocols(["raw"]), threshold=AlarmThreshold(0.99, 0.5))
     place = LocalisationResult(
         "model", "model", {"rbdc": MetricValue(0.5), "pixel_eer": MetricValue(None, "only normal frames")}
     )
@@ -159,14 +159,14 @@ def test_cell_metrics_of_a_model_with_score_maps() -> None:
     net = System("net", "model", {}, maps=lambda name: maps)
     box = System("box", "baseline", {}, objects=lambda name: objects((1, 8, 4, 24, 16, 2.0)))
     videos = {name: video(EMPTY, square) for name in "ab"}
-    found = {place.system: place.metrics for place in localisation_metrics(videos, [net, box])}
-    assert {name: found["net"][name].value for name in ("pixel_auc", "cell_ap", "cell_f1", "attention")} == {
+    metrics = {place.system: place.metrics for place in localisation_metrics(videos, [net, box])}
+    assert {name: metrics["net"][name].value for name in ("pixel_auc", "cell_ap", "cell_f1", "attention")} == {
         "pixel_auc": 1,
         "cell_ap": 1,
         "cell_f1": 1,
         "attention": pytest.approx(1),
     }
-    assert found["net"]["rbdc"].reason == "no predicted regions"
-    assert found["box"]["cell_ap"].value == 1 and found["box"]["rbdc"].value == 1
-    none = found["everything abnormal"]
+    assert metrics["net"]["rbdc"].reason == "no predicted regions"
+    assert metrics["box"]["cell_ap"].value == 1 and metrics["box"]["rbdc"].value == 1
+    none = metrics["everything abnormal"]
     assert none["attention"].value == pytest.approx(square.mean()) and 0 < none["cell_ap"].value < 0.5

@@ -14,7 +14,7 @@ from features.evaluate.baselines import BASELINES, available_baselines, baseline
 from features.evaluate.protocols import find_protocols
 from features.extract.poses.table import COLUMNS, people_to_rows
 from features.store.table import Table
-from tests.evaluate.truths import judged
+from tests.evaluate.truths import evaluate_one
 
 SPEED, PERSONS = BASELINES["speed of the body's centre"], BASELINES["number of persons"]
 JOINTS = BASELINES["largest joint speed in body heights"]
@@ -75,13 +75,13 @@ def test_the_speed_of_a_bodys_centre(seen: list[tuple[int, int, np.ndarray]], sp
 def test_joint_speed_is_in_body_heights() -> None:
     """One of two joints 20 px apart moves 4 px: 2 px on average, or 0.1 heights. Lost tracks do not count."""
     standing, waving = person((10, 10), (10, 30)), person((10, 10), (14, 30))
-    found = walk((0, 1, standing), (0, 2, HERE), (1, 1, waving), (3, 2, FAR))
-    assert JOINTS.compute(artifacts(found, 4), 4).tolist() == pytest.approx([0.1, 0.1, 0, 0])
+    people = walk((0, 1, standing), (0, 2, HERE), (1, 1, waving), (3, 2, FAR))
+    assert JOINTS.compute(artifacts(people, 4), 4).tolist() == pytest.approx([0.1, 0.1, 0, 0])
 
 
 def test_persons_without_any_joint_are_not_counted() -> None:
-    found = walk((0, 1, HERE), (0, 2, person()), (2, -1, FAR), (2, 5, HERE))
-    assert PERSONS.compute(artifacts(found, 4), 4).tolist() == [1, 0, 2, 0]
+    people = walk((0, 1, HERE), (0, 2, person()), (2, -1, FAR), (2, 5, HERE))
+    assert PERSONS.compute(artifacts(people, 4), 4).tolist() == [1, 0, 2, 0]
 
 
 @pytest.mark.parametrize("baseline", [SPEED, JOINTS, PERSONS], ids=lambda baseline: baseline.name)
@@ -103,8 +103,8 @@ def test_baselines_are_available_if_all_their_features_are(kinds: list[str], the
 
 @pytest.mark.parametrize("short", ["poses", "tracks"])
 def test_an_artifact_of_another_length_is_named(short: str) -> None:
-    found, other = artifacts(walk((0, 1, HERE)), 4), artifacts(walk((0, 1, HERE)), 3)
-    read = SimpleNamespace(of=lambda video, kind: (other if kind == short else found)[kind])
+    full, other = artifacts(walk((0, 1, HERE)), 4), artifacts(walk((0, 1, HERE)), 3)
+    read = SimpleNamespace(of=lambda video, kind: (other if kind == short else full)[kind])
     with pytest.raises(DatasetError, match=f"video 'v' has 4 frames, but {short} for 3; recompute its {short}"):
         baseline_scores(SPEED, {"v": 4}, read.of)
 
@@ -121,8 +121,8 @@ def test_reference_baselines_on_shanghaitech_skeletons(shared: Path) -> None:
     frames = {video: len(values) for video, values in labels.items()}
     for (baseline, protocol), expected in figures.items():
         scores = baseline_scores(baseline, frames, lambda video, kind: stored[video][kind])
-        found = judged(scores, labels, find_protocols([protocol]), role="baseline")
-        assert found.row("model", protocol).metrics["micro_auc"].value == pytest.approx(expected, abs=1e-3)
+        result = evaluate_one(scores, labels, find_protocols([protocol]), role="baseline")
+        assert result.row("model", protocol).metrics["micro_auc"].value == pytest.approx(expected, abs=1e-3)
 
 
 def skeletons(folder: Path) -> tuple[Mapping[str, dict[str, Any]], dict[str, np.ndarray]]:
@@ -137,6 +137,6 @@ def skeletons(folder: Path) -> tuple[Mapping[str, dict[str, Any]], dict[str, np.
             rows = (arrays["video"] == clip) & there.any(axis=1)
             name = f"{camera}_{clip:04d}"
             labels[name] = np.load(folder / "test_frame_mask" / f"{name}.npy")
-            found = make_people(arrays["frame"][rows], arrays["person"][rows], bodies[rows])
-            stored[name] = artifacts(found, len(labels[name]))
+            people = make_people(arrays["frame"][rows], arrays["person"][rows], bodies[rows])
+            stored[name] = artifacts(people, len(labels[name]))
     return stored, labels

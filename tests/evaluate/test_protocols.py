@@ -7,7 +7,7 @@ import pytest
 
 from features.errors import ConfigError
 from features.evaluate.protocols import PROTOCOLS, find_protocols, hf2vad_median, minmax_normalise, moving_mean
-from tests.evaluate.truths import judged
+from tests.evaluate.truths import evaluate_one
 
 GOLDEN = Path(__file__).parents[1] / "golden/lbrspr/boxes.npz"
 
@@ -15,9 +15,9 @@ GOLDEN = Path(__file__).parents[1] / "golden/lbrspr/boxes.npz"
 def test_published_moving_mean_matches_the_reference() -> None:
     golden = np.load(GOLDEN)
     cut = {"a": golden["ma_in"][:7], "b": golden["ma_in"][7:8], "c": golden["ma_in"][8:]}
-    found = PROTOCOLS["lbrspr-published"].apply(cut)
-    assert {video: len(values) for video, values in found.items()} == {"a": 7, "b": 1, "c": 32}
-    np.testing.assert_allclose(np.concatenate(list(found.values())), golden["ma_w10"], atol=1e-12)
+    result = PROTOCOLS["lbrspr-published"].apply(cut)
+    assert {video: len(values) for video, values in result.items()} == {"a": 7, "b": 1, "c": 32}
+    np.testing.assert_allclose(np.concatenate(list(result.values())), golden["ma_w10"], atol=1e-12)
 
 
 def test_inside_a_long_video_both_means_agree() -> None:
@@ -41,7 +41,7 @@ def test_hf2vad_removes_a_single_spike_and_skips_four_frames() -> None:
     assert hf2vad_median(values)[20] == 0
     labels = {"a": np.array([1] * 4 + [0, 1] * 10)}
     scores = {"a": np.array([-9.0] * 4 + [0, 1] * 10)}
-    assert judged(scores, labels, find_protocols(["hf2vad"])).row("model", "hf2vad").metrics["micro_auc"].value
+    assert evaluate_one(scores, labels, find_protocols(["hf2vad"])).row("model", "hf2vad").metrics["micro_auc"].value
 
 
 def test_every_protocol_has_a_one_line_description() -> None:

@@ -10,7 +10,7 @@ from features.evaluate.metrics import LabelledFrames, auc, average_precision, po
 from features.evaluate.oracles import ORACLES
 from features.evaluate.protocols import find_protocols
 from tests.evaluate.truths import (
-    judged,
+    evaluate_one,
     shanghaitech,
     shanghaitech_clips,
     shanghaitech_whole_clips,
@@ -72,16 +72,16 @@ def test_abnormal_videos_only(truth: Callable[[], Labels], name: str, value: flo
 
 def test_a_perfect_video_label_with_short_videos_first() -> None:
     labels = ucf_crime()
-    found = {video: LabelledFrames(row, np.full(len(row), row.any() / len(row))) for video, row in labels.items()}
-    assert auc(pool_frames(found)).value == pytest.approx(0.8425, abs=5.1e-5)
+    videos = {video: LabelledFrames(row, np.full(len(row), row.any() / len(row))) for video, row in labels.items()}
+    assert auc(pool_frames(videos)).value == pytest.approx(0.8425, abs=5.1e-5)
 
 
 def test_minus_the_whole_length_on_the_frames_of_whole_clips() -> None:
     whole, clips = shanghaitech(), shanghaitech_whole_clips()
-    found = {video: LabelledFrames(row, np.full(len(row), -float(len(whole[video])))) for video, row in clips.items()}
-    abnormal = {video: frames for video, frames in found.items() if frames.labels.any()}
-    assert auc(pool_frames(found)).value == pytest.approx(0.9223, abs=5.1e-5)
-    assert average_precision(pool_frames(found)).value == pytest.approx(0.3675, abs=5.1e-5)
+    videos = {video: LabelledFrames(row, np.full(len(row), -float(len(whole[video])))) for video, row in clips.items()}
+    abnormal = {video: frames for video, frames in videos.items() if frames.labels.any()}
+    assert auc(pool_frames(videos)).value == pytest.approx(0.9223, abs=5.1e-5)
+    assert average_precision(pool_frames(videos)).value == pytest.approx(0.3675, abs=5.1e-5)
     assert auc(pool_frames(abnormal)).value == pytest.approx(0.618, abs=5.1e-4)
 
 
@@ -98,7 +98,7 @@ def counts(labels: Labels) -> tuple[int, int]:
 def test_ucf_crime_table_has_class_metrics() -> None:
     labels, classes = ucf_crime(), ucf_classes()
     label = {video: ORACLES[LABEL].compute(row) for video, row in labels.items()}
-    row = judged(label, labels, find_protocols(["raw"]), name=LABEL, role="oracle", classes=classes).rows[0]
+    row = evaluate_one(label, labels, find_protocols(["raw"]), name=LABEL, role="oracle", classes=classes).rows[0]
     assert len(row.classes) == 13 and row.classes["Shooting"].videos == 23
-    assert all(found.alone.value == 0.5 for found in row.classes.values())
+    assert all(item.alone.value == 0.5 for item in row.classes.values())
     assert row.metrics["far_normal"].value == 0 and row.metrics["auc_abnormal"].value == 0.5

@@ -81,11 +81,11 @@ def test_person_objects_have_track_ids(tmp_path: Path) -> None:
         writer.close()
         out.note(threshold={"quantile": 0.99, "value": 1.5})
     with store.open("scores", KEY) as artifact:
-        found = Scores(artifact)
-        assert found.identified and found.objects_in_all == 2
-        assert found.ids("walkers").tolist() == [7, 9] and found.ids("nobody").shape == (0,)
-        assert found.object_scores().tolist() == [1, 2]
-        assert found.threshold == AlarmThreshold(0.99, 1.5)
+        result = Scores(artifact)
+        assert result.identified and result.objects_in_all == 2
+        assert result.ids("walkers").tolist() == [7, 9] and result.ids("nobody").shape == (0,)
+        assert result.object_scores().tolist() == [1, 2]
+        assert result.threshold == AlarmThreshold(0.99, 1.5)
 
 
 def test_measures_refer_to_normal_videos_of_the_same_camera(tmp_path: Path) -> None:
@@ -99,10 +99,10 @@ def test_measures_refer_to_normal_videos_of_the_same_camera(tmp_path: Path) -> N
         out.note(threshold={"quantile": 0.99, "value": 8.0, "per_hour": 1.0, "hours": 0.5, "estimated": True})
         out.note(of_videos={"stranger": ["another camera"]}, strangers=["stranger"])
     with store.open("scores", KEY) as artifact:
-        found = Scores(artifact)
-        measures = [found.measures(source) for source in ("known", "stranger")]
+        result = Scores(artifact)
+        measures = [result.measures(source) for source in ("known", "stranger")]
         assert [each and (each.times.tolist(), each.normal) for each in measures] == [([3.0], 1800.0), ([3.0], 0.0)]
-        assert found.remarks_of("stranger") == ("another camera",) and found.remarks_of("known") == ()
+        assert result.remarks_of("stranger") == ("another camera",) and result.remarks_of("known") == ()
 
 
 def test_untracked_objects_have_no_ids(scores: Scores) -> None:
@@ -119,9 +119,9 @@ def test_snapshots_are_read_by_video(tmp_path: Path) -> None:
         writer.video("two", np.array([2.0, 3.0]), snapshots=np.array([[4.0, 2.0], [5.0, 3.0]]))
         writer.close()
     with store.open("scores", KEY) as artifact:
-        found = Scores(artifact)
-        assert found.snapshots("two").tolist() == [[4, 2], [5, 3]]
-        assert list(found.snapshots_by_video({"Test/1": "two", "Test/2": "unknown"})) == ["Test/1"]
+        result = Scores(artifact)
+        assert result.snapshots("two").tolist() == [[4, 2], [5, 3]]
+        assert list(result.snapshots_by_video({"Test/1": "two", "Test/2": "unknown"})) == ["Test/1"]
 
 
 def test_scores_without_snapshots_say_so(scores: Scores) -> None:
@@ -137,7 +137,7 @@ def test_only_annotated_evaluations_have_oracles() -> None:
 
 
 def test_persons_take_their_scores_by_frame_and_id() -> None:
-    found = make_people(np.array([0, 0, 1, 2]), np.array([7, 9, 7, -1]), np.zeros((4, 17, 3)))
+    people = make_people(np.array([0, 0, 1, 2]), np.array([7, 9, 7, -1]), np.zeros((4, 17, 3)))
     objects = np.array([[1, 0, 0, 1, 1, 5.0], [0, 0, 0, 1, 1, 3.0], [0, 0, 0, 1, 1, 4.0], [9, 0, 0, 1, 1, 8.0]])
-    scored = person_scores(found, objects, np.array([7, 7, 7, 7]))
+    scored = person_scores(people, objects, np.array([7, 7, 7, 7]))
     np.testing.assert_array_equal(scored, [4.0, np.nan, 5.0, np.nan])

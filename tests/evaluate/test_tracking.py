@@ -24,8 +24,8 @@ def trajectories(*frames: dict[int, object]) -> Trajectories:
 
 def test_perfect_tracker_with_different_ids():
     truth = trajectories(*[{1: "a", 2: "b"}] * 5)
-    found = trajectories(*[{7: "b", 4: "a"}] * 5)
-    counted = count_tracking_errors(truth, found)
+    predicted = trajectories(*[{7: "b", 4: "a"}] * 5)
+    counted = count_tracking_errors(truth, predicted)
     assert counted == TrackingCounts(truth=10, found=10, identified=10)
     assert (counted.mota.value, counted.idf1.value) == (1.0, 1.0)
 
@@ -59,8 +59,8 @@ def test_id_change_is_one_switch():
 
 def test_id_swap_is_two_switches():
     truth = trajectories(*[{1: "a", 2: "b"}] * 4)
-    found = trajectories(*[{1: "a", 2: "b"}] * 2, *[{2: "a", 1: "b"}] * 2)
-    assert count_tracking_errors(truth, found) == TrackingCounts(truth=8, found=8, switches=2, identified=4)
+    predicted = trajectories(*[{1: "a", 2: "b"}] * 2, *[{2: "a", 1: "b"}] * 2)
+    assert count_tracking_errors(truth, predicted) == TrackingCounts(truth=8, found=8, switches=2, identified=4)
 
 
 def test_only_a_new_id_after_a_gap_is_a_switch():
@@ -73,14 +73,16 @@ def test_only_a_new_id_after_a_gap_is_a_switch():
 def test_match_persists_while_it_overlaps_despite_a_better_candidate():
     """Bernardin & Stiefelhagen, section 2.1.3: at x = 3 the first still overlaps by 7 / 13, at x = 4 by 6 / 14."""
     truth = trajectories({1: "a"}, {1: "a"}, {1: "a"})
-    found = trajectories({1: 0}, {1: 3, 2: 0}, {1: 4, 2: 0})
-    assert count_tracking_errors(truth, found) == TrackingCounts(truth=3, found=5, false=2, switches=1, identified=2)
+    predicted = trajectories({1: 0}, {1: 3, 2: 0}, {1: 4, 2: 0})
+    assert count_tracking_errors(truth, predicted) == TrackingCounts(
+        truth=3, found=5, false=2, switches=1, identified=2
+    )
 
 
 def test_matching_maximises_the_number_of_pairs_first():
     """Greedily taking the best pair would leave one box on each side unmatched."""
-    truth, found = trajectories({1: 0, 2: 3}), trajectories({1: 0.5, 2: -2.5})
-    assert count_tracking_errors(truth, found).missed == 0
+    truth, predicted = trajectories({1: 0, 2: 3}), trajectories({1: 0.5, 2: -2.5})
+    assert count_tracking_errors(truth, predicted).missed == 0
 
 
 @pytest.mark.parametrize(("shift", "missed"), [(3.0, 0), (3.4, 1)])
@@ -96,8 +98,8 @@ def test_rows_without_an_id_count_as_missed():
 def test_identity_is_chosen_over_the_whole_video():
     """The longest match wins: person 1 is ID 5 for six frames, so the four frames of ID 4 do not count."""
     truth = trajectories(*[{1: "a"}] * 10)
-    found = trajectories(*[{4: "a"}] * 4, *[{5: "a"}] * 6)
-    assert count_tracking_errors(truth, found).identified == 6
+    predicted = trajectories(*[{4: "a"}] * 4, *[{5: "a"}] * 6)
+    assert count_tracking_errors(truth, predicted).identified == 6
 
 
 def test_counts_are_additive():

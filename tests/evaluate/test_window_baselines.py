@@ -24,8 +24,8 @@ def scores(baseline: baselines.Baseline, motion: np.ndarray) -> np.ndarray:
 
 
 def test_window_score_is_the_mean_speed() -> None:
-    found = scores(SPEED, passing((NEAR, 0.5), (FAR, 0.25), (FAR, 0)))
-    np.testing.assert_allclose(found, [0.5, 0.25, 0], atol=1e-6)
+    result = scores(SPEED, passing((NEAR, 0.5), (FAR, 0.25), (FAR, 0)))
+    np.testing.assert_allclose(result, [0.5, 0.25, 0], atol=1e-6)
 
 
 def test_location_normalisation_boosts_distant_motion() -> None:

@@ -17,7 +17,7 @@ OBJECTS = np.array([[frame, 0, 0, 9, 9, 9.0] for frame in range(10, 21)])
 TIMES = np.where(OBJECTS[:, 0] == 15, 5.0, 3.0)
 
 
-def told(score: float, reasons: tuple[float, float], times: np.ndarray, normal: float) -> str:
+def description(score: float, reasons: tuple[float, float], times: np.ndarray, normal: float) -> str:
     given = np.tile(reasons, (len(OBJECTS), 1))
     return describe_event(
         AnomalyEvent(10, 20, 15, score), OBJECTS, given, REASONS, FPS, SpeedMeasures(times, normal)
@@ -38,11 +38,11 @@ def test_examples_in_docstrings() -> None:
     ids=["rare", "without normal videos", "common"],
 )
 def test_event_reports_the_mean_speed_around_its_peak(score: float, normal: float, expected: str) -> None:
-    assert told(score, (9.0, 0.0), TIMES, normal) == expected
+    assert description(score, (9.0, 0.0), TIMES, normal) == expected
 
 
 def test_event_without_a_measurement_gives_only_its_reason() -> None:
-    assert told(9.0, (0.0, 9.0), np.full(len(OBJECTS), np.nan), 0) == "unusual posture"
+    assert description(9.0, (0.0, 9.0), np.full(len(OBJECTS), np.nan), 0) == "unusual posture"
 
 
 def test_estimated_threshold_states_the_amount_of_footage() -> None:

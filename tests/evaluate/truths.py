@@ -19,7 +19,7 @@ from features.video.windows import clip_count
 GOLDEN = Path(__file__).parents[1] / "golden/ground_truth"
 
 
-def judged(
+def evaluate_one(
     scores: dict[str, np.ndarray],
     labels: dict[str, np.ndarray],
     protocols: Sequence[Protocol],

@@ -7,7 +7,7 @@ import pytest
 from features import registry
 from features.extract.clips import recipe
 from features.forensics import match_files, match_recipes
-from tests.forensics.small import FRAMES, known_presets, write_film, write_weights
+from tests.forensics.small import FRAMES, known_presets, write_frames, write_weights
 from tests.support.commands import Run, commands
 
 
@@ -26,7 +26,7 @@ def videos(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A folder of three videos."""
     folder = tmp_path_factory.mktemp("videos")
     for seed, (name, frames) in enumerate(FRAMES.items()):
-        write_film(folder / name, seed, frames)
+        write_frames(folder / name, seed, frames)
     return folder
 
 

@@ -15,7 +15,9 @@ from features.forensics.audit_files import (
 from tests.support.commands import Run
 
 
-def judged(scores: Path, truth: Path, listed: Path | None = None, first: int | None = None, column: str = "") -> Audit:
+def run_audit(
+    scores: Path, truth: Path, listed: Path | None = None, first: int | None = None, column: str = ""
+) -> Audit:
     videos = read_listed_videos(listed) if listed else []
     values = read_values(scores, column=column)
     known = ground_truth_from_file(truth, values, videos)
@@ -23,16 +25,16 @@ def judged(scores: Path, truth: Path, listed: Path | None = None, first: int | N
 
 
 def auc(*words: Path, **options: object) -> float:
-    value = judged(*words, **options).figure("scores", "micro_auc")
+    value = run_audit(*words, **options).figure("scores", "micro_auc")
     assert value is not None
     return round(100 * value, 2)
 
 
-def matched(features: Run, *words: str | Path) -> dict[str, Any]:
+def run_match(features: Run, *words: str | Path) -> dict[str, Any]:
     code, out, err = features("match", *words, "--json")
     assert code == 0, err
-    found: dict[str, Any] = json.loads(out)
-    return found
+    result: dict[str, Any] = json.loads(out)
+    return result
 
 
 def recipes(ranking: list[Mapping[str, Any]]) -> list[str]:

@@ -14,7 +14,7 @@ from features.extract.clips.network import WEIGHTS_FIELDS, Embed, NetworkRecipe
 from features.extract.clips.presets import ClipPreset
 from features.extract.pretrained.weights import load_state_dict
 from features.recipe import Weights
-from tests.forensics.synthetic import CHANNELS, Network, Way, film
+from tests.forensics.synthetic import CHANNELS, Network, Settings, synthetic_video
 
 PLANES = {"rgb": 3, "flow": 2}
 VIEW = {"length": 16, "stride": 16, "tail": "drop", "resize": {"rule": "none"}, "crops": "torchvision", "side": 20}
@@ -47,15 +47,15 @@ class SmallRecipe(NetworkRecipe):
 
 
 def embed_of(stream: str, weights: Weights) -> Embed:
-    network = Network(Way(), PLANES[stream])
+    network = Network(Settings(), PLANES[stream])
     try:
         network.load_state_dict(load_state_dict(weights))
     except RuntimeError:
         raise WeightsError(f"{weights.name} is of the other stream") from None
 
     def embed(clips: np.ndarray) -> np.ndarray:
-        found: np.ndarray = network(torch.from_numpy(clips)).numpy()
-        return found
+        embeddings: np.ndarray = network(torch.from_numpy(clips)).numpy()
+        return embeddings
 
     return embed
 
@@ -81,15 +81,15 @@ def known_presets() -> dict[str, ClipPreset]:
 
 
 def write_weights(path: Path, checkpoint: int = 0, stream: str = "rgb") -> Path:
-    torch.save(Network(Way(checkpoint=checkpoint), PLANES[stream]).state_dict(), path)
+    torch.save(Network(Settings(checkpoint=checkpoint), PLANES[stream]).state_dict(), path)
     return path
 
 
-def write_film(folder: Path, seed: int, frames: int) -> Path:
+def write_frames(folder: Path, seed: int, frames: int) -> Path:
     """Write a synthetic video as a folder of PNG files."""
     folder.mkdir(parents=True)
-    for number, picture in enumerate(film(seed, frames)):
-        Image.fromarray(picture).save(folder / f"{number:04}.png")
+    for number, image in enumerate(synthetic_video(seed, frames)):
+        Image.fromarray(image).save(folder / f"{number:04}.png")
     return folder
 
 

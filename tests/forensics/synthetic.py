@@ -16,7 +16,7 @@ FRAMES = 16 * 20 + 5
 
 
 @dataclass(frozen=True)
-class Way:
+class Settings:
     """Feature extraction settings.
 
     checkpoint  seed of the weights
@@ -37,25 +37,25 @@ class Way:
     tail: TailPolicy = "drop"
 
 
-def film(seed: int = 0, frames: int = FRAMES) -> np.ndarray:
+def synthetic_video(seed: int = 0, frames: int = FRAMES) -> np.ndarray:
     """Return uint8 (frames, 28, 36, 3): textured patches that fade in and out independently."""
     random = np.random.default_rng(seed)
     ground = random.normal(0, 1, (28, 36, 3))
     patches = np.random.default_rng(99).normal(0, 1, (20, 7, 7, 3))
     steps = random.normal(0, 1, (20, frames + 60))
     weights = np.stack([np.convolve(row, np.hanning(40), "valid")[:frames] / 4 for row in steps])
-    found = np.empty((frames, 28, 36, 3), np.uint8)
+    video = np.empty((frames, 28, 36, 3), np.uint8)
     for frame in range(frames):
         shown = (weights[:, frame, None, None, None] * patches).reshape(4, 5, 7, 7, 3)
-        picture = ground + np.pad(shown.transpose(0, 2, 1, 3, 4).reshape(28, 35, 3), ((0, 0), (0, 1), (0, 0)))
-        found[frame] = (127 + 40 * picture).clip(0, 255)
-    return found
+        image = ground + np.pad(shown.transpose(0, 2, 1, 3, 4).reshape(28, 35, 3), ((0, 0), (0, 1), (0, 0)))
+        video[frame] = (127 + 40 * image).clip(0, 255)
+    return video
 
 
 class Network(nn.Module):
     """A miniature I3D: two convolutions with BatchNorm and ReLU, then global average pooling."""
 
-    def __init__(self, way: Way, planes: int = 3) -> None:
+    def __init__(self, way: Settings, planes: int = 3) -> None:
         super().__init__()
         torch.manual_seed(way.checkpoint)
         self.layers = nn.Sequential(
@@ -79,21 +79,21 @@ class Network(nn.Module):
         return self.layers(clips).mean(dim=(2, 3, 4))
 
 
-def features(pixels: np.ndarray, way: Way | None = None, **changes: object) -> np.ndarray:
+def features(pixels: np.ndarray, way: Settings | None = None, **changes: object) -> np.ndarray:
     """Return float32 features (clips, crops, channels) of an array (frames, height, width, planes)."""
-    way = replace(way or Way(), **changes)
+    way = replace(way or Settings(), **changes)
     seen = ((pixels[list(way.frames)].astype(np.float32) - way.mean) / way.std).transpose(0, 3, 1, 2)
     seen = seen[..., ::-1] if way.mirrored else seen
     network = Network(way, pixels.shape[3])
     cut = clip_windows(len(seen), 16, 16, way.tail)
     parts = make_crops(way.crops, *seen.shape[2:], None if way.crops == "whole" else 20)
-    made = []
+    rows = []
     for clip in range(len(cut)):
         shown = np.stack([part.of(seen[cut.frames(clip)]) for part in parts]).swapaxes(1, 2)
-        made.append(network(torch.from_numpy(shown.copy())).numpy())
-    return np.stack(made)
+        rows.append(network(torch.from_numpy(shown.copy())).numpy())
+    return np.stack(rows)
 
 
-def both(one: np.ndarray, other: np.ndarray, **known: int) -> tuple[ClipSet, ClipSet]:
+def clip_sets(one: np.ndarray, other: np.ndarray, **known: int) -> tuple[ClipSet, ClipSet]:
     """Wrap two arrays as clip sets named a and b."""
     return ClipSet("a", one, **known), ClipSet("b", other)

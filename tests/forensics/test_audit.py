@@ -32,11 +32,11 @@ def labels() -> Scores:
 def sound(labels: Scores) -> Scores:
     """Frame scores from a detector that separates videos well and frames moderately."""
     random = np.random.default_rng(0)
-    found = {}
+    scores = {}
     for video, row in labels.items():
         walk = random.normal(0, 0.3) + np.cumsum(random.normal(0, 0.02, len(row)))
-        found[video] = 1 / (1 + np.exp(-(walk + 1.5 * row.any() + 0.8 * row - 2)))
-    return found
+        scores[video] = 1 / (1 + np.exp(-(walk + 1.5 * row.any() + 0.8 * row - 2)))
+    return scores
 
 
 def clips(scores: Scores, count: Callable[[int], int]) -> Scores:
@@ -48,30 +48,32 @@ def state(found: Audit, name: str) -> str:
     return next(check.state for check in found.checks if check.name == name)
 
 
-def says(found: Audit, name: str) -> str:
+def message(found: Audit, name: str) -> str:
     return next(check.says for check in found.checks if check.name == name)
 
 
 def test_valid_scores_pass_every_check(labels: Scores, sound: Scores) -> None:
-    found = audit(sound, labels, name="sound", dataset="shanghaitech-weak")
-    assert found.passed and {check.state for check in found.checks} == {"pass"}
-    assert (found.videos, found.abnormal_videos, found.frames, found.abnormal_frames) == (199, 44, 141_870, 7_962)
-    assert found.figure("perfect video label", "micro_auc") == pytest.approx(0.9645, abs=5e-5)
-    assert found.figure("minus video length", "auc_abnormal") == pytest.approx(0.6150, abs=5e-5)
+    result = audit(sound, labels, name="sound", dataset="shanghaitech-weak")
+    assert result.passed and {check.state for check in result.checks} == {"pass"}
+    assert (result.videos, result.abnormal_videos, result.frames, result.abnormal_frames) == (199, 44, 141_870, 7_962)
+    assert result.figure("perfect video label", "micro_auc") == pytest.approx(0.9645, abs=5e-5)
+    assert result.figure("minus video length", "auc_abnormal") == pytest.approx(0.6150, abs=5e-5)
 
 
 def test_perfect_video_label_fails_temporal_localisation(labels: Scores) -> None:
-    found = audit({video: perfect_video_label(row) for video, row in labels.items()}, labels)
-    assert (state(found, "ties"), state(found, "change within videos")) == ("fail", "fail")
-    assert state(found, "found within videos") == "fail"
-    assert "AUC on abnormal videos 50.00, middle of the video alone gives 77.66" in says(found, "found within videos")
+    result = audit({video: perfect_video_label(row) for video, row in labels.items()}, labels)
+    assert (state(result, "ties"), state(result, "change within videos")) == ("fail", "fail")
+    assert state(result, "found within videos") == "fail"
+    assert "AUC on abnormal videos 50.00, middle of the video alone gives 77.66" in message(
+        result, "found within videos"
+    )
 
 
 def test_scores_that_are_the_videos_length_fail(labels: Scores) -> None:
     random = np.random.default_rng(1)
-    found = audit({video: random.random(len(row)) - len(row) for video, row in labels.items()}, labels)
-    assert state(found, "more than video length") == "fail"
-    assert says(found, "more than video length").endswith("minus video length alone gives 92.14")
+    result = audit({video: random.random(len(row)) - len(row) for video, row in labels.items()}, labels)
+    assert state(result, "more than video length") == "fail"
+    assert message(result, "more than video length").endswith("minus video length alone gives 92.14")
 
 
 @pytest.mark.parametrize(
@@ -130,14 +132,14 @@ def in_one_row(scores: Scores, change: Callable[[np.ndarray], np.ndarray]) -> Sc
 
 
 def test_per_video_normalisation_is_noted(labels: Scores, sound: Scores) -> None:
-    found = audit({video: minmax_normalise(row) for video, row in sound.items()}, labels)
-    assert state(found, "range of videos") == "note" and "normalised to 0..1" in says(found, "range of videos")
+    result = audit({video: minmax_normalise(row) for video, row in sound.items()}, labels)
+    assert state(result, "range of videos") == "note" and "normalised to 0..1" in message(result, "range of videos")
 
 
 def test_missing_videos_are_named(labels: Scores, sound: Scores) -> None:
-    found = audit({**dict(list(sound.items())[3:]), "other": np.zeros(5)}, labels)
-    assert not found.passed and found.videos == 196
-    assert says(found, "every video") == (
+    result = audit({**dict(list(sound.items())[3:]), "other": np.zeros(5)}, labels)
+    assert not result.passed and result.videos == 196
+    assert message(result, "every video") == (
         f"3 of 199 have no scores ({', '.join(list(labels)[:3])}); 1 scored videos are not in the ground truth (other)"
     )
 
@@ -145,9 +147,9 @@ def test_missing_videos_are_named(labels: Scores, sound: Scores) -> None:
 def test_non_finite_scores_are_excluded_and_fail(labels: Scores, sound: Scores) -> None:
     first = next(iter(sound))
     broken = {**sound, first: np.where(np.arange(len(sound[first])) < 10, np.nan, sound[first])}
-    found = audit(broken, labels)
-    assert found.frames == 141_870 - 10
-    assert says(found, "numbers") == f"10 scores are missing, NaN or infinite and were excluded, in {first}"
+    result = audit(broken, labels)
+    assert result.frames == 141_870 - 10
+    assert message(result, "numbers") == f"10 scores are missing, NaN or infinite and were excluded, in {first}"
 
 
 @pytest.mark.parametrize(
@@ -162,17 +164,17 @@ def test_non_finite_scores_are_excluded_and_fail(labels: Scores, sound: Scores) 
 def test_clip_scores_use_the_tail_rule_that_fits_their_count(
     labels: Scores, sound: Scores, rule: str, count: Callable[[int], int], frames: int, told: str
 ) -> None:
-    found = audit(clips(sound, count), labels)
-    assert found.passed and found.frames == frames
-    assert f"one score per 16-frame clip with tail rule '{rule}': {told}" in says(found, "every frame")
+    result = audit(clips(sound, count), labels)
+    assert result.passed and result.frames == frames
+    assert f"one score per 16-frame clip with tail rule '{rule}': {told}" in message(result, "every frame")
 
 
 def test_videos_whose_score_count_fits_no_rule_are_named(labels: Scores, sound: Scores) -> None:
     first = next(iter(sound))
-    found = audit({**sound, first: sound[first][:-5]}, labels)
+    result = audit({**sound, first: sound[first][:-5]}, labels)
     frames = len(labels[first])
-    assert state(found, "every frame") == "fail"
-    assert f"({first}: {frames - 5} scores, {frames} frames)" in says(found, "every frame")
+    assert state(result, "every frame") == "fail"
+    assert f"({first}: {frames - 5} scores, {frames} frames)" in message(result, "every frame")
 
 
 def test_scores_and_labels_must_share_a_video(labels: Scores) -> None:
@@ -183,13 +185,13 @@ def test_scores_and_labels_must_share_a_video(labels: Scores) -> None:
 
 
 def test_saturated_scores_fail_the_tie_check(labels: Scores, sound: Scores) -> None:
-    found = audit({video: np.round(row) for video, row in sound.items()}, labels)
-    assert state(found, "ties") == "fail" and "depending on tie-breaking, the AUC is" in says(found, "ties")
+    result = audit({video: np.round(row) for video, row in sound.items()}, labels)
+    assert state(result, "ties") == "fail" and "depending on tie-breaking, the AUC is" in message(result, "ties")
 
 
 def test_an_audit_is_plain_json(labels: Scores, sound: Scores) -> None:
-    found = audit(sound, labels).to_json()
-    assert found["passed"] and found["scorers"][0]["figures"]["micro_auc"]["value"] > 0.9
+    result = audit(sound, labels).to_json()
+    assert result["passed"] and result["scorers"][0]["figures"]["micro_auc"]["value"] > 0.9
 
 
 @settings(max_examples=60)
@@ -197,8 +199,8 @@ def test_an_audit_is_plain_json(labels: Scores, sound: Scores) -> None:
 def test_inferred_layout_reproduces_the_score_counts(frames: dict[str, int]) -> None:
     for fit in SCORE_LAYOUTS:
         counts = {video: fit.count(video, count) for video, count in frames.items()}
-        found, off = infer_layout(counts, frames)
-        assert not off and {video: found.count(video, count) for video, count in frames.items()} == counts
+        layout, off = infer_layout(counts, frames)
+        assert not off and {video: layout.count(video, count) for video, count in frames.items()} == counts
         total = sum(counts.values())
         assert sum(infer_row_layout(total, frames).count(video, count) for video, count in frames.items()) == total
 
@@ -216,15 +218,15 @@ def test_deepmil_tail_exceptions_are_recognised() -> None:
 def test_undefined_check_does_not_pass(label: int) -> None:
     random = np.random.default_rng(0)
     labels = {video: np.full(50, label) for video in "abcdefgh"}
-    found = audit({video: random.random(50) for video in labels}, labels)
-    assert not found.passed and state(found, "found within videos") == "fail"
-    assert "undefined" in says(found, "found within videos")
+    result = audit({video: random.random(50) for video in labels}, labels)
+    assert not result.passed and state(result, "found within videos") == "fail"
+    assert "undefined" in message(result, "found within videos")
 
 
 def test_video_without_scores_is_not_reported_as_normalised(labels: Scores, sound: Scores) -> None:
     first, second = list(sound)[:2]
-    found = audit({first: minmax_normalise(sound[first]), second: np.zeros(0)}, labels)
-    assert state(found, "range of videos") == "pass"
+    result = audit({first: minmax_normalise(sound[first]), second: np.zeros(0)}, labels)
+    assert state(result, "range of videos") == "pass"
 
 
 def test_flat_array_that_fits_no_rule_is_rejected_with_all_counts(labels: Scores) -> None:
@@ -247,13 +249,13 @@ def test_the_docs_name_every_check(project: Path, labels: Scores, sound: Scores)
     ]
 
 
-def alarmed(terms: AlarmOptions) -> tuple[Audit, AlarmMetrics]:
+def audit_alarms(terms: AlarmOptions) -> tuple[Audit, AlarmMetrics]:
     """Audit 1 fps scores with an alarm 2 s after an anomaly starts, and one false alarm in a normal hour."""
     labels = {"a": np.repeat([0, 1, 0], [20, 10, 20]), "calm": np.zeros(3600, int)}
     scores = {video: np.linspace(0, 0.1, len(row)) for video, row in labels.items()}
     scores["a"][22:30], scores["calm"][100:110] = 0.8, 0.6
-    found = audit(scores, labels, name="mine", terms=terms)
-    return found, found.alarms.rows[0].figures
+    result = audit(scores, labels, name="mine", terms=terms)
+    return result, result.alarms.rows[0].figures
 
 
 @pytest.mark.parametrize(
@@ -269,8 +271,8 @@ def alarmed(terms: AlarmOptions) -> tuple[Audit, AlarmMetrics]:
 def test_alarm_delay_and_false_alarm_rate(
     terms: AlarmOptions, false_alarms: float, delay: float, columns: tuple[str, str]
 ) -> None:
-    found, figures = alarmed(terms)
-    assert alarm_columns(found)[1::2] == columns
+    result, figures = audit_alarms(terms)
+    assert alarm_columns(result)[1::2] == columns
     assert (figures.false_alarms.value, figures.delay.value) == (pytest.approx(false_alarms), pytest.approx(delay))
 
 
@@ -289,21 +291,21 @@ def test_alarm_delay_and_false_alarm_rate(
     ],
 )
 def test_the_audit_says_how_thresholds_were_chosen(terms: AlarmOptions, says: str) -> None:
-    found, _ = alarmed(terms)
-    assert found.alarms.rule.startswith(says)
-    assert ("25 fps is assumed" in found.alarms.rule) == (terms.fps is None)
+    result, _ = audit_alarms(terms)
+    assert result.alarms.rule.startswith(says)
+    assert ("25 fps is assumed" in result.alarms.rule) == (terms.fps is None)
 
 
 def test_baselines_get_the_false_alarm_budget_of_the_audited_system() -> None:
-    found, figures = alarmed(AlarmOptions(fps=1, threshold=0.5))
-    rates = [row.figures.false_alarms.value for row in found.alarms.rows]
+    result, figures = audit_alarms(AlarmOptions(fps=1, threshold=0.5))
+    rates = [row.figures.false_alarms.value for row in result.alarms.rows]
     assert figures.false_alarms.value == 1 and all(rate is not None and rate <= 1 for rate in rates)
 
 
 def test_published_results_are_shown_with_the_best_baseline(labels: Scores, sound: Scores) -> None:
-    found = audit(sound, labels, published=PUBLISHED_RESULTS["shanghaitech-weak"])
-    best = max(each.figures["micro_auc"].value or 0 for each in found.scorers[1:] if not each.bound)
-    (whose, metric, reported, baseline, _), _ = published_rows(found)
+    result = audit(sound, labels, published=PUBLISHED_RESULTS["shanghaitech-weak"])
+    best = max(each.figures["micro_auc"].value or 0 for each in result.scorers[1:] if not each.bound)
+    (whose, metric, reported, baseline, _), _ = published_rows(result)
     assert (whose, metric, reported) == ("AR-Net, ICME 2020", "Micro AUC", "91.24")
     assert baseline.startswith(f"{100 * best:.2f} ")
 

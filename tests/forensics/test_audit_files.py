@@ -50,9 +50,9 @@ def folder(path: Path) -> Path:
 
 @pytest.mark.parametrize("write", [npz, text_of_json, csv_with_frames, csv_in_order, folder])
 def test_per_video_formats(tmp_path: Path, write: Callable[[Path], Path]) -> None:
-    found = read_values(write(tmp_path))
-    assert isinstance(found, dict)
-    assert {name: row.tolist() for name, row in found.items()} == VALUES
+    values = read_values(write(tmp_path))
+    assert isinstance(values, dict)
+    assert {name: row.tolist() for name, row in values.items()} == VALUES
 
 
 @pytest.mark.parametrize("name", ["s.npy", "s.txt", "s.json"])
@@ -61,8 +61,8 @@ def test_flat_array_formats(tmp_path: Path, name: str) -> None:
         np.save(tmp_path / name, np.array([[0.0, 1.0]], np.float16))
     else:
         (tmp_path / name).write_text("[0, 1]" if name == "s.json" else "0\n1\n", encoding="utf-8")
-    found = read_values(tmp_path / name)
-    assert isinstance(found, np.ndarray) and found.tolist() == [0, 1]
+    values = read_values(tmp_path / name)
+    assert isinstance(values, np.ndarray) and values.tolist() == [0, 1]
 
 
 @pytest.mark.parametrize(
@@ -192,8 +192,8 @@ def test_base_name_strips_folders_and_suffixes(name: str, expected: str) -> None
 
 def test_unambiguous_names_are_matched() -> None:
     row = np.zeros(1)
-    found = match_video_names({"01_0015_i3d.npy": row, "test/b": row, "c": row}, ["test/01_0015", "test/b", "test/d"])
-    assert list(found) == ["test/01_0015", "test/b", "c"]
+    matches = match_video_names({"01_0015_i3d.npy": row, "test/b": row, "c": row}, ["test/01_0015", "test/b", "test/d"])
+    assert list(matches) == ["test/01_0015", "test/b", "c"]
 
 
 def test_ambiguous_names_are_unmatched_and_duplicates_rejected() -> None:
@@ -217,5 +217,5 @@ def test_splitting_a_flat_array_needs_frame_counts(tmp_path: Path) -> None:
 
 
 def test_flat_array_is_split_by_the_rule_that_fits() -> None:
-    found = split_row(np.arange(5.0), {"a": 33, "b": 20})
-    assert {video: row.tolist() for video, row in found.items()} == {"a": [0, 1, 2], "b": [3, 4]}
+    rows = split_row(np.arange(5.0), {"a": 33, "b": 20})
+    assert {video: row.tolist() for video, row in rows.items()} == {"a": [0, 1, 2], "b": [3, 4]}

@@ -18,7 +18,7 @@ from features.forensics.audit_files import (
     read_values,
 )
 from tests.datasets import layouts
-from tests.forensics.results import auc, judged
+from tests.forensics.results import auc, run_audit
 
 FILES = Path(__file__).parent.parent / "golden/cases/files"
 # Two lengths have the same remainder modulo 16, and one is a whole number of clips.
@@ -48,10 +48,10 @@ def test_list_with_a_header() -> None:
 
 
 def labels() -> dict[str, np.ndarray]:
-    found = {video: np.zeros(frames, int) for video, frames in FRAMES.items()}
-    found["é 1"][25:33] = 1
-    found["b"][3:20] = 1
-    return found
+    rows = {video: np.zeros(frames, int) for video, frames in FRAMES.items()}
+    rows["é 1"][25:33] = 1
+    rows["b"][3:20] = 1
+    return rows
 
 
 def perfect() -> dict[str, np.ndarray]:
@@ -180,8 +180,8 @@ def test_perfect_scores_stay_perfect(tmp_path: Path, truth: Path, write: Callabl
 def test_clip_rows_may_be_indexed_by_any_of_their_frames(tmp_path: Path, first: int) -> None:
     rows = [f"{video},{frame},{frame}" for video, frames in FRAMES.items() for frame in range(first, frames - 15, 16)]
     (tmp_path / "s.csv").write_text("\n".join(["video,frame,score", *sorted(rows)]), encoding="utf-8")
-    found = read_values(tmp_path / "s.csv")
-    assert isinstance(found, dict) and found["b"].tolist() == [first, first + 16, first + 32]
+    values = read_values(tmp_path / "s.csv")
+    assert isinstance(values, dict) and values["b"].tolist() == [first, first + 16, first + 32]
 
 
 @pytest.mark.parametrize("ending", [".csv", "_table.npy"])
@@ -297,11 +297,11 @@ def test_shortened_scores_need_an_explicit_first_frame(
     path = tmp_path / ("s.npy" if one_row else "s.npz")
     with pytest.raises(DatasetError, match=f"--scores-from {lacking}"):
         auc(path, truth)
-    found = judged(path, truth, first=lacking)
-    assert found.figure("scores", "micro_auc") == 1
-    (check,) = [check for check in found.checks if check.name == "every frame"]
+    result = run_audit(path, truth, first=lacking)
+    assert result.figure("scores", "micro_auc") == 1
+    (check,) = [check for check in result.checks if check.name == "every frame"]
     assert check.state == "note" and f"the first {lacking} of each video" in check.says
-    assert found.frames == sum(FRAMES.values()) - 3 * lacking
+    assert result.frames == sum(FRAMES.values()) - 3 * lacking
 
 
 def workbook(path: Path, columns: Rows) -> None:
@@ -333,8 +333,8 @@ def test_folders_of_workbooks(tmp_path: Path) -> None:
 
 
 def test_two_label_sources_for_one_video_are_rejected(tmp_path: Path) -> None:
-    said = {"first_frame": 0, "last_included": True, "videos": {"c": {"frames": 2, "abnormal": []}}}
-    (tmp_path / "Intervals.json").write_text(json.dumps(said))
+    content = {"first_frame": 0, "last_included": True, "videos": {"c": {"frames": 2, "abnormal": []}}}
+    (tmp_path / "Intervals.json").write_text(json.dumps(content))
     (tmp_path / "c.txt").write_text("0\n1\n")
     with pytest.raises(DatasetError, match="has two files with values for c; keep one"):
         ground_truth_from_file(tmp_path, perfect(), [])
@@ -347,15 +347,15 @@ def test_label_folder_may_mix_formats(tmp_path: Path, caplog: pytest.LogCaptureF
     np.savetxt(tmp_path / "labels/é 1.TXT", known["é 1"])
     lines = [f"{frame};{label}" for frame, label in enumerate(known["b"], 1)]
     (tmp_path / "labels/b.csv").write_text("\n".join(["Frame;Label", *lines]))
-    said = {"first_frame": 0, "last_included": True, "videos": {"c": {"frames": 64, "abnormal": []}}}
-    (tmp_path / "labels/intervals.json").write_text(json.dumps(said))
+    content = {"first_frame": 0, "last_included": True, "videos": {"c": {"frames": 64, "abnormal": []}}}
+    (tmp_path / "labels/intervals.json").write_text(json.dumps(content))
     masks = np.zeros((8, 3, 4), np.uint8)
     masks[6:, 1, 1] = 255
     np.save(tmp_path / "labels/d.npy", masks)
     (tmp_path / "labels/f.json").write_text("[0, 0, 1, 1]")
     (tmp_path / "labels/e.txt").write_text("0\n0\nabnormal?\n0\n")
-    found = judged(tmp_path / "s.npz", tmp_path / "labels")
-    assert (found.videos, found.frames, found.abnormal_frames) == (5, 172, 8 + 17 + 2 + 2)
+    result = run_audit(tmp_path / "s.npz", tmp_path / "labels")
+    assert (result.videos, result.frames, result.abnormal_frames) == (5, 172, 8 + 17 + 2 + 2)
     assert "e is not evaluated: " in caplog.text and "'abnormal?'" in caplog.text
     assert list(ground_truth_from_file(tmp_path / "labels/intervals.json", perfect(), []).labels) == ["c"]
 

@@ -8,7 +8,7 @@ import pytest
 from features.extract.clips.segments import SEGMENT_RULES, l2_normalise, segment_means
 from features.forensics.compare.clips import MAX_COMPARED_CLIPS, compare_clips
 from features.forensics.compare.finding import DiffResult
-from tests.forensics.synthetic import FRAMES, both, features, film
+from tests.forensics.synthetic import FRAMES, clip_sets, features, synthetic_video
 
 Array = np.ndarray
 AS_TEXT = tuple(sorted(range(FRAMES), key=str))
@@ -18,7 +18,7 @@ AT_30_FPS = tuple(frame * 25 // 30 for frame in range(FRAMES * 30 // 25))
 
 @pytest.fixture(scope="module")
 def pixels() -> Array:
-    return film()
+    return synthetic_video()
 
 
 @pytest.fixture(scope="module")
@@ -33,29 +33,29 @@ def ten(pixels: Array) -> Array:
     return features(pixels, crops="torchvision")
 
 
-def said(found: DiffResult, topic: str) -> str:
+def findings_on(found: DiffResult, topic: str) -> str:
     """Return the findings on a topic, joined into one string."""
     return "; ".join(finding.said for finding in found.findings if finding.topic == topic)
 
 
 def test_a_set_is_equal_to_itself(plain: Array) -> None:
-    found = compare_clips(*both(plain, plain))
-    assert found.equal
-    assert found.verdict == "equal: all values are identical"
+    result = compare_clips(*clip_sets(plain, plain))
+    assert result.equal
+    assert result.verdict == "equal: all values are identical"
 
 
 def test_rounding_errors_count_as_equal_and_are_reported(plain: Array) -> None:
-    found = compare_clips(*both(plain, plain * np.float32(1 + 1e-6)))
-    assert found.equal
-    assert "max relative difference" in found.verdict
+    result = compare_clips(*clip_sets(plain, plain * np.float32(1 + 1e-6)))
+    assert result.equal
+    assert "max relative difference" in result.verdict
 
 
 def test_nan_is_never_equal(plain: Array) -> None:
     holed = plain.copy()
     holed[3, 0, 7] = np.nan
     for one, other in ((plain, holed), (holed, plain), (holed, holed)):
-        found = compare_clips(*both(one, other))
-        assert not found.equal and said(found, "values") == "some values are not finite; recompute them"
+        result = compare_clips(*clip_sets(one, other))
+        assert not result.equal and findings_on(result, "values") == "some values are not finite; recompute them"
 
 
 @pytest.mark.parametrize(
@@ -82,9 +82,9 @@ def test_nan_is_never_equal(plain: Array) -> None:
 def test_each_difference_is_named(
     changes: dict[str, object], topic: str, words: str, pixels: Array, plain: Array
 ) -> None:
-    found = compare_clips(*both(plain, features(pixels, **changes), frames=FRAMES))
-    assert not found.equal
-    assert words in said(found, topic)
+    result = compare_clips(*clip_sets(plain, features(pixels, **changes), frames=FRAMES))
+    assert not result.equal
+    assert words in findings_on(result, topic)
 
 
 @pytest.mark.parametrize(
@@ -96,33 +96,33 @@ def test_each_difference_is_named(
     ],
 )
 def test_reordered_crops_are_matched(crops: str, mirrored: bool, words: str, pixels: Array, ten: Array) -> None:
-    found = compare_clips(*both(ten, features(pixels, crops=crops, mirrored=mirrored)))
-    assert words in said(found, "crops")
-    assert found.verdict == "the values are equal, apart from the differences listed above"
+    result = compare_clips(*clip_sets(ten, features(pixels, crops=crops, mirrored=mirrored)))
+    assert words in findings_on(result, "crops")
+    assert result.verdict == "the values are equal, apart from the differences listed above"
 
 
 def test_one_crop_is_found_among_ten(ten: Array) -> None:
-    found = compare_clips(*both(ten, ten[:, 4:5]))
-    assert said(found, "crops") == "crops of a found in b: 4 at 0"
-    assert found.verdict == "the values are equal, apart from the differences listed above"
+    result = compare_clips(*clip_sets(ten, ten[:, 4:5]))
+    assert findings_on(result, "crops") == "crops of a found in b: 4 at 0"
+    assert result.verdict == "the values are equal, apart from the differences listed above"
 
 
 @pytest.mark.parametrize("frames", [5, 8, 11])
 def test_sub_clip_shift_is_reported_in_frames(frames: int, pixels: Array, plain: Array) -> None:
-    found = compare_clips(*both(plain, features(pixels, frames=tuple(range(frames, FRAMES)))))
-    assert "clips later, about" in said(found, "time")
-    assert float(found.figures["drift"]) * 16 == pytest.approx(frames, abs=2)  # type: ignore[arg-type]
-    assert found.verdict == "the same apart from timing, as far as interpolated clips can show"
+    result = compare_clips(*clip_sets(plain, features(pixels, frames=tuple(range(frames, FRAMES)))))
+    assert "clips later, about" in findings_on(result, "time")
+    assert float(result.figures["drift"]) * 16 == pytest.approx(frames, abs=2)  # type: ignore[arg-type]
+    assert result.verdict == "the same apart from timing, as far as interpolated clips can show"
 
 
 @pytest.mark.parametrize("rule", SEGMENT_RULES)
 @pytest.mark.parametrize("divided", [True, False])
 def test_normalised_segments_are_traced_to_their_clips(rule: str, divided: bool, plain: Array) -> None:
     means = segment_means(plain, SEGMENT_RULES[rule](len(plain), 32))
-    found = compare_clips(*both(plain, l2_normalise(means) if divided else means))
-    assert f"by the rule {rule} (1 by feature values" in said(found, "time")
-    assert ("b was divided by the L2 norm of each feature" in said(found, "norm")) is divided
-    assert found.verdict == (
+    result = compare_clips(*clip_sets(plain, l2_normalise(means) if divided else means))
+    assert f"by the rule {rule} (1 by feature values" in findings_on(result, "time")
+    assert ("b was divided by the L2 norm of each feature" in findings_on(result, "norm")) is divided
+    assert result.verdict == (
         "the same features, but normalised differently"
         if divided
         else "the values are equal, apart from the differences listed above"
@@ -131,14 +131,14 @@ def test_normalised_segments_are_traced_to_their_clips(rule: str, divided: bool,
 
 def test_segments_may_be_the_first_set(plain: Array) -> None:
     means = segment_means(plain, SEGMENT_RULES["linspace"](len(plain), 32))
-    assert "a: its rows are segments of the clips" in said(compare_clips(*both(means, plain)), "time")
+    assert "a: its rows are segments of the clips" in findings_on(compare_clips(*clip_sets(means, plain)), "time")
 
 
 def test_batchwise_normalisation_is_distinguished_from_scaling(ten: Array) -> None:
     batches = [ten[:8], ten[8:16], ten[16:]]
     divided = np.concatenate([batch / np.linalg.norm(batch, axis=(0, 2), keepdims=True) for batch in batches])
-    found = compare_clips(*both(ten, divided))
-    assert said(found, "norm") == (
+    result = compare_clips(*clip_sets(ten, divided))
+    assert findings_on(result, "norm") == (
         "b was divided by the L2 norm of whole batches of clips, which begin at clip 0, 8, 16"
     )
 
@@ -146,41 +146,44 @@ def test_batchwise_normalisation_is_distinguished_from_scaling(ten: Array) -> No
 def test_differing_stream_of_a_concatenation_is_named(pixels: Array, plain: Array) -> None:
     """The flow's second component replaced by its first, as in the released extractor of AR-Net."""
     flow, twice = features(pixels[..., :2]), features(pixels[..., [0, 0]])
-    found = compare_clips(*both(np.concatenate([plain, flow], 2), np.concatenate([plain, twice], 2)))
-    assert "the first half of the channels agrees, the last does not" in said(found, "halves")
+    result = compare_clips(*clip_sets(np.concatenate([plain, flow], 2), np.concatenate([plain, twice], 2)))
+    assert "the first half of the channels agrees, the last does not" in findings_on(result, "halves")
 
 
 def test_single_stream_is_found_in_a_concatenation(pixels: Array, plain: Array) -> None:
     streams = np.concatenate([plain, features(pixels[..., :2], checkpoint=3)], axis=2)
-    found = compare_clips(*both(streams, plain))
-    assert said(found, "channels").startswith("b's channels are the first 256 of a's")
-    assert found.verdict == "the values are equal, apart from the differences listed above"
+    result = compare_clips(*clip_sets(streams, plain))
+    assert findings_on(result, "channels").startswith("b's channels are the first 256 of a's")
+    assert result.verdict == "the values are equal, apart from the differences listed above"
 
 
 def test_different_dimensions_are_compared_by_self_similarity(pixels: Array, plain: Array) -> None:
     other = features(pixels, checkpoint=5)[..., :200]
-    found = compare_clips(*both(plain, other))
-    assert "by self-similarity" in said(found, "time")
-    assert found.verdict == "probably the same video, different feature dimensions: the values cannot be compared"
+    result = compare_clips(*clip_sets(plain, other))
+    assert "by self-similarity" in findings_on(result, "time")
+    assert result.verdict == "probably the same video, different feature dimensions: the values cannot be compared"
 
 
 def test_different_video_is_not_reported_as_the_same(plain: Array) -> None:
-    found = compare_clips(*both(plain, features(film(5))))
-    assert "no evidence that both are from the same video" in said(found, "time")
-    assert found.verdict.startswith("same network and weights, but different frames")
-    assert "time" not in found.figures
+    result = compare_clips(*clip_sets(plain, features(synthetic_video(5))))
+    assert "no evidence that both are from the same video" in findings_on(result, "time")
+    assert result.verdict.startswith("same network and weights, but different frames")
+    assert "time" not in result.figures
 
 
 def test_too_few_clips_cannot_be_aligned(plain: Array) -> None:
-    assert said(compare_clips(*both(plain[:3], 2 * plain[:3])), "time") == "too few clips to align them in time"
+    assert (
+        findings_on(compare_clips(*clip_sets(plain[:3], 2 * plain[:3])), "time")
+        == "too few clips to align them in time"
+    )
 
 
 def test_equality_covers_all_clips_of_long_videos() -> None:
     long = np.random.default_rng(0).random((MAX_COMPARED_CLIPS + 50, 1, 8), np.float32)
     other = long.copy()
     other[-1] += 1
-    assert compare_clips(*both(long, long.copy())).equal
-    assert not compare_clips(*both(long, other)).equal
+    assert compare_clips(*clip_sets(long, long.copy())).equal
+    assert not compare_clips(*clip_sets(long, other)).equal
 
 
 class Counting:
@@ -194,14 +197,14 @@ class Counting:
         return self.values.shape
 
     def __getitem__(self, index: slice) -> Array:
-        found = self.values[index]
-        self.most = max(self.most, len(found))
-        return found
+        rows = self.values[index]
+        self.most = max(self.most, len(rows))
+        return rows
 
 
 @pytest.mark.parametrize("change", [lambda values: values, lambda values: values + 1])
 def test_clips_in_memory_are_bounded(change: Callable[[Array], Array]) -> None:
     values = np.random.default_rng(0).random((3 * MAX_COMPARED_CLIPS, 1, 8), np.float32)
     one, other = (Counting(entry) for entry in (values, change(values)))
-    compare_clips(*both(one, other))  # type: ignore[arg-type]
+    compare_clips(*clip_sets(one, other))  # type: ignore[arg-type]
     assert max(one.most, other.most) <= MAX_COMPARED_CLIPS

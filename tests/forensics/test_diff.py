@@ -143,8 +143,8 @@ def test_videos_that_only_one_side_has_are_named_and_counted(store: Store, files
     assert "2 videos: equal: all values are identical" in out
     assert "1 video only in sht/clips: 01_002" in out
     assert f"7 videos only in {files}: 02_000, 02_001, 02_002, 02_003, 02_004 and 2 more" in out
-    found = json.loads(features("diff", "sht/clips", files, "--json")[1])
-    assert [name for name, each in found.items() if each["findings"][0]["topic"] == "only in"] == [
+    result = json.loads(features("diff", "sht/clips", files, "--json")[1])
+    assert [name for name, each in result.items() if each["findings"][0]["topic"] == "only in"] == [
         "01_002", *(f"02_00{number}" for number in range(7)),
     ]  # fmt: skip
 
@@ -161,10 +161,10 @@ def test_single_named_video_is_compared_alone(store: Store, files: Path, feature
 
 
 def test_video_limit_with_json_output(store: Store, files: Path, features: Run) -> None:
-    found = json.loads(features("diff", "sht/clips", files, "-n", "2", "--json")[1])
-    assert [each["equal"] for each in found.values()] == [True, False]
-    assert found["01_002"]["figures"]["cosine"] == pytest.approx(1, abs=1e-6)
-    assert found["01_002"]["findings"][-1]["topic"] == "verdict"
+    result = json.loads(features("diff", "sht/clips", files, "-n", "2", "--json")[1])
+    assert [each["equal"] for each in result.values()] == [True, False]
+    assert result["01_002"]["figures"]["cosine"] == pytest.approx(1, abs=1e-6)
+    assert result["01_002"]["findings"][-1]["topic"] == "verdict"
 
 
 def test_a_file_for_each_crop(tmp_path: Path, files: Path, features: Run) -> None:

@@ -28,8 +28,8 @@ from features.forensics.match_recipes import (
     recipe_variations,
 )
 from features.video.reading import make_index
-from tests.forensics.results import matched, recipes
-from tests.forensics.small import FRAMES, write_film, write_weights
+from tests.forensics.results import recipes, run_match
+from tests.forensics.small import FRAMES, write_frames, write_weights
 from tests.support.commands import Run
 
 pytestmark = pytest.mark.usefixtures("small")
@@ -63,13 +63,13 @@ def publish(tmp_path: Path, videos: Path, weights: Path) -> Publish:
 
 
 def test_correct_recipe_ranks_first(publish: Publish, videos: Path, weights: Path, features: Run) -> None:
-    found = matched(features, publish(), "--videos", videos, "--weights", weights)
-    assert recipes(found["ranking"]) == ["ours", "theirs"]
-    assert found["ranking"][0]["cosine"] == pytest.approx(1, abs=1e-6)
-    assert found["ranking"][0]["norms"] == pytest.approx(1, abs=1e-4)
-    assert found["ranking"][1]["cosine"] < 0.99
-    assert found["changed"] == []
-    assert found["impossible"] == {
+    result = run_match(features, publish(), "--videos", videos, "--weights", weights)
+    assert recipes(result["ranking"]) == ["ours", "theirs"]
+    assert result["ranking"][0]["cosine"] == pytest.approx(1, abs=1e-6)
+    assert result["ranking"][0]["norms"] == pytest.approx(1, abs=1e-4)
+    assert result["ranking"][1]["cosine"] < 0.99
+    assert result["changed"] == []
+    assert result["impossible"] == {
         "one-view": "not possible, 1 crop",
         "wide": "not possible, 300-d",
         "lost": "needs a network that nobody has",
@@ -79,7 +79,7 @@ def test_correct_recipe_ranks_first(publish: Publish, videos: Path, weights: Pat
 def test_suggested_command_names_the_recipe_and_its_weights(
     publish: Publish, videos: Path, weights: Path, features: Run
 ) -> None:
-    command = matched(features, publish(), "--videos", videos, "--weights", weights)["command"]
+    command = run_match(features, publish(), "--videos", videos, "--weights", weights)["command"]
     assert command.startswith("snakemake --cores 1 --config dataset=folder")
     assert "features={clips: {preset: ours, stream: rgb, weights: small.pt}}" in command
 
@@ -98,10 +98,10 @@ def test_suggested_command_names_the_recipe_and_its_weights(
 def test_changed_setting_is_named(
     choice: dict[str, Any], words: str, publish: Publish, videos: Path, weights: Path, features: Run
 ) -> None:
-    found = matched(features, publish(**choice), "--videos", videos, "--weights", weights, "-n", "1")
-    assert found["ranking"][0]["cosine"] < 0.999
-    assert words in recipes(found["changed"])[0]
-    assert found["changed"][0]["cosine"] == pytest.approx(1, abs=1e-5)
+    result = run_match(features, publish(**choice), "--videos", videos, "--weights", weights, "-n", "1")
+    assert result["ranking"][0]["cosine"] < 0.999
+    assert words in recipes(result["changed"])[0]
+    assert result["changed"][0]["cosine"] == pytest.approx(1, abs=1e-5)
 
 
 def test_every_variation_applies_to_some_preset(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -109,15 +109,15 @@ def test_every_variation_applies_to_some_preset(tmp_path: Path, monkeypatch: pyt
     file = tmp_path / "weights.pt"
     for each in (file, tmp_path / "raft-sintel.pth"):
         each.write_bytes(b"only its digest is asked for")
-    told = set()
+    variations = set()
     for name, preset in ((name, preset) for name, preset in PRESETS.items() if not preset.missing):
         for stream in ("rgb", "flow") if "flow" in preset.view else ("rgb",):
             choice = {"preset": name, "stream": stream, WEIGHTS_FIELDS[stream]: file.name}
             choice |= preset.network if preset.backend == "clip" else {}
-            told |= {
+            variations |= {
                 each.name.partition(", ")[2] for each in recipe_variations(CandidateRecipe(name, choice, tmp_path), 1)
             }
-    assert told == {
+    assert variations == {
         *RGB_CHANGES,
         *FLOW_CHANGES,
         *COMMON_CHANGES,
@@ -132,9 +132,9 @@ def test_the_checkpoint_is_found_among_several(
     publish: Publish, videos: Path, weights: Path, features: Run, tmp_path: Path
 ) -> None:
     other = write_weights(tmp_path / "other.pt", checkpoint=1)
-    found = matched(features, publish(), "--videos", videos, "--weights", other, weights)
-    assert recipes(found["ranking"])[0] == "ours (small.pt)"
-    assert found["ranking"][0]["cosine"] == pytest.approx(1, abs=1e-6)
+    result = run_match(features, publish(), "--videos", videos, "--weights", other, weights)
+    assert recipes(result["ranking"])[0] == "ours (small.pt)"
+    assert result["ranking"][0]["cosine"] == pytest.approx(1, abs=1e-6)
 
 
 def test_wrong_checkpoint_is_distinguished_from_different_input(
@@ -142,16 +142,16 @@ def test_wrong_checkpoint_is_distinguished_from_different_input(
 ) -> None:
     monkeypatch.setattr("features.forensics.match.SEARCH_ROUNDS", 0)
     other = write_weights(tmp_path / "other.pt", checkpoint=1)
-    found = matched(features, publish(), "--videos", videos, "--weights", other, "-n", "1")
-    assert found["ranking"][0]["cosine"] < 0.9
-    assert any("channels do not correspond" in said for said in found["videos"]["a"])
+    result = run_match(features, publish(), "--videos", videos, "--weights", other, "-n", "1")
+    assert result["ranking"][0]["cosine"] < 0.9
+    assert any("channels do not correspond" in output for output in result["videos"]["a"])
 
 
 def test_segments_are_traced_to_recipe_and_rule(publish: Publish, videos: Path, weights: Path, features: Run) -> None:
     def averaged(found: Array) -> Array:
         return l2_normalise(segment_means(found, linspace_bounds(len(found), 32)))
 
-    found = matched(features, publish(averaged), "--videos", videos, "--weights", weights)
+    found = run_match(features, publish(averaged), "--videos", videos, "--weights", weights)
     assert found["ranking"][0]["recipe"] == "ours, segments by linspace"
     assert found["ranking"][0]["cosine"] == pytest.approx(1, abs=1e-6)
     assert found["command"].endswith("--layout segments")
@@ -161,24 +161,24 @@ def test_video_with_too_many_clips_is_reported(publish: Publish, videos: Path, w
     folder = publish()
     more = np.load(folder / "c_i3d.npy")
     np.save(folder / "c_i3d.npy", np.concatenate([more, more[-3:]]))
-    found = matched(features, folder, "--videos", videos)
-    said = found["videos"]["c"][0]
-    assert said.startswith("15 clips, 12 expected for 192 frames") and "re-timed by a factor of 1.25" in said
+    result = run_match(features, folder, "--videos", videos)
+    remark = result["videos"]["c"][0]
+    assert remark.startswith("15 clips, 12 expected for 192 frames") and "re-timed by a factor of 1.25" in remark
 
 
 def test_counts_and_values_are_described_without_weights(publish: Publish, videos: Path, features: Run) -> None:
-    found = matched(features, publish(), "--videos", videos)
-    topics = {finding["topic"]: finding["said"] for finding in found["findings"]}
+    result = run_match(features, publish(), "--videos", videos)
+    topics = {finding["topic"]: finding["said"] for finding in result["findings"]}
     assert topics["shape"] == "3 videos of 6 to 12 rows, 10 crops of 256 channels"
     assert topics["clips"] == "3 of 3 videos fit clips of 16 frames, tail 'drop' (ours, one-view, wide)"
-    assert found["impossible"]["ours"] == "may fit, but needs weights; pass --weights FILE"
+    assert result["impossible"]["ours"] == "may fit, but needs weights; pass --weights FILE"
 
 
 def test_frame_counts_can_replace_videos(publish: Publish, features: Run, tmp_path: Path) -> None:
     listed = tmp_path / "frames.txt"
     listed.write_text("a 100\nb,0,133\n")
     topics = {
-        finding["topic"]: finding["said"] for finding in matched(features, publish(), "--frames", listed)["findings"]
+        finding["topic"]: finding["said"] for finding in run_match(features, publish(), "--frames", listed)["findings"]
     }
     assert topics["clips"].startswith("2 of 2 videos fit clips of 16 frames, tail 'drop'")
 
@@ -187,18 +187,18 @@ def test_only_the_first_clips_of_some_videos_are_computed(
     publish: Publish, videos: Path, weights: Path, features: Run
 ) -> None:
     words = ("--videos", videos, "--weights", weights, "-n", "1", "--clips", "4")
-    found = matched(features, publish(), *words)
-    assert found["findings"][0]["said"].startswith("1 video of 6 rows")
-    assert found["ranking"][0]["cosine"] == pytest.approx(1, abs=1e-6)
+    result = run_match(features, publish(), *words)
+    assert result["findings"][0]["said"].startswith("1 video of 6 rows")
+    assert result["ranking"][0]["cosine"] == pytest.approx(1, abs=1e-6)
 
 
 def test_unreadable_weights_make_a_preset_impossible(
     publish: Publish, videos: Path, features: Run, tmp_path: Path
 ) -> None:
     (tmp_path / "broken.pt").write_bytes(b"no weights")
-    found = matched(features, publish(), "--videos", videos, "--weights", tmp_path / "broken.pt")
-    assert found["ranking"] == []
-    assert "is not a torch file that can be read safely" in found["impossible"]["ours"]
+    result = run_match(features, publish(), "--videos", videos, "--weights", tmp_path / "broken.pt")
+    assert result["ranking"] == []
+    assert "is not a torch file that can be read safely" in result["impossible"]["ours"]
 
 
 def test_unreadable_video_is_reported_and_skipped(
@@ -208,15 +208,15 @@ def test_unreadable_video_is_reported_and_skipped(
     folder.mkdir()
     (folder / "a.mp4").write_bytes(b"no video")
     (folder / "b").symlink_to(videos / "b")
-    found = matched(features, publish(), "--videos", folder, "--weights", weights)
-    assert found["ranking"][0]["cosine"] == pytest.approx(1, abs=1e-6)
-    assert "a.mp4" in found["videos"]["a"][0]
+    result = run_match(features, publish(), "--videos", folder, "--weights", weights)
+    assert result["ranking"][0]["cosine"] == pytest.approx(1, abs=1e-6)
+    assert "a.mp4" in result["videos"]["a"][0]
 
 
 def test_too_short_video_is_skipped_with_a_warning(
     videos: Path, weights: Path, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
-    write_film(tmp_path / "short", 0, 5)
+    write_frames(tmp_path / "short", 0, 5)
     attempt = CandidateRecipe("", {"preset": "ours", "stream": "rgb", "weights": weights.name}, weights.parent)
     sources = {path.name: IndexedVideo(path, make_index(path)) for path in (tmp_path / "short", videos / "a")}
     with temporary_flow_cache(Machine()) as kept:

@@ -30,11 +30,11 @@ def test_every_kind_and_crop_order_is_documented(text: str) -> None:
 
 def test_every_variation_is_documented(text: str) -> None:
     table = text.split("| setting | values tried |")[1].split("\n\n")[0]
-    said = [
+    variations = [
         words.removeprefix("crops in ").removesuffix("'s order").removesuffix(" frames per second")
         for words in COMMON_CHANGES
     ]
-    assert [words for words in said if re.split(r"[ ,]", words)[-1] not in table] == []
+    assert [words for words in variations if re.split(r"[ ,]", words)[-1] not in table] == []
 
 
 def test_documented_thresholds_match_the_code(text: str) -> None:

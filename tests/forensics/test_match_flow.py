@@ -19,9 +19,9 @@ from features.extract.flow.dis import DisBackend, DisRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.forensics import match_files, match_recipes
 from tests.extract.conformance import texture
-from tests.forensics.results import matched, recipes
+from tests.forensics.results import recipes, run_match
 from tests.forensics.small import FRAMES, MOVING, PLANES, write_weights
-from tests.forensics.synthetic import Network, Way
+from tests.forensics.synthetic import Network, Settings
 from tests.support.commands import Run
 
 Publish = Callable[..., Path]
@@ -51,8 +51,8 @@ def videos(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("walks")
     for seed, (name, frames) in enumerate(FRAMES.items()):
         (folder / name).mkdir()
-        for number, picture in enumerate(walk(seed, frames)):
-            Image.fromarray(picture).save(folder / name / f"{number:04}.png")
+        for number, image in enumerate(walk(seed, frames)):
+            Image.fromarray(image).save(folder / name / f"{number:04}.png")
     return folder
 
 
@@ -61,14 +61,14 @@ def weights(tmp_path: Path) -> dict[str, Path]:
     return {stream: write_weights(tmp_path / f"{stream}.pt", stream=stream) for stream in PLANES}
 
 
-def shown(seed: int, frames: int, stream: str, **flow: Any) -> np.ndarray:
+def network_input(seed: int, frames: int, stream: str, **flow: Any) -> np.ndarray:
     """Return the network input, float32 (clips, planes, 16, 20, 20), computed without the pipeline."""
-    pictures = walk(seed, frames)
+    images = walk(seed, frames)
     if stream == "rgb":
-        seen = pictures[:-1].transpose(0, 3, 1, 2)
+        seen = images[:-1].transpose(0, 3, 1, 2)
     else:
         size = flow_geometry(28, 36, None, DisBackend.min_side, DisBackend.multiple)
-        padded, dis = size.frames(pictures), DisBackend(DisRecipe(frames=FramesRecipe()), Machine())
+        padded, dis = size.frames(images), DisBackend(DisRecipe(frames=FramesRecipe()), Machine())
         vectors = np.rint(size.vectors(dis.pairs(padded[:-1], padded[1:])) * 64) / 64
         seen = quantise_flow(vectors, FlowView(bound=4))
         seen = seen[:, [0, 0]] if flow.get("components") == "xx" else seen
@@ -85,45 +85,45 @@ def publish(tmp_path: Path) -> Publish:
         folder = tmp_path / "published"
         folder.mkdir()
         for seed, (name, frames) in enumerate(FRAMES.items()):
-            given = {stream: torch.from_numpy(shown(seed, frames, stream, **flow)) for stream in streams}
-            found = [Network(Way(), PLANES[stream])(clips).numpy() for stream, clips in given.items()]
-            np.save(folder / f"{name}.npy", np.concatenate(found, axis=1))
+            given = {stream: torch.from_numpy(network_input(seed, frames, stream, **flow)) for stream in streams}
+            embeddings = [Network(Settings(), PLANES[stream])(clips).numpy() for stream, clips in given.items()]
+            np.save(folder / f"{name}.npy", np.concatenate(embeddings, axis=1))
         return folder
 
     return write
 
 
 def test_features_of_flow_are_found(publish: Publish, videos: Path, weights: dict[str, Path], features: Run) -> None:
-    found = matched(features, publish("flow"), "--videos", videos, "--weights", weights["flow"])
-    assert recipes(found["ranking"]) == ["moving, flow"]
-    assert found["ranking"][0]["cosine"] == pytest.approx(1, abs=1e-5)
-    assert found["impossible"] == {}
+    result = run_match(features, publish("flow"), "--videos", videos, "--weights", weights["flow"])
+    assert recipes(result["ranking"]) == ["moving, flow"]
+    assert result["ranking"][0]["cosine"] == pytest.approx(1, abs=1e-5)
+    assert result["impossible"] == {}
 
 
 def test_suggested_command_includes_the_flow(
     publish: Publish, videos: Path, weights: dict[str, Path], features: Run
 ) -> None:
-    command = matched(features, publish("flow"), "--videos", videos, "--weights", weights["flow"])["command"]
+    command = run_match(features, publish("flow"), "--videos", videos, "--weights", weights["flow"])["command"]
     assert "features={flow: {backend: dis}, clips: {preset: moving, stream: flow, flow_weights: flow.pt}}" in command
 
 
 def test_each_half_of_two_streams_is_computed_with_its_weights(
     publish: Publish, videos: Path, weights: dict[str, Path], features: Run
 ) -> None:
-    found = matched(features, publish("rgb", "flow"), "--videos", videos, "--weights", *weights.values())
-    assert sorted(recipes(found["ranking"])) == ["moving, flow (flow.pt)", "moving, rgb (rgb.pt)"]
-    assert [each["cosine"] for each in found["ranking"]] == pytest.approx([1, 1], abs=1e-5)
-    assert found["impossible"] == {}
+    result = run_match(features, publish("rgb", "flow"), "--videos", videos, "--weights", *weights.values())
+    assert sorted(recipes(result["ranking"])) == ["moving, flow (flow.pt)", "moving, rgb (rgb.pt)"]
+    assert [each["cosine"] for each in result["ranking"]] == pytest.approx([1, 1], abs=1e-5)
+    assert result["impossible"] == {}
 
 
 def test_duplicated_flow_component_is_named(
     publish: Publish, videos: Path, weights: dict[str, Path], features: Run
 ) -> None:
     folder = publish("flow", components="xx")
-    found = matched(features, folder, "--videos", videos, "--weights", weights["flow"], "-n", "1")
-    assert found["ranking"][0]["cosine"] < 0.999
-    assert recipes(found["changed"])[0] == "moving, flow, flow x in place of y"
-    assert found["changed"][0]["cosine"] == pytest.approx(1, abs=1e-5)
+    result = run_match(features, folder, "--videos", videos, "--weights", weights["flow"], "-n", "1")
+    assert result["ranking"][0]["cosine"] < 0.999
+    assert recipes(result["changed"])[0] == "moving, flow, flow x in place of y"
+    assert result["changed"][0]["cosine"] == pytest.approx(1, abs=1e-5)
 
 
 def test_flow_is_computed_as_far_as_the_clips_reach(
@@ -131,8 +131,8 @@ def test_flow_is_computed_as_far_as_the_clips_reach(
 ) -> None:
     words = ("--videos", videos, "--weights", weights["flow"], "-n", "2", "--clips", "3")
     with caplog.at_level(logging.INFO, "features"):
-        found = matched(features, publish("flow"), *words)
-    assert found["ranking"][0]["cosine"] == pytest.approx(1, abs=1e-5)
+        result = run_match(features, publish("flow"), *words)
+    assert result["ranking"][0]["cosine"] == pytest.approx(1, abs=1e-5)
     assert [line for line in caplog.messages if "flow for" in line] == [
         "a: computing dis flow for 49 frames",
         "b: computing dis flow for 49 frames",

@@ -15,7 +15,7 @@ from features.forensics.match import BackendLoader, MatchResult, compute_first_c
 from features.forensics.match_flow import temporary_flow_cache
 from features.forensics.match_recipes import CandidateRecipe
 from features.video.reading import make_index
-from tests.forensics.small import write_film
+from tests.forensics.small import write_frames
 
 FRAMES = 70
 
@@ -35,7 +35,7 @@ def small(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.fixture
 def video(tmp_path: Path) -> IndexedVideo:
-    folder = write_film(tmp_path / "film", 0, FRAMES)
+    folder = write_frames(tmp_path / "film", 0, FRAMES)
     return IndexedVideo(folder, make_index(folder))
 
 
@@ -46,27 +46,27 @@ def weights(tmp_path: Path) -> Path:
     return tmp_path / "clip.pt"
 
 
-def published(video: IndexedVideo, weights: Path, preset: str, **changes: Any) -> np.ndarray:
+def precompute(video: IndexedVideo, weights: Path, preset: str, **changes: Any) -> np.ndarray:
     """Compute features (clips, crops, 512) with a modified preset, rounded to half precision like VadCLIP's."""
     attempt = CandidateRecipe(
         "", {"preset": preset, "stream": "rgb", "weights": weights.name, **changes}, weights.parent
     )
     with temporary_flow_cache(Machine()) as kept:
-        found = compute_first_clips(attempt, {"v": video}, BackendLoader(Machine()), None, kept)["v"]
-    return found.astype(np.float16).astype(np.float32)
+        values = compute_first_clips(attempt, {"v": video}, BackendLoader(Machine()), None, kept)["v"]
+    return values.astype(np.float16).astype(np.float32)
 
 
-def matched(video: IndexedVideo, weights: Path, features: np.ndarray) -> MatchResult:
+def run_match(video: IndexedVideo, weights: Path, features: np.ndarray) -> MatchResult:
     return match_recipe({"v": ClipSet("v", features)}, {"v": video}, [weights], Machine(), 4)
 
 
 def test_row_count_excludes_presets_and_the_recipe_is_found(video: IndexedVideo, weights: Path) -> None:
-    found = matched(video, weights, published(video, weights, "vadclip")[:, [6]])
-    best, *others = found.ranking
-    assert best.name == "vadclip" and best.found and best.apart < 1e-3 and not found.changed
+    result = run_match(video, weights, precompute(video, weights, "vadclip")[:, [6]])
+    best, *others = result.ranking
+    assert best.name == "vadclip" and best.found and best.apart < 1e-3 and not result.changed
     assert {each.name for each in others} == {"cliptsa"} and not others[0].found
-    assert found.impossible["lagovad"] == "not possible, 9 rows for 70 frames, but v has 4"
-    assert found.impossible["anomalyclip"].startswith("not possible, 70 rows")
+    assert result.impossible["lagovad"] == "not possible, 9 rows for 70 frames, but v has 4"
+    assert result.impossible["anomalyclip"].startswith("not possible, 70 rows")
 
 
 @pytest.mark.slow
@@ -75,16 +75,16 @@ def test_changes_are_found_one_after_the_other(
 ) -> None:
     monkeypatch.setattr("features.forensics.match.SEARCH_CLIPS", 2)
     resize = {"rule": "exact", "size": (256, 340), "filter": "cv2-bilinear"}
-    found = matched(video, weights, published(video, weights, "vadclip", shown=(7,), resize=resize))
-    assert not found.ranking[0].found
-    best = found.changed[0]
+    result = run_match(video, weights, precompute(video, weights, "vadclip", shown=(7,), resize=resize))
+    assert not result.ranking[0].found
+    best = result.changed[0]
     assert best.found and {"frame 7 of each clip", "squeezed to 340x256"} < {*best.name.split(", ")}
 
 
 def test_unusual_row_count_determines_the_clip_length(video: IndexedVideo, weights: Path) -> None:
     every = {"length": 64, "stride": 64, "shown": (0,)}
-    found = matched(video, weights, published(video, weights, "cliptsa", **every))
-    assert found.ranking[0].name.endswith("clips of 64 frames, tail 'drop'") and found.ranking[0].found
+    result = run_match(video, weights, precompute(video, weights, "cliptsa", **every))
+    assert result.ranking[0].name.endswith("clips of 64 frames, tail 'drop'") and result.ranking[0].found
 
 
 def test_relative_error_ignores_normalisation_and_a_known_factor() -> None:

@@ -23,7 +23,7 @@ Array = np.ndarray
 FRAMES = 30
 
 
-def said(found: DiffResult, topic: str) -> str:
+def findings_on(found: DiffResult, topic: str) -> str:
     return "; ".join(finding.said for finding in found.findings if finding.topic == topic)
 
 
@@ -37,9 +37,9 @@ def flow() -> Array:
 
 class TestFlow:
     def test_differences_below_the_quantisation_step_count_as_equal(self, flow: Array) -> None:
-        found = compare_flow(flow, flow + np.float32(1 / 256))
-        assert found.equal
-        assert found.verdict == "equal within 1/64 px, the quantisation step"
+        result = compare_flow(flow, flow + np.float32(1 / 256))
+        assert result.equal
+        assert result.verdict == "equal within 1/64 px, the quantisation step"
 
     @pytest.mark.parametrize(
         ("change", "words"),
@@ -55,28 +55,30 @@ class TestFlow:
         ],
     )
     def test_vector_transformation_is_named(self, change, words: str, flow: Array) -> None:
-        found = compare_flow(flow, change(flow))
-        assert not found.equal
-        assert words in found.verdict
+        result = compare_flow(flow, change(flow))
+        assert not result.equal
+        assert words in result.verdict
 
     @pytest.mark.parametrize(("first", "words"), [(1, "b is a frame early"), (0, "b is a frame late")])
     def test_a_frame_too_early_or_late(self, first: int, words: str, flow: Array) -> None:
         one, other = (flow[:-1], flow[1:]) if first else (flow[1:], flow[:-1])
-        assert words in said(compare_flow(one, other), "time")
+        assert words in findings_on(compare_flow(one, other), "time")
 
     def test_missing_vectors_are_excluded_and_differ_if_one_sided(self, flow: Array) -> None:
         holed = flow.copy()
         holed[2, :, :3, :5] = np.nan
-        found = compare_flow(flow, holed)
-        assert not found.equal and "; 15 pixels of 5,760 have a vector in only one flow" in said(found, "values")
-        assert found.verdict == "equal within 1/64 px, the quantisation step, where both have a vector"
+        result = compare_flow(flow, holed)
+        assert not result.equal and "; 15 pixels of 5,760 have a vector in only one flow" in findings_on(
+            result, "values"
+        )
+        assert result.verdict == "equal within 1/64 px, the quantisation step, where both have a vector"
         assert compare_flow(holed, holed).equal
         assert compare_flow(flow, np.full_like(flow, np.nan)).verdict == "no pixel has a vector in both"
 
     def test_frames_of_two_sizes_are_not_compared(self, flow: Array) -> None:
-        found = compare_flow(flow, flow[..., :20])
-        assert said(found, "shape") == "12 rows of 24x20 px and 12 rows of 20x20 px"
-        assert "cannot be compared per pixel" in found.verdict
+        result = compare_flow(flow, flow[..., :20])
+        assert findings_on(result, "shape") == "12 rows of 24x20 px and 12 rows of 20x20 px"
+        assert "cannot be compared per pixel" in result.verdict
 
 
 def table(rows: Array, frames: Array, columns: tuple[str, ...]) -> Table:
@@ -99,11 +101,11 @@ def people() -> Table:
     return table(rows, frames, COLUMNS)
 
 
-def changed(found: Table, values: Array) -> Table:
+def with_values(found: Table, values: Array) -> Table:
     return Table(values.astype(np.float32), found.columns, found.frame_offsets)
 
 
-def kept(found: Table, keep: Array) -> Table:
+def select_rows(found: Table, keep: Array) -> Table:
     return table(found.values[keep], found.frame_numbers()[keep], found.columns)
 
 
@@ -112,29 +114,29 @@ class TestBoxes:
         assert compare_boxes(people, people).equal
 
     def test_unmatched_boxes_are_counted(self, people: Table) -> None:
-        found = compare_boxes(people, kept(people, np.arange(len(people)) % 3 > 0))
-        assert said(found, "rows") == "60 boxes in both, 30 in a only, 0 in b only"
-        assert found.figures["matched_share"] == pytest.approx(0.8)
+        result = compare_boxes(people, select_rows(people, np.arange(len(people)) % 3 > 0))
+        assert findings_on(result, "rows") == "60 boxes in both, 30 in a only, 0 in b only"
+        assert result.figures["matched_share"] == pytest.approx(0.8)
 
     def test_slightly_shifted_boxes(self, people: Table) -> None:
-        found = compare_boxes(people, changed(people, people.values + np.float32(2)))
-        assert found.verdict.startswith("100.0 % match; mean IoU 0.87")
+        result = compare_boxes(people, with_values(people, people.values + np.float32(2)))
+        assert result.verdict.startswith("100.0 % match; mean IoU 0.87")
 
     def test_frames_late(self, people: Table) -> None:
-        late = kept(people, people.frame_numbers() < FRAMES - 2)
+        late = select_rows(people, people.frame_numbers() < FRAMES - 2)
         late = table(late.values, late.frame_numbers() + 2, people.columns)
         fast = Table(people.values * np.float32(1), people.columns, people.frame_offsets)
-        assert "b is 2 frames late" in said(compare_boxes(fast, late), "time")
+        assert "b is 2 frames late" in findings_on(compare_boxes(fast, late), "time")
 
     def test_frames_of_another_size(self, people: Table) -> None:
-        found = compare_boxes(people, changed(people, people.values * np.float32(2)))
-        assert said(found, "size") == "b's frames are 2 times as large as a's"
-        assert found.verdict == "100.0 % match; mean IoU 1"
+        result = compare_boxes(people, with_values(people, people.values * np.float32(2)))
+        assert findings_on(result, "size") == "b's frames are 2 times as large as a's"
+        assert result.verdict == "100.0 % match; mean IoU 1"
 
     def test_nothing_in_common(self, people: Table) -> None:
         away = people.values.copy()
         away[:, :4] += [[0, 150, 0, 150]]
-        assert "no boxes match: a different video" in compare_boxes(people, changed(people, away)).verdict
+        assert "no boxes match: a different video" in compare_boxes(people, with_values(people, away)).verdict
 
 
 class TestPoses:
@@ -144,27 +146,29 @@ class TestPoses:
     def test_left_and_right_swapped(self, people: Table) -> None:
         other = people.values.copy()
         other[:, JOINTS] = table_keypoints(people)[:, list(FLIP_INDICES)].reshape(len(people), -1)
-        assert "left and right are swapped in b" in said(compare_poses(people, changed(people, other)), "joints")
+        assert "left and right are swapped in b" in findings_on(
+            compare_poses(people, with_values(people, other)), "joints"
+        )
 
     def test_joint_displacement_is_relative_to_person_height(self, people: Table) -> None:
         other = people.values.copy()
         other[:, JOINTS] += np.tile([3.0, 4.0, 0.0], 17)
-        found = compare_poses(people, changed(people, other))
-        assert "joints are 7.2 % of a person's height apart (median)" in said(found, "joints")
-        assert 0.5 < float(found.figures["oks"]) < 1  # type: ignore[arg-type]
+        result = compare_poses(people, with_values(people, other))
+        assert "joints are 7.2 % of a person's height apart (median)" in findings_on(result, "joints")
+        assert 0.5 < float(result.figures["oks"]) < 1  # type: ignore[arg-type]
 
     def test_persons_without_a_box_are_matched_by_their_joints(self, people: Table) -> None:
         other = people.values.copy()
         other[:, :4] = np.nan
-        assert "90 persons in both" in said(compare_poses(people, changed(people, other)), "rows")
+        assert "90 persons in both" in findings_on(compare_poses(people, with_values(people, other)), "rows")
 
     def test_frames_of_another_size_are_scaled_first(self, people: Table) -> None:
         other = people.values.copy()
         other[:, :4] *= 2
         other[:, JOINTS] *= np.tile([2.0, 2.0, 1.0], 17)
-        found = compare_poses(people, changed(people, other))
-        assert said(found, "size") == "b's frames are 2 times as large as a's"
-        assert float(found.figures["oks"]) == pytest.approx(1, abs=1e-4)  # type: ignore[arg-type]
+        result = compare_poses(people, with_values(people, other))
+        assert findings_on(result, "size") == "b's frames are 2 times as large as a's"
+        assert float(result.figures["oks"]) == pytest.approx(1, abs=1e-4)  # type: ignore[arg-type]
 
 
 class TestArtifacts:
@@ -182,16 +186,16 @@ class TestArtifacts:
     def test_unknown_kind_is_compared_array_by_array(self, store: Store) -> None:
         values = np.arange(12, dtype=np.float32).reshape(6, 2)
         with self.put(store, "cubes", values) as one, self.put(store, "cubes", values + 0.5) as other:
-            found = compare_artifacts(one, other)
-            assert said(found, "arrays") == "masks (6, 2): max difference 0.5"
+            result = compare_artifacts(one, other)
+            assert findings_on(result, "arrays") == "masks (6, 2): max difference 0.5"
             assert compare_artifacts(one, one).equal
 
     def test_missing_arrays_and_shape_mismatches_are_named(self, store: Store) -> None:
         values = np.zeros((6, 2), np.float32)
         with self.put(store, "cubes", values) as one, self.put(store, "cubes", values[:5]) as other:
-            assert said(compare_artifacts(one, other), "arrays") == "masks: shapes (6, 2) and (5, 2)"
+            assert findings_on(compare_artifacts(one, other), "arrays") == "masks: shapes (6, 2) and (5, 2)"
         with self.put(store, "cubes", values) as one, self.put(store, "cubes", values, "edges") as other:
-            assert "only one has edges, masks" in said(compare_artifacts(one, other), "arrays")
+            assert "only one has edges, masks" in findings_on(compare_artifacts(one, other), "arrays")
 
     def test_different_kinds_are_rejected(self, store: Store, flow: Array) -> None:
         with self.put(store, "flow", flow, "flow") as one, self.put(store, "cubes", flow) as other:

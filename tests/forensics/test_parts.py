@@ -41,7 +41,7 @@ from features.forensics.compare.vectors import (
     unit_norm_blocks,
 )
 from features.forensics.match_files import ClipCountRule, best_rules, clip_remarks, preset_clip_rules
-from tests.forensics.synthetic import features, film
+from tests.forensics.synthetic import features, synthetic_video
 
 Array = np.ndarray
 
@@ -65,8 +65,8 @@ class TestCrops:
         parts = {name: noise(seed, 20, 64) for seed, name in enumerate(("tl", "tr", "bl", "br", "c"))}
         shown = [name.translate(str.maketrans("lr", "rl"))[:-1] if "-" in name else name for name in CROP_ORDERS[order]]
         ten = np.stack([parts[name] for name in shown], axis=1)
-        found = detect_crop_order(ten + 0.3 * noise(9, *ten.shape))
-        assert (found.name, found.share) == (order, 1.0)
+        result = detect_crop_order(ten + 0.3 * noise(9, *ten.shape))
+        assert (result.name, result.share) == (order, 1.0)
 
     def test_crops_of_noise_have_no_order(self) -> None:
         assert detect_crop_order(noise(0, 20, 10, 64)).name == ""
@@ -75,9 +75,9 @@ class TestCrops:
     @settings(max_examples=20)
     def test_any_permutation_is_found(self, places: list[int]) -> None:
         ten = noise(1, 8, 10, 128)
-        found = match_crops(ten, ten[:, places] + 0.1 * noise(2, 8, 10, 128))
-        assert found.places == tuple(places)
-        assert found.moved == (places != list(range(10)))
+        result = match_crops(ten, ten[:, places] + 0.1 * noise(2, 8, 10, 128))
+        assert result.places == tuple(places)
+        assert result.moved == (places != list(range(10)))
 
     def test_permutation_between_known_orders_is_named(self) -> None:
         assert explain_permutation((0, 1, 4, 2, 3, 5, 6, 9, 7, 8)) == "reordered from torchvision's order to gowtham's"
@@ -117,9 +117,9 @@ class TestTime:
     @given(st.integers(2, 30))
     @settings(max_examples=20)
     def test_self_similarity_is_centred_at_each_time_lag(self, count: int) -> None:
-        found = self_similarity(noise(count, count, 16))
+        similarity = self_similarity(noise(count, count, 16))
         for distance in range(count):
-            assert np.diagonal(found, distance).mean() == pytest.approx(0, abs=1e-5)
+            assert np.diagonal(similarity, distance).mean() == pytest.approx(0, abs=1e-5)
 
 
 class TestVectors:
@@ -133,31 +133,33 @@ class TestVectors:
     @settings(max_examples=20)
     def test_a_factor_is_found_and_changes_no_direction(self, factor: float, seed: int) -> None:
         one = noise(seed, 6, 2, 32)
-        found = measure_agreement(one, factor * one)
-        assert found.factor == pytest.approx(factor, rel=1e-4)
-        assert found.cosine[1] == pytest.approx(1, abs=1e-5)
-        assert found.centred == pytest.approx(1, abs=1e-3)
+        result = measure_agreement(one, factor * one)
+        assert result.factor == pytest.approx(factor, rel=1e-4)
+        assert result.cosine[1] == pytest.approx(1, abs=1e-5)
+        assert result.centred == pytest.approx(1, abs=1e-3)
 
     def test_unit_rows_and_unit_blocks(self) -> None:
-        found = noise(0, 12, 3, 16)
-        assert not has_unit_norm(found) and has_unit_norm(l2_normalise(found))
-        parts = [found[:5], found[5:]]
+        values = noise(0, 12, 3, 16)
+        assert not has_unit_norm(values) and has_unit_norm(l2_normalise(values))
+        parts = [values[:5], values[5:]]
         divided = np.concatenate([part / np.linalg.norm(part, axis=(0, 2), keepdims=True) for part in parts])
         assert unit_norm_blocks(divided) == [0, 5]
-        assert unit_norm_blocks(found) == [] and unit_norm_blocks(l2_normalise(found)) == []
+        assert unit_norm_blocks(values) == [] and unit_norm_blocks(l2_normalise(values)) == []
 
 
 class TestChannels:
     def test_network_is_recognised_by_its_channels_in_another_video(self) -> None:
-        one, other = features(film(1)), features(film(2))
-        assert (found := correlate_channels(one, other)) is not None and found.same
-        assert (found := correlate_channels(one, features(film(1), checkpoint=1))) is not None and not found.same
+        one, other = features(synthetic_video(1)), features(synthetic_video(2))
+        assert (correlation := correlate_channels(one, other)) is not None and correlation.same
+        assert (
+            correlation := correlate_channels(one, features(synthetic_video(1), checkpoint=1))
+        ) is not None and not correlation.same
         assert correlate_channels(one, other[..., :9]) is None
 
     def test_concatenated_streams(self) -> None:
-        wide = np.concatenate([features(film(1)), features(film(1), checkpoint=1)], axis=2)
-        assert find_matching_half(wide, features(film(2), checkpoint=1)) == channel_halves(512)[1]
-        assert find_matching_half(wide, features(film(2), checkpoint=2)) is None
+        wide = np.concatenate([features(synthetic_video(1)), features(synthetic_video(1), checkpoint=1)], axis=2)
+        assert find_matching_half(wide, features(synthetic_video(2), checkpoint=1)) == channel_halves(512)[1]
+        assert find_matching_half(wide, features(synthetic_video(2), checkpoint=2)) is None
 
 
 class TestCounts:
@@ -177,19 +179,19 @@ class TestCounts:
         ],
     )
     def test_rule_is_inferred_from_the_counts(self, frames: dict[str, int], clips: tuple[int, ...], best: str) -> None:
-        found = {name: (count, made) for (name, count), made in zip(frames.items(), clips, strict=True)}
-        assert [rule.tail for rule in best_rules(found)] == [best]
-        assert clip_remarks(found) == {}
+        counts = {name: (count, created) for (name, count), created in zip(frames.items(), clips, strict=True)}
+        assert [rule.tail for rule in best_rules(counts)] == [best]
+        assert clip_remarks(counts) == {}
 
     def test_mismatching_videos_are_reported_with_both_counts(self) -> None:
         clips = {"a": (160, 10), "b": (325, 20), "x": (330, 20), "c": (330, 21), "d": (330, 24), "e": (900, 4)}
-        found = clip_remarks(clips)
-        assert found["c"] == (
+        remarks = clip_remarks(clips)
+        assert remarks["c"] == (
             "21 clips, 20 expected for 330 frames (clips of 16 frames, tail 'drop'): a different tail rule, or "
             "one frame more or fewer was decoded"
         )
-        assert found["d"].endswith("re-timed by a factor of 1.20, or a different video")
-        assert set(found) == {"c", "d", "e"}
+        assert remarks["d"].endswith("re-timed by a factor of 1.20, or a different video")
+        assert set(remarks) == {"c", "d", "e"}
 
     def test_nothing_fits(self) -> None:
         assert best_rules({"a": (100, 77)}) == {}

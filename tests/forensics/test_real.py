@@ -34,8 +34,8 @@ def fork(shared: Path) -> Array:
 @pytest.fixture(scope="module")
 def segments(shared: Path) -> dict[str, Array]:
     """32 L2-normalised segments per training video, from an unstated extractor."""
-    found = arrays(shared / "data/shanghaitech_i3d/features_32seg_train.npz")
-    return {name: values[:, None] for name, values in found.items()}
+    loaded = arrays(shared / "data/shanghaitech_i3d/features_32seg_train.npz")
+    return {name: values[:, None] for name, values in loaded.items()}
 
 
 def topics(found) -> dict[str, str]:
@@ -45,56 +45,58 @@ def topics(found) -> dict[str, str]:
 def test_rtfm_scale_crop_order_and_clip_rule_are_detected(shared: Path, rtfm: dict[str, Array]) -> None:
     split = json.loads((shared / "data/shanghaitech_i3d/weak_split.json").read_text())
     frames = {video["name"]: video.get("frames") for part in split.values() for video in part}
-    found = describe_features([ClipSet(name, values, frames=frames[name]) for name, values in rtfm.items()])
-    said = topics(found)
-    assert said["shape"] == "7 videos of 31 to 49 rows, 10 crops of 2,048 channels"
-    assert said["scale"].startswith("norms and zeros of 7 of 7 videos resemble RTFM's")
-    assert said["crops"].startswith(
+    result = describe_features([ClipSet(name, values, frames=frames[name]) for name, values in rtfm.items()])
+    findings = topics(result)
+    assert findings["shape"] == "7 videos of 31 to 49 rows, 10 crops of 2,048 channels"
+    assert findings["scale"].startswith("norms and zeros of 7 of 7 videos resemble RTFM's")
+    assert findings["crops"].startswith(
         "ten crops in torchvision's order, centre at index 4, based on mirror pairs in 7 of 7"
     )
-    assert "tail 'repeat-extra' (rtfm); or" in said["clips"] and "cannot distinguish" in said["clips"]
-    assert not found.remarks
+    assert "tail 'repeat-extra' (rtfm); or" in findings["clips"] and "cannot distinguish" in findings["clips"]
+    assert not result.remarks
 
 
 def test_batchwise_normalisation_of_the_fork_is_detected(fork: Array) -> None:
-    said = topics(describe_features([ClipSet("01_002", fork, frames=481)]))
-    assert "batches begin at clip 0, 15" in said["norm"]
-    assert said["crops"].startswith("ten crops in torchvision's order")
-    assert "scale" not in said
-    assert "tail 'drop'" in said["clips"] and "'repeat'" not in said["clips"]
+    findings = topics(describe_features([ClipSet("01_002", fork, frames=481)]))
+    assert "batches begin at clip 0, 15" in findings["norm"]
+    assert findings["crops"].startswith("ten crops in torchvision's order")
+    assert "scale" not in findings
+    assert "tail 'drop'" in findings["clips"] and "'repeat'" not in findings["clips"]
 
 
 def test_segment_layout_and_norm_are_detected_without_a_clip_rule(segments: dict[str, Array]) -> None:
     few = [ClipSet(name, values, frames=500) for name, values in list(segments.items())[:30]]
-    said = topics(describe_features(few))
-    assert said["rows"].startswith("32 in each video: segments (means of clips) rather than clips")
-    assert said["norm"] == "each feature was divided by its L2 norm: the scale of the network's output is lost"
-    assert "clips" not in said and "scale" not in said
+    findings = topics(describe_features(few))
+    assert findings["rows"].startswith("32 in each video: segments (means of clips) rather than clips")
+    assert findings["norm"] == "each feature was divided by its L2 norm: the scale of the network's output is lost"
+    assert "clips" not in findings and "scale" not in findings
 
 
 def test_fork_and_rtfm_are_one_network_and_no_more_is_claimed(rtfm: dict[str, Array], fork: Array) -> None:
-    found = compare_clips(ClipSet("fork", fork), ClipSet("rtfm", rtfm["01_002"]))
-    said = topics(found)
-    assert said["channels"].startswith("channels correspond: channel means have correlation 0.33")
-    assert said["norm"].startswith("fork was divided by the L2 norm of whole batches of clips")
-    assert "no evidence that both are from the same video" in said["time"]
-    assert said["verdict"] == "same network and weights, but different frames or very different preprocessing"
-    assert "tail" not in said
+    result = compare_clips(ClipSet("fork", fork), ClipSet("rtfm", rtfm["01_002"]))
+    findings = topics(result)
+    assert findings["channels"].startswith("channels correspond: channel means have correlation 0.33")
+    assert findings["norm"].startswith("fork was divided by the L2 norm of whole batches of clips")
+    assert "no evidence that both are from the same video" in findings["time"]
+    assert findings["verdict"] == "same network and weights, but different frames or very different preprocessing"
+    assert "tail" not in findings
 
 
 def test_segments_come_from_another_network_and_omit_the_last_clip(
     rtfm: dict[str, Array], segments: dict[str, Array]
 ) -> None:
-    said = topics(compare_clips(ClipSet("rtfm", rtfm["01_002"]), ClipSet("segments", segments["01_002"])))
-    assert "segments of the first 30 of 31 clips by the rule" in said["time"]
-    assert said["verdict"] == "probably the same video, unrelated channels: a different network, layer or checkpoint"
+    findings = topics(compare_clips(ClipSet("rtfm", rtfm["01_002"]), ClipSet("segments", segments["01_002"])))
+    assert "segments of the first 30 of 31 clips by the rule" in findings["time"]
+    assert (
+        findings["verdict"] == "probably the same video, unrelated channels: a different network, layer or checkpoint"
+    )
 
 
 def test_different_videos_from_one_network_are_not_confused(rtfm: dict[str, Array]) -> None:
     for one, other in pairwise(rtfm):
-        said = topics(compare_clips(ClipSet("a", rtfm[one]), ClipSet("b", rtfm[other])))
-        assert "no evidence that both are from the same video" in said["time"]
-        assert said["channels"].startswith("channels correspond")
+        findings = topics(compare_clips(ClipSet("a", rtfm[one]), ClipSet("b", rtfm[other])))
+        assert "no evidence that both are from the same video" in findings["time"]
+        assert findings["channels"].startswith("channels correspond")
 
 
 @pytest.mark.parametrize(
@@ -119,5 +121,5 @@ def test_differing_flow_stream_is_named(shared: Path) -> None:
         for name in ("raft", "pwc")
     ]
     one, other = (np.concatenate([each["rgb"], each["flow"]], axis=1)[:, None] for each in sets)
-    found = compare_clips(ClipSet("a", one), ClipSet("b", other))
-    assert "the first half of the channels agrees, the last does not (cosine 0.67" in topics(found)["halves"]
+    result = compare_clips(ClipSet("a", one), ClipSet("b", other))
+    assert "the first half of the channels agrees, the last does not (cosine 0.67" in topics(result)["halves"]

@@ -14,10 +14,10 @@ from features.store.store import Store
 CHANNELS = 16
 NORMAL_VIDEO = Annotation(NORMAL)
 
-Made = Callable[..., Features]
+VideoFactory = Callable[..., Features]
 
 
-class MadeRecipe(Recipe):
+class SyntheticRecipe(Recipe):
     kind = "clips"
     backend = "made"
 
@@ -42,19 +42,19 @@ def clips_video(
         write_clips(store, source, features)
     runs = tuple((16 * clip, 16 * clip + 16) for clip in odd) if timed else None
     annotation = Annotation(category, runs) if odd else NORMAL_VIDEO
-    told = annotation if split == "train" else None
-    return Features(source, 16 * clips, 240, 320, split, lambda kind: store.open(kind, source), told)
+    training_label = annotation if split == "train" else None
+    return Features(source, 16 * clips, 240, 320, split, lambda kind: store.open(kind, source), training_label)
 
 
 def write_clips(store: Store, key: str, features: np.ndarray) -> None:
     """Write consecutive clips of 16 frames."""
     start = np.arange(len(features)) * 16
-    with store.create("clips", key, recipe=MadeRecipe(), inputs={"source": key}) as out:
+    with store.create("clips", key, recipe=SyntheticRecipe(), inputs={"source": key}) as out:
         rows = ClipRows(features, start, start + 16, np.full(len(features), 16))
         ClipsWriter(out, *features.shape[1:]).add(rows)
 
 
-def some(store: Store, each: int = 3, **more: object) -> list[Features]:
+def balanced_videos(store: Store, each: int = 3, **more: object) -> list[Features]:
     """Create `each` abnormal videos with two abnormal clips, and `each` normal videos."""
     abnormal = [clips_video(store, f"abnormal {n}", 6 + n, (n, n + 1), **more) for n in range(each)]  # type: ignore[arg-type]
     return abnormal + [clips_video(store, f"normal {n}", 5 + n, **more) for n in range(each)]  # type: ignore[arg-type]

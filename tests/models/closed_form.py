@@ -51,8 +51,8 @@ def gradients(network: nn.Module, loss: Tensor) -> dict[str, np.ndarray]:
     """Return the L2 norm, sum and maximum absolute value of each parameter's gradient."""
     network.zero_grad()
     loss.backward()
-    found = {}
+    summaries = {}
     for name, parameter in network.named_parameters():
         gradient = parameter.grad.double()
-        found[name] = np.array([gradient.norm().item(), gradient.sum().item(), gradient.abs().max().item()])
-    return found
+        summaries[name] = np.array([gradient.norm().item(), gradient.sum().item(), gradient.abs().max().item()])
+    return summaries

@@ -14,12 +14,12 @@ ROWS, COLUMNS_OF_CELLS, FRAMES, CHANNELS = 6, 8, 24, 4
 SIDE = 10  # cell size in pixels
 
 
-class MadeMaps(Recipe):
+class SyntheticMaps(Recipe):
     kind = "maps"
     backend = "made"
 
 
-class MadeCells(Recipe):
+class SyntheticCells(Recipe):
     kind = "cells"
     backend = "made"
 
@@ -32,9 +32,9 @@ def scene(store: Store, name: str, odd: range = range(0), split: str = "test") -
     maps = rng.normal(0, 0.1, (FRAMES, CHANNELS, ROWS, COLUMNS_OF_CELLS)).astype(np.float32)
     masks = np.zeros((FRAMES, ROWS * SIDE, COLUMNS_OF_CELLS * SIDE), bool)
     for frame in range(FRAMES):
-        things = [(frame // 4 % ROWS, (frame // 2) % COLUMNS_OF_CELLS, 1.0, 0)]
-        things += [((frame + 3) % ROWS, (frame + 1) % (COLUMNS_OF_CELLS - 1), 5.0, 1)] if frame in odd else []
-        for row, column, speed, what in things:
+        detections = [(frame // 4 % ROWS, (frame // 2) % COLUMNS_OF_CELLS, 1.0, 0)]
+        detections += [((frame + 3) % ROWS, (frame + 1) % (COLUMNS_OF_CELLS - 1), 5.0, 1)] if frame in odd else []
+        for row, column, speed, what in detections:
             there = slice(column, column + 1 + what)
             cells[frame, row, there] = 0
             cells[frame, row, there, -2:] = 1, speed + rng.normal(0, 0.2)
@@ -48,13 +48,13 @@ def scene(store: Store, name: str, odd: range = range(0), split: str = "test") -
 
 
 def _write(store: Store, source: str, maps: np.ndarray, cells: np.ndarray) -> None:
-    with store.create("maps", source, recipe=MadeMaps(), inputs={}) as out:
+    with store.create("maps", source, recipe=SyntheticMaps(), inputs={}) as out:
         out.add(ArraySpec("maps", "int8", maps.shape[1:], 8))
         out.add(ArraySpec("peaks", "float32", ()))
         peaks = np.abs(maps).max(axis=(1, 2, 3))
         out.append("maps", np.rint(maps * 127 / peaks[:, None, None, None]).astype(np.int8))
         out.append("peaks", peaks)
-    with store.create("cells", source, recipe=MadeCells(), inputs={}) as out:
+    with store.create("cells", source, recipe=SyntheticCells(), inputs={}) as out:
         out.add(ArraySpec("cells", "int16", cells.shape[1:], 8, scale_factor=1 / STEPS_PER_UNIT))
         out.append("cells", cells)
 

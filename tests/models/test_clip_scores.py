@@ -50,13 +50,13 @@ ROWS = st.lists(st.tuples(st.floats(0, 1), st.integers(0, 30), st.integers(1, 9)
 def test_matches_a_brute_force_search(rows: list[tuple[float, int, int]], beyond: int) -> None:
     clips = [(score, start, start + length) for score, start, length in rows]
     frames = max(stop for _, _, stop in clips) + beyond
-    found = spread_of(*clips, frames=frames)
+    result = spread_of(*clips, frames=frames)
     for frame in range(frames):
         shown = [score for score, start, stop in clips if start <= frame < stop]
         distance = [max(start - frame, frame - stop + 1) for _, start, stop in clips]
         # Ties go to the earlier clip in time, then to the earlier one in the list.
         nearest = min(range(len(clips)), key=lambda clip: (distance[clip], clips[clip][1] > frame, clip))
-        assert found[frame] == pytest.approx(np.mean(shown) if shown else clips[nearest][0])
+        assert result[frame] == pytest.approx(np.mean(shown) if shown else clips[nearest][0])
 
 
 def test_clips_beyond_the_video_are_rejected() -> None:

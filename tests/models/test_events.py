@@ -17,18 +17,18 @@ def curve(length: int = 600, **bumps: tuple[int, int, float]) -> np.ndarray:
 
 
 def test_events_are_sorted_by_score_and_end_where_it_falls() -> None:
-    found = list(find_events(curve(a=(100, 30, 1.0), b=(300, 20, 2.0)), FPS))
-    assert found == [AnomalyEvent(300, 319, 300, 2.0), AnomalyEvent(100, 129, 100, 1.0)]
+    events = list(find_events(curve(a=(100, 30, 1.0), b=(300, 20, 2.0)), FPS))
+    assert events == [AnomalyEvent(300, 319, 300, 2.0), AnomalyEvent(100, 129, 100, 1.0)]
 
 
 def test_short_pause_does_not_split_an_event() -> None:
-    (found,) = find_events(curve(a=(100, 10, 1.0), b=(115, 10, 0.9)), FPS)
-    assert (found.first, found.last) == (100, 124)
+    (event,) = find_events(curve(a=(100, 10, 1.0), b=(115, 10, 0.9)), FPS)
+    assert (event.first, event.last) == (100, 124)
 
 
 def test_a_peak_within_a_longer_event_does_not_hide_the_rest_of_it() -> None:
-    found = list(find_events(curve(a=(100, 100, 1.0), b=(120, 10, 9.0)), FPS))
-    assert [(moment.first, moment.last) for moment in found] == [(120, 129), (100, 109), (140, 199)]
+    events = list(find_events(curve(a=(100, 100, 1.0), b=(120, 10, 9.0)), FPS))
+    assert [(event.first, event.last) for event in events] == [(120, 129), (100, 109), (140, 199)]
 
 
 def test_flicker_is_not_an_event() -> None:
@@ -43,7 +43,7 @@ def test_constant_scores_have_no_events(scores: np.ndarray) -> None:
 def test_unknown_scores_are_low() -> None:
     scores = curve(a=(100, 30, 1.0))
     scores[200:300] = np.nan
-    assert [moment.peak for moment in find_events(median_smooth(scores, FPS), FPS)] == [100]
+    assert [event.peak for event in find_events(median_smooth(scores, FPS), FPS)] == [100]
 
 
 def test_threshold_allows_the_requested_false_alarm_rate() -> None:

@@ -21,7 +21,7 @@ from features.registry import find
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
 from features.store.store import Store
-from tests.models.bags import some
+from tests.models.bags import balanced_videos
 from tests.models.training import score, train
 
 
@@ -70,10 +70,10 @@ def test_a_video_is_scored_by_a_model_that_has_not_seen_it(
 ) -> None:
     recipe = FoldsRecipe.around(Remembers(), folds)
     normal = video("f", 9, "train")
-    learned = train(store, "a", recipe, [normal, *VIDEOS], tmp_path / "resume")
-    assert all(normal.source in facts["seen"] for facts in learned.meta["statistics"]["facts"])
+    trained = train(store, "a", recipe, [normal, *VIDEOS], tmp_path / "resume")
+    assert all(normal.source in statistics["seen"] for statistics in trained.meta["statistics"]["facts"])
     unlabelled = video("0", 4)
-    scores = Scores(score(store, "b", learned, recipe, [*VIDEOS, unlabelled]))
+    scores = Scores(score(store, "b", trained, recipe, [*VIDEOS, unlabelled]))
     for each in VIDEOS:
         assert scores.frames(each.source).tolist() == [expected] * each.frames
         assert scores.objects(each.source)[:, 5].tolist() == [each.frames]
@@ -114,7 +114,7 @@ def test_every_supervised_model_can_be_cross_validated(name: str, store: Store, 
     features = {"clips": {"preset": "vadclip", "weights": "random"}}
     config = Config(features=features, models=({"name": name, "folds": 2, **entry},))
     recipe = resolve(config, "plaza").models[0].recipe
-    videos = [replace(video, split="test") for video in some(store, channels=512)]
-    learned = train(store, "a", recipe, videos, tmp_path / "resume")
-    scores = Scores(score(store, "b", learned, recipe, videos))
+    videos = [replace(video, split="test") for video in balanced_videos(store, channels=512)]
+    trained = train(store, "a", recipe, videos, tmp_path / "resume")
+    scores = Scores(score(store, "b", trained, recipe, videos))
     assert {len(scores.frames(video.source)) for video in videos} == {video.frames for video in videos}

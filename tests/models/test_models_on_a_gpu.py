@@ -13,7 +13,7 @@ from features.models.base import Features, ModelRecipe
 from features.registry import find, names
 from features.store.store import Store
 from tests.models import scenes
-from tests.models.bags import some
+from tests.models.bags import balanced_videos
 from tests.models.lbrspr.conftest import video as video_with_cubes  # noqa: F401
 from tests.models.stgnf.conftest import video as video_with_poses  # noqa: F401
 from tests.models.training import Stop, score, train
@@ -45,11 +45,11 @@ def videos(request: pytest.FixtureRequest, store: Store) -> Callable[[str], list
 
     def make(kind: str) -> list[Features]:
         if kind == "clips":
-            return some(store, channels=512)
+            return balanced_videos(store, channels=512)
         if kind == "maps":
             return scenes.some(store)
         assert kind in VIDEOS, f"add videos with {kind} here; or, if the model does not use torch, its name to LEFT_OUT"
-        return [request.getfixturevalue(f"video_with_{kind}")(*told) for told in VIDEOS[kind]]
+        return [request.getfixturevalue(f"video_with_{kind}")(*description) for description in VIDEOS[kind]]
 
     return make
 
@@ -67,13 +67,13 @@ def test_model_trains_resumes_and_scores_on_the_gpu(
     monkeypatch.setattr(training, "REPORT_STEPS", 1)
     recipe = short(name)
     known = videos(recipe.reads[0])
-    with gpu() as found:
+    with gpu() as device:
         try:
-            learned = train(store, "a", recipe, known, tmp_path / "resume", stop_after=2, machine=GPU)
+            trained = train(store, "a", recipe, known, tmp_path / "resume", stop_after=2, machine=GPU)
         except Stop:
-            learned = train(store, "a", recipe, known, tmp_path / "resume", machine=GPU)
-        score(store, "b", learned, recipe, known, GPU)
-    assert found.steps
+            trained = train(store, "a", recipe, known, tmp_path / "resume", machine=GPU)
+        score(store, "b", trained, recipe, known, GPU)
+    assert device.steps
 
 
 def test_excluded_models_are_registered() -> None:

@@ -33,19 +33,19 @@ SHORT: dict[str, ModelRecipe] = {
 @pytest.mark.parametrize("name", SHORT)
 def test_model_detects_the_fast_object_in_an_unseen_video(name: str, store: Store, tmp_path: Path) -> None:
     *seen, new = some(store)
-    learned = train(store, "a", SHORT[name], seen, tmp_path / "resume")
-    scores = Scores(score(store, "b", learned, SHORT[name], [new]))
+    trained = train(store, "a", SHORT[name], seen, tmp_path / "resume")
+    scores = Scores(score(store, "b", trained, SHORT[name], [new]))
     assert new.truth and new.truth.masks
     frames, maps, abnormal = scores.frames(new.source), scores.maps(new.source), new.truth.labels == 1
     assert frames[abnormal].min() > frames[~abnormal].max()
     there = np.stack([pool_to_cells(mask, (6, 8)) > 0.5 for mask in new.truth.masks()])
     assert np.median(maps.scores[there]) > 0.5 > maps.scores[~there].mean() * 5
-    assert_looks_at_it(maps, there, abnormal)
+    assert_attends_to_anomaly(maps, there, abnormal)
     objects = scores.objects(new.source)
     assert {int(frame) for frame in objects[objects[:, 5] > 0.5, 0]} == set(np.flatnonzero(abnormal).tolist())
 
 
-def assert_looks_at_it(maps: ScoreMaps, there: np.ndarray, abnormal: np.ndarray) -> None:
+def assert_attends_to_anomaly(maps: ScoreMaps, there: np.ndarray, abnormal: np.ndarray) -> None:
     if maps.attention is not None:
         np.testing.assert_allclose(maps.attention.sum(axis=(1, 2)), 1, atol=0.01)
         assert (maps.attention * there)[abnormal].sum(axis=(1, 2)).mean() > 5 * there[abnormal].mean()
@@ -74,9 +74,9 @@ def test_normal_videos_need_no_masks(store: Store, tmp_path: Path) -> None:
     calm = scene(store, "calm")
     object.__setattr__(calm, "truth", FrameTruth(np.zeros(calm.frames, np.int8)))
     object.__setattr__(second, "truth", FrameTruth(np.ones(second.frames, np.int8)))
-    learned = train(store, "a", SHORT["cells"], [first, second, calm], tmp_path / "resume")
+    trained = train(store, "a", SHORT["cells"], [first, second, calm], tmp_path / "resume")
     alone = train(store, "b", SHORT["cells"], [first], tmp_path / "resume")
-    assert learned.meta["statistics"]["cells"] == alone.meta["statistics"]["cells"] + calm.frames
+    assert trained.meta["statistics"]["cells"] == alone.meta["statistics"]["cells"] + calm.frames
 
 
 @pytest.mark.parametrize("by_place", [False, True])

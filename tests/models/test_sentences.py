@@ -68,14 +68,14 @@ def test_scores_follow_the_formula(store: Store) -> None:
 
     a, b = (unit(np.mean([unit(vector) for vector in group], axis=0)) for group in (abnormal, normal))
     expected = [np.mean([1 / (1 + np.exp(-100 * (unit(v) @ a - unit(v) @ b))) for v in clip]) for clip in clips]
-    found = score(
+    result = score(
         store,
         "b",
         model_of(store, mean_text_embeddings(abnormal, normal)),
         RECIPE,
         [video_of(store, clips.astype(np.float32))],
     )
-    np.testing.assert_allclose(found["scores"][::16], expected, atol=1e-4)
+    np.testing.assert_allclose(result["scores"][::16], expected, atol=1e-4)
 
 
 def test_smoothing_shrinks_the_window_at_the_edges() -> None:
@@ -113,8 +113,8 @@ def test_text_encoder_is_loaded_from_the_full_checkpoint(
 
 class TestSupportedClips:
     def test_text_is_encoded_by_the_network_that_embedded_the_clips(self) -> None:
-        found = SentencesRecipe.resolve({"name": "sentences"}, context({"preset": "clip", "weights": "random"}))
-        assert (found.network, found.untrained) == ("ViT-B-32-quickgelu", True)
+        resolved = SentencesRecipe.resolve({"name": "sentences"}, context({"preset": "clip", "weights": "random"}))
+        assert (resolved.network, resolved.untrained) == ("ViT-B-32-quickgelu", True)
         with pytest.raises(ConfigError, match="uses the network that embedded the clips; remove network"):
             SentencesRecipe.resolve({"network": "ViT-B-16"}, context({"preset": "clip", "weights": "random"}))
 
@@ -126,18 +126,25 @@ class TestSupportedClips:
         saved(tmp_path, "siglip")
         saved(tmp_path, "dinov2")
         choice = {"backend": "transformers", "model": "tiny/siglip"}
-        found = SentencesRecipe.resolve({"abnormal": ["a red car"], "normal": ["a dog"]}, context(choice, tmp_path))
-        assert unfreeze_recipe(found.frozen()) == found and not found.untrained
-        model = train(store, "c", found, [], tmp_path / "resume")
-        assert found.source is not None
-        vectors = found.source.sentence_vectors(["a red car", "a dog"], "cpu")
+        resolved = SentencesRecipe.resolve({"abnormal": ["a red car"], "normal": ["a dog"]}, context(choice, tmp_path))
+        assert unfreeze_recipe(resolved.frozen()) == resolved and not resolved.untrained
+        model = train(store, "c", resolved, [], tmp_path / "resume")
+        assert resolved.source is not None
+        vectors = resolved.source.sentence_vectors(["a red car", "a dog"], "cpu")
         np.testing.assert_allclose(model[DIRECTIONS][:], mean_text_embeddings(vectors[:1], vectors[1:]), atol=1e-6)
         with pytest.raises(ConfigError, match="needs a network with a text encoder, but the clips use 'transformers'"):
             SentencesRecipe.resolve({}, context({**choice, "model": "tiny/dinov2"}, tmp_path))
 
     def test_recipes_of_earlier_versions_keep_their_keys(self) -> None:
-        found = SentencesRecipe.resolve({}, context({"preset": "clip", "weights": "random"}))
-        assert found.content()["parameters"].keys() == {"network", "weights", "abnormal", "normal", "scale", "smooth"}
+        resolved = SentencesRecipe.resolve({}, context({"preset": "clip", "weights": "random"}))
+        assert resolved.content()["parameters"].keys() == {
+            "network",
+            "weights",
+            "abnormal",
+            "normal",
+            "scale",
+            "smooth",
+        }
 
     def test_imported_clips_must_identify_their_network(self, tmp_path: Path) -> None:
         vadclip = context({"backend": "import", "provenance": "vadclip"}, tmp_path)

@@ -27,11 +27,11 @@ def line() -> nn.Linear:
 
 
 def test_losses_and_their_terms_are_averaged_over_100_steps(tmp_path: Path) -> None:
-    network, said = line(), []
+    network, lines = line(), []
     trained = train_steps(
-        network, lambda step: noisy(network, step), schedule(250), CheckpointPaths(tmp_path, "x"), said.append
+        network, lambda step: noisy(network, step), schedule(250), CheckpointPaths(tmp_path, "x"), lines.append
     )
-    assert [text.split(":")[0] for text in said] == ["step 100 of 250", "step 200 of 250", "step 250 of 250"]
+    assert [text.split(":")[0] for text in lines] == ["step 100 of 250", "step 200 of 250", "step 250 of 250"]
     totals, doubled = np.array(trained.losses).T
     np.testing.assert_allclose(doubled, 2 * totals)
     assert totals[2] < totals[1] < totals[0]

@@ -28,11 +28,11 @@ def train(
 ) -> Artifact:
     """Train under the key `key * 64`. Raises Stop once `stop_after` epochs or steps have been reported."""
     resume.mkdir(exist_ok=True)
-    said: list[str] = []
+    lines: list[str] = []
 
     def say(line: str) -> None:
-        said.append(line)
-        if stop_after is not None and sum("epoch" in line or "step" in line for line in said) == stop_after:
+        lines.append(line)
+        if stop_after is not None and sum("epoch" in line or "step" in line for line in lines) == stop_after:
             raise Stop
 
     with store.create("model", key * 64, recipe=recipe, inputs={}) as out:

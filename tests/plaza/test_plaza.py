@@ -53,8 +53,8 @@ def test_videos_are_listed_before_they_are_rendered(tmp_path: Path) -> None:
 
 
 def test_the_layout_is_that_of_njust(small: Plaza) -> None:
-    found = sorted(path.relative_to(small.folder).as_posix() for path in small.folder.rglob("*") if path.is_file())
-    assert found == sorted(
+    files = sorted(path.relative_to(small.folder).as_posix() for path in small.folder.rglob("*") if path.is_file())
+    assert files == sorted(
         [
             f"{split}/{kind}"
             for split in ("train", "test")
@@ -83,11 +83,11 @@ def test_the_encoder_gives_the_same_bytes_every_time(tmp_path: Path) -> None:
     """Encode repeatedly: with macroblock trees enabled, 8 % of the encodings of these frames differed."""
     clip = Plaza(None, tmp_path, **SMALL).truth("test/1").clip
     images = [add_sensor_noise(render_frame(clip, frame).image, clip, frame) for frame in range(clip.frames)]
-    found = set()
+    encodings = set()
     for _ in range(80):
         write_video(tmp_path / "a.mp4", images, clip.camera)
-        found.add((tmp_path / "a.mp4").read_bytes())
-    assert len(found) == 1
+        encodings.add((tmp_path / "a.mp4").read_bytes())
+    assert len(encodings) == 1
 
 
 def test_concurrent_rendering_is_safe(tmp_path: Path) -> None:

@@ -33,9 +33,9 @@ def test_conda_environments_match_the_lock_files(name: str, locks: list[str]) ->
     listed = yaml.safe_load((PROJECT / f"envs/{name}.yaml").read_text(encoding="utf-8"))["dependencies"][-1]["pip"]
     texts = [(PROJECT / f"requirements/{lock}.lock").read_text(encoding="utf-8") for lock in locks]
     locked = {Requirement(line) for line in re.findall(r"^([a-z].*==.*) \\$", "\n".join(texts), flags=re.MULTILINE)}
-    found = {Requirement(line) for line in listed if not line.startswith("--extra-index-url https://")}
-    assert {str(pin.marker or pin) for pin in locked - found} - {"torch==2.13.0+cpu"} == {'sys_platform == "none"'}
-    assert sorted(pin.name for pin in found - locked) == ["decord", *["torch", "torch"] * (name == "torch")]
+    declared = {Requirement(line) for line in listed if not line.startswith("--extra-index-url https://")}
+    assert {str(pin.marker or pin) for pin in locked - declared} - {"torch==2.13.0+cpu"} == {'sys_platform == "none"'}
+    assert sorted(pin.name for pin in declared - locked) == ["decord", *["torch", "torch"] * (name == "torch")]
 
 
 def test_pip_installs_no_extra_dependencies_under_conda(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

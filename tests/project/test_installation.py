@@ -76,8 +76,8 @@ def test_wheel_and_sdist_include_the_workflow(built: Path, project: Path, tmp_pa
 
 def test_it_runs_from_any_folder(bash: Bash, project: Path, tmp_path: Path) -> None:
     write_video(tmp_path / "videos" / "walk.mp4", frames=25)
-    said = bash("features run videos --cores 2 --config 'features={flow: dis}' 'models=[]'", tmp_path)
-    assert re.search(r"^flow +1 of 1 +1 ", said, flags=re.MULTILINE)
+    output = bash("features run videos --cores 2 --config 'features={flow: dis}' 'models=[]'", tmp_path)
+    assert re.search(r"^flow +1 of 1 +1 ", output, flags=re.MULTILINE)
     assert (tmp_path / "work" / "videos" / "report.html").is_file()
 
     (tmp_path / "elsewhere").mkdir()

@@ -43,20 +43,22 @@ def test_every_folder_of_the_package_is_a_layer(project: Path) -> None:
 
 def test_no_import_cycles(project: Path) -> None:
     graph = {
-        ".".join(path.relative_to(project).with_suffix("").parts).removesuffix(".__init__"): set(at_head(path))
+        ".".join(path.relative_to(project).with_suffix("").parts).removesuffix(".__init__"): set(
+            top_level_imports(path)
+        )
         for path in (project / "features").rglob("*.py")
     }
-    assert list(circles(graph)) == []
+    assert list(find_cycles(graph)) == []
 
 
-def at_head(path: Path) -> Iterator[str]:
+def top_level_imports(path: Path) -> Iterator[str]:
     """Yield the modules of this package that a file imports at the top level."""
     for node in ast.parse(path.read_text(encoding="utf-8")).body:
         if isinstance(node, ast.ImportFrom) and (node.module or "").startswith("features"):
             yield node.module or ""
 
 
-def circles(graph: dict[str, set[str]]) -> Iterator[str]:
+def find_cycles(graph: dict[str, set[str]]) -> Iterator[str]:
     """Yield the modules that are part of an import cycle."""
     for start in graph:
         reached, waiting = set(), list(graph[start])

@@ -42,20 +42,22 @@ from tests.support.lab import Lab, a_narrow_network, write_video
 
 PROJECT = Path(features.__file__).parent.parent
 RELEASES = Path(__file__).parents[1] / "golden" / "releases"
-VIDEOS_ASKED: dict[str, Any] = {
+VIDEOS_CONFIG: dict[str, Any] = {
     "features": {"flow": "dis", "boxes": "motion", "cubes": "lbrspr"},
     "models": [{"name": "lbrspr", "mode": "test", "epochs": 1, "batch": 8}],
 }
-PEOPLE_ASKED: dict[str, Any] = {
+PEOPLE_CONFIG: dict[str, Any] = {
     "dataset": {"name": "plaza", "clips": 1, "frames": 40},
     "root": None,
     "features": {"poses": "import", "tracks": "import"},
     "models": [{"name": "stgnf", "epochs": 1}],
 }
 # The features that `features run` uses without downloaded networks, so the sample needs no weights.
-LOBBY_ASKED = "{frames: {fps: 10, max_side: 640}, flow: {backend: dis, size: 480}, boxes: motion, objects: {look: off}}"
+LOBBY_FEATURES = (
+    "{frames: {fps: 10, max_side: 640}, flow: {backend: dis, size: 480}, boxes: motion, objects: {look: off}}"
+)
 # Files that a project does not need.
-ASIDE = (
+DISPOSABLE = (
     *("store/leases", "store/refused", "store/sources", "store/trash", ".snakemake"),
     *("work/*/films", "work/*/*.html", "work/*/*.log"),
     *("work/*/plans/*/logs", "work/*/plans/*/*.log", "work/*/plans/*/benchmarks"),
@@ -67,7 +69,7 @@ RULE = re.compile(r"^ *rule (\w+):", re.MULTILINE)
 
 
 # The main functions and classes of the documented API.
-HELD = (
+API_ENTRIES = (
     *("features:open", "features.store.library:Library", "features.store.library:Variant"),
     *("features.store.artifact:Artifact", "features.store.lazy:LazyArray", "features.store.table:Table"),
     *(
@@ -86,13 +88,13 @@ def keep_videos(folder: Path) -> None:
     write_video(lab.videos / "test" / "run.mp4", frames=8, speed=6.0, seed=8)
     (lab.videos / "test" / "broken.mp4").write_bytes(b"no video")
     lab.run(features={"flow": {"backend": "dis", "quality": "fast"}, "boxes": "motion"}, models=[], format="hdf5")
-    lab.run(**VIDEOS_ASKED)
+    lab.run(**VIDEOS_CONFIG)
     shutil.rmtree(folder / "work")
 
 
 def keep_people(folder: Path) -> None:
     """Record a store with the demo's poses and tracks."""
-    Lab(folder).run(**PEOPLE_ASKED)
+    Lab(folder).run(**PEOPLE_CONFIG)
     shutil.rmtree(folder / "work")
 
 
@@ -102,7 +104,7 @@ def keep_lobby(folder: Path) -> None:
         write_video(folder / "normal" / f"walk {number}.mp4", frames=50, seed=number)
     write_video(folder / "lobby" / "run.mp4", frames=50, speed=9, seed=2)
     (folder / "lobby" / "broken.mp4").write_bytes(b"no video")
-    assert main(["run", "lobby", "--normal", "normal", "--config", f"features={LOBBY_ASKED}"]) == 1
+    assert main(["run", "lobby", "--normal", "normal", "--config", f"features={LOBBY_FEATURES}"]) == 1
 
 
 def keep_marked(folder: Path) -> None:
@@ -157,7 +159,7 @@ def surface() -> dict[str, Any]:
         "keys": sorted(Config.model_fields),
         "names": {group: sorted(names(group)) for group in BUILTIN} | {"protocol": sorted(PROTOCOLS)},
         "parameters": {f"{group} {name}": _parameters(find(group, name)) for group in BUILTIN for name in names(group)},
-        "members": {entry: sorted(_members(entry)) for entry in HELD},
+        "members": {entry: sorted(_members(entry)) for entry in API_ENTRIES},
         "targets": sorted(rules | set(names("feature")) | {f"{kind}_batch" for kind in names("feature")}),
         "imports": sorted(imports),
         "configs": sorted(path.name for path in (PROJECT / "config").glob("*.yaml")),
@@ -167,9 +169,9 @@ def surface() -> dict[str, Any]:
 def _members(entry: str) -> set[str]:
     """Return a function's arguments, or a class's attributes and method arguments, e.g. `read(recipe)`."""
     module, _, name = entry.partition(":")
-    found = getattr(importlib.import_module(module), name)
-    members = {name: found} if inspect.isfunction(found) else dict(inspect.getmembers(found))
-    members |= dict.fromkeys(getattr(found, "__dataclass_fields__", ()))
+    target = getattr(importlib.import_module(module), name)
+    members = {name: target} if inspect.isfunction(target) else dict(inspect.getmembers(target))
+    members |= dict.fromkeys(getattr(target, "__dataclass_fields__", ()))
     known = {name for name in members if not name.startswith("_")}
     for name in known | ({"__init__"} & members.keys()):
         if inspect.isfunction(members[name]) or inspect.ismethod(members[name]):
@@ -180,15 +182,15 @@ def _members(entry: str) -> set[str]:
 
 def _options(parser: argparse.ArgumentParser, name: str) -> dict[str, list[str]]:
     """Map each command to its options and accepted values, as `ARGUMENT=VALUE` or `ARGUMENT=*` for any."""
-    found: dict[str, list[str]] = {name: []}
+    options: dict[str, list[str]] = {name: []}
     for action in parser._actions:
         if isinstance(action, argparse._SubParsersAction):
             for word, below in action.choices.items():
-                found |= _options(below, f"{name} {word}")
+                options |= _options(below, f"{name} {word}")
         else:
-            found[name] += action.option_strings
-            found[name] += [f"{action.dest}={word}" for word in action.choices or ["*"] if action.nargs != 0]
-    return found
+            options[name] += action.option_strings
+            options[name] += [f"{action.dest}={word}" for word in action.choices or ["*"] if action.nargs != 0]
+    return options
 
 
 def _parameters(entry: Any) -> list[str]:
@@ -198,7 +200,7 @@ def _parameters(entry: Any) -> list[str]:
 
 
 # Part of the sample -> the commands to run on it.
-QUESTIONS = {
+JSON_COMMANDS = {
     "people": ("runs --project all", "pin --project all"),
     "lobby": (
         *("ls --project all", "ls lobby --project all", "du", "gc", "verify"),
@@ -209,13 +211,13 @@ QUESTIONS = {
 
 def answers(sample: Path) -> dict[str, list[str]]:
     """Map each command to the field paths of its JSON output on a copy of the sample."""
-    found: dict[str, list[str]] = {}
+    paths: dict[str, list[str]] = {}
     with tempfile.TemporaryDirectory() as folder, chdir(shutil.copytree(sample, folder, dirs_exist_ok=True)):
-        for question in QUESTIONS[sample.name]:
-            with redirect_stdout(io.StringIO()) as said:
+        for question in JSON_COMMANDS[sample.name]:
+            with redirect_stdout(io.StringIO()) as output:
                 main([*question.split(), "--json"])
-            found[question] = sorted(fields(json.loads(said.getvalue())))
-    return found
+            paths[question] = sorted(fields(json.loads(output.getvalue())))
+    return paths
 
 
 def fields(value: Any, place: str = "") -> set[str]:
@@ -240,7 +242,7 @@ def keep(release: Path, part: str) -> None:
     """Write one part of a release's sample, via a temporary folder so that it contains no checkout paths."""
     with tempfile.TemporaryDirectory(prefix="release-") as place, chdir(place), a_narrow_network():
         PARTS[part](Path(place))
-        for path in (path for name in ASIDE for path in Path(place).glob(name)):
+        for path in (path for name in DISPOSABLE for path in Path(place).glob(name)):
             shutil.rmtree(path) if path.is_dir() else path.unlink()
         shutil.copytree(place, release / part)
 
@@ -250,7 +252,7 @@ if __name__ == "__main__":
     release.mkdir()  # fails if the sample exists, so it is never overwritten
     for part in PARTS:
         keep(release, part)
-    answered = {part: answers(release / part) for part in QUESTIONS}
+    answered = {part: answers(release / part) for part in JSON_COMMANDS}
     for name, kept in {"surface.json": surface(), "answers.json": answered}.items():
         (release / name).write_text(json.dumps(kept, indent=1, sort_keys=True) + "\n", encoding="utf-8")
     modules = (f"{json.dumps(module)}: {json.dumps(listed)}" for module, listed in public_names().items())

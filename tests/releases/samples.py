@@ -12,15 +12,15 @@ from features.store.manifest import project_id
 RELEASES = Path(__file__).parents[1] / "golden" / "releases"
 
 
-def kept(part: str) -> list[pytest.param]:
+def release_samples(part: str) -> list[pytest.param]:
     """Return this part of every release sample that has it, as pytest parameters."""
-    found = sorted(RELEASES.glob(f"*/{part}"))
+    paths = sorted(RELEASES.glob(f"*/{part}"))
     return [
-        pytest.param(path, id=" ".join({path.relative_to(RELEASES).parts[0]: None, path.stem: None})) for path in found
+        pytest.param(path, id=" ".join({path.relative_to(RELEASES).parts[0]: None, path.stem: None})) for path in paths
     ]
 
 
-def put(sample: Path, folder: Path) -> Path:
+def install_sample(sample: Path, folder: Path) -> Path:
     """Copy a sample into a folder and rewrite its paths as if it had been created there."""
     shutil.copytree(sample, folder, dirs_exist_ok=True)
     roots = sorted((folder / "store" / "roots").glob("*.json"))

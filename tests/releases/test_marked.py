@@ -8,14 +8,14 @@ import features as package
 from features.pipeline import launcher
 from features.store.store import Store
 from features.store.verify import verify_artifact
-from tests.releases.samples import computed, kept, put
+from tests.releases.samples import computed, install_sample, release_samples
 from tests.support.commands import Run
 from tests.support.in_process import in_this_process
 
 
-@pytest.fixture(params=kept("marked"), autouse=True)
+@pytest.fixture(params=release_samples("marked"), autouse=True)
 def _project(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(put(request.param, tmp_path))
+    monkeypatch.chdir(install_sample(request.param, tmp_path))
     monkeypatch.setattr(launcher, "run_workflow", in_this_process)
 
 
@@ -30,5 +30,5 @@ def test_a_second_run_keeps_the_mark_and_computes_nothing(features: Run) -> None
     status, _, errors = features("run", "yard", "--normal", "normal", "--cores", 1)
     assert status == 0, errors
     assert computed("yard") <= {"index", "survey", "report"}
-    status, said, _ = features("normal")
-    assert status == 0 and "run" in said.splitlines()[1]
+    status, output, _ = features("normal")
+    assert status == 0 and "run" in output.splitlines()[1]

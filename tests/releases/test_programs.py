@@ -27,7 +27,7 @@ from features.datasets.benchmarks.trajectories import TrajectoryDataset
 from features.errors import MissingWeights, NotStored
 from features.pipeline.receipts import write_receipt
 from tests.datasets.weak_layouts import TEST, TRAIN
-from tests.releases.samples import RELEASES, kept
+from tests.releases.samples import RELEASES, release_samples
 from tests.support.hub_folders import saved
 from tests.support.lab import Lab, computed, do, order, write_video
 from tests.support.plugin_backends import install
@@ -54,7 +54,7 @@ UCF: dict[str, Any] = {
     "models": [],
 }
 # External URLs and folders -> their replacements here.
-PLACES = {"https://example.org/store": "store", "/scratch/plain": "plain"}
+REPLACEMENTS = {"https://example.org/store": "store", "/scratch/plain": "plain"}
 # Pages that list outputs which no single model has. Their lines may raise this error, but no other.
 LISTS = {"evaluation": NotStored}
 
@@ -98,18 +98,18 @@ def known(world: Path) -> dict[str, Any]:
     }
 
 
-@pytest.mark.parametrize("page", kept("programs/docs/*.py"))
+@pytest.mark.parametrize("page", release_samples("programs/docs/*.py"))
 @pytest.mark.filterwarnings("ignore")  # warnings from other packages
 def test_a_page_runs(page: Path, known: dict[str, Any]) -> None:
     text = page.read_text(encoding="utf-8")
-    for there, here in PLACES.items():
+    for there, here in REPLACEMENTS.items():
         text = text.replace(there, here)
     for statement in ast.parse(text).body:
         with suppress(*[LISTS[page.stem]] if page.stem in LISTS else []):
             exec(compile(ast.Module([statement], []), page, "exec"), known)
 
 
-@pytest.mark.parametrize("file", kept("programs/config/*.yaml"))
+@pytest.mark.parametrize("file", release_samples("programs/config/*.yaml"))
 def test_config_is_valid(file: Path, tmp_path: Path) -> None:
     config = load_config(file, store=tmp_path / "store", root=tmp_path)
     with suppress(MissingWeights):  # weights are resolved last, after all other validation
@@ -122,19 +122,21 @@ def run(file: Path, monkeypatch: pytest.MonkeyPatch, *words: str, **known: Any) 
     runpy.run_path(str(file), known, run_name="__main__")
 
 
-@pytest.mark.parametrize("examples", kept("programs/examples"))
+@pytest.mark.parametrize("examples", release_samples("programs/examples"))
 def test_programs_that_read_a_store_run(
     examples: Path, world: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     run(examples / "read_features.py", monkeypatch, "store")
-    said = capsys.readouterr().out
-    assert "plaza/train/1/flow: flow (51, 2, 72, 96) float32" in said and "ucsdped2/Test/Test001/boxes: boxes" in said
+    output = capsys.readouterr().out
+    assert (
+        "plaza/train/1/flow: flow (51, 2, 72, 96) float32" in output and "ucsdped2/Test/Test001/boxes: boxes" in output
+    )
     if (file := examples / "train_in_torch.py").exists():
         run(file, monkeypatch, "store", "plaza", "--epochs", "2")
         assert "epoch 2: loss" in capsys.readouterr().out
 
 
-@pytest.mark.parametrize("examples", kept("programs/examples"))
+@pytest.mark.parametrize("examples", release_samples("programs/examples"))
 def test_programs_that_write_datasets_run(
     examples: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -162,7 +164,7 @@ PLUG_INS = {
 }
 
 
-@pytest.mark.parametrize("examples", kept("programs/examples/extending"))
+@pytest.mark.parametrize("examples", release_samples("programs/examples/extending"))
 def test_plug_ins_run(examples: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     lab = Lab(tmp_path)
@@ -181,7 +183,7 @@ def test_plug_ins_run(examples: Path, tmp_path: Path, monkeypatch: pytest.Monkey
     assert {"flow", "speed", "train", "score", "evaluate"} <= set(computed(plan))
 
 
-@pytest.mark.parametrize("examples", kept("programs/examples/own_workflow"))
+@pytest.mark.parametrize("examples", release_samples("programs/examples/own_workflow"))
 def test_a_workflow_that_uses_the_pipeline_is_planned_and_reads(
     examples: Path, world: Path, project: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

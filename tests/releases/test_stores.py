@@ -14,24 +14,24 @@ from features.evaluate.scores import Scores
 from features.extract.poses.table import read_people
 from features.store.store import Store
 from features.store.verify import verify_artifact
-from tests.releases.keep import VIDEOS_ASKED
-from tests.releases.samples import RELEASES, kept, put
+from tests.releases.keep import VIDEOS_CONFIG
+from tests.releases.samples import RELEASES, install_sample, release_samples
 from tests.support.commands import Run
 from tests.support.lab import Lab, computed
 
 
-@pytest.fixture(params=kept("videos"))
+@pytest.fixture(params=release_samples("videos"))
 def lab(request: pytest.FixtureRequest, project: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
     """A project with two videos and a broken one. Its dataset is named `folder`, or `videos` after its folder."""
-    monkeypatch.chdir(put(request.param, tmp_path))
+    monkeypatch.chdir(install_sample(request.param, tmp_path))
     shutil.copy(project / "config.yaml", tmp_path)
     return Lab(tmp_path)
 
 
-@pytest.fixture(params=kept("people"))
+@pytest.fixture(params=release_samples("people"))
 def people(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """A store of poses and tracks, with a model that has an alarm threshold."""
-    monkeypatch.chdir(put(request.param, tmp_path))
+    monkeypatch.chdir(install_sample(request.param, tmp_path))
     return tmp_path
 
 
@@ -53,17 +53,17 @@ def test_names_and_values_are_read(lab: Lab) -> None:
 
 
 def test_a_run_reuses_everything(lab: Lab, features: Run) -> None:
-    assert set(computed(lab.run(**VIDEOS_ASKED))) <= {"index", "evaluate"}
+    assert set(computed(lab.run(**VIDEOS_CONFIG))) <= {"index", "evaluate"}
     # The old names resolve to the new run and are listed once.
     assert package.open("store").datasets() == ["videos"]
-    status, said, _ = features("ls", "folder")
-    assert status == 0 and said.count("yes") == 6
+    status, output, _ = features("ls", "folder")
+    assert status == 0 and output.count("yes") == 6
 
 
 def test_ambiguous_dataset_name_is_rejected(lab: Lab, features: Run) -> None:
-    lab.run(**VIDEOS_ASKED)
+    lab.run(**VIDEOS_CONFIG)
     shutil.copytree(lab.videos, lab.folder / "yard")
-    lab.run("other.yaml", root=lab.folder / "yard", **VIDEOS_ASKED)
+    lab.run("other.yaml", root=lab.folder / "yard", **VIDEOS_CONFIG)
     status, _, errors = features("ls", "folder")
     assert (status, errors.count("\n")) == (2, 1)
     assert "'folder' matches several datasets; choose one of: videos, yard" in errors
@@ -87,7 +87,7 @@ READING = [
 @pytest.mark.parametrize(("command", "said", "words"), READING, ids=[entry[0] for entry in READING])
 def test_a_command_reads_it(lab: Lab, features: Run, command: str, said: str, words: str) -> None:
     if command == "publish":  # needs video metadata and labels, which earlier versions did not write
-        lab.run(**VIDEOS_ASKED)
+        lab.run(**VIDEOS_CONFIG)
     status, out, errors = features(*words.split())
     assert status == 0, errors
     assert said in out
@@ -97,8 +97,8 @@ def test_people_and_the_scores_of_a_model_are_read(people: Path) -> None:
     library = package.open("store")
     assert [problem for artifact in Store("store").artifacts() for problem in verify_artifact(artifact.path)] == []
     with library.read("plaza", "test/1", "poses") as poses, library.read("plaza", "test/1", "tracks") as tracks:
-        found = read_people(poses, tracks)
-    assert len(found.keypoints) == len(found.ids) > 40
+        result = read_people(poses, tracks)
+    assert len(result.keypoints) == len(result.ids) > 40
     with library.read_named("plaza/stgnf", "scores") as artifact:
         scores = Scores(artifact)
         assert scores.threshold is not None and scores.threshold.value > 0
@@ -112,17 +112,17 @@ def test_invalid_manifest_blocks_only_destructive_commands(
     Path("store/roots/odd.json").write_text(odd)
     for words in (("ls", "--project", "all"), ("du",), ("runs", "--project", "all")):
         caplog.clear()
-        status, said, _ = features(*words)
-        assert status == 0 and "plaza" in said
+        status, output, _ = features(*words)
+        assert status == 0 and "plaza" in output
         assert "odd.json is not a valid manifest" in caplog.text
     status, _, errors = features("gc", "--delete", "--days", 0)
     assert (status, errors.count("\n")) == (2, 1) and "odd.json is not a valid manifest" in errors
 
 
 def test_evaluations_are_listed(people: Path, features: Run) -> None:
-    status, said, errors = features("runs", "plaza")
+    status, output, errors = features("runs", "plaza")
     assert (status, errors) == (0, "")
-    assert "stgnf" in said and "80.95" in said
+    assert "stgnf" in output and "80.95" in output
 
 
 def test_evaluation_from_a_later_version_is_skipped_with_a_warning(
@@ -138,15 +138,15 @@ def test_evaluation_from_a_later_version_is_skipped_with_a_warning(
         root, project="ab" * 8, config="later.yaml", named={**root.named, "evaluation": {"plaza": "ab" * 32}}
     )
     store.write_root(other.name, other)
-    status, said, _ = features("runs", "--project", "all")
-    assert status == 0 and "80.95" in said
+    status, output, _ = features("runs", "--project", "all")
+    assert status == 0 and "80.95" in output
     assert "plaza in" in caplog.text and "run its config again" in caplog.text
 
 
 def test_earlier_versions_read_what_is_written_now(lab: Lab) -> None:
     """Version 3f63f9d rejects manifests and failure records with extra fields (docs/reference/store-format.md)."""
     (former,) = (RELEASES / "3f63f9d" / "lobby" / "store" / "roots").glob("*.json")
-    lab.run(**VIDEOS_ASKED)
+    lab.run(**VIDEOS_CONFIG)
     Store("store").fail("flow", "ab" * 32, "no frames", name="test/run")
     for path in Path("store/roots").glob("*.json"):
         assert json.loads(path.read_bytes()).keys() <= json.loads(former.read_bytes()).keys()

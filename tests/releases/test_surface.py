@@ -9,22 +9,22 @@ from typing import Any
 import pytest
 
 from tests.releases.keep import answers, surface
-from tests.releases.samples import kept
+from tests.releases.samples import release_samples
 from tests.releases.signatures import accepts_same_calls, broken_names
 
 NOW = surface()
 
 
-@pytest.mark.parametrize("file", kept("surface.json"))
+@pytest.mark.parametrize("file", release_samples("surface.json"))
 def test_no_user_facing_name_is_removed(file: Path) -> None:
-    assert list(losses(json.loads(file.read_text(encoding="utf-8")), NOW)) == []
+    assert list(missing_names(json.loads(file.read_text(encoding="utf-8")), NOW)) == []
 
 
-def losses(then: Mapping[str, Any], now: Mapping[str, Any]) -> Iterator[str]:
+def missing_names(then: Mapping[str, Any], now: Mapping[str, Any]) -> Iterator[str]:
     """Yield the recorded names that are missing from the current interface."""
     for command, entries in then["commands"].items():
         yield from (f"features {command}: {entry}" for entry in entries if not accepted(command, entry, now))
-    yield from (f"import {entry}" for entry in then["imports"] if not is_there(entry))
+    yield from (f"import {entry}" for entry in then["imports"] if not is_importable(entry))
     for group in ("keys", "targets", "configs"):
         yield from (f"{group}: {entry}" for entry in sorted(set(then[group]) - set(now[group])))
     for group in ("names", "parameters", "members"):
@@ -41,7 +41,7 @@ def accepted(command: str, entry: str, now: Mapping[str, Any]) -> bool:
     return any(entry in entries for name, entries in commands.items() if f"{name} ".startswith(f"{command} "))
 
 
-def is_there(entry: str) -> bool:
+def is_importable(entry: str) -> bool:
     module, _, name = entry.partition(":")
     try:
         return hasattr(importlib.import_module(module), name) or bool(importlib.import_module(f"{module}.{name}"))
@@ -49,7 +49,7 @@ def is_there(entry: str) -> bool:
         return False
 
 
-@pytest.mark.parametrize("file", kept("answers.json"))
+@pytest.mark.parametrize("file", release_samples("answers.json"))
 def test_json_output_keeps_its_fields(file: Path) -> None:
     """User programs parse this output."""
     for part, known in json.loads(file.read_text(encoding="utf-8")).items():
@@ -71,7 +71,7 @@ def test_a_superset_passes_and_a_loss_fails() -> None:
         "commands": {"weights": ["--json"], "weights verify": ["--device"]},
         **{"keys": ["root"], "targets": ["flow", "boxes"], "configs": ["a.yaml"], "names": {"flow": ["dis", "raft"]}},
     }
-    assert list(losses(then, now)) == [
+    assert list(missing_names(then, now)) == [
         "features weights: what=*",
         "features gone: --json",
         "import features.store.store:Shop",
@@ -81,7 +81,7 @@ def test_a_superset_passes_and_a_loss_fails() -> None:
     ]
 
 
-@pytest.mark.parametrize("file", kept("names.json"))
+@pytest.mark.parametrize("file", release_samples("names.json"))
 def test_every_public_name_imports_and_accepts_the_same_calls(file: Path) -> None:
     assert list(broken_names(json.loads(file.read_text(encoding="utf-8")))) == []
 

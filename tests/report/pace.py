@@ -76,13 +76,13 @@ class Empty(Pace):
 
 def _paces(video: Features) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
     with video.open("poses") as poses, video.open("tracks") as tracks:
-        found = read_people(poses, tracks)
-    order = np.lexsort((found.frames, found.ids))
-    numbers, ids, centres = found.frames[order], found.ids[order], body_centres(found.keypoints[order])
+        people = read_people(poses, tracks)
+    order = np.lexsort((people.frames, people.ids))
+    numbers, ids, centres = people.frames[order], people.ids[order], body_centres(people.keypoints[order])
     follows = (np.diff(ids) == 0) & (np.diff(numbers) == 1) & np.isfinite(np.diff(centres, axis=0)).all(axis=1)
     pace = np.hypot(*np.diff(centres, axis=0).T)[follows]
     later = np.flatnonzero(follows) + 1
-    joints = found.keypoints[order][later][..., :2]
+    joints = people.keypoints[order][later][..., :2]
     boxes = np.concatenate([joints.min(axis=1), joints.max(axis=1)], axis=1)
     frames = np.zeros(video.frames)
     np.maximum.at(frames, numbers[later], pace)

@@ -91,8 +91,8 @@ def with_persons() -> ReportData:
             data.evaluation,
             alarms=(ThresholdResult("lbrspr", AlarmThreshold(0.99, 0.9), MetricValue(0.031), MetricValue(0.742)),),
             places=(
-                LocalisationResult("lbrspr", "model", figures(rbdc=0.41, pixel_auc=0.72, pixel_eer=0.31)),
-                LocalisationResult("widest box", "baseline", figures(rbdc=0.22, pixel_auc=0.75, pixel_eer=None)),
+                LocalisationResult("lbrspr", "model", metric_values(rbdc=0.41, pixel_auc=0.72, pixel_eer=0.31)),
+                LocalisationResult("widest box", "baseline", metric_values(rbdc=0.22, pixel_auc=0.75, pixel_eer=None)),
             ),
             places_note="regions are the connected parts of the masks",
         ),
@@ -104,7 +104,7 @@ def with_persons() -> ReportData:
     )
 
 
-def figures(**values: float | str | None) -> dict[str, MetricValue]:
+def metric_values(**values: float | str | None) -> dict[str, MetricValue]:
     """Build metrics by name from values, or from the reasons why they are undefined."""
     return {
         name: MetricValue(None, value) if isinstance(value, str) else MetricValue(value)
@@ -129,11 +129,11 @@ def files() -> dict[str, bytes]:
     with TemporaryDirectory() as folder:
         path = Path(folder) / "film.mp4"
         write_clip(path, [np.roll(scene, 4 * step, axis=1) for step in range(25)], 5)
-        picture = cv2.imencode(".jpg", scene[..., ::-1])[1].tobytes()
-        return {"films/a.mp4": path.read_bytes(), "films/a.jpg": picture}
+        image = cv2.imencode(".jpg", scene[..., ::-1])[1].tobytes()
+        return {"films/a.mp4": path.read_bytes(), "films/a.jpg": image}
 
 
-FILM = Preview("films/a.mp4", "films/a.jpg", 180, 320, seconds=5.0, start=1.0)
+PREVIEW = Preview("films/a.mp4", "films/a.jpg", 180, 320, seconds=5.0, start=1.0)
 
 
 def walkers(count: int, step: int = 0) -> People:
@@ -193,7 +193,7 @@ def _video(
     values = scores["lbrspr"][index]
     known = labels >= 0
     both = len(np.unique(labels[known])) == 2
-    found = [DescribedEvent(moment, "too fast") for moment in islice(find_events(median_smooth(values, 25), 25), 3)]
+    events = [DescribedEvent(event, "too fast") for event in islice(find_events(median_smooth(values, 25), 25), 3)]
     return ReportVideo(
         id=IDS[index],
         frames=len(labels),
@@ -205,9 +205,9 @@ def _video(
         if both
         else MetricValue(None, "only normal frames"),
         times=np.arange(len(labels)) / 25,
-        moments={"lbrspr": found},
-        film=FILM,
-        clips={("lbrspr", each.moment.peak): FILM for each in found},
+        moments={"lbrspr": events},
+        film=PREVIEW,
+        clips={("lbrspr", each.moment.peak): PREVIEW for each in events},
     )
 
 
@@ -233,7 +233,7 @@ def _row(name: str, protocol: str, labels: np.ndarray, scores: np.ndarray) -> Re
         scores = np.convolve(scores, np.ones(21) / 21, "same")
     fpr, tpr, _ = roc_curve(labels[known], scores[known])
     auc = float(roc_auc_score(labels[known], scores[known]))
-    metrics = figures(
+    metrics = metric_values(
         micro_auc=auc,
         macro_auc=min(1.0, auc + 0.011) if name != "video length" else 0.5,
         ap=float(average_precision_score(labels[known], scores[known])),

@@ -22,10 +22,10 @@ def view(place, *words):
 def test_the_first_model_that_scored_the_video_is_shown(place, tmp_path, frame, alarm):
     out = tmp_path / "out.png"
     assert view(place, "--source", place / "walk.mp4", "--out", out, "--frames", f"{frame}:{frame + 1}") == 0
-    picture = cv2.imread(str(out))[..., ::-1]
-    assert picture.shape[0] > 5 * HEIGHT and picture.shape[1] == 5 * WIDTH
-    assert (picture[5 * HEIGHT + 2, 2].tolist() == list(HIGHLIGHT_COLOUR)) == alarm
-    beside = picture[5 * 50, 5 * frame - 4 : 5 * frame + 5]
+    image = cv2.imread(str(out))[..., ::-1]
+    assert image.shape[0] > 5 * HEIGHT and image.shape[1] == 5 * WIDTH
+    assert (image[5 * HEIGHT + 2, 2].tolist() == list(HIGHLIGHT_COLOUR)) == alarm
+    beside = image[5 * 50, 5 * frame - 4 : 5 * frame + 5]
     assert (beside == HIGHLIGHT_COLOUR).all(axis=1).any() == alarm
 
 

@@ -38,22 +38,22 @@ def test_input_frame_is_not_modified():
 
 @pytest.mark.parametrize("size", [(240, 360), (96, 128), (480, 856), (1080, 1920), (854, 480)])
 def test_text_is_readable_at_any_frame_size(size):
-    picture = annotate_frame(np.zeros((*size, 3), np.uint8), FrameInfo())
-    assert min(picture.shape[:2]) >= 0.75 * TARGET_SHORT_SIDE and Pen.of(picture).height >= 9
-    assert picture.shape[0] * size[1] == picture.shape[1] * size[0]
+    image = annotate_frame(np.zeros((*size, 3), np.uint8), FrameInfo())
+    assert min(image.shape[:2]) >= 0.75 * TARGET_SHORT_SIDE and Pen.of(image).height >= 9
+    assert image.shape[0] * size[1] == image.shape[1] * size[0]
 
 
 @pytest.mark.parametrize("size", [(1, 1), (1, 20_000), (20_000, 10), (5, 3)])
 def test_a_frame_of_any_shape_is_annotated(size):
-    picture = annotate_frame(
+    image = annotate_frame(
         np.zeros((*size, 3), np.uint8), FrameInfo([FrameDetection(BOX)], "0:01.0", "model", CURVE, now=2)
     )
-    assert max(picture.shape[:2]) <= max(*size, 4 * TARGET_SHORT_SIDE) * 1.2 and picture.shape[0] > size[0]
+    assert max(image.shape[:2]) <= max(*size, 4 * TARGET_SHORT_SIDE) * 1.2 and image.shape[0] > size[0]
 
 
 def test_boxes_are_enlarged_with_the_frame():
-    picture = annotate_frame(np.zeros((240, 360, 3), np.uint8), FrameInfo([FrameDetection((50, 60, 90, 200))]))
-    assert picture[300, 100].tolist() == picture[300, 180].tolist() == list(DEFAULT_COLOUR)
+    image = annotate_frame(np.zeros((240, 360, 3), np.uint8), FrameInfo([FrameDetection((50, 60, 90, 200))]))
+    assert image[300, 100].tolist() == image[300, 180].tolist() == list(DEFAULT_COLOUR)
 
 
 @pytest.mark.parametrize(("now", "filled"), enumerate([False, False, True, False]))
@@ -75,8 +75,8 @@ def test_curve_shows_future_alarms():
 
 @pytest.mark.parametrize("scores", [[0, 1, 1e6], [0, 0, 0.1], [5, 6, 7], [np.nan, 0, 2], [-np.inf] * 3])
 def test_any_scores_can_be_plotted(scores):
-    picture = annotate_frame(FRAME, FrameInfo(curve=ScoreCurve(np.array(scores, np.float64), 1.0), now=1))
-    assert picture.shape[0] > 540
+    image = annotate_frame(FRAME, FrameInfo(curve=ScoreCurve(np.array(scores, np.float64), 1.0), now=1))
+    assert image.shape[0] > 540
 
 
 def test_threshold_stays_visible_with_very_high_scores():
@@ -90,20 +90,20 @@ def test_curve_stays_visible_with_a_very_high_threshold(threshold, top):
 
 
 def test_unusual_detection_is_highlighted():
-    things = [
+    detections = [
         FrameDetection(BOX, score=0.2),
         FrameDetection((300, 100, 400, 300), score=3.0, reason="too fast", unusual=True),
     ]
-    picture = annotate_frame(FRAME, FrameInfo(things))
-    assert picture[200, 300].tolist() == list(HIGHLIGHT_COLOUR) and picture[200, 100].tolist() == list(DEFAULT_COLOUR)
+    image = annotate_frame(FRAME, FrameInfo(detections))
+    assert image[200, 300].tolist() == list(HIGHLIGHT_COLOUR) and image[200, 100].tolist() == list(DEFAULT_COLOUR)
 
 
 @pytest.mark.parametrize("unusual", [False, True])
 def test_a_person_is_a_skeleton_and_only_the_unusual_one_has_a_box(unusual):
     person = FrameDetection(BOX, walkers(1).keypoints[0], track=3, unusual=unusual)
-    picture = annotate_frame(FRAME, FrameInfo([person]))
-    assert (picture[290, 100].tolist() == list(HIGHLIGHT_COLOUR)) == unusual
-    assert (picture != FRAME).any()
+    image = annotate_frame(FRAME, FrameInfo([person]))
+    assert (image[290, 100].tolist() == list(HIGHLIGHT_COLOUR)) == unusual
+    assert (image != FRAME).any()
 
 
 def test_no_track_uses_the_highlight_colour():

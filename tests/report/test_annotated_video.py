@@ -125,8 +125,8 @@ def test_errors_are_one_line(place, tmp_path, capsys, monkeypatch, words, messag
     write_clip(tmp_path / "other.mp4", iter(np.zeros((2, 64, 64, 3), np.uint8)), 25)
     names = {"walk": place / "walk.mp4", "other": tmp_path / "other.mp4"}
     assert view(place, *(word.format(**names) for word in words)) == 2
-    said = capsys.readouterr().err
-    assert message in said and said.count("\n") == 1
+    errors = capsys.readouterr().err
+    assert message in errors and errors.count("\n") == 1
 
 
 def test_unknown_dataset_lists_the_available_ones(place, capsys):
@@ -153,9 +153,9 @@ def test_video_without_pixels_is_drawn_on_a_blank_background(tmp_path, monkeypat
     monkeypatch.setattr(stores, "find_source_video", lambda *_: video)
     words = ["view", "square/walk", "--store", str(store.path), "--frames", "0:1", "--out", str(tmp_path / "out.png")]
     assert main(words) == 0
-    picture = cv2.imread(str(tmp_path / "out.png"))[..., ::-1]
-    assert picture.shape == (120, 200, 3) and picture[0, 199].tolist() == list(BLANK_COLOUR)
-    assert (picture == ID_COLOURS[3]).all(axis=2).any() and (picture == ID_COLOURS[4]).all(axis=2).any()
+    image = cv2.imread(str(tmp_path / "out.png"))[..., ::-1]
+    assert image.shape == (120, 200, 3) and image[0, 199].tolist() == list(BLANK_COLOUR)
+    assert (image == ID_COLOURS[3]).all(axis=2).any() and (image == ID_COLOURS[4]).all(axis=2).any()
 
 
 @pytest.mark.parametrize("name", ["clip.mp4", "clip.gif", "clip.png"])
@@ -229,8 +229,8 @@ def test_boxes_are_labelled_by_their_class():
 def test_flow_uses_one_scale_for_all_frames(place):
     with Store(place / "store").open("flow", KEYS["flow"]) as flow:
         assert clip_flow_limit(flow) == 8
-        pictures = list(apply_layers(np.zeros((2, 128, 160, 3), np.uint8), [0, FRAMES - 1], [flow_layer(flow)]))
-    assert all(picture[60, 160 + 20].tolist() == [255, 0, 0] for picture in pictures)
+        images = list(apply_layers(np.zeros((2, 128, 160, 3), np.uint8), [0, FRAMES - 1], [flow_layer(flow)]))
+    assert all(image[60, 160 + 20].tolist() == [255, 0, 0] for image in images)
 
 
 def test_a_sheet_of_an_artifact_without_cubes(tmp_path, place):

@@ -43,7 +43,7 @@ def page_of(videos: list[ReportVideo], limit: float | None) -> CardBuilder:
 def test_top_event_of_each_video_precedes_all_second_events():
     videos = [video("a", 5.0, 1.0), video("b", 9.0, 8.0, 7.0), video("c")]
     expected = [("b", 9.0), ("a", 5.0), ("b", 8.0), ("a", 1.0), ("b", 7.0)]
-    assert [(where.id, found.moment.score) for where, found in highlighted_events(videos, "net")] == expected
+    assert [(where.id, item.moment.score) for where, item in highlighted_events(videos, "net")] == expected
     assert [where.id for where, _ in highlighted_events(videos, "net", of_each=1)] == ["b", "a"]
     assert len(highlighted_events([video(str(row), 1.0) for row in range(99)], "net")) == MAX_TOP_EVENTS
 
@@ -57,16 +57,16 @@ def test_videos_without_events_get_the_last_cards():
 @pytest.mark.parametrize(("limit", "alarms"), [(None, 0), (4.0, 2), (9.0, 0)], ids=["no threshold", "some", "none"])
 def test_events_above_the_threshold_are_alarms(limit, alarms):
     page = page_of([video("a", 5.0, 1.0), video("b", 7.0)], limit)
-    (found,) = page.scenes()
-    assert found.alarms == alarms and bool(found.threshold) == (limit is not None)
-    assert [scene.alarm for scene in found.shown] == [alarms > 0, alarms > 0, False]
+    (section,) = page.scenes()
+    assert section.alarms == alarms and bool(section.threshold) == (limit is not None)
+    assert [scene.alarm for scene in section.shown] == [alarms > 0, alarms > 0, False]
     assert sum(card.alarms for card in page.cards()) == alarms
 
 
 @pytest.mark.parametrize(("clock", "said"), [(True, "0:00.0 to 0:01.0"), (False, "frames 0 to 24")])
 def test_event_shows_its_time_range(clock, said):
-    (found,) = page_of([video("a", 5.0, clock=clock)], None).scenes()
-    assert found.shown[0].when == said
+    (section,) = page_of([video("a", 5.0, clock=clock)], None).scenes()
+    assert section.shown[0].when == said
 
 
 def test_each_model_has_its_own_events():
@@ -74,7 +74,7 @@ def test_each_model_has_its_own_events():
         video("a", 5.0), moments={"net": video("a", 5.0).moments["net"], "other": video("a", 2.0).moments["net"]}
     )
     data = ReportData("d", "c", "w", videos=[both], scorers=["net", "silent", "other"])
-    assert [found.model for found in CardBuilder(data, assign_line_styles(["net", "other"], [])).scenes()] == [
+    assert [item.model for item in CardBuilder(data, assign_line_styles(["net", "other"], [])).scenes()] == [
         "net",
         "other",
     ]

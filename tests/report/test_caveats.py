@@ -63,5 +63,5 @@ def test_features_derived_from_untrained_features_are_untrained():
 def test_many_poses_without_a_track_are_mentioned(monkeypatch, untracked, mentioned):
     stages = resolve(read_config({"features": {"poses": "import", "tracks": "bytetrack"}}), "plaza")
     monkeypatch.setattr(caveats, "_count_untracked", lambda *_: (untracked, 151))
-    found = caveats.collect_caveats(SimpleNamespace(stages=stages, dataset=None, present={"tracks": [True]}))
-    assert [line.partition(" have ")[0] for line in found] == ["Poses without a track: 53 of 151 (35%)"] * mentioned
+    lines = caveats.collect_caveats(SimpleNamespace(stages=stages, dataset=None, present={"tracks": [True]}))
+    assert [line.partition(" have ")[0] for line in lines] == ["Poses without a track: 53 of 151 (35%)"] * mentioned

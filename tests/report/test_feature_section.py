@@ -88,11 +88,11 @@ def test_without_a_model_the_page_shows_only_features(chain):
 
 def test_graph_shows_the_origin_of_values(chain):
     nodes = re.findall(r'<g class="node ([\w-]+)"[^>]*>\s*<title>(\w+): ([^;]+); computed 2', page_of(chain))
-    found = {name: (backend, origin) for origin, name, backend in nodes}
-    assert found.keys() == CHAIN.keys()
-    assert found["motion"] == found["flow"] == ("dis", "weight-free")
-    assert found["poses"] == ("import", "ground-truth") and found["clips"][1] == "untrained"
-    assert found["objects"] == ("attributes", "weight-free")
+    origins = {name: (backend, origin) for origin, name, backend in nodes}
+    assert origins.keys() == CHAIN.keys()
+    assert origins["motion"] == origins["flow"] == ("dis", "weight-free")
+    assert origins["poses"] == ("import", "ground-truth") and origins["clips"][1] == "untrained"
+    assert origins["objects"] == ("attributes", "weight-free")
 
 
 def test_every_line_reads_what_its_tile_shows(chain, monkeypatch):

@@ -19,8 +19,8 @@ def chart(*lanes: list[int]) -> str:
 
 
 def test_each_step_of_the_scale_is_one_shape_in_its_colour():
-    drawn = chart([0] * 10 + [-1] * 10 + [7] * 20, [-1] * 30 + [7] * 10)
-    assert [drawn.count(f"fill: {to_hex(colour)}") for colour in HEAT_COLOURS] == [1, 0, 0, 0, 0, 0, 0, 1]
+    rendered = chart([0] * 10 + [-1] * 10 + [7] * 20, [-1] * 30 + [7] * 10)
+    assert [rendered.count(f"fill: {to_hex(colour)}") for colour in HEAT_COLOURS] == [1, 0, 0, 0, 0, 0, 0, 1]
 
 
 def test_ground_truth_is_shaded():
@@ -38,25 +38,25 @@ def test_equal_lanes_give_equal_charts():
 def test_single_high_frame_of_a_long_video_is_visible():
     steps = np.zeros(100 * MAX_LANE_SEGMENTS, np.int64)
     steps[4321] = 7
-    drawn = plot_timelines(ReportVideo("v", len(steps)), [steps], "long")
-    assert to_hex(HEAT_COLOURS[7]) in drawn and len(drawn) < 10_000
+    rendered = plot_timelines(ReportVideo("v", len(steps)), [steps], "long")
+    assert to_hex(HEAT_COLOURS[7]) in rendered and len(rendered) < 10_000
 
 
 @pytest.mark.parametrize("level", [-5.0, 0.4, 99.0], ids=["below", "inside", "above"])
 def test_threshold_is_a_horizontal_line_inside_the_chart(level):
     curve = ChartLine(np.arange(3), np.array([0.0, 0.5, 1.0]), LineStyle("blue"))
     bare = plot_score_curves(ReportVideo("v", 3), [curve], [], [], "scores")
-    drawn = plot_score_curves(ReportVideo("v", 3), [curve], [], [(level, LineStyle("blue", width=0.8))], "scores")
-    assert drawn.count("var(--blue)") == bare.count("var(--blue)") + 1
-    assert 0 <= int(re.search(r"M0 (\d+)H1000", drawn)[1]) < FLOOR
+    rendered = plot_score_curves(ReportVideo("v", 3), [curve], [], [(level, LineStyle("blue", width=0.8))], "scores")
+    assert rendered.count("var(--blue)") == bare.count("var(--blue)") + 1
+    assert 0 <= int(re.search(r"M0 (\d+)H1000", rendered)[1]) < FLOOR
 
 
 def test_event_is_marked_at_its_time():
     video = ReportVideo("v", 4, seconds=10.0, times=np.array([0.0, 1.0, 2.0, 5.0]))
-    drawn = plot_score_curves(
+    rendered = plot_score_curves(
         video, [], [(AnomalyEvent(1, 2, 1, 0.9), True), (AnomalyEvent(3, 3, 3, 0.5), False)], [], "scores"
     )
-    assert re.findall(r'class="(\w+)" x="(\d+)" y="94" width="(\d+)"', drawn) == [
+    assert re.findall(r'class="(\w+)" x="(\d+)" y="94" width="(\d+)"', rendered) == [
         ("alarm", "100", "400"),
         ("moment", "500", "500"),
     ]

@@ -17,7 +17,7 @@ from features.report.footage import Footage
 from tests.support.lab import Lab, write_video
 
 PERSON, BICYCLE = 0, 1  # COCO class indices
-HOW = "features weights get --everywhere hf-hub:facebook/detr-resnet-50"
+DOWNLOAD_COMMAND = "features weights get --everywhere hf-hub:facebook/detr-resnet-50"
 
 
 class Red:
@@ -35,10 +35,10 @@ class Red:
         if self.refused:
             raise WeightsError(self.refused)
         kind = self.recipe.label(len(self.looked))
-        return [_found(frame, kind) for frame in frames]
+        return [_detect_red(frame, kind) for frame in frames]
 
 
-def _found(frame: np.ndarray, kind: int) -> np.ndarray:
+def _detect_red(frame: np.ndarray, kind: int) -> np.ndarray:
     rows, columns = np.nonzero((frame[..., 0] > 180) & (frame[..., 1] < 100))
     box = [columns.min(), rows.min(), columns.max() + 1, rows.max() + 1]
     return np.array([[*box, 0.9, kind], [0, 0, 9, 9, 0.3, 0]], np.float32)
@@ -113,9 +113,9 @@ def test_all_models_use_the_same_label_for_a_location(lab):
 def test_idle_run_does_not_rewrite_the_page(lab):
     run(lab, {"backend": "red"})
     page = lab.folder / "work" / "report.html"
-    made = page.stat().st_mtime_ns
+    mtime = page.stat().st_mtime_ns
     run(lab, {"backend": "red"})
-    assert page.stat().st_mtime_ns == made
+    assert page.stat().st_mtime_ns == mtime
 
 
 def test_failed_detector_keeps_the_descriptions_and_is_retried(lab, monkeypatch):
@@ -130,9 +130,9 @@ def test_failed_detector_keeps_the_descriptions_and_is_retried(lab, monkeypatch)
 
 def test_unconfigured_labeler_shows_the_download_command(lab):
     page, summary = run(lab, "")
-    assert f"(167 MB) and rerun: <code>{HOW}</code></p>" in page
-    assert f"(167 MB) and rerun: {HOW}\n" in summary
-    assert HOW not in run(lab, False)[0]  # YAML parses `off` as False
+    assert f"(167 MB) and rerun: <code>{DOWNLOAD_COMMAND}</code></p>" in page
+    assert f"(167 MB) and rerun: {DOWNLOAD_COMMAND}\n" in summary
+    assert DOWNLOAD_COMMAND not in run(lab, False)[0]  # YAML parses `off` as False
     assert not Red.looked
 
 

@@ -34,14 +34,14 @@ def coloured(picture: np.ndarray, colour: tuple[int, int, int]) -> np.ndarray:
 
 
 def test_the_highest_box_of_a_frame_has_its_own_colour():
-    drawn = boxes_overlay(table(walk(range(3), 20, 0, 0.2), walk(range(3), 200, 0, 0.9)))(GREY, 1, 1.0)
-    assert coloured(drawn, DEFAULT_COLOUR)[:, :100].any() and coloured(drawn, HIGHLIGHT_COLOUR)[:, 150:].any()
-    assert not coloured(drawn, HIGHLIGHT_COLOUR)[:, :100].any() and (GREY == 128).all()
+    rendered = boxes_overlay(table(walk(range(3), 20, 0, 0.2), walk(range(3), 200, 0, 0.9)))(GREY, 1, 1.0)
+    assert coloured(rendered, DEFAULT_COLOUR)[:, :100].any() and coloured(rendered, HIGHLIGHT_COLOUR)[:, 150:].any()
+    assert not coloured(rendered, HIGHLIGHT_COLOUR)[:, :100].any() and (GREY == 128).all()
 
 
 def test_boxes_are_scaled_with_the_image():
-    drawn = boxes_overlay(table(walk(range(1), 200, 0)))(GREY, 0, 0.5)
-    assert np.nonzero(coloured(drawn, HIGHLIGHT_COLOUR))[1].mean() == pytest.approx(105, abs=2)
+    rendered = boxes_overlay(table(walk(range(1), 200, 0)))(GREY, 0, 0.5)
+    assert np.nonzero(coloured(rendered, HIGHLIGHT_COLOUR))[1].mean() == pytest.approx(105, abs=2)
 
 
 def test_frame_without_objects_is_unchanged():

@@ -19,73 +19,76 @@ OBJECTS = np.array(
 REASONS = np.stack([OBJECTS[:, 5] < 1, OBJECTS[:, 5] > 1], axis=1) * OBJECTS[:, 5:]
 
 
-def verdict(threshold=1.0, **changes):
+def make_predictions(threshold=1.0, **changes):
     return VideoPredictions(
         "model", 10, SCORES, threshold, OBJECTS, reasons=REASONS, words=("dull", "too fast"), **changes
     )
 
 
-def facts(**known):
+def video_info(**known):
     return VideoInfo(np.arange(FRAMES) / 10, **known)
 
 
 def test_alarm_highlights_the_highest_scoring_object():
-    known = facts(verdict=verdict()).at(50)
+    known = video_info(verdict=make_predictions()).at(50)
     assert known.alarm and (known.clock, known.reason, known.model) == ("0:05.0", "too fast", "model")
-    assert [(thing.unusual, thing.reason) for thing in known.things] == [(True, "too fast"), (False, "dull")]
+    assert [(detection.unusual, detection.reason) for detection in known.things] == [
+        (True, "too fast"),
+        (False, "dull"),
+    ]
 
 
 def test_outside_of_alarms_nothing_is_unusual():
-    known = facts(verdict=verdict()).at(20)
-    assert not known.alarm and known.reason == "" and not any(thing.unusual for thing in known.things)
+    known = video_info(verdict=make_predictions()).at(20)
+    assert not known.alarm and known.reason == "" and not any(detection.unusual for detection in known.things)
 
 
 @pytest.mark.parametrize("threshold", [None, 9.0])
 def test_without_alarms_the_top_event_is_highlighted(threshold):
-    said = facts(verdict=verdict(threshold))
-    assert [said.at(frame).reason for frame in (20, 50)] == ["", "highest score: too fast"]
-    assert not said.at(50).alarm and said.at(50).things[0].unusual
-    assert facts(verdict=VideoPredictions("model", 10, SCORES)).at(50).reason == "highest score"
+    info = video_info(verdict=make_predictions(threshold))
+    assert [info.at(frame).reason for frame in (20, 50)] == ["", "highest score: too fast"]
+    assert not info.at(50).alarm and info.at(50).things[0].unusual
+    assert video_info(verdict=VideoPredictions("model", 10, SCORES)).at(50).reason == "highest score"
 
 
 def test_verbal_description_replaces_the_score():
-    known = facts(verdict=verdict(measures=SpeedMeasures(np.full(len(OBJECTS), 3.0)))).at(50)
+    known = video_info(verdict=make_predictions(measures=SpeedMeasures(np.full(len(OBJECTS), 3.0)))).at(50)
     assert known.told and known.reason == "3.0 times the usual speed here"
     assert known.things[0].reason == "too fast" and np.isnan(known.things[0].score)
 
 
 def test_a_score_that_is_always_high_is_one_alarm():
-    said = VideoPredictions("model", 10, np.full(FRAMES, 3.0), 1.0, OBJECTS)
-    known = facts(verdict=said).at(50)
+    predictions = VideoPredictions("model", 10, np.full(FRAMES, 3.0), 1.0, OBJECTS)
+    known = video_info(verdict=predictions).at(50)
     assert known.alarm and known.things[0].unusual and known.reason == ""
 
 
 def test_frame_level_models_have_a_curve_and_no_detections():
-    known = facts(verdict=VideoPredictions("model", 10, SCORES, 1.0)).at(50)
+    known = video_info(verdict=VideoPredictions("model", 10, SCORES, 1.0)).at(50)
     assert known.alarm and known.reason == "" and known.things == []
 
 
 def test_boxes_poses_and_scores_of_a_person_are_merged():
     row = [*BOX, 0.9, 0, 0]
     boxes = Table(np.tile(np.float32(row), (FRAMES, 1)), (), np.arange(FRAMES + 1))
-    found = make_people(np.array([50]), np.array([7]), np.ones((1, 17, 3)), boxes=np.array([[*BOX, 0.9]]))
-    first, second = facts(boxes=boxes, people=found, verdict=verdict()).at(50).things
+    people = make_people(np.array([50]), np.array([7]), np.ones((1, 17, 3)), boxes=np.array([[*BOX, 0.9]]))
+    first, second = video_info(boxes=boxes, people=people, verdict=make_predictions()).at(50).things
     assert (first.name, first.track, first.score, first.unusual) == ("person", 7, 3.0, True)
     assert first.joints is not None and (second.name, second.joints) == ("", None)
 
 
 def test_persons_are_matched_by_track_if_their_boxes_differ():
-    found = make_people(np.array([50]), np.array([7]), np.ones((1, 17, 3)))
+    people = make_people(np.array([50]), np.array([7]), np.ones((1, 17, 3)))
     objects = np.array([[50, *OTHER, 2.0]])
-    said = VideoPredictions("model", 10, SCORES, 1.0, objects, tracks=np.array([7]))
-    (thing,) = facts(people=found, verdict=said).at(50).things
-    assert (thing.box, thing.track, thing.score) == (list(OTHER), 7, 2.0)
+    predictions = VideoPredictions("model", 10, SCORES, 1.0, objects, tracks=np.array([7]))
+    (detection,) = video_info(people=people, verdict=predictions).at(50).things
+    assert (detection.box, detection.track, detection.score) == (list(OTHER), 7, 2.0)
 
 
 def test_boxes_carry_their_track_ids():
     boxes = Table(np.float32([[*BOX, 0.9, 2, 0], [*OTHER, 0.9, -1, 0]]), (), np.array([0, 2]))
-    things = VideoInfo(np.zeros(1), boxes, np.array([4, -1])).at(0).things
-    assert [(thing.name, thing.track) for thing in things] == [("car", 4), ("", -1)]
+    detections = VideoInfo(np.zeros(1), boxes, np.array([4, -1])).at(0).things
+    assert [(detection.name, detection.track) for detection in detections] == [("car", 4), ("", -1)]
 
 
 def test_first_detection_takes_precedence_when_merging():
@@ -95,5 +98,5 @@ def test_first_detection_takes_precedence_when_merging():
 
 @pytest.mark.parametrize("frame", [0, FRAMES - 1])
 def test_video_without_features_has_a_timestamp(frame):
-    known = facts().at(frame)
+    known = video_info().at(frame)
     assert (known.clock, known.things, known.curve) == (f"0:0{frame / 10}", [], None)

@@ -19,7 +19,7 @@ from features.video.reading import make_index
 from features.video.sampling import Sampling
 from tests.support.lab import write_video
 
-NOTHING = boxes_overlay(np.zeros((0, 6)))
+EMPTY_OVERLAY = boxes_overlay(np.zeros((0, 6)))
 
 
 @pytest.fixture(scope="module")
@@ -30,8 +30,8 @@ def footage(tmp_path_factory) -> Footage:
     return Footage(path, make_index(path), Sampling())
 
 
-def take(name: str, numbers: list[int], poster: int) -> PreviewSpec:
-    return PreviewSpec(name, numbers, poster, lambda: NOTHING)
+def preview_spec(name: str, numbers: list[int], poster: int) -> PreviewSpec:
+    return PreviewSpec(name, numbers, poster, lambda: EMPTY_OVERLAY)
 
 
 def square(picture: np.ndarray) -> int:
@@ -41,43 +41,45 @@ def square(picture: np.ndarray) -> int:
 
 def test_preview_shows_each_frame_at_its_time(footage, tmp_path):
     numbers = [0, 5, 10, 30, 31, 32, 55]
-    (film,) = make_previews(footage, [take("a", numbers, 30)], tmp_path / "films")
-    assert (film.mp4, film.jpeg, film.height, film.width) == ("films/a.mp4", "films/a.jpg", 72, 96)
-    assert (film.seconds, film.start) == (pytest.approx(2.24), pytest.approx(1.2))
-    with av.open(str(tmp_path / film.mp4)) as file:
+    (preview,) = make_previews(footage, [preview_spec("a", numbers, 30)], tmp_path / "films")
+    assert (preview.mp4, preview.jpeg, preview.height, preview.width) == ("films/a.mp4", "films/a.jpg", 72, 96)
+    assert (preview.seconds, preview.start) == (pytest.approx(2.24), pytest.approx(1.2))
+    with av.open(str(tmp_path / preview.mp4)) as file:
         shown = [(frame.time, square(frame.to_ndarray(format="rgb24"))) for frame in file.decode(video=0)]
     assert [time for time, _ in shown] == pytest.approx([number / 25 for number in numbers], abs=0.001)
     assert [place for _, place in shown] == pytest.approx([8 + number for number in numbers], abs=2)
-    assert square(cv2.imread(str(tmp_path / film.jpeg))[..., ::-1]) == pytest.approx(38, abs=2)
+    assert square(cv2.imread(str(tmp_path / preview.jpeg))[..., ::-1]) == pytest.approx(38, abs=2)
 
 
 def test_previews_take_one_decoding_pass_and_are_cached(footage, tmp_path, monkeypatch):
     passes = []
     frames = Footage.frames
     monkeypatch.setattr(Footage, "frames", lambda self, *rest: passes.append(rest[0]) or frames(self, *rest))
-    takes = [take("whole", list(range(0, 60, 5)), 0), take("part", list(range(20, 30)), 25)]
+    takes = [preview_spec("whole", list(range(0, 60, 5)), 0), preview_spec("part", list(range(20, 30)), 25)]
     first = make_previews(footage, takes, tmp_path)
     assert len(passes) == 1 and make_previews(footage, takes, tmp_path) == first and len(passes) == 1
-    make_previews(footage, [*takes, take("late", [3, 4], 3)], tmp_path)
+    make_previews(footage, [*takes, preview_spec("late", [3, 4], 3)], tmp_path)
     assert passes[1:] == [[3, 4]]
 
 
 def test_previews_are_byte_reproducible(footage, tmp_path):
     for folder in ("one", "two"):
-        make_previews(footage, [take("a", list(range(40)), 2)], tmp_path / folder)
+        make_previews(footage, [preview_spec("a", list(range(40)), 2)], tmp_path / folder)
     assert (tmp_path / "one/a.mp4").read_bytes() == (tmp_path / "two/a.mp4").read_bytes()
 
 
 def test_single_frame_becomes_an_image(footage, tmp_path):
-    (film,) = make_previews(footage, [take("a", [7], 7)], tmp_path)
-    assert film.mp4 == "" and [path.name for path in tmp_path.iterdir()] == ["a.jpg"]
+    (preview,) = make_previews(footage, [preview_spec("a", [7], 7)], tmp_path)
+    assert preview.mp4 == "" and [path.name for path in tmp_path.iterdir()] == ["a.jpg"]
 
 
 def test_a_video_that_cannot_be_read_leaves_nothing_behind(footage, tmp_path):
     (tmp_path / "broken.mp4").write_bytes(footage.path.read_bytes()[:3000])
     with pytest.raises(SourceError):
         make_previews(
-            Footage(tmp_path / "broken.mp4", footage.index, Sampling()), [take("a", [1, 2], 1)], tmp_path / "films"
+            Footage(tmp_path / "broken.mp4", footage.index, Sampling()),
+            [preview_spec("a", [1, 2], 1)],
+            tmp_path / "films",
         )
     assert list((tmp_path / "films").iterdir()) == []
 
@@ -90,22 +92,22 @@ def test_video_of_any_shape_has_a_preview(size, frames, tmp_path):
         stream = file.add_stream("png", rate=25)
         stream.width, stream.height, stream.pix_fmt = width, height, "rgb24"
         for _ in range(frames):
-            picture = np.full((height, width, 3), 99, np.uint8)
-            file.mux(stream.encode(av.VideoFrame.from_ndarray(picture, format="rgb24")))
+            image = np.full((height, width, 3), 99, np.uint8)
+            file.mux(stream.encode(av.VideoFrame.from_ndarray(image, format="rgb24")))
         file.mux(stream.encode())
     footage = Footage(tmp_path / "odd.mov", make_index(tmp_path / "odd.mov"), Sampling())
     persons = lambda: boxes_overlay(np.array([[0, 0, 0, width, height, 0.5]]))  # noqa: E731
-    (film,) = make_previews(footage, [PreviewSpec("a", list(range(frames)), 0, persons)], tmp_path / "films")
-    assert cv2.imread(str(tmp_path / film.jpeg)).shape == (film.height, film.width, 3)
+    (preview,) = make_previews(footage, [PreviewSpec("a", list(range(frames)), 0, persons)], tmp_path / "films")
+    assert cv2.imread(str(tmp_path / preview.jpeg)).shape == (preview.height, preview.width, 3)
     if frames > 1:
-        with av.open(str(tmp_path / film.mp4)) as file:
+        with av.open(str(tmp_path / preview.mp4)) as file:
             assert len(list(file.decode(video=0))) == frames
 
 
 def test_encoding_failure_is_a_source_error(footage, tmp_path):
     high = PreviewSpec("a", [1, 2], 1, lambda: lambda picture, *_: np.tile(picture, (300, 1, 1)), panels=300)
     with pytest.raises(SourceError, match=r"square\.mp4: cannot create a preview"):
-        make_previews(footage, [high, take("b", [1, 2], 1)], tmp_path)
+        make_previews(footage, [high, preview_spec("b", [1, 2], 1)], tmp_path)
     assert list(tmp_path.iterdir()) == []
 
 

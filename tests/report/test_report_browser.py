@@ -40,10 +40,10 @@ FLAGS = [
 
 @pytest.fixture(scope="module")
 def chromium() -> str:
-    found = shutil.which("chromium") or shutil.which("chromium-browser")
-    if found is None:
+    executable = shutil.which("chromium") or shutil.which("chromium-browser")
+    if executable is None:
         pytest.skip("no chromium on PATH: the report was not opened in a browser")
-    return found
+    return executable
 
 
 def browse(chromium: str, folder: Path, address: str, *flags: str) -> subprocess.CompletedProcess[str]:
@@ -96,7 +96,7 @@ def test_page_makes_no_further_requests(chromium, tmp_path):
     ids=["wide", "narrow", "narrow with persons"],
 )
 def test_no_horizontal_overflow(chromium, tmp_path, width, data):
-    page = acting(data(), "document.title = 'width ' + document.documentElement.scrollWidth")
+    page = render_with_script(data(), "document.title = 'width ' + document.documentElement.scrollWidth")
     frame = f'<iframe style="width:{width}px;height:900px;border:0" srcdoc="{_quoted(page)}">'
     frame += "</iframe><script>onload = () => document.title = frames[0].document.title</script>"
     (tmp_path / "frame.html").write_text(frame, encoding="utf-8")
@@ -104,7 +104,7 @@ def test_no_horizontal_overflow(chromium, tmp_path, width, data):
     assert f"<title>width {width}</title>" in seen.stdout
 
 
-def acting(data: ReportData, script: str) -> str:
+def render_with_script(data: ReportData, script: str) -> str:
     """Render the report with an extra script."""
     return with_script(render_page(data), script)
 
@@ -117,31 +117,31 @@ def with_script(page: str, script: str) -> str:
 
 def title_after(chromium: str, folder: Path, data: ReportData, script: str) -> str:
     """Return the page title after running a script."""
-    (folder / "report.html").write_text(acting(data, script), encoding="utf-8")
+    (folder / "report.html").write_text(render_with_script(data, script), encoding="utf-8")
     flags = ("--dump-dom", "--virtual-time-budget=9000")
     return re.search(
         r"<title>(.*?)</title>", browse(chromium, folder, (folder / "report.html").as_uri(), *flags).stdout
     )[1]
 
 
-CURVE = """
+CLICK_CURVE = """
     const card = document.querySelector('.card'), wanted = 3, slider = card.querySelector('input');
     slider.value = wanted;
     slider.dispatchEvent(new Event('input', {bubbles: true}));
 """
-MOMENT = """
+CLICK_EVENT = """
     const button = [...document.querySelectorAll('.moments button')].find(button => button.dataset.at < 4);
     const card = button.closest('.card'), wanted = Number(button.dataset.at);
     button.click();
 """
-SEEN = """
+CHECK_SEEK = """
     const film = card.querySelector('video');
     film.addEventListener('seeked', () => { document.title = film.currentTime === wanted && film.readyState > 1; });
 """
 
 
 @pytest.mark.parametrize("beside", [False, True], ids=["one file", "films beside the page"])
-@pytest.mark.parametrize("act", [CURVE, MOMENT], ids=["on the curve", "on a moment"])
+@pytest.mark.parametrize("act", [CLICK_CURVE, CLICK_EVENT], ids=["on the curve", "on a moment"])
 def test_click_seeks_the_preview(chromium, tmp_path, beside, act):
     data = sample()
     if beside:
@@ -149,12 +149,12 @@ def test_click_seeks_the_preview(chromium, tmp_path, beside, act):
         for path, content in data.files.items():
             (tmp_path / path).write_bytes(content)
         data = replace(data, files={})
-    assert title_after(chromium, tmp_path, data, act + SEEN) == "true"
+    assert title_after(chromium, tmp_path, data, act + CHECK_SEEK) == "true"
 
 
 def test_many_videos_can_be_paged_searched_and_sorted(chromium, tmp_path):
-    found = {"net": [DescribedEvent(AnomalyEvent(1, 3, 2, 1.0))]}
-    videos = [ReportVideo(f"clip {number}", 9, curves={"net": np.arange(9.0)}, moments=found) for number in range(500)]
+    events = {"net": [DescribedEvent(AnomalyEvent(1, 3, 2, 1.0))]}
+    videos = [ReportVideo(f"clip {number}", 9, curves={"net": np.arange(9.0)}, moments=events) for number in range(500)]
     data = ReportData("d", "c", "w", videos=videos, scorers=["net"])
     act = """
         const shown = () => [...document.querySelectorAll('.card:not([hidden]) h3')].map(name => name.textContent);

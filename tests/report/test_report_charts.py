@@ -66,17 +66,17 @@ def test_one_abnormal_frame_in_a_million_is_visible():
 
 
 def test_models_are_solid_and_baselines_dashed():
-    made = charts.assign_line_styles(["a", "b"], ["c"])
-    assert [bool(look.dashes) for look in made.values()] == [False, False, True]
-    assert len({look.colour for look in made.values()}) == 3
+    styles = charts.assign_line_styles(["a", "b"], ["c"])
+    assert [bool(look.dashes) for look in styles.values()] == [False, False, True]
+    assert len({look.colour for look in styles.values()}) == 3
 
 
 @pytest.mark.parametrize(("models", "baselines"), [(30, 6), (6, 30), (0, 36), (36, 0)])
 def test_thirty_six_scorers_have_distinct_line_styles(models, baselines):
-    made = charts.assign_line_styles(
+    styles = charts.assign_line_styles(
         [f"m{number}" for number in range(models)], [f"b{number}" for number in range(baselines)]
     )
-    assert len(set(made.values())) == 36
+    assert len(set(styles.values())) == 36
 
 
 def test_axes_have_units():
@@ -92,8 +92,8 @@ def test_labels_and_names_are_escaped():
 
 
 def test_equal_data_give_equal_charts():
-    drawn = {charts.plot_bars({"flow": 1.5}, ["1.5 s"], "time (s)", "label") for _ in range(2)}
-    assert len(drawn) == 1
+    rendered = {charts.plot_bars({"flow": 1.5}, ["1.5 s"], "time (s)", "label") for _ in range(2)}
+    assert len(rendered) == 1
 
 
 def test_charts_take_the_colours_of_the_page():

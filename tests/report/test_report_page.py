@@ -18,7 +18,7 @@ from features.models.events import AnomalyEvent
 from features.report.cards import MAX_CARDS
 from features.report.data import PersonTimeline, Preview, ProvenanceEntry, ReportData, ReportVideo, VideoFailure
 from features.report.page import render_page, write_page
-from tests.report.sample import HOSTILE, figures, sample, with_persons
+from tests.report.sample import HOSTILE, metric_values, sample, with_persons
 from tests.support.pages import Page
 
 
@@ -73,7 +73,7 @@ def test_a_policy_forbids_loading_and_other_scripts(html: str, page: Page):
 
 def test_large_previews_are_stored_next_to_the_page(html: str):
     page = Page(render_page(replace(sample(), files={})))
-    assert {film["src"] for film in page.all("video")} == {"films/a.mp4"}
+    assert {preview["src"] for preview in page.all("video")} == {"films/a.mp4"}
     assert "The previews are in the folder films next to this page; keep the two together." in page.text
     assert "img-src data: 'self' file:; media-src data: 'self' file:;" in str(page.all("meta"))
     assert "a single file" in html
@@ -130,7 +130,7 @@ def test_equal_data_give_equal_pages(data):
 
 def test_images_and_charts_have_text_alternatives(page: Page):
     assert all(image["alt"] for image in page.all("img"))
-    assert all(film["aria-label"] and film["poster"] for film in page.all("video"))
+    assert all(preview["aria-label"] and preview["poster"] for preview in page.all("video"))
     assert all(field["aria-label"] for field in page.all("input") if field["type"] == "range")
     assert all(chart["aria-label"] for chart in page.all("svg") if chart["class"] in ("chart", "curves", "lanes"))
 
@@ -167,11 +167,14 @@ def test_an_undefined_auc_says_why(page: Page):
 
 def test_every_undefined_metric_has_a_footnote():
     data = with_persons()
-    found = data.evaluation
-    rows = [replace(row, metrics={**row.metrics, **figures(ap="only normal frames")}) for row in found.rows]
-    alarms = [replace(found.alarms[0], detections=MetricValue(None, "no abnormal frame"))]
-    places = [replace(place, metrics={**place.metrics, **figures(rbdc="no abnormal region")}) for place in found.places]
-    undefined = replace(found, rows=tuple(rows), alarms=tuple(alarms), places=tuple(places))
+    evaluation = data.evaluation
+    rows = [replace(row, metrics={**row.metrics, **metric_values(ap="only normal frames")}) for row in evaluation.rows]
+    alarms = [replace(evaluation.alarms[0], detections=MetricValue(None, "no abnormal frame"))]
+    places = [
+        replace(place, metrics={**place.metrics, **metric_values(rbdc="no abnormal region")})
+        for place in evaluation.places
+    ]
+    undefined = replace(evaluation, rows=tuple(rows), alarms=tuple(alarms), places=tuple(places))
     page = Page(render_page(replace(data, evaluation=undefined)))
     for why in ("only normal frames", "no abnormal frame", "no abnormal region"):
         assert f"undefined: {why}" in page.text
@@ -181,13 +184,13 @@ def test_every_undefined_metric_has_a_footnote():
 
 def test_scores_are_shown_without_labels():
     curves = {"net": np.sin(np.arange(200) / 20), "other": np.zeros(200)}
-    found = {
+    events = {
         "net": [
             DescribedEvent(AnomalyEvent(150, 170, 157, 1.0), "too fast"),
             DescribedEvent(AnomalyEvent(20, 40, 31, 0.9)),
         ]
     }
-    video = ReportVideo("clip", 200, "test", 8.0, np.arange(200) / 25, curves=curves, moments=found)
+    video = ReportVideo("clip", 200, "test", 8.0, np.arange(200) / 25, curves=curves, moments=events)
     html = render_page(
         empty(
             videos=[video],
@@ -207,9 +210,9 @@ def test_scores_are_shown_without_labels():
 
 
 def test_events_use_verbal_descriptions_if_available():
-    moment = DescribedEvent(AnomalyEvent(150, 170, 157, 35.125), "too fast", amount="3.1 times the usual speed here")
+    event = DescribedEvent(AnomalyEvent(150, 170, 157, 35.125), "too fast", amount="3.1 times the usual speed here")
     curves = {"unusual": np.linspace(0, 35.125, 200)}
-    video = ReportVideo("clip", 200, "test", curves=curves, moments={"unusual": [moment]}, remarks=["the camera moves"])
+    video = ReportVideo("clip", 200, "test", curves=curves, moments={"unusual": [event]}, remarks=["the camera moves"])
     remark = "there are no normal videos"
     notes = Evaluation(notes=(f"unusual: {remark}", "a note"))
     data = empty(videos=[video], scorers=["unusual"], evaluation=notes, labelling="x", remarks={"unusual": [remark]})
@@ -318,11 +321,11 @@ def test_tiny_videos_render(frames):
 def test_a_thousand_videos_stay_below_ten_megabytes():
     rng = np.random.default_rng(0)
     labels = (np.arange(3000) // 100 % 2).astype(np.int8)
-    found = {"a": [DescribedEvent(AnomalyEvent(10, 90, 50, 1.0), "too fast")] * 3}
-    film = Preview("films/a.mp4", "films/a.jpg", 225, 400, 120.0)
+    events = {"a": [DescribedEvent(AnomalyEvent(10, 90, 50, 1.0), "too fast")] * 3}
+    preview = Preview("films/a.mp4", "films/a.jpg", 225, 400, 120.0)
     videos = [
         ReportVideo(
-            f"{index:04d}", 3000, labels=labels, auc=MetricValue(0.5), curves=_walks(rng), moments=found, film=film
+            f"{index:04d}", 3000, labels=labels, auc=MetricValue(0.5), curves=_walks(rng), moments=events, film=preview
         )
         for index in range(1000)
     ]

@@ -23,7 +23,7 @@ from features.report.page import render_page
 from tests.support.lab import Lab
 
 PLAZA = {"name": "plaza", "clips": 1, "frames": 40, "size": "160x120"}
-WISH: dict[str, Any] = {
+CONFIG: dict[str, Any] = {
     "dataset": PLAZA,
     "features": {"boxes": "motion", "poses": "import", "tracks": "import"},
     "models": [{"name": "pace"}],
@@ -42,14 +42,14 @@ class Run:
 
 @pytest.fixture(scope="module")
 def run(tmp_path_factory) -> Run:
-    return run_in(tmp_path_factory.mktemp("persons"), WISH)
+    return run_in(tmp_path_factory.mktemp("persons"), CONFIG)
 
 
 @pytest.fixture(scope="module")
 def empty(tmp_path_factory) -> Run:
     """A run with box tracks and a model that scores no persons."""
-    features = {**WISH["features"], "tracks": {"backend": "bytetrack", "of": "boxes"}}
-    return run_in(tmp_path_factory.mktemp("empty"), {**WISH, "features": features, "models": [{"name": "empty"}]})
+    features = {**CONFIG["features"], "tracks": {"backend": "bytetrack", "of": "boxes"}}
+    return run_in(tmp_path_factory.mktemp("empty"), {**CONFIG, "features": features, "models": [{"name": "empty"}]})
 
 
 def run_in(folder: Path, wish: dict[str, Any]) -> Run:
@@ -108,8 +108,8 @@ def test_preview_and_clip_show_the_top_event(run):
     clip = video.clips["pace", highest.peak]
     assert clip.seconds > video.film.start - highest.first / 25
     assert {video.film.mp4, video.film.jpeg, clip.mp4, clip.jpeg} <= set(run.data.files)
-    with av.open(io.BytesIO(run.data.files[clip.mp4])) as film:
-        shown = list(film.decode(video=0))
+    with av.open(io.BytesIO(run.data.files[clip.mp4])) as preview:
+        shown = list(preview.decode(video=0))
     assert len(shown) == round(25 * clip.seconds) and (shown[0].height, shown[0].width) == (clip.height, clip.width)
 
 

@@ -18,15 +18,15 @@ from features.report.results import (
     protocol_tables,
     summary_table,
 )
-from tests.report.sample import figures
+from tests.report.sample import metric_values
 
 
 def model(value, protocol="frames", name="net", **metrics):
-    return ResultRow(name, "model", protocol, figures(micro_auc=value, **metrics))
+    return ResultRow(name, "model", protocol, metric_values(micro_auc=value, **metrics))
 
 
 def baseline(value, protocol="frames", name="width", **metrics):
-    return ResultRow(name, "baseline", protocol, figures(micro_auc=value, **metrics))
+    return ResultRow(name, "baseline", protocol, metric_values(micro_auc=value, **metrics))
 
 
 def report(*rows):
@@ -80,8 +80,8 @@ def test_each_metric_is_compared_with_its_own_best_baseline():
         baseline(0.7, ap=0.6, eer=0.3, name="mean flow"),
     ]
     (table,) = protocol_tables(report(*results))
-    found = {metric.key: table.short_of(results[0], metric) for metric in METRICS}
-    assert {key: name for key, name in found.items() if name} == {"ap": "mean flow", "eer": "width"}
+    beaten_by = {metric.key: table.short_of(results[0], metric) for metric in METRICS}
+    assert {key: name for key, name in beaten_by.items() if name} == {"ap": "mean flow", "eer": "width"}
 
 
 def test_optional_metrics_have_a_column_only_if_present():
@@ -99,22 +99,22 @@ def test_false_alarm_rates_are_not_compared_with_baselines():
 
 def test_oracles_are_mentioned_but_do_not_count_as_baselines():
     bounds = [
-        ResultRow(name, "oracle", "frames", figures(micro_auc=value))
+        ResultRow(name, "oracle", "frames", metric_values(micro_auc=value))
         for name, value in (("label", 0.85), ("label x middle", 0.95))
     ]
-    for value, said in (
+    for value, output in (
         (0.7, "; does not exceed the oracle label (85.00)"),
         (0.9, "; does not exceed the oracle label x middle (95.00)"),
         (0.96, ""),
     ):
         (table,) = protocol_tables(report(model(value), baseline(0.6), *bounds))
-        assert table.verdict(model(value)) == (True, f"{100 * (value - 0.6):+.2f} points over width{said}")
+        assert table.verdict(model(value)) == (True, f"{100 * (value - 0.6):+.2f} points over width{output}")
         assert not any(table.short_of(model(value), metric) for metric in METRICS)
 
 
 def test_class_rows_use_the_first_protocol_and_list_models_first():
-    found = {name: ClassAuc(1, MetricValue(0.6), MetricValue(0.8)) for name in ("Arson", "Fighting")}
-    rows = [replace(row, classes=found) for row in (baseline(0.8), model(0.7), model(0.7, "other"))]
+    classes = {name: ClassAuc(1, MetricValue(0.6), MetricValue(0.8)) for name in ("Arson", "Fighting")}
+    rows = [replace(row, classes=classes) for row in (baseline(0.8), model(0.7), model(0.7, "other"))]
     assert [(row.system, row.protocol) for row in class_rows(report(*rows).evaluation)] == [
         ("net", "frames"),
         ("width", "frames"),
@@ -186,9 +186,9 @@ def test_auc_summary_mentions_untrained_features():
 
 def test_localisation_table_lists_models_before_baselines():
     places = (
-        LocalisationResult("width", "baseline", figures(rbdc=0.9, pixel_auc=0.4, pixel_eer=0.2)),
-        LocalisationResult("low", "model", figures(rbdc=0.1, pixel_auc=0.5, pixel_eer=None)),
-        LocalisationResult("high", "model", figures(rbdc=0.95, pixel_auc=0.3, pixel_eer=0.1)),
+        LocalisationResult("width", "baseline", metric_values(rbdc=0.9, pixel_auc=0.4, pixel_eer=0.2)),
+        LocalisationResult("low", "model", metric_values(rbdc=0.1, pixel_auc=0.5, pixel_eer=None)),
+        LocalisationResult("high", "model", metric_values(rbdc=0.95, pixel_auc=0.3, pixel_eer=0.1)),
     )
     table = localisation_table(Evaluation(places=places))
     assert [row.system for row in table.rows] == ["high", "low", "width"]
@@ -218,6 +218,6 @@ def test_curves_show_the_first_model_then_the_best_others(rows, names, shown):
 
 def test_summary_table_has_all_models_and_the_three_best_baselines():
     others = [baseline(value, name=str(value)) for value in (0.8, 0.2, 0.7, 0.3, 0.6)]
-    found = summary_table(report(*others, model(0.1), model(0.9, "later"), model(0.65, name="other")))
-    assert [row.system for row in found.rows] == ["0.8", "0.7", "other", "0.6", "net"]
-    assert found.verdict(found.rows[2])[0] is False and summary_table(report()) is None
+    table = summary_table(report(*others, model(0.1), model(0.9, "later"), model(0.65, name="other")))
+    assert [row.system for row in table.rows] == ["0.8", "0.7", "other", "0.6", "net"]
+    assert table.verdict(table.rows[2])[0] is False and summary_table(report()) is None

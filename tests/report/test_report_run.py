@@ -28,8 +28,8 @@ BOX = (0.0, 0.0, 9.0, 9.0)
 @pytest.fixture(scope="module")
 def lab(tmp_path_factory) -> Iterator[Lab]:
     """A run with three test videos: one is a folder of images, and one has no flow."""
-    made, before = Lab(tmp_path_factory.mktemp("run")).film(), Path.cwd()
-    image_folder(made.videos / "test" / "images", seed=3)
+    project, before = Lab(tmp_path_factory.mktemp("run")).film(), Path.cwd()
+    image_folder(project.videos / "test" / "images", seed=3)
     whole = DisBackend.extract
 
     def failing(extractor, video, *words):
@@ -37,11 +37,11 @@ def lab(tmp_path_factory) -> Iterator[Lab]:
             raise SourceError("too dark to see any motion")
         whole(extractor, video, *words)
 
-    os.chdir(made.folder)
+    os.chdir(project.folder)
     with pytest.MonkeyPatch.context() as patch, a_narrow_network():
         patch.setattr(DisBackend, "extract", failing)
-        made.run()
-    yield made
+        project.run()
+    yield project
     os.chdir(before)
 
 
@@ -92,12 +92,12 @@ def test_preview_failure_does_not_fail_the_page(lab, error, monkeypatch, caplog)
 
 
 def test_calibrated_scores_show_only_outstanding_events(monkeypatch):
-    found = [
+    events = [
         DescribedEvent(AnomalyEvent(0, 9, 5, score), box=box)
         for score, box in ((8, BOX), (5, BOX), (3, BOX), (2, None))
     ]
-    monkeypatch.setattr(f"{scored_events.with_events.__module__}.unusual_moments", lambda *_: found)
-    found.insert(1, replace(found[0], common=True))
+    monkeypatch.setattr(f"{scored_events.with_events.__module__}.unusual_moments", lambda *_: events)
+    events.insert(1, replace(events[0], common=True))
     for measured, limit, shown in ((True, 9.0, [8, 5]), (False, 9.0, [8, 8, 5]), (True, 1.0, [8, 8, 5, 3, 2])):
         scores = SimpleNamespace(measured=measured, threshold=AlarmThreshold(0.99, limit))
         assert [each.moment.score for each in scored_events._events_to_show(scores, "source", 10)] == shown
@@ -106,9 +106,9 @@ def test_calibrated_scores_show_only_outstanding_events(monkeypatch):
 @pytest.mark.parametrize(("seconds", "fps"), [(20, OVERVIEW_FPS), (7200, MAX_OVERVIEW_FRAMES / 7200)])
 def test_overview_samples_events_more_densely(seconds, fps):
     times = np.arange(25 * seconds) / 25
-    moment = AnomalyEvent(200, 300, 251, 1.0)
-    numbers = overview_frames(times, [moment])
-    inside = (numbers >= moment.first) & (numbers <= moment.last)
+    event = AnomalyEvent(200, 300, 251, 1.0)
+    numbers = overview_frames(times, [event])
+    inside = (numbers >= event.first) & (numbers <= event.last)
     assert 251 in numbers and inside.sum() == pytest.approx(4 * OVERVIEW_FPS, abs=2)
     assert (~inside).sum() == pytest.approx((seconds - 4) * fps, rel=0.05)
 

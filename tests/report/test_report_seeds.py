@@ -8,18 +8,18 @@ from features.report.columns import HEADLINE_METRIC
 from features.report.data import ModelInfo, ReportData, ReportVideo
 from features.report.page import render_page
 from features.report.results import format_headline, no_model_beats_baseline, seed_tables
-from tests.report.sample import figures
+from tests.report.sample import metric_values
 
 
 def model(name, value, family="", **metrics):
-    return ResultRow(name, "model", "raw", figures(micro_auc=value, **metrics)), ModelInfo(name, family)
+    return ResultRow(name, "model", "raw", metric_values(micro_auc=value, **metrics)), ModelInfo(name, family)
 
 
 def trained(*values, name="AR-Net", family="a"):
     return [model(f"{name} {seed}", value, family) for seed, value in enumerate(values)]
 
 
-WIDTH = ResultRow("width", "baseline", "raw", figures(micro_auc=0.6, ap=0.5)), None
+WIDTH = ResultRow("width", "baseline", "raw", metric_values(micro_auc=0.6, ap=0.5)), None
 
 
 def report(*systems):
@@ -50,8 +50,8 @@ def test_family_of_unrelated_names_takes_the_first():
 
 
 def test_models_with_different_recipes_are_not_grouped():
-    found = families([*trained(0.6, 0.7), model("AR-Net short", 0.9, "b"), model("imported", 0.9)])
-    assert [len(family.members) for family in found] == [2, 1, 1]
+    groups = families([*trained(0.6, 0.7), model("AR-Net short", 0.9, "b"), model("imported", 0.9)])
+    assert [len(family.members) for family in groups] == [2, 1, 1]
 
 
 def test_metric_missing_from_one_member_has_no_mean():
@@ -64,18 +64,18 @@ def test_seed_table_compares_the_mean_of_each_family():
     (table,) = seed_tables(
         report(WIDTH, *trained(0.58, 0.66), *trained(0.5, 0.52, name="RTFM", family="b"), model("x", 1))
     )
-    found = [
+    rows = [
         (table.families[row.system], table.verdict(row)[0], table.short_of(row, HEADLINE_METRIC)) for row in table.rows
     ]
-    assert [(family.name, len(family.members), *judged) for family, *judged in found] == [
+    assert [(family.name, len(family.members), *scored) for family, *scored in rows] == [
         ("AR-Net", 2, True, ""),
         ("RTFM", 2, False, "width"),
     ]
 
 
 def test_headline_reports_the_mean_and_not_the_best_seed():
-    said = format_headline(report(WIDTH, *trained(0.58, 0.60, 0.68), model("other", 0.61)))
-    assert said.startswith(
+    headline = format_headline(report(WIDTH, *trained(0.58, 0.60, 0.68), model("other", 0.61)))
+    assert headline.startswith(
         "AR-Net, the best of 2 models, has a micro AUC of 62.00 % (mean of 3 seeds, 58.00 to 68.00) under the protocol"
     )
 

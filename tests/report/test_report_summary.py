@@ -49,10 +49,10 @@ def test_one_feature_needs_no_total():
 
 
 def test_control_characters_in_names_are_escaped():
-    said = summary.format_summary(
+    text = summary.format_summary(
         "\x1b[2J", [WorkStats("f\x07", 1, 0, 0, 1.0, 1)], [VideoFailure("\x1b]0;x", "f", "\r\n")]
     )
-    assert not set(said) & {"\x1b", "\x07", "\r"}
+    assert not set(text) & {"\x1b", "\x07", "\r"}
 
 
 def test_undecodable_names_are_escaped():
@@ -60,20 +60,20 @@ def test_undecodable_names_are_escaped():
 
 
 def test_summary_starts_with_the_top_events():
-    found = DescribedEvent(AnomalyEvent(73, 85, 75, 2.9), "too fast", (0, 0, 9, 9), 75)
-    video = ReportVideo("new", 100, times=np.arange(100) / 10, moments={"attributes": [found]})
+    event = DescribedEvent(AnomalyEvent(73, 85, 75, 2.9), "too fast", (0, 0, 9, 9), 75)
+    video = ReportVideo("new", 100, times=np.arange(100) / 10, moments={"attributes": [event]})
     threshold = AlarmThreshold(0.99, 1.8, 1.0, 2.0)
     data = ReportData("lobby", "c", "now", videos=[video], scorers=["attributes"], thresholds={"attributes": threshold})
-    (said,) = summary.describe_top_events(data)
-    assert said == "new  0:07.3 to 0:08.5  too fast  (attributes 2.9, alarm: above the threshold of 1.8)"
-    assert summary.format_summary("t", WORK, [], moments=[said]).startswith(f"t\n\nMost unusual events:\n  {said}\n\n")
+    (line,) = summary.describe_top_events(data)
+    assert line == "new  0:07.3 to 0:08.5  too fast  (attributes 2.9, alarm: above the threshold of 1.8)"
+    assert summary.format_summary("t", WORK, [], moments=[line]).startswith(f"t\n\nMost unusual events:\n  {line}\n\n")
 
 
 def test_verbal_description_replaces_the_score():
-    found = DescribedEvent(
+    event = DescribedEvent(
         AnomalyEvent(73, 85, 75, 35.1), "too fast", amount="too fast: 3.1 times", rarity="none has as much"
     )
-    video = ReportVideo("new", 100, times=np.arange(100) / 10, moments={"unusual": [found]})
+    video = ReportVideo("new", 100, times=np.arange(100) / 10, moments={"unusual": [event]})
     threshold = AlarmThreshold(0.99, 8.19, 1.0, 0.1, estimated=True)
     data = ReportData("lobby", "c", "now", videos=[video], scorers=["unusual"], thresholds={"unusual": threshold})
     line = "new  0:07.3 to 0:08.5  alarm  too fast: 3.1 times; none has as much"
@@ -84,24 +84,24 @@ def test_verbal_description_replaces_the_score():
 def test_a_remark_on_many_videos_is_one_line():
     videos = [ReportVideo(str(row), 9, remarks=["the camera moves"] if row else ["nothing moved"]) for row in range(9)]
     data = ReportData("d", "c", "w", videos=videos, scorers=["net"], remarks={"net": ["no normal videos"]})
-    said = ["no normal videos", "0: nothing moved", "8 videos: the camera moves"]
-    assert summary.describe_remarks(data) == said
+    expected = ["no normal videos", "0: nothing moved", "8 videos: the camera moves"]
+    assert summary.describe_remarks(data) == expected
 
 
 def test_one_event_is_listed_per_video():
     def video(name, *scores):
-        found = [
+        events = [
             DescribedEvent(AnomalyEvent(5 * row, 5 * row + 4, 5 * row, score), "") for row, score in enumerate(scores)
         ]
-        return ReportVideo(name, 100, moments={"net": found})
+        return ReportVideo(name, 100, moments={"net": events})
 
     data = ReportData("d", "c", "w", videos=[video("a", 9.0, 8.0), video("b", 7.0, 6.0)], scorers=["net"])
     assert [line.split("  ")[0] for line in summary.describe_top_events(data)] == ["a", "b"]
 
 
 def test_the_metric_follows_the_events():
-    said = summary.format_summary("t", WORK, [], moments=["a"], figure="net has an AUC of 96.6 %")
-    assert said.startswith("t\n\nMost unusual events:\n  a\n\nnet has an AUC of 96.6 %\n\n")
+    text = summary.format_summary("t", WORK, [], moments=["a"], figure="net has an AUC of 96.6 %")
+    assert text.startswith("t\n\nMost unusual events:\n  a\n\nnet has an AUC of 96.6 %\n\n")
 
 
 def test_caveats_follow_the_metric_and_the_next_step_comes_last():

@@ -31,16 +31,16 @@ def large():
     return keypoints
 
 
-def reddened(picture):
+def red_mask(picture):
     """Return the mask of red pixels."""
     return (picture[..., 0] > 200) & (picture[..., 1:] < 60).all(axis=2)
 
 
 def test_bones_connect_visible_joints():
     (body,) = large()
-    picture = reddened(draw_people(LARGE, body[None], [(255, 0, 0)]))
+    image = red_mask(draw_people(LARGE, body[None], [(255, 0, 0)]))
     for joint in ((body[LEFT_KNEE] + body[LEFT_ANKLE]) / 2, body[LEFT_ANKLE]):
-        assert picture[round(joint[1]), round(joint[0])]
+        assert image[round(joint[1]), round(joint[0])]
 
 
 @pytest.mark.parametrize(
@@ -51,10 +51,10 @@ def test_bones_connect_visible_joints():
 def test_joints_that_are_missing_or_weak_are_left_out(joint):
     keypoints = large()
     keypoints[0, LEFT_ANKLE] = joint
-    picture = reddened(draw_people(LARGE, keypoints, [(255, 0, 0)]))
+    image = red_mask(draw_people(LARGE, keypoints, [(255, 0, 0)]))
     assert visible_keypoints(keypoints).sum() == 16
-    assert not picture[600:680, 210:280].any()
-    assert not picture[:20, :20].any()
+    assert not image[600:680, 210:280].any()
+    assert not image[:20, :20].any()
 
 
 @pytest.mark.parametrize(("limit", "shown"), [(0.0, 16), (0.5, 9), (1.1, 0)])
@@ -81,14 +81,14 @@ def test_colour_depends_only_on_the_track_id():
 
 
 def test_tracked_people_are_labelled_next_to_the_head():
-    found = walkers(2)
-    named = draw_ids(GROUND, found)
-    colours = [id_colour(person) for person in found.ids.tolist()]
-    written = (named != draw_people(GROUND, found.keypoints, colours)).any(axis=2)
+    people = walkers(2)
+    named = draw_ids(GROUND, people)
+    colours = [id_colour(person) for person in people.ids.tolist()]
+    written = (named != draw_people(GROUND, people.keypoints, colours)).any(axis=2)
     columns, rows = np.nonzero(written)[::-1]
     assert rows.max() < 45 and set(np.unique(columns // 90)) == {0, 1}
-    nameless = make_people(found.frames, np.full(2, -1), found.keypoints)
-    np.testing.assert_array_equal(draw_ids(GROUND, nameless), draw_people(GROUND, found.keypoints, [GREY, GREY]))
+    nameless = make_people(people.frames, np.full(2, -1), people.keypoints)
+    np.testing.assert_array_equal(draw_ids(GROUND, nameless), draw_people(GROUND, people.keypoints, [GREY, GREY]))
 
 
 @pytest.mark.parametrize(("hidden", "beside"), [((), (58, 38)), ((0, 1, 2, 3, 4), (64, 55))], ids=["head", "no head"])
@@ -126,17 +126,17 @@ def test_zero_width_scale_uses_the_highest_colour():
 
 def test_highest_score_is_drawn_on_top():
     keypoints = np.repeat(walkers(1).keypoints, 2, axis=0)
-    found = make_people(np.zeros(2), np.arange(2), keypoints)
+    people = make_people(np.zeros(2), np.arange(2), keypoints)
     place = tuple(np.rint(keypoints[0, LEFT_ANKLE, 1::-1]).astype(int))
-    assert draw_scores(GROUND, found, np.array([8.0, 1.0]), 0, 8)[place].tolist() == list(HEAT_COLOURS[-1])
+    assert draw_scores(GROUND, people, np.array([8.0, 1.0]), 0, 8)[place].tolist() == list(HEAT_COLOURS[-1])
 
 
 def test_narrow_scale_gets_enough_decimals(monkeypatch):
     written = []
     monkeypatch.setattr("features.report.text.draw_label", lambda picture, text, *rest: written.append(text))
     keypoints = np.repeat(walkers(1).keypoints, 2, axis=0)
-    found = make_people(np.zeros(2), np.arange(2), keypoints)
-    draw_scores(GROUND, found, np.array([12.9871, 13.0127]), 12.9, 13.1)
+    people = make_people(np.zeros(2), np.arange(2), keypoints)
+    draw_scores(GROUND, people, np.array([12.9871, 13.0127]), 12.9, 13.1)
     assert written == ["12.987", "13.013"]
 
 
@@ -144,26 +144,26 @@ def test_only_the_highest_scores_are_labelled_in_a_crowd():
     count = MAX_LABELS + 3
     keypoints = np.repeat(walkers(1).keypoints, count, axis=0)
     keypoints[..., 0] += 35 * np.arange(count)[:, None]
-    found = make_people(np.zeros(count), np.arange(count), keypoints)
+    people = make_people(np.zeros(count), np.arange(count), keypoints)
     scores = np.arange(count) / 10
     bare = draw_people(GROUND, keypoints, [score_colour(score, 0, 1) for score in scores])
-    written = (draw_scores(GROUND, found, scores, 0, 1) != bare).any(axis=(0, 2))
+    written = (draw_scores(GROUND, people, scores, 0, 1) != bare).any(axis=(0, 2))
     assert not written[: 35 * 2].any() and written[35 * 4 :].any()
 
 
 def test_colour_bar_is_drawn_in_a_corner_if_it_fits():
-    picture = draw_colour_bar(GROUND, 0, 8)
-    changed = np.argwhere((picture != GROUND).any(axis=2))
+    image = draw_colour_bar(GROUND, 0, 8)
+    changed = np.argwhere((image != GROUND).any(axis=2))
     assert changed.min(axis=0)[0] > 150 and changed.min(axis=0)[1] > 200
     for colour in HEAT_COLOURS:
-        assert (picture == colour).all(axis=2).any()
+        assert (image == colour).all(axis=2).any()
     tiny = np.zeros((20, 30, 3), np.uint8)
     np.testing.assert_array_equal(draw_colour_bar(tiny, 0, 8), tiny)
 
 
 def test_the_people_of_one_frame():
-    found = make_people(np.array([0, 2, 2]), np.array([5, 6, 7]), np.zeros((3, 17, 3)))
-    assert [people_at(found, frame).ids.tolist() for frame in range(4)] == [[5], [], [6, 7], []]
+    people = make_people(np.array([0, 2, 2]), np.array([5, 6, 7]), np.zeros((3, 17, 3)))
+    assert [people_at(people, frame).ids.tolist() for frame in range(4)] == [[5], [], [6, 7], []]
 
 
 def test_lines_and_text_scale_with_the_image():
@@ -176,9 +176,9 @@ def test_lines_and_text_scale_with_the_image():
 
 @pytest.mark.parametrize("at", [(-20, -20), (400, 400), (100, 50)])
 def test_label_stays_inside_the_image(at):
-    picture = GROUND.copy()
-    draw_label(picture, "12", at, (255, 0, 0), Pen.of(picture))
-    assert (picture == (255, 0, 0)).all(axis=2).sum() > 20
+    image = GROUND.copy()
+    draw_label(image, "12", at, (255, 0, 0), Pen.of(image))
+    assert (image == (255, 0, 0)).all(axis=2).sum() > 20
 
 
 @pytest.mark.parametrize(("colour", "letters"), [((240, 228, 66), BLACK), ((106, 0, 168), WHITE), ((0, 0, 0), WHITE)])

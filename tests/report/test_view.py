@@ -29,8 +29,8 @@ def frame():
 
 @pytest.mark.parametrize(("origin", "colour"), enumerate([DETECTOR_BLUE, MOTION_ORANGE, IMPORTED_GREEN]))
 def test_boxes_are_drawn_in_the_colour_of_their_origin(frame, origin, colour):
-    picture = draw_boxes(frame, np.array([[10.2, 20.4, 40, 50, 0.5, 1, origin]]))
-    assert picture[20, 10].tolist() == picture[50, 40].tolist() == list(colour)
+    image = draw_boxes(frame, np.array([[10.2, 20.4, 40, 50, 0.5, 1, origin]]))
+    assert image[20, 10].tolist() == image[50, 40].tolist() == list(colour)
 
 
 def test_input_frame_is_not_modified(frame):
@@ -55,8 +55,8 @@ def test_labels_are_next_to_their_box_and_inside_the_image(frame, top):
 )
 def test_hue_is_direction(vector, hue):
     red, green, blue = flow_to_rgb(np.full((2, 2, 2), vector, np.float32), 4.0)[0, 0] / 255
-    found, saturation, value = colorsys.rgb_to_hsv(red, green, blue)
-    assert (found * 360, saturation, value) == (pytest.approx(hue, abs=1), 1, 1)
+    actual_hue, saturation, value = colorsys.rgb_to_hsv(red, green, blue)
+    assert (actual_hue * 360, saturation, value) == (pytest.approx(hue, abs=1), 1, 1)
 
 
 def test_zero_flow_is_white_and_missing_flow_is_grey():
@@ -149,8 +149,8 @@ def test_a_gif_shows_the_frames_at_their_rate(tmp_path):
 def test_a_png_holds_all_frames_side_by_side(tmp_path):
     path = tmp_path / "clip.png"
     write_clip(path, iter(moving(4)), 10)
-    picture = cv2.imread(str(path))[..., ::-1]
-    np.testing.assert_array_equal(picture, np.concatenate(moving(4), axis=1))
+    image = cv2.imread(str(path))[..., ::-1]
+    np.testing.assert_array_equal(image, np.concatenate(moving(4), axis=1))
 
 
 @pytest.mark.parametrize("suffix", [".mp4", ".gif", ".png"])

@@ -14,8 +14,8 @@ from features.models.arnet.sampling import ArNetSampler, sample_jittered, sample
 from features.models.bags import load_bags, mean_over_crops
 from features.recipe import Context
 from features.store.store import Store
-from tests.models.bags import clips_video, some
-from tests.models.clip_model_conformance import ClipModelConformance, Taught
+from tests.models.bags import balanced_videos, clips_video
+from tests.models.clip_model_conformance import ClipModelConformance, TrainedModel
 
 CONTEXT = Context("any", (), {})
 
@@ -26,14 +26,14 @@ class TestArNet(ClipModelConformance):
 
     @pytest.mark.parametrize("network", ["mean", "sequence"])
     def test_temporal_networks_train(self, store: Store, tmp_path: Path, network: str) -> None:
-        model = self.train(store, "a", self.made(network=network), some(store), tmp_path / "resume")
+        model = self.train(store, "a", self.made(network=network), balanced_videos(store), tmp_path / "resume")
         losses = [loss for loss, *_ in model.meta["statistics"]["losses"]]
         assert losses[-1] < np.log(2)
 
-    def test_model_records_training_statistics(self, taught: Taught) -> None:
-        facts = taught.model.meta["statistics"]
+    def test_model_records_training_statistics(self, taught: TrainedModel) -> None:
+        statistics = taught.model.meta["statistics"]
         expected = {"videos": 6, "abnormal_videos": 3, "rows": 6 + 7 + 8 + 5 + 6 + 7, "channels": 16, "steps": 30}
-        assert {name: facts[name] for name in expected} == expected
+        assert {name: statistics[name] for name in expected} == expected
 
     def test_crops_are_averaged(self, store: Store, tmp_path: Path) -> None:
         bags = load_bags([clips_video(store, "ten", 5, crops=10)], mean_over_crops, tmp_path)
@@ -63,7 +63,7 @@ def test_invalid_entry_is_rejected(choice: dict, message: str) -> None:
 
 def test_batch_has_abnormal_videos_first_and_is_zero_padded(store: Store, tmp_path: Path) -> None:
     recipe = ArNetRecipe(sample_size=3, max_seqlen=6)
-    batch = ArNetSampler(load_bags(some(store), mean_over_crops, tmp_path), recipe).batch(0)
+    batch = ArNetSampler(load_bags(balanced_videos(store), mean_over_crops, tmp_path), recipe).batch(0)
     assert batch.abnormal.tolist() == [True] * 3 + [False] * 3
     assert sorted(batch.lengths[:3]) == [6, 6, 6] and sorted(batch.lengths[3:]) == [5, 6, 6]
     short = batch.lengths.argmin()
@@ -71,7 +71,7 @@ def test_batch_has_abnormal_videos_first_and_is_zero_padded(store: Store, tmp_pa
 
 
 def test_batches_depend_only_on_step_and_seed(store: Store, tmp_path: Path) -> None:
-    bags = load_bags(some(store), mean_over_crops, tmp_path)
+    bags = load_bags(balanced_videos(store), mean_over_crops, tmp_path)
     first, again, other, seed = (
         ArNetSampler(bags, ArNetRecipe(sample_size=2, seed=seed)).batch(step).clips.sum()
         for seed, step in ((0, 0), (0, 0), (0, 1), (1, 0))

@@ -41,18 +41,18 @@ def test_losses_and_gradients_match_the_reference() -> None:
     recipe, net = ArNetRecipe(), network("single")
     scores = net(clips)
     np.testing.assert_allclose(scores.detach(), GOLDEN["single/scores"], rtol=1e-5)
-    found = compute_losses(scores, lengths, abnormal, recipe)
+    losses = compute_losses(scores, lengths, abnormal, recipe)
     expected = [GOLDEN[f"single/{name}"] for name in ("total_1_20", "dmil_ce", "centre_loss")]
-    np.testing.assert_allclose(found.detach(), expected, rtol=1e-5)
-    for name, gradient in gradients(net, found[0]).items():
+    np.testing.assert_allclose(losses.detach(), expected, rtol=1e-5)
+    for name, gradient in gradients(net, losses[0]).items():
         np.testing.assert_allclose(gradient, GOLDEN[f"single/grad/{name}"], rtol=1e-4, err_msg=name)
 
 
 def test_mse_loss_matches_the_reference() -> None:
     scores = torch.from_numpy(GOLDEN["single/scores"])
     _, lengths, abnormal = batch()
-    found = dynamic_mil_loss(scores, lengths, abnormal, ArNetRecipe(loss="mse"))
-    assert found.item() == pytest.approx(float(GOLDEN["single/dmil_mse"]), rel=1e-5)
+    loss = dynamic_mil_loss(scores, lengths, abnormal, ArNetRecipe(loss="mse"))
+    assert loss.item() == pytest.approx(float(GOLDEN["single/dmil_mse"]), rel=1e-5)
     assert centre_loss(scores, abnormal).item() == pytest.approx(float(GOLDEN["single/centre_loss"]), rel=1e-5)
 
 
@@ -71,5 +71,5 @@ def test_normal_sampling_matches_the_reference_without_the_last_window() -> None
     stream = np.random.RandomState(0)
     for clips in (301, 450):
         start = int(GOLDEN[f"process_feat/seed0_n{clips}_start"])
-        found = sample_window(clips, 300, lambda low, high: np.asarray(stream.randint(low, high)))
-        np.testing.assert_array_equal(found, np.arange(start, start + 300))
+        indices = sample_window(clips, 300, lambda low, high: np.asarray(stream.randint(low, high)))
+        np.testing.assert_array_equal(indices, np.arange(start, start + 300))

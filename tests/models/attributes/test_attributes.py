@@ -31,7 +31,7 @@ def recipe(use: Sequence[str] = ALL, **parameters: Any) -> AttributesRecipe:
     return AttributesRecipe(use=tuple(use), **parameters)
 
 
-def odd(name: str, values: Any) -> Change:
+def outlier(name: str, values: Any) -> Change:
     """Return a function that modifies the first object of frame 20."""
 
     def change(arrays: dict[str, np.ndarray]) -> None:
@@ -75,7 +75,7 @@ def video(store: Store) -> Callable[..., Features]:
     return make
 
 
-def judged(
+def train_and_score(
     store: Store, tmp_path: Path, chosen: AttributesRecipe, normal: list[Features], new: list[Features]
 ) -> Scores:
     return Scores(score(store, "b", train(store, "a", chosen, normal, tmp_path / "resume"), chosen, new))
@@ -94,25 +94,25 @@ def judged(
 def test_outlier_is_detected_with_its_reason(
     store: Store, tmp_path: Path, video: Callable[..., Features], name: str, values: Any, reason: str
 ) -> None:
-    new = video(9, "test", odd(name, values))
-    found = judged(store, tmp_path, recipe(), [video(number) for number in range(4)], [new])
-    frames, objects = found.frames(new.source), found.objects(new.source)
-    assert found.reasons == REASONS and found.remarks == ()
+    new = video(9, "test", outlier(name, values))
+    result = train_and_score(store, tmp_path, recipe(), [video(number) for number in range(4)], [new])
+    frames, objects = result.frames(new.source), result.objects(new.source)
+    assert result.reasons == REASONS and result.remarks == ()
     assert frames.argmax() == 20 and frames[20] > 2 * np.sort(frames)[-2]
     assert objects[:, 5].argmax() == 20 * PERSONS
-    assert REASONS[found.object_reasons(new.source)[20 * PERSONS].argmax()] == reason
-    np.testing.assert_allclose(found.object_reasons(new.source).sum(axis=1), objects[:, 5], rtol=1e-5)
+    assert REASONS[result.object_reasons(new.source)[20 * PERSONS].argmax()] == reason
+    np.testing.assert_allclose(result.object_reasons(new.source).sum(axis=1), objects[:, 5], rtol=1e-5)
     assert frames[-1] == 0  # empty frame
-    assert found.threshold is not None and frames[20] > found.threshold.value
+    assert result.threshold is not None and frames[20] > result.threshold.value
 
 
 def test_missing_attributes_are_reported(store: Store, tmp_path: Path, video: Callable[..., Features]) -> None:
-    new = video(9, "test", odd("look", np.full(16, 3)), use=("look",))
+    new = video(9, "test", outlier("look", np.full(16, 3)), use=("look",))
     normal = [video(number, use=("look",)) for number in range(3)]
-    found = judged(store, tmp_path, recipe(["look"]), normal, [new])
-    assert found.reasons == ("unfamiliar thing",) and found.frames(new.source).argmax() == 20
-    assert "cannot detect 'too fast' or 'too slow' or 'unusual direction'" in found.remarks[0]
-    assert "detect 'unusual posture': the training objects have no posture; this needs poses" in found.remarks[1]
+    result = train_and_score(store, tmp_path, recipe(["look"]), normal, [new])
+    assert result.reasons == ("unfamiliar thing",) and result.frames(new.source).argmax() == 20
+    assert "cannot detect 'too fast' or 'too slow' or 'unusual direction'" in result.remarks[0]
+    assert "detect 'unusual posture': the training objects have no posture; this needs poses" in result.remarks[1]
 
 
 def test_posture_is_not_scored_without_detected_poses(
@@ -121,8 +121,8 @@ def test_posture_is_not_scored_without_detected_poses(
     def nobody(arrays: dict[str, np.ndarray]) -> None:
         arrays["posture"][:] = np.nan
 
-    found = judged(store, tmp_path, recipe(), [video(n, change=nobody) for n in range(3)], [video(9, "test")])
-    assert "unusual posture" not in found.reasons and "unusual posture" in found.remarks[0]
+    result = train_and_score(store, tmp_path, recipe(), [video(n, change=nobody) for n in range(3)], [video(9, "test")])
+    assert "unusual posture" not in result.reasons and "unusual posture" in result.remarks[0]
 
 
 @pytest.mark.parametrize("count", [1, 4])
@@ -130,20 +130,22 @@ def test_without_normal_videos_scoring_is_leave_one_out(
     store: Store, tmp_path: Path, video: Callable[..., Features], count: int
 ) -> None:
     """If a video were in its own memory bank, its outlier would be at distance zero."""
-    videos = [video(number, "test", odd("look", np.full(16, 3)) if number == 0 else None) for number in range(count)]
-    found = judged(store, tmp_path, recipe(percentiles={"look": 99}), videos, videos)
-    assert found.frames(videos[0].source).argmax() == 20
-    assert found.remarks[0].startswith("only one training video" if count == 1 else "no normal videos")
-    assert found.threshold is None
+    videos = [
+        video(number, "test", outlier("look", np.full(16, 3)) if number == 0 else None) for number in range(count)
+    ]
+    result = train_and_score(store, tmp_path, recipe(percentiles={"look": 99}), videos, videos)
+    assert result.frames(videos[0].source).argmax() == 20
+    assert result.remarks[0].startswith("only one training video" if count == 1 else "no normal videos")
+    assert result.threshold is None
 
 
 def test_single_video_with_objects_is_split_into_parts(
     store: Store, tmp_path: Path, video: Callable[..., Features]
 ) -> None:
     videos = [video(0, "test", seen=range(25, 35)), *(video(number, "test", seen=range(0)) for number in (1, 2))]
-    found = judged(store, tmp_path, recipe(), videos, videos)
-    assert found.remarks[0].startswith("only one training video: it was split into parts of 3 frames")
-    assert np.flatnonzero(found.frames(videos[0].source)).tolist() == list(range(25, 35))
+    result = train_and_score(store, tmp_path, recipe(), videos, videos)
+    assert result.remarks[0].startswith("only one training video: it was split into parts of 3 frames")
+    assert np.flatnonzero(result.frames(videos[0].source)).tolist() == list(range(25, 35))
 
 
 def test_gmm_fits_a_single_velocity() -> None:
@@ -162,7 +164,7 @@ def test_memory_bank_is_bounded_and_order_independent(
 
 def test_videos_without_objects(store: Store, tmp_path: Path, video: Callable[..., Features]) -> None:
     with pytest.raises(DatasetError, match="too few objects with attributes in 2 videos to train on; add more videos"):
-        judged(store, tmp_path, recipe(["look"]), [video(n, use=()) for n in range(2)], [])
+        train_and_score(store, tmp_path, recipe(["look"]), [video(n, use=()) for n in range(2)], [])
 
 
 @pytest.mark.parametrize(

@@ -52,15 +52,15 @@ def clips(rows: np.ndarray, forms: ModuleType, split: str) -> tuple[np.ndarray, 
 
 def postures(forms: ModuleType, split: str) -> tuple[np.ndarray, np.ndarray]:
     """Return the poses (n, 34) and their count per frame."""
-    found = [
+    poses = [
         forms.pose(clip + forms.SHIFT[split], frame)
         for clip, frames in enumerate(forms.CLIPS[split])
         for frame in range(frames)
     ]
-    return np.concatenate(found).astype(np.float32), np.array([len(rows) for rows in found])
+    return np.concatenate(poses).astype(np.float32), np.array([len(rows) for rows in poses])
 
 
-def judge_of(
+def build_scorer(
     golden: dict[str, Any], recipe: AttributesRecipe, forms: ModuleType
 ) -> tuple[AttributeScorer, dict[str, np.ndarray]]:
     poses, counts = postures(forms, "train")
@@ -70,13 +70,13 @@ def judge_of(
         "posture": MemoryBank(poses, clips(counts, forms, "train")[1]),
         "look": MemoryBank(golden["train_deep"], clip),
     }
-    judge = AttributeScorer.of(recipe, {name: known[name] for name in recipe.use})
-    return judge, score_bank(judge.known, judge.mixture)
+    scorer = AttributeScorer.of(recipe, {name: known[name] for name in recipe.use})
+    return scorer, score_bank(scorer.known, scorer.mixture)
 
 
 def test_scores_of_objects_and_frames(case: tuple[str, dict[str, Any], AttributesRecipe], forms: ModuleType) -> None:
     name, golden, recipe = case
-    judge, own = judge_of(golden, recipe, forms)
+    scorer, own = build_scorer(golden, recipe, forms)
     for attribute, expected in (("velocity", "velocity"), ("posture", "pose"), ("look", "deep")):
         if attribute in recipe.use:
             np.testing.assert_allclose(own[attribute], golden[f"train_{expected}_score"], rtol=5e-6, atol=5e-6)
@@ -89,7 +89,7 @@ def test_scores_of_objects_and_frames(case: tuple[str, dict[str, Any], Attribute
     }
     count = len(golden["labels"])
     total = sum(
-        frame_scores(judge, {part: judge.scaled(part, judge.raw(part, rows))}, where, count)
+        frame_scores(scorer, {part: scorer.scaled(part, scorer.raw(part, rows))}, where, count)
         for part, (rows, where) in values.items()
         if part in recipe.use
     )
@@ -97,23 +97,23 @@ def test_scores_of_objects_and_frames(case: tuple[str, dict[str, Any], Attribute
     ends = np.cumsum(forms.CLIPS["test"])[:-1]
     smooth = [gaussian_filter1d(part, SIGMA[name]) for part in np.split(total, ends)]
     np.testing.assert_allclose(np.concatenate(smooth), golden["frame_sum_smooth"], atol=4e-6)
-    judged = {
+    scored = {
         str(clip): LabelledFrames(*pair)
         for clip, pair in enumerate(zip(np.split(golden["labels"], ends), smooth, strict=True))
     }
-    assert auc(pool_frames(judged)).value == pytest.approx(golden["micro_macro"][0], abs=1e-9)
+    assert auc(pool_frames(scored)).value == pytest.approx(golden["micro_macro"][0], abs=1e-9)
 
 
 def test_velocities(case: tuple[str, dict[str, Any], AttributesRecipe], forms: ModuleType) -> None:
     _, golden, recipe = case
-    found = []
+    velocities = []
     for frame in range(forms.CLIPS["test"][0]):
         boxes, classes, _ = forms.objects(forms.SHIFT["test"], frame)
         rows = to_box_rows(boxes if len(boxes) else np.array([[0, 0, forms.W, forms.H]]))
         rows[: len(classes), 5] = classes
         flow = forms.flow(forms.SHIFT["test"], frame).transpose(2, 0, 1)
-        found.append(convert_velocities(flow_velocities(flow, rows, 224), rows, 25, recipe))
-    every = np.concatenate(found)
+        velocities.append(convert_velocities(flow_velocities(flow, rows, 224), rows, 25, recipe))
+    every = np.concatenate(velocities)
     np.testing.assert_allclose(every, golden["test_velocity"][: len(every)], rtol=1e-6, atol=1e-6)
 
 
@@ -121,10 +121,10 @@ def test_network_input_matches_the_reference(forms: ModuleType, shared: Path) ->
     golden = np.load(shared / "golden/aivad/ped2.npz")
     whole = {"resize": Resize(rule="exact", size=(224, 224)), "crops": "whole", "side": None, "colour": "bgr"}
     view = View(**{**PRESETS["clip"].view, **whole})
-    found = []
+    embeddings = []
     for frame in range(20):
         boxes, _, _ = forms.objects(0, frame)
         boxes = boxes if len(boxes) else np.array([[0, 0, forms.W, forms.H]])
-        found.append(forms.net(preprocess_crops(forms.image(0, frame)[..., ::-1], boxes, view)[:, :, 0]))
-    every = np.concatenate(found)
+        embeddings.append(forms.net(preprocess_crops(forms.image(0, frame)[..., ::-1], boxes, view)[:, :, 0]))
+    every = np.concatenate(embeddings)
     np.testing.assert_allclose(every, golden["train_deep"][: len(every)], atol=1e-6)

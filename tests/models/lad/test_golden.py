@@ -29,9 +29,9 @@ def test_outputs_losses_and_gradients_match_the_reference(steps: int, channels: 
     labels = uniform(f"lad_lab_{tag}", (4, steps, 16)) ** 2 > 0.5
     assert labels.sum() == GOLDEN[f"{tag}/frame_labels_sum"]
     targets = torch.from_numpy(GOLDEN[f"{tag}/video_labels"]), torch.from_numpy(labels.astype(np.float32))
-    found = compute_losses(logits, scores, *targets, LadRecipe())
-    np.testing.assert_allclose(found[1:].detach(), [GOLDEN[f"{tag}/loss_cls"], GOLDEN[f"{tag}/loss_reg"]], rtol=1e-5)
-    for name, gradient in gradients(net, found[0]).items():
+    losses = compute_losses(logits, scores, *targets, LadRecipe())
+    np.testing.assert_allclose(losses[1:].detach(), [GOLDEN[f"{tag}/loss_cls"], GOLDEN[f"{tag}/loss_reg"]], rtol=1e-5)
+    for name, gradient in gradients(net, losses[0]).items():
         # The sum suffers from cancellation, so the tolerance scales with the norm.
         norm = GOLDEN[f"{tag}/grad/{name}"][0]
         np.testing.assert_allclose(gradient, GOLDEN[f"{tag}/grad/{name}"], rtol=1e-3, atol=1e-4 * norm, err_msg=name)
@@ -43,6 +43,6 @@ def test_window_scores_match_the_reference_for_both_rules(rule: WindowRule, name
     net, video = network(5, 2048, 14), features(f"lad_test_{clips}", (clips, 2048)).numpy()
     classes, scores = score_windows(net, video, window_clips(clips, 5, rule))
     expected = GOLDEN[f"AED_T_5_2048_14/test_{name}_n{clips}"]
-    found = max_over_windows(scores, len(expected) // 16).ravel()
-    np.testing.assert_allclose(found, expected, rtol=1e-4)
+    clip_scores = max_over_windows(scores, len(expected) // 16).ravel()
+    np.testing.assert_allclose(clip_scores, expected, rtol=1e-4)
     np.testing.assert_array_equal(classes.argmax(axis=1), GOLDEN[f"AED_T_5_2048_14/test_{name}_cls_n{clips}"])

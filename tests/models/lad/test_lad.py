@@ -24,8 +24,8 @@ from features.models.lad.sampling import (
 )
 from features.recipe import Context
 from features.store.store import Store
-from tests.models.bags import clips_video, some
-from tests.models.clip_model_conformance import ClipModelConformance, Taught
+from tests.models.bags import balanced_videos, clips_video
+from tests.models.clip_model_conformance import ClipModelConformance, TrainedModel
 
 
 class TestLad(ClipModelConformance):
@@ -33,13 +33,13 @@ class TestLad(ClipModelConformance):
     tiny: ClassVar[dict[str, Any]] = {"max_seqlen": 2, "sample_size": 2, "max_epoch": 4, "learning_rate": 2e-3}
 
     def test_predicted_class_of_each_video_is_recorded(self, store: Store, tmp_path: Path) -> None:
-        model = self.train(store, "a", self.made(), some(store, category="Fighting"), tmp_path / "resume")
+        model = self.train(store, "a", self.made(), balanced_videos(store, category="Fighting"), tmp_path / "resume")
         new = [clips_video(store, "new", 6, range(6), split="test"), clips_video(store, "calm", 6, split="test")]
         scores = self.score(store, "b", model, self.made(), new)
         assert model.meta["statistics"]["classes"] == ["Fighting", NORMAL]
         assert scores.meta["statistics"]["categories"] == ["Fighting", NORMAL]
 
-    def test_published_window_rule_gives_different_scores(self, taught: Taught) -> None:
+    def test_published_window_rule_gives_different_scores(self, taught: TrainedModel) -> None:
         new = [clips_video(taught.store, "seven", 7, (2, 3), split="test")]
         ordered, mixed = (
             self.score(taught.store, key, taught.model, self.made(windows=windows), new)["scores"][:]
@@ -50,7 +50,7 @@ class TestLad(ClipModelConformance):
     def test_abnormal_videos_without_frame_labels_are_rejected_or_fully_abnormal(
         self, store: Store, tmp_path: Path
     ) -> None:
-        videos = some(store, timed=False)
+        videos = balanced_videos(store, timed=False)
         with pytest.raises(DatasetError, match=r"training video .* has no frame labels.* or set unknown: abnormal"):
             self.train(store, "a", self.made(), videos, tmp_path / "resume")
         model = self.train(store, "a", self.made(unknown="abnormal"), videos, tmp_path / "resume")
@@ -60,10 +60,10 @@ class TestLad(ClipModelConformance):
         with pytest.raises(
             DatasetError, match="lad: features have 24 dimensions, but the network needs a multiple of 16"
         ):
-            self.train(store, "a", self.made(), some(store, channels=24), tmp_path / "resume")
+            self.train(store, "a", self.made(), balanced_videos(store, channels=24), tmp_path / "resume")
 
     def test_without_normal_videos_both_halves_of_a_batch_use_all_videos(self, store: Store, tmp_path: Path) -> None:
-        videos = some(store)[:3]
+        videos = balanced_videos(store)[:3]
         recipe = LadRecipe(max_seqlen=2, sample_size=3)
         batch = LadSampler(load_bags(videos, mean_over_crops, tmp_path), read_labels(videos, recipe), recipe).batch(0)
         assert len(batch.clips) == 6 and set(batch.classes) == {0}
@@ -95,9 +95,9 @@ def test_entry_can_override_a_preset() -> None:
 
 @pytest.mark.parametrize(("clips", "windows"), [(1, 1), (5, 1), (6, 6), (10, 6), (11, 11)])
 def test_last_clip_is_repeated_to_fill_windows(clips: int, windows: int) -> None:
-    found = window_clips(clips, 5, "ordered")
-    assert found.shape == (windows, 5) and found[0, 0] == 0 and found[-1, -1] == clips - 1
-    assert (np.diff(found, axis=1) <= 1).all()
+    indices = window_clips(clips, 5, "ordered")
+    assert indices.shape == (windows, 5) and indices[0, 0] == 0 and indices[-1, -1] == clips - 1
+    assert (np.diff(indices, axis=1) <= 1).all()
 
 
 def test_the_published_windows_mix_clips_of_different_windows() -> None:
@@ -121,21 +121,21 @@ def test_clip_score_is_the_maximum_over_its_windows() -> None:
     ids=["as published", "short", "twice as long", "uneven"],
 )
 def test_each_score_of_a_clip_covers_its_own_frames(start: int, stop: int, first: Any, after: Any) -> None:
-    found = score_frame_ranges(np.array([start]), np.array([stop]))
-    np.testing.assert_array_equal(found[0][0], first)
-    np.testing.assert_array_equal(found[1][0], [*first[1:], stop] if after is None else after)
+    ranges = score_frame_ranges(np.array([start]), np.array([stop]))
+    np.testing.assert_array_equal(ranges[0][0], first)
+    np.testing.assert_array_equal(ranges[1][0], [*first[1:], stop] if after is None else after)
 
 
 def test_clip_labels_come_from_the_scored_frames() -> None:
     labels = np.arange(40)
-    found = clip_labels(labels, np.array([0, 16, 0]), np.array([16, 20, 32]))
-    np.testing.assert_array_equal(found[0], np.arange(16))
-    np.testing.assert_array_equal(found[1], [16, 17, 18, *[19] * 13])
-    np.testing.assert_array_equal(found[2], np.arange(0, 32, 2))
+    selected = clip_labels(labels, np.array([0, 16, 0]), np.array([16, 20, 32]))
+    np.testing.assert_array_equal(selected[0], np.arange(16))
+    np.testing.assert_array_equal(selected[1], [16, 17, 18, *[19] * 13])
+    np.testing.assert_array_equal(selected[2], np.arange(0, 32, 2))
 
 
 def test_windows_of_abnormal_videos_contain_an_anomaly(store: Store, tmp_path: Path) -> None:
-    videos = [clips_video(store, f"long {n}", 12, (n,)) for n in range(4)] + some(store)[3:]
+    videos = [clips_video(store, f"long {n}", 12, (n,)) for n in range(4)] + balanced_videos(store)[3:]
     recipe = LadRecipe(max_seqlen=3, sample_size=2, tries=99)
     sampler = LadSampler(load_bags(videos, mean_over_crops, tmp_path), read_labels(videos, recipe), recipe)
     for step in range(20):
@@ -146,8 +146,8 @@ def test_windows_of_abnormal_videos_contain_an_anomaly(store: Store, tmp_path: P
 
 
 def test_classes_are_sorted_anomalies_then_normal() -> None:
-    found = class_names([Annotation(name) for name in ("Fire", NORMAL, "Crash", "Fire")])
-    assert found == ["Crash", "Fire", NORMAL]
+    classes = class_names([Annotation(name) for name in ("Fire", NORMAL, "Crash", "Fire")])
+    assert classes == ["Crash", "Fire", NORMAL]
     assert class_names([Annotation("Fire")]) == ["Fire"]
 
 

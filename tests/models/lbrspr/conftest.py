@@ -16,7 +16,7 @@ from features.store.table import TableWriter
 HEIGHT, WIDTH = 158, 238
 
 
-class MadeRecipe(Recipe):
+class SyntheticRecipe(Recipe):
     kind = "cubes"
     backend = "made"
 
@@ -35,7 +35,7 @@ def video(store: Store) -> Callable[..., Features]:
 
 def write_cubes(store: Store, source: str, boxes_per_frame: list[int], flow: bool) -> None:
     random = np.random.default_rng(int(source[:8], 16))
-    with store.create("cubes", source, recipe=MadeRecipe(), inputs={"source": source}) as out:
+    with store.create("cubes", source, recipe=SyntheticRecipe(), inputs={"source": source}) as out:
         out.add(ArraySpec("cubes", "uint8", (5, 32, 32, 3), 64))
         if flow:
             out.add(ArraySpec("flow_cubes", "int16", (5, 2, 32, 32), 64, scale_factor=1 / 64, fill_value=-32768))

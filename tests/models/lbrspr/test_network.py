@@ -66,14 +66,14 @@ def test_five_training_steps_match_the_reference(use_flow: bool) -> None:
     optimiser = torch.optim.Adam(engine.network.parameters(), lr=recipe.learning_rate, fused=True)
     for step, expected in enumerate(golden(use_flow, "train_losses")):
         if step >= 2:
-            found, _ = engine.eval_errors(frames, None)
-            np.testing.assert_allclose(found.numpy(), golden(use_flow, "train_scores")[step - 2], rtol=5e-2)
+            errors, _ = engine.eval_errors(frames, None)
+            np.testing.assert_allclose(errors.numpy(), golden(use_flow, "train_scores")[step - 2], rtol=5e-2)
         loss = train_step(engine, optimiser, frames, flow, None if step < 2 else step - 2, recipe)
         np.testing.assert_allclose(loss.numpy(), expected, rtol=5e-3)
         if step == 0:
             check_gradient_norms(engine.network, golden(use_flow, "grad_norms_step0"))
-    found, _ = engine.eval_errors(frames, None)
-    np.testing.assert_allclose(found.numpy(), golden(use_flow, "eval_score_raw_after5"), rtol=5e-2)
+    errors, _ = engine.eval_errors(frames, None)
+    np.testing.assert_allclose(errors.numpy(), golden(use_flow, "eval_score_raw_after5"), rtol=5e-2)
 
 
 def check_gradient_norms(network: nn.Module, expected: np.ndarray) -> None:
@@ -87,6 +87,6 @@ def test_half_precision_is_close_but_not_identical() -> None:
     full = engine_of(closed_form.network(False))
     half = engine_of(closed_form.network(False), "bfloat16")
     expected, _ = full.eval_errors(frames, None)
-    found, _ = half.eval_errors(frames, None)
-    assert not torch.equal(found, expected)
-    torch.testing.assert_close(found, expected, rtol=0.05, atol=0)
+    errors, _ = half.eval_errors(frames, None)
+    assert not torch.equal(errors, expected)
+    torch.testing.assert_close(errors, expected, rtol=0.05, atol=0)

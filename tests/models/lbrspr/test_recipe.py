@@ -18,7 +18,7 @@ class CubesWithFlow(Recipe):
     patch: int = 32
 
 
-def over(cubes: Recipe, dataset: str) -> Context:
+def make_context(cubes: Recipe, dataset: str) -> Context:
     return Context(dataset, (), {"cubes": cubes})
 
 
@@ -35,21 +35,21 @@ def over(cubes: Recipe, dataset: str) -> Context:
 def test_dataset_selects_the_reference_settings(
     dataset: str, shrink_rate: float, blocks: tuple[int, int], w_raw: float
 ) -> None:
-    recipe = LbrsprRecipe.resolve({"name": "lbrspr"}, over(CubesWithFlow(), dataset))
+    recipe = LbrsprRecipe.resolve({"name": "lbrspr"}, make_context(CubesWithFlow(), dataset))
     assert (recipe.shrink_rate, recipe.blocks, recipe.w_raw) == (shrink_rate, blocks, w_raw)
     assert (recipe.epochs, recipe.batch, recipe.warmup, recipe.self_paced) == (30, 256, 5, "mixture")
 
 
 def test_config_overrides_the_preset() -> None:
     recipe = LbrsprRecipe.resolve(
-        {"name": "lbrspr", "label": "mine", "blocks": [2, 2]}, over(CubesWithFlow(), "ucsdped1")
+        {"name": "lbrspr", "label": "mine", "blocks": [2, 2]}, make_context(CubesWithFlow(), "ucsdped1")
     )
     assert recipe.blocks == (2, 2)
 
 
 def test_flow_is_used_where_the_cubes_have_it() -> None:
-    assert LbrsprRecipe.resolve({}, over(CubesWithFlow(), "ucsdped2")).use_flow
-    assert not LbrsprRecipe.resolve({}, over(CubesWithFlow(flow=None), "ucsdped2")).use_flow
+    assert LbrsprRecipe.resolve({}, make_context(CubesWithFlow(), "ucsdped2")).use_flow
+    assert not LbrsprRecipe.resolve({}, make_context(CubesWithFlow(flow=None), "ucsdped2")).use_flow
 
 
 @pytest.mark.parametrize(
@@ -64,7 +64,7 @@ def test_flow_is_used_where_the_cubes_have_it() -> None:
 )
 def test_invalid_entries_are_rejected(entry: dict[str, Any], cubes: Recipe, message: str) -> None:
     with pytest.raises(ConfigError, match=message):
-        LbrsprRecipe.resolve(entry, over(cubes, "ucsdped2"))
+        LbrsprRecipe.resolve(entry, make_context(cubes, "ucsdped2"))
 
 
 @pytest.mark.parametrize(("mode", "splits"), [("test", ("test",)), ("merge", ("train", "test"))])

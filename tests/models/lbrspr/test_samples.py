@@ -12,21 +12,21 @@ from features.models.base import Features
 from features.models.lbrspr.recipe import LbrsprRecipe
 from features.models.lbrspr.samples import assign_blocks, load_samples, stack_flow_channels, stack_frame_channels
 
-Made = Callable[..., Features]
+VideoFactory = Callable[..., Features]
 CPU = torch.device("cpu")
 
 
-def published_frames(cube: np.ndarray) -> np.ndarray:
+def reference_frames(cube: np.ndarray) -> np.ndarray:
     """Convert (5, 32, 32, 3) RGB to the reference loader's layout: channel t * 3 + c, in BGR order."""
     return (cube[..., ::-1].transpose(1, 2, 0, 3).reshape(32, 32, 15).astype(np.float32) / 255).transpose(2, 0, 1)
 
 
-def test_batch_matches_the_reference_loader(video: Made, tmp_path: Path) -> None:
-    made = video("a", [2, 0, 3])
-    samples = load_samples([made], LbrsprRecipe(), tmp_path)
+def test_batch_matches_the_reference_loader(video: VideoFactory, tmp_path: Path) -> None:
+    sample = video("a", [2, 0, 3])
+    samples = load_samples([sample], LbrsprRecipe(), tmp_path)
     frames, flow = samples.batch(np.array([4, 0]), CPU)
-    cubes, fields = made.open("cubes")["cubes"][:], made.open("cubes")["flow_cubes"][:]
-    np.testing.assert_array_equal(frames[0].numpy(), published_frames(cubes[4]))
+    cubes, fields = sample.open("cubes")["cubes"][:], sample.open("cubes")["flow_cubes"][:]
+    np.testing.assert_array_equal(frames[0].numpy(), reference_frames(cubes[4]))
     assert flow is not None
     grid = np.array([512 / 238, 384 / 158], np.float32)[None, :, None, None]
     np.testing.assert_allclose(flow[1].numpy(), (fields[0] * grid).reshape(10, 32, 32), rtol=1e-6)
@@ -43,7 +43,7 @@ def test_rows_of_the_golden_sample() -> None:
     )
 
 
-def test_cubes_over_the_memory_limit_are_memory_mapped(video: Made, tmp_path: Path) -> None:
+def test_cubes_over_the_memory_limit_are_memory_mapped(video: VideoFactory, tmp_path: Path) -> None:
     videos = [video("a", [2, 1]), video("b", [0, 4])]
     in_memory = load_samples(videos, LbrsprRecipe(), tmp_path)
     mapped = load_samples(videos, LbrsprRecipe(), tmp_path, memory=1000)
@@ -65,15 +65,17 @@ def test_cube_belongs_to_the_block_of_its_box_centre(box: list[float], block: tu
     assert tuple(assign_blocks(np.array([box], np.float32), 158, 238, (4, 1))[0]) == block
 
 
-def test_flow_with_missing_values_is_rejected(video: Made, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    made = video("a", [1])
+def test_flow_with_missing_values_is_rejected(
+    video: VideoFactory, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    sample = video("a", [1])
     monkeypatch.setattr(
-        "features.models.lbrspr.samples.MISSING_FLOW", int(made.open("cubes").raw("flow_cubes")[0, 0, 0, 0, 0])
+        "features.models.lbrspr.samples.MISSING_FLOW", int(sample.open("cubes").raw("flow_cubes")[0, 0, 0, 0, 0])
     )
     with pytest.raises(SourceError, match="flow cubes have missing values"):
-        load_samples([made], LbrsprRecipe(), tmp_path)
+        load_samples([sample], LbrsprRecipe(), tmp_path)
 
 
-def test_no_flow_is_read_without_use_flow(video: Made, tmp_path: Path) -> None:
+def test_no_flow_is_read_without_use_flow(video: VideoFactory, tmp_path: Path) -> None:
     samples = load_samples([video("a", [1], flow=False)], LbrsprRecipe(use_flow=False), tmp_path)
     assert samples.flow is None and samples.batch(np.array([0]), CPU)[1] is None

@@ -17,8 +17,8 @@ SCORES = torch.from_numpy(GOLDEN["scores"])
 @pytest.mark.parametrize("step", [0, 200, 400, 600, 100000])
 @pytest.mark.parametrize("mode", ["hard", "linear", "huber", "mixture"])
 def test_weights_match_the_reference(mode: str, step: int) -> None:
-    found = self_paced_weights(SCORES, step, 0.005, mode).numpy()
-    np.testing.assert_allclose(found, GOLDEN[f"{mode}_t{step}_weights"], rtol=1e-4, atol=1e-5)
+    weights = self_paced_weights(SCORES, step, 0.005, mode).numpy()
+    np.testing.assert_allclose(weights, GOLDEN[f"{mode}_t{step}_weights"], rtol=1e-4, atol=1e-5)
 
 
 @pytest.mark.parametrize("step", [0, 200, 400, 600, 100000])
@@ -35,9 +35,9 @@ def test_a_batch_of_one_cube_has_weight_one(mode: str) -> None:
 @pytest.mark.parametrize("mode", WEIGHT_FUNCTIONS)
 @given(st.lists(st.floats(0.5, 1e4, width=32), min_size=2, max_size=40), st.integers(0, 2000))
 def test_weights_are_between_0_and_1_and_non_increasing_in_the_error(mode: str, values: list[float], step: int) -> None:
-    found = self_paced_weights(torch.tensor(sorted(values)), step, 0.005, mode)
-    assert ((found >= 0) & (found <= 1)).all()
-    assert (found.diff() <= 1e-5).all()
+    weights = self_paced_weights(torch.tensor(sorted(values)), step, 0.005, mode)
+    assert ((weights >= 0) & (weights <= 1)).all()
+    assert (weights.diff() <= 1e-5).all()
 
 
 def test_upper_threshold_wins_when_both_are_equal() -> None:

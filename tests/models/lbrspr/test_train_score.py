@@ -21,7 +21,7 @@ from tests.models import training
 from tests.models.training import Stop, assert_equal
 from tests.support.lab import a_narrow_network
 
-Made = Callable[..., Features]
+VideoFactory = Callable[..., Features]
 TINY: dict[str, Any] = {"epochs": 2, "warmup": 1, "batch": 4}
 
 train = training.train
@@ -38,7 +38,7 @@ def score(store: Store, key: str, model: Artifact, recipe: LbrsprRecipe, videos:
 
 
 @pytest.mark.parametrize("use_flow", [False, True], ids=["frames", "frames and flow"])
-def test_resumed_training_is_bit_identical(store: Store, video: Made, tmp_path: Path, use_flow: bool) -> None:
+def test_resumed_training_is_bit_identical(store: Store, video: VideoFactory, tmp_path: Path, use_flow: bool) -> None:
     recipe, videos = LbrsprRecipe(use_flow=use_flow, **TINY), [video("a", [3, 2]), video("b", [4])]
     whole = train(store, "a", recipe, videos, tmp_path / "one")
     with pytest.raises(Stop):
@@ -48,13 +48,13 @@ def test_resumed_training_is_bit_identical(store: Store, video: Made, tmp_path: 
     assert whole.meta["statistics"]["blocks"] == resumed.meta["statistics"]["blocks"]
 
 
-def test_training_is_independent_of_video_order(store: Store, video: Made, tmp_path: Path) -> None:
+def test_training_is_independent_of_video_order(store: Store, video: VideoFactory, tmp_path: Path) -> None:
     recipe, videos = LbrsprRecipe(use_flow=False, **TINY), [video("a", [3]), video("b", [4])]
     forwards = train(store, "a", recipe, videos, tmp_path / "one")
     assert_equal(forwards, train(store, "b", recipe, videos[::-1], tmp_path / "two"))
 
 
-def test_another_seed_gives_another_model(store: Store, video: Made, tmp_path: Path) -> None:
+def test_another_seed_gives_another_model(store: Store, video: VideoFactory, tmp_path: Path) -> None:
     videos = [video("a", [4])]
     one = train(store, "a", LbrsprRecipe(use_flow=False, epochs=1), videos, tmp_path / "one")
     other = train(store, "b", LbrsprRecipe(use_flow=False, epochs=1, seed=1), videos, tmp_path / "two")
@@ -62,7 +62,7 @@ def test_another_seed_gives_another_model(store: Store, video: Made, tmp_path: P
     assert not np.array_equal(one[name][:], other[name][:])
 
 
-def test_checkpoint_of_another_training_is_rejected(store: Store, video: Made, tmp_path: Path) -> None:
+def test_checkpoint_of_another_training_is_rejected(store: Store, video: VideoFactory, tmp_path: Path) -> None:
     videos = [video("a", [3])]
     with pytest.raises(Stop):
         train(store, "a", LbrsprRecipe(use_flow=False, **TINY), videos, tmp_path / "one", stop_after=1)
@@ -70,13 +70,13 @@ def test_checkpoint_of_another_training_is_rejected(store: Store, video: Made, t
         train(store, "a", LbrsprRecipe(use_flow=False, seed=1, **TINY), videos, tmp_path / "one")
 
 
-def test_corrupt_checkpoint_is_rejected(store: Store, video: Made, tmp_path: Path) -> None:
+def test_corrupt_checkpoint_is_rejected(store: Store, video: VideoFactory, tmp_path: Path) -> None:
     (tmp_path / "block_0_0.safetensors").write_bytes(b"no tensors")
     with pytest.raises(FeaturesError, match="damaged"):
         train(store, "a", LbrsprRecipe(use_flow=False, **TINY), [video("a", [3])], tmp_path)
 
 
-def test_videos_without_cubes_are_rejected(store: Store, video: Made, tmp_path: Path) -> None:
+def test_videos_without_cubes_are_rejected(store: Store, video: VideoFactory, tmp_path: Path) -> None:
     with pytest.raises(DatasetError, match="none of 1 videos has a cube"):
         train(store, "a", LbrsprRecipe(use_flow=False), [video("a", [0, 0])], tmp_path)
 
@@ -98,7 +98,7 @@ def test_losses_are_normalised_by_batch_size_not_by_weights() -> None:
     assert total == pytest.approx(2 * raw + 3 * of)
 
 
-def test_scores_are_standardised_training_errors(store: Store, video: Made, tmp_path: Path) -> None:
+def test_scores_are_standardised_training_errors(store: Store, video: VideoFactory, tmp_path: Path) -> None:
     recipe, videos = LbrsprRecipe(**TINY), [video("a", [3, 0, 2])]
     model = train(store, "a", recipe, videos, tmp_path)
     scores = score(store, "b", model, recipe, videos)
@@ -111,15 +111,15 @@ def test_scores_are_standardised_training_errors(store: Store, video: Made, tmp_
     np.testing.assert_allclose(frames, [objects[:3, 5].max(), -20, objects[3:, 5].max()])
 
 
-def test_without_flow_the_weights_are_not_applied(store: Store, video: Made, tmp_path: Path) -> None:
+def test_without_flow_the_weights_are_not_applied(store: Store, video: VideoFactory, tmp_path: Path) -> None:
     recipe, videos = LbrsprRecipe(use_flow=False, w_raw=0.1, **TINY), [video("a", [3])]
     model = train(store, "a", recipe, videos, tmp_path)
     raw = model["block_0_0.training_errors_raw"][:].astype(np.float64)
-    found = score(store, "b", model, recipe, videos).objects(videos[0].source)[:, 5]
-    np.testing.assert_allclose(found, (raw - raw.mean()) / raw.std(), rtol=1e-3, atol=1e-3)
+    result = score(store, "b", model, recipe, videos).objects(videos[0].source)[:, 5]
+    np.testing.assert_allclose(result, (raw - raw.mean()) / raw.std(), rtol=1e-3, atol=1e-3)
 
 
-def test_cubes_of_an_untrained_block_get_the_maximum_score(store: Store, video: Made, tmp_path: Path) -> None:
+def test_cubes_of_an_untrained_block_get_the_maximum_score(store: Store, video: VideoFactory, tmp_path: Path) -> None:
     recipe = LbrsprRecipe(use_flow=False, blocks=(4, 1), **TINY)
     trained, other = video("a", [1]), video("b", [12])
     model = train(store, "a", recipe, [trained], tmp_path)
@@ -130,7 +130,7 @@ def test_cubes_of_an_untrained_block_get_the_maximum_score(store: Store, video: 
     assert elsewhere.any() and (objects[elsewhere, 5] == 20).all() and (objects[~elsewhere, 5] != 20).all()
 
 
-def test_scalar_parameters_round_trip(store: Store, video: Made, tmp_path: Path) -> None:
+def test_scalar_parameters_round_trip(store: Store, video: VideoFactory, tmp_path: Path) -> None:
     model = train(store, "a", LbrsprRecipe(use_flow=False, **TINY), [video("a", [3])], tmp_path)
     assert model["block_0_0.raw_ae.0.conv.conv.1.num_batches_tracked"][:].tolist() == [2]
 
@@ -146,16 +146,16 @@ def test_statistics_of_equal_errors_do_not_divide_by_zero() -> None:
 def test_frame_score_is_the_highest_cube_score(
     frame_of_cube: list[int], scores: list[float], expected: list[float]
 ) -> None:
-    found = frame_scores(3, np.array(frame_of_cube, int), np.array(scores, np.float32), 20)
-    assert found.tolist() == expected
+    result = frame_scores(3, np.array(frame_of_cube, int), np.array(scores, np.float32), 20)
+    assert result.tolist() == expected
 
 
 @pytest.mark.gpu
 @pytest.mark.skipif(not torch.cuda.is_available(), reason="no CUDA device")
-def test_a_gpu_trains_to_nearly_the_same_model(store: Store, video: Made, tmp_path: Path) -> None:
+def test_a_gpu_trains_to_nearly_the_same_model(store: Store, video: VideoFactory, tmp_path: Path) -> None:
     recipe, videos = LbrsprRecipe(epochs=1, batch=4), [video("a", [3, 2])]
     with store.create("model", "b" * 64, recipe=recipe, inputs={}) as out:
         recipe.load(Machine("cuda:0")).train(videos, out, tmp_path, lambda line: None)
-    found = store.open("model", "b" * 64)["block_0_0.training_errors_raw"][:]
+    actual = store.open("model", "b" * 64)["block_0_0.training_errors_raw"][:]
     expected = train(store, "a", recipe, videos, tmp_path / "one")["block_0_0.training_errors_raw"][:]
-    np.testing.assert_allclose(found, expected, rtol=0.05)
+    np.testing.assert_allclose(actual, expected, rtol=0.05)

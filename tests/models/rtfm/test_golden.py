@@ -37,14 +37,14 @@ def test_losses_and_gradients_match_the_reference(network: RtfmNetwork) -> None:
     answers = network(features("rtfm_train", (4, 10, 32, 2048)))
     np.testing.assert_allclose(answers.scores.detach(), GOLDEN["pair/scores"], rtol=1e-4)
     np.testing.assert_allclose(answers.magnitudes.detach(), GOLDEN["pair/feat_magnitudes"], rtol=1e-4)
-    found = compute_losses(answers, RtfmRecipe(), training=False)
-    total, entropy, magnitude, smooth, sparsity = found.detach().tolist()
+    losses = compute_losses(answers, RtfmRecipe(), training=False)
+    total, entropy, magnitude, smooth, sparsity = losses.detach().tolist()
     assert total == pytest.approx(GOLDEN["loss/total"].item(), rel=1e-5)
     assert entropy == pytest.approx(GOLDEN["loss/bce"].item(), rel=1e-5)
     assert entropy + magnitude == pytest.approx(GOLDEN["loss/rtfm_total"].item(), rel=1e-5)
     assert smooth == pytest.approx(GOLDEN["loss/smooth"].item(), rel=1e-4)
     assert sparsity == pytest.approx(GOLDEN["loss/sparsity"].item(), rel=1e-5)
-    for name, gradient in gradients(network, found[0]).items():
+    for name, gradient in gradients(network, losses[0]).items():
         # The sum suffers from cancellation, so the tolerance scales with the norm.
         allowed = 1e-3 * GOLDEN[f"grad/{name}"][0]
         np.testing.assert_allclose(gradient, GOLDEN[f"grad/{name}"], rtol=1e-3, atol=allowed, err_msg=name)

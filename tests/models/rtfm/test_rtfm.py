@@ -13,7 +13,7 @@ from features.models.rtfm.network import RtfmNetwork, RtfmOutput, init_random
 from features.models.rtfm.recipe import RtfmRecipe
 from features.recipe import Context
 from features.store.store import Store
-from tests.models.bags import clips_video, some
+from tests.models.bags import balanced_videos, clips_video
 from tests.models.clip_model_conformance import ClipModelConformance
 
 CONTEXT = Context("any", (), {})
@@ -27,7 +27,7 @@ class TestRtfm(ClipModelConformance):
     }
 
     def test_ten_crop_features_train_and_score(self, store: Store, tmp_path: Path) -> None:
-        model = self.train(store, "a", self.made(), some(store, crops=10), tmp_path / "resume")
+        model = self.train(store, "a", self.made(), balanced_videos(store, crops=10), tmp_path / "resume")
         new = clips_video(store, "new", 9, (4,), crops=10, split="test")
         assert self.score(store, "b", model, self.made(), [new])["scores"].shape == (9 * 16,)
 
@@ -35,7 +35,7 @@ class TestRtfm(ClipModelConformance):
         with pytest.raises(
             DatasetError, match="rtfm: features have 12 dimensions, but the network needs a multiple of 8"
         ):
-            self.train(store, "a", self.made(), some(store, channels=12), tmp_path / "resume")
+            self.train(store, "a", self.made(), balanced_videos(store, channels=12), tmp_path / "resume")
 
 
 def test_defaults_are_the_published_settings() -> None:
@@ -87,8 +87,8 @@ def test_dropout_masks_top_k_candidates_in_training() -> None:
     answers = RtfmOutput(torch.ones(1, 1, 8, 2), torch.arange(8.0)[None] + 1, torch.arange(8.0)[None])
     with torch.random.fork_rng():
         torch.manual_seed(0)
-        found = {select_top_k(answers, RtfmRecipe(k=1), training=True)[0].item() for _ in range(50)}
-    assert {7.0} < found
+        selected = {select_top_k(answers, RtfmRecipe(k=1), training=True)[0].item() for _ in range(50)}
+    assert {7.0} < selected
 
 
 def test_magnitude_loss_targets_the_margin_and_zero() -> None:

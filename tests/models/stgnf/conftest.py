@@ -15,7 +15,7 @@ from features.store.store import Store
 from tests.models.stgnf.closed_form import walking
 
 
-class MadeRecipe(Recipe):
+class SyntheticRecipe(Recipe):
     kind = "poses"
     backend = "made"
 
@@ -29,9 +29,9 @@ def video(store: Store) -> Callable[..., Features]:
     ) -> Features:
         source = sha256(name.encode()).hexdigest()
         scene = 1 + int(source[:4], 16) % 50
-        found = walkers(tracks, scene)
-        write(store, source, found, frames)
-        write_labels(store, source, np.isin(found.ids, abnormal) * 12)
+        people = walkers(tracks, scene)
+        write(store, source, people, frames)
+        write_labels(store, source, np.isin(people.ids, abnormal) * 12)
         return Features(source, frames, 480, 856, "train", lambda kind: store.open(kind, source))
 
     return make
@@ -47,16 +47,16 @@ def walkers(tracks: Mapping[int, Sequence[int]], scene: int) -> People:
 def write(store: Store, source: str, found: People, frames: int) -> None:
     counts = np.bincount(found.frames, minlength=frames)
     ends = np.cumsum(counts)[:-1]
-    with store.create("poses", source, recipe=MadeRecipe(), inputs={"source": source}) as out:
+    with store.create("poses", source, recipe=SyntheticRecipe(), inputs={"source": source}) as out:
         poses = PosesWriter(out)
         for rows in np.split(people_to_rows(found), ends):
             poses.frame(rows)
         poses.close()
-    with store.create("tracks", source, recipe=MadeRecipe(), inputs={"source": source, "poses": source}) as out:
+    with store.create("tracks", source, recipe=SyntheticRecipe(), inputs={"source": source, "poses": source}) as out:
         write_tracks(out, found.ids, np.cumsum([0, *counts]))
 
 
 def write_labels(store: Store, source: str, counts: np.ndarray) -> None:
-    with store.create("person_labels", source, recipe=MadeRecipe(), inputs={"source": source}) as out:
+    with store.create("person_labels", source, recipe=SyntheticRecipe(), inputs={"source": source}) as out:
         out.add(ArraySpec("abnormal_joints", "int16", (), 65536))
         out.append("abnormal_joints", counts.astype(np.int16))

@@ -53,9 +53,9 @@ def test_scores_match_the_reference(shared: Path, golden: str, weights: str, arc
         score_persons(flow, split_into_tracks(video), 480, recipe_of(clip, checkpoint.settings)).frames(length)
         for (clip, video), length in zip(videos.items(), lengths, strict=True)
     ]
-    told, _ = fill_empty_frames(raw)
-    np.testing.assert_allclose(-np.concatenate(told), expected["frame_raw"], atol=2e-4)
-    smooth = PROTOCOLS["stgnf-per-video"].apply(dict(zip(videos, told, strict=True)))
+    filled, _ = fill_empty_frames(raw)
+    np.testing.assert_allclose(-np.concatenate(filled), expected["frame_raw"], atol=2e-4)
+    smooth = PROTOCOLS["stgnf-per-video"].apply(dict(zip(videos, filled, strict=True)))
     np.testing.assert_allclose(-np.concatenate(list(smooth.values())), expected["frame_smoothed"], atol=1e-4)
 
 
@@ -88,17 +88,17 @@ def test_abnormal_windows_are_labelled_and_the_reference_misses_some() -> None:
     abnormal = windows_of(clips("ubn_inputs.zip", "pose/abnormal_train/"))
     ours = np.concatenate([labels for *_, labels in abnormal])
     everyone = np.concatenate([ids for ids, *_ in abnormal])
-    theirs = np.concatenate([as_published(*clip, everyone) for clip in abnormal])
+    theirs = np.concatenate([reference_labels(*clip, everyone) for clip in abnormal])
     np.testing.assert_array_equal(np.concatenate([np.ones(sum(len(ids) for ids, *_ in normal)), theirs]), expected)
-    assert (ours <= theirs).all() and (ours < theirs).sum() == FORGOTTEN
+    assert (ours <= theirs).all() and (ours < theirs).sum() == MISSED_WINDOWS
 
 
-FORGOTTEN = 4
+MISSED_WINDOWS = 4
 
 
 def windows_of(videos: Mapping[str, People]) -> list[tuple[np.ndarray, np.ndarray, np.ndarray]]:
     """Return the person, start and label of each window, per clip."""
-    found = []
+    per_clip = []
     for name, video in videos.items():
         tracks = next((tracks for scene, tracks in ABNORMAL.items() if f"abnormal_{scene}_" in name), [])
         counts = joints_on_abnormal_objects(video, tracks)
@@ -106,14 +106,14 @@ def windows_of(videos: Mapping[str, People]) -> list[tuple[np.ndarray, np.ndarra
         cuts = [PublishedRule().cut(person, 16, 6) for person in people]
         ids = np.concatenate([np.full(len(cut), person.id) for person, cut in zip(people, cuts, strict=True)])
         labels = np.concatenate([label_windows(cut, counts, 9) for cut in cuts])
-        found.append((ids, np.concatenate([cut.starts for cut in cuts]), labels))
-    return found
+        per_clip.append((ids, np.concatenate([cut.starts for cut in cuts]), labels))
+    return per_clip
 
 
-def as_published(ids: np.ndarray, starts: np.ndarray, labels: np.ndarray, everyone: np.ndarray) -> np.ndarray:
+def reference_labels(ids: np.ndarray, starts: np.ndarray, labels: np.ndarray, everyone: np.ndarray) -> np.ndarray:
     looked_up = [set(everyone[np.flatnonzero(starts == start)]) for start in starts]
     return np.array(
-        [label if person in found else 1 for label, person, found in zip(labels, ids, looked_up, strict=True)]
+        [label if person in persons else 1 for label, person, persons in zip(labels, ids, looked_up, strict=True)]
     )
 
 

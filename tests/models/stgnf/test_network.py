@@ -41,8 +41,8 @@ def test_mean_over_joints_matches_the_reference_graph_convolution(residual: bool
     block = CouplingNetwork(13, residual)
     fill(block)
     shift, raw = block.eval()(windows(3, 24)[:, 0])
-    found = torch.stack([shift.expand(3, 24, 18), raw.expand(3, 24, 18)], dim=1)
-    close(found, f"stgcn_res{int(residual)}_y")
+    actual = torch.stack([shift.expand(3, 24, 18), raw.expand(3, 24, 18)], dim=1)
+    close(actual, f"stgcn_res{int(residual)}_y")
 
 
 def test_one_step_and_its_inverse() -> None:
@@ -95,9 +95,9 @@ def test_four_training_steps_match_the_reference() -> None:
         norm = optimiser.vector.grad.norm().item()  # type: ignore[union-attr]
         assert norm == pytest.approx(GOLDEN["train_gradnorm"][number], rel=1e-5)
     values = np.split(GOLDEN["train_final_params_flat"], np.cumsum([v.numel() for v in flow.state_dict().values()]))
-    for (name, found), expected in zip(flow.state_dict().items(), values, strict=False):
+    for (name, actual), expected in zip(flow.state_dict().items(), values, strict=False):
         if not name.endswith(("conv.bias", "tcn.2.bias", "residual.0.bias", "running_mean")):
-            np.testing.assert_allclose(found.flatten(), expected, atol=2e-5, err_msg=name)
+            np.testing.assert_allclose(actual.flatten(), expected, atol=2e-5, err_msg=name)
 
 
 def test_flat_adamax_matches_per_parameter_adamax() -> None:
@@ -112,8 +112,8 @@ def test_flat_adamax_matches_per_parameter_adamax() -> None:
         theirs.zero_grad()
         bits_per_dim(plain(x), 3.0).mean().backward()
         theirs.step()
-    for (name, found), expected in zip(flat.state_dict().items(), plain.state_dict().values(), strict=True):
-        torch.testing.assert_close(found, expected, msg=name)
+    for (name, actual), expected in zip(flat.state_dict().items(), plain.state_dict().values(), strict=True):
+        torch.testing.assert_close(actual, expected, msg=name)
 
 
 def test_untrained_flow_cannot_score() -> None:

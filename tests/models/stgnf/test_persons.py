@@ -12,10 +12,10 @@ from tests.models.stgnf.closed_form import walking
 def keypoints(frames: list[int], missing: dict[int, list[int]] | None = None) -> np.ndarray:
     """Place joint j of frame f at (10 j + f, 100 + f). `missing` maps a frame to its missing joints."""
     j, f = np.arange(17), np.array(frames)[:, None]
-    found = np.stack([10.0 * j + f, 100.0 + f + 0 * j, 1.0 + 0 * (j + f)], axis=-1)
+    joints = np.stack([10.0 * j + f, 100.0 + f + 0 * j, 1.0 + 0 * (j + f)], axis=-1)
     for row, frame in enumerate(frames):
-        found[row, (missing or {}).get(frame, [])] = 0
-    return found
+        joints[row, (missing or {}).get(frame, [])] = 0
+    return joints
 
 
 def test_tracks_are_sorted_by_id_and_time_and_untracked_poses_are_dropped() -> None:
@@ -74,7 +74,7 @@ def test_a_frame_without_any_joint_counts_as_missing() -> None:
 
 def test_missing_frames_are_interpolated() -> None:
     (person,) = split_into_tracks(make_people(np.array([3, 6]), np.ones(2, int), keypoints([3, 6])))
-    frames, joints, found = interpolate_track(person)
+    frames, joints, observed = interpolate_track(person)
     assert frames.tolist() == [3, 4, 5, 6]
-    assert found.tolist() == [True, False, False, True]
+    assert observed.tolist() == [True, False, False, True]
     assert joints[1, 2] == pytest.approx([24, 104])

@@ -36,15 +36,15 @@ def recipe(entry: dict[str, Any], dataset: str = "folder", weights: Path | None 
 def test_dataset_selects_the_reference_settings(
     dataset: str, preset: str | None, seg_len: int, centre: float, supervised: bool
 ) -> None:
-    found = recipe({"preset": preset} if preset else {}, dataset)
-    assert (found.seg_len, found.R, found.supervised) == (seg_len, centre, supervised)
-    assert (found.epochs, found.batch_size, found.learning_rate, found.lr_decay) == (8, 256, 5e-4, 0.99)
-    assert (found.seg_stride, found.num_transform, found.K) == (6, 2, 8)
+    resolved = recipe({"preset": preset} if preset else {}, dataset)
+    assert (resolved.seg_len, resolved.R, resolved.supervised) == (seg_len, centre, supervised)
+    assert (resolved.epochs, resolved.batch_size, resolved.learning_rate, resolved.lr_decay) == (8, 256, 5e-4, 0.99)
+    assert (resolved.seg_stride, resolved.num_transform, resolved.K) == (6, 2, 8)
 
 
 def test_config_overrides_the_preset() -> None:
-    found = recipe({"label": "mine", "preset": "ubnormal", "R": 5, "seed": 29})
-    assert (found.seg_len, found.R, found.seed) == (16, 5, 29)
+    resolved = recipe({"label": "mine", "preset": "ubnormal", "R": 5, "seed": 29})
+    assert (resolved.seg_len, resolved.R, resolved.seed) == (16, 5, 29)
 
 
 @pytest.mark.parametrize(
@@ -88,10 +88,10 @@ def test_tracks_of_boxes_are_rejected() -> None:
 
 def test_checkpoint_needs_no_training_videos_or_training_options(tmp_path: Path) -> None:
     (tmp_path / "some.tar").write_bytes(b"weights")
-    found = recipe({"weights": "some.tar"}, weights=tmp_path)
-    assert (found.windows, found.fill, found.supervised) == ("published", False, False)
-    assert found.trains_on == () and recipe({}).trains_on == ("train",)
-    assert found.scores_on == ("test",)
+    resolved = recipe({"weights": "some.tar"}, weights=tmp_path)
+    assert (resolved.windows, resolved.fill, resolved.supervised) == ("published", False, False)
+    assert resolved.trains_on == () and recipe({}).trains_on == ("train",)
+    assert resolved.scores_on == ("test",)
     supervised = recipe({"weights": "some.tar", "preset": "ubnormal-supervised"}, weights=tmp_path)
     assert (supervised.R, supervised.supervised) == (10, False)
     assert supervised.reads == ("poses", "tracks")

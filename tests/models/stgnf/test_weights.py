@@ -68,9 +68,9 @@ WRONG = {
 def test_invalid_checkpoint_is_rejected_in_one_line_and_never_executed(tmp_path: Path, name: str) -> None:
     make, message = WRONG[name]
     make(tmp_path / name)
-    with pytest.raises(WeightsError, match=message) as refusal:
+    with pytest.raises(WeightsError, match=message) as error:
         read_checkpoint(tmp_path / name)
-    assert "\n" not in str(refusal.value) and "weights_only" not in str(refusal.value)
+    assert "\n" not in str(error.value) and "weights_only" not in str(error.value)
     assert RAN == []
 
 

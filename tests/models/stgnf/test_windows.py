@@ -25,8 +25,8 @@ def person(frames: np.ndarray | list[int]) -> PoseTrack:
 
 
 def starts(rule: PoseWindowRule, frames: list[int], seg_len: int = 4, stride: int = 1) -> list[int]:
-    found: list[int] = rule.cut(person(frames), seg_len, stride).starts.tolist()
-    return found
+    first_frames: list[int] = rule.cut(person(frames), seg_len, stride).starts.tolist()
+    return first_frames
 
 
 @pytest.mark.parametrize(
@@ -67,12 +67,12 @@ def test_window_records_its_first_pose_row(rule: PoseWindowRule, rows: list[int]
 
 @given(st.sets(st.integers(0, 40), min_size=1), st.integers(1, 8))
 def test_sound_window_misses_at_most_two_frames(frames: set[int], stride: int) -> None:
-    found = starts(SOUND, sorted(frames), seg_len=8, stride=stride)
-    assert all(len(frames & set(range(start, start + 8))) >= 6 for start in found)
-    assert all(later - start >= stride for start, later in pairwise(found))
+    first_frames = starts(SOUND, sorted(frames), seg_len=8, stride=stride)
+    assert all(len(frames & set(range(start, start + 8))) >= 6 for start in first_frames)
+    assert all(later - start >= stride for start, later in pairwise(first_frames))
     if stride == 1:
         whole = [start for start in sorted(frames) if start + 7 in frames]
-        assert found == [start for start in whole if len(frames & set(range(start, start + 8))) >= 6]
+        assert first_frames == [start for start in whole if len(frames & set(range(start, start + 8))) >= 6]
 
 
 @pytest.mark.parametrize(
@@ -80,23 +80,23 @@ def test_sound_window_misses_at_most_two_frames(frames: set[int], stride: int) -
     [("synthetic_shanghaitech.npz", 24), ("synthetic_ubnormal_sup.npz", 16)],
 )
 def test_published_windows_match_the_reference_exactly(golden: str, seg_len: int) -> None:
-    expected, found, joints = arrays(golden), [], []
+    expected, metadata, joints = arrays(golden), [], []
     for name, video in SYNTHETIC.items():
         # This clip's file has unpadded frame numbers, which the reference code sorts as strings.
         rule = PublishedRule(frame_order="string" if "0904" in name else "integer")
-        for someone in split_into_tracks(video):
-            windows = rule.cut(someone, seg_len, 1)
-            found += [[int(name[:2]), int(name[3:7]), someone.id, start] for start in windows.starts]
+        for track in split_into_tracks(video):
+            windows = rule.cut(track, seg_len, 1)
+            metadata += [[int(name[:2]), int(name[3:7]), track.id, start] for start in windows.starts]
             joints.append(windows.joints)
-    np.testing.assert_array_equal(found, expected["metadata"])
+    np.testing.assert_array_equal(metadata, expected["metadata"])
     shown = np.concatenate(joints)[expected["z_index"]]
     np.testing.assert_array_equal(shown, expected["x_raw"][:, :2])
     np.testing.assert_array_equal(PUBLISHED.normalised(shown, 480), expected["x_normalised"])
 
 
 def test_the_order_of_unpadded_frame_numbers_changes_windows_and_not_their_starts() -> None:
-    someone = person(np.arange(30))
-    wrong, right = (PublishedRule(frame_order=order).cut(someone, 24, 1) for order in ("string", "integer"))
+    track = person(np.arange(30))
+    wrong, right = (PublishedRule(frame_order=order).cut(track, 24, 1) for order in ("string", "integer"))
     np.testing.assert_array_equal(wrong.starts, right.starts)
     np.testing.assert_array_equal(wrong.joints[0, :, 2], right.joints[0, :, 10])
 
@@ -187,7 +187,7 @@ def test_filling_is_optional_for_the_published_rule() -> None:
     frames = np.arange(6)
     poses = walking(1, frames)
     poses[:, 9] = 0
-    someone = split_into_tracks(make_people(frames, np.ones(6), poses))[0]
+    track = split_into_tracks(make_people(frames, np.ones(6), poses))[0]
     left_wrist = 7
-    assert (PUBLISHED.cut(someone, 4, 1).joints[..., left_wrist] == 0).all()
-    assert (PublishedRule(fill=True).cut(someone, 4, 1).joints[..., left_wrist] > 0).all()
+    assert (PUBLISHED.cut(track, 4, 1).joints[..., left_wrist] == 0).all()
+    assert (PublishedRule(fill=True).cut(track, 4, 1).joints[..., left_wrist] > 0).all()

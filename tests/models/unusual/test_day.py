@@ -21,16 +21,16 @@ from tests.models.training import assert_equal, score, train
 FPS, SECONDS = 2, 200
 RECIPE = UnusualRecipe(use=("speed",), false_alarms=10)
 VIEW = np.random.default_rng(0).integers(0, 255, (72, 96), np.uint8)
-Film = Callable[..., Features]
+VideoFactory = Callable[..., Features]
 
 
-class MadeMotion(Recipe):
+class SyntheticMotion(Recipe):
     kind = "motion"
     backend = "made"
 
 
 @pytest.fixture
-def film(tmp_path: Path) -> Film:
+def film(tmp_path: Path) -> VideoFactory:
     """A factory for short videos that are empty, or in which a person passes every minute."""
     store = Store(tmp_path / "store", create=True)
 
@@ -43,7 +43,7 @@ def film(tmp_path: Path) -> Film:
             for step in range(8 * FPS):
                 motion[FPS * second + step, 0, 4:9, step : step + 3] = 0.4 + 0.01 * (second % 7)
         if not store.has("motion", source):
-            with store.create("motion", source, recipe=MadeMotion(), inputs={}) as out:
+            with store.create("motion", source, recipe=SyntheticMotion(), inputs={}) as out:
                 out.add(ArraySpec("motion", "int16", motion.shape[1:], 64, scale_factor=0.002))
                 out.append("motion", motion)
                 out.add(ArraySpec("view", "uint8", (96,), 72))
@@ -54,12 +54,12 @@ def film(tmp_path: Path) -> Film:
     return made
 
 
-def a_day(film: Film, hours: range) -> list[Features]:
+def a_day(film: VideoFactory, hours: range) -> list[Features]:
     """Create one video per hour, with activity from 7:00 to 22:00."""
     return [film(f"2026-12-21T{hour:02}:10:00", 7 <= hour < 22) for hour in hours]
 
 
-def test_motion_is_unusual_at_night_but_not_at_noon(film: Film, tmp_path: Path) -> None:
+def test_motion_is_unusual_at_night_but_not_at_noon(film: VideoFactory, tmp_path: Path) -> None:
     store = Store(tmp_path / "models", create=True)
     model = train(store, "a", RECIPE, a_day(film, range(24)), tmp_path / "resume")
     night, noon = (film(f"2026-12-24T{hour}:10:00", True, "test", [120]) for hour in ("03", "12"))
@@ -77,19 +77,22 @@ def test_motion_is_unusual_at_night_but_not_at_noon(film: Film, tmp_path: Path) 
     assert [hour for hour, way in enumerate(day["dates"]["2026-12-24"]) if way is not None] == [3, 12]
 
 
-def test_less_than_a_day_of_video_has_no_effect(film: Film, tmp_path: Path) -> None:
+def test_less_than_a_day_of_video_has_no_effect(film: VideoFactory, tmp_path: Path) -> None:
     store = Store(tmp_path / "models", create=True)
-    videos, judged = a_day(film, range(19)), film("2026-12-24T03:10:00", True, "test")
+    videos, scored = a_day(film, range(19)), film("2026-12-24T03:10:00", True, "test")
     dated = train(store, "a", RECIPE, videos, tmp_path / "resume")
-    plain = train(store, "b", RECIPE, [without(video) for video in videos], tmp_path / "resume")
+    plain = train(store, "b", RECIPE, [without_start_time(video) for video in videos], tmp_path / "resume")
     assert_equal(dated, plain)
     assert dated.meta["statistics"] == plain.meta["statistics"]
-    one, other = score(store, "c", dated, RECIPE, [judged]), score(store, "d", plain, RECIPE, [without(judged)])
+    one, other = (
+        score(store, "c", dated, RECIPE, [scored]),
+        score(store, "d", plain, RECIPE, [without_start_time(scored)]),
+    )
     assert_equal(one, other)
     assert one.meta["statistics"] == other.meta["statistics"]
 
 
-def test_motion_in_a_static_scene_is_unusual_at_any_hour(film: Film, tmp_path: Path) -> None:
+def test_motion_in_a_static_scene_is_unusual_at_any_hour(film: VideoFactory, tmp_path: Path) -> None:
     store = Store(tmp_path / "models", create=True)
     still = [film(f"2026-12-21T{hour:02}:10:00", False) for hour in range(24)]
     noon = film("2026-12-24T12:10:00", True, "test", [120])
@@ -97,7 +100,7 @@ def test_motion_in_a_static_scene_is_unusual_at_any_hour(film: Film, tmp_path: P
     assert HOUR_REASON in top_events(scores, noon.source, FPS)[0].reason
 
 
-def without(video: Features) -> Features:
+def without_start_time(video: Features) -> Features:
     """Return the same video without its start time."""
     return Features(video.source, video.frames, video.height, video.width, video.split, video.open, clock=video.clock)
 

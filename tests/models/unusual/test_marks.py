@@ -13,8 +13,8 @@ HERE = Mark(camera="c", speeds=((0.0, 0.0, 0.5, 1.0, 0.3),), name="a", since=3, 
 
 def test_mark_covers_only_its_area_and_speed() -> None:
     speeds = np.array([[[0.3, 0.3], [0.4, 0.01]]])
-    found = CameraFeedback.before(["b", "c"], [HERE]).times(speeds * 10, speeds)
-    np.testing.assert_allclose(found, [[[1, 3], [4, 0.1]]])
+    result = CameraFeedback.before(["b", "c"], [HERE]).times(speeds * 10, speeds)
+    np.testing.assert_allclose(result, [[[1, 3], [4, 0.1]]])
 
 
 def test_mark_applies_only_to_its_camera() -> None:
@@ -22,17 +22,17 @@ def test_mark_applies_only_to_its_camera() -> None:
 
 
 def test_only_the_marked_reasons_count_as_usual() -> None:
-    said = CameraFeedback(persons=((0.0, 0.5, 1.0, 1.0, 2.0, 0.0, 1.0),))
+    feedback = CameraFeedback(persons=((0.0, 0.5, 1.0, 1.0, 2.0, 0.0, 1.0),))
     rarity = np.array([[2, 3, 0.5], [2, 3, 0.5]], np.float32)
     feet = np.array([[0.5, 1.2], [0.5, 0.2]])  # one is cut off by the bottom edge, the other is elsewhere
-    np.testing.assert_array_equal(said.rarity(rarity, feet), [[0, 3, 0], [2, 3, 0.5]])
+    np.testing.assert_array_equal(feedback.rarity(rarity, feet), [[0, 3, 0], [2, 3, 0.5]])
 
 
 def test_areas_cover_the_locations_and_their_neighbours() -> None:
     places, speeds = np.array([[0.11, 0.5], [0.13, 0.5], [0.9, 0.97]]), np.array([[0.2], [0.5], [0.1]])
-    found = cover_with_areas(places, speeds)
-    assert found[:3] == ((0.05, 0.45, 0.2, 0.5, 0.5), (0.05, 0.5, 0.2, 0.55, 0.5), (0.05, 0.55, 0.2, 0.6, 0.5))
-    assert found[3:] == ((0.85, 0.9, 1.0, 0.95, 0.1), (0.85, 0.95, 1.0, 1.0, 0.1))
+    areas = cover_with_areas(places, speeds)
+    assert areas[:3] == ((0.05, 0.45, 0.2, 0.5, 0.5), (0.05, 0.5, 0.2, 0.55, 0.5), (0.05, 0.55, 0.2, 0.6, 0.5))
+    assert areas[3:] == ((0.85, 0.9, 1.0, 0.95, 0.1), (0.85, 0.95, 1.0, 1.0, 0.1))
 
 
 def test_merged_mark_covers_each_original() -> None:

@@ -22,11 +22,11 @@ def passing(speed: float, row: int = 12, seconds: int = 4, faster_below: float =
 
 
 def speeds(motion: np.ndarray) -> np.ndarray:
-    ((found, _),) = window_speeds([motion])
-    return found
+    ((values, _),) = window_speeds([motion])
+    return values
 
 
-def learned(*motions: np.ndarray) -> SpeedHistograms:
+def fit_histograms(*motions: np.ndarray) -> SpeedHistograms:
     passages = SpeedHistograms.none()
     for motion in motions:
         passages += SpeedHistograms.of(speeds(motion), FPS)
@@ -38,8 +38,8 @@ def test_camera_motion_is_removed(camera: str) -> None:
     y, x = np.mgrid[:ROWS, :COLUMNS] - np.array([ROWS - 1, COLUMNS - 1])[:, None, None] / 2
     own = {"shift": (x * 0 + 0.1, y * 0 - 0.05), "zoom": (x * 0.01, y * 0.01), "turn": (-y * 0.01, x * 0.01)}[camera]
     walker = passing(0.2)
-    found, moved = remove_camera_motion(walker + np.stack(own).astype(np.float32))
-    np.testing.assert_allclose(found, walker, atol=1e-5)
+    residual, moved = remove_camera_motion(walker + np.stack(own).astype(np.float32))
+    np.testing.assert_allclose(residual, walker, atol=1e-5)
     assert moved.min() > 0.04 and remove_camera_motion(walker)[1].max() == 0
 
 
@@ -50,51 +50,53 @@ def test_rain_is_not_motion() -> None:
 
 
 def test_usual_speed_is_that_of_passers_by() -> None:
-    usual = usual_speeds(learned(*[passing(0.2)] * 20))
+    usual = usual_speeds(fit_histograms(*[passing(0.2)] * 20))
     assert usual[16, 24] == pytest.approx(0.2, rel=0.2)
     assert speeds(passing(0.8)).max() / usual[16, 24] == pytest.approx(4, rel=0.3)
 
 
 def test_a_road_is_learned_beside_a_pavement_but_not_from_one_car() -> None:
     walkers = [passing(0.1, row=20)] * 60
-    once, often = (usual_speeds(learned(*walkers, *[passing(0.4, row=4)] * cars)) for cars in (1, 100))
+    once, often = (usual_speeds(fit_histograms(*walkers, *[passing(0.4, row=4)] * cars)) for cars in (1, 100))
     assert often[8, 24] > 1.6 * often[24, 24]
     assert once[8, 24] < 1.2 * once[24, 24]
 
 
 def test_usual_speed_follows_perspective() -> None:
     rows = (0, 8, 16, 24)
-    passages = learned(*[passing(0.1, row, 8, faster_below=4) for row in rows] * 20)
+    passages = fit_histograms(*[passing(0.1, row, 8, faster_below=4) for row in rows] * 20)
     usual = usual_speeds(passages, by_place=False)
     assert usual[28, 0] / usual[4, 0] == pytest.approx(4**0.75, rel=0.3)
 
 
 def test_speed_histograms_are_additive() -> None:
-    one, other = learned(passing(0.1)), learned(passing(0.3, row=2))
+    one, other = fit_histograms(passing(0.1)), fit_histograms(passing(0.3, row=2))
     both = one + other - one
     assert (both.places == other.places).all() and (both.rows == other.rows).all() and both.moving == other.moving
 
 
 def test_static_video_has_relative_pace_1() -> None:
-    still = learned(passing(0))
-    assert relative_pace(still, usual_speeds(learned(passing(0.2)))) == 1 and np.isfinite(usual_speeds(still)).all()
+    still = fit_histograms(passing(0))
+    assert (
+        relative_pace(still, usual_speeds(fit_histograms(passing(0.2)))) == 1 and np.isfinite(usual_speeds(still)).all()
+    )
 
 
-def place(seed: int) -> np.ndarray:
+def random_view(seed: int) -> np.ndarray:
     return cv2.GaussianBlur(np.random.default_rng(seed).integers(0, 255, (90, 110)).astype(np.uint8), (0, 0), 1.5)
 
 
 def test_camera_is_recognised_despite_lighting_and_small_shifts() -> None:
-    known = [CameraSignature("", place(seed)[6:78, 6:102], (240, 360)) for seed in range(4)]
-    evening = (place(2)[9:81, 4:100] * 0.5 + 10).astype(np.uint8)
+    known = [CameraSignature("", random_view(seed)[6:78, 6:102], (240, 360)) for seed in range(4)]
+    evening = (random_view(2)[9:81, 4:100] * 0.5 + 10).astype(np.uint8)
     assert match_camera(CameraSignature("", evening, (240, 360)), known) == 2
-    assert match_camera(CameraSignature("", place(9)[6:78, 6:102], (240, 360)), known) is None
+    assert match_camera(CameraSignature("", random_view(9)[6:78, 6:102], (240, 360)), known) is None
     assert match_camera(CameraSignature("", known[2].view, (480, 640)), known) is None  # different frame size
 
 
 def test_camera_name_takes_precedence_over_its_view() -> None:
-    known = [CameraSignature("a", place(0)[:72, :96], (1, 1)), CameraSignature("b", None, (1, 1))]
-    assert match_camera(CameraSignature("b", place(0)[:72, :96], (1, 1)), known) == 1
+    known = [CameraSignature("a", random_view(0)[:72, :96], (1, 1)), CameraSignature("b", None, (1, 1))]
+    assert match_camera(CameraSignature("b", random_view(0)[:72, :96], (1, 1)), known) == 1
     assert match_camera(CameraSignature("", None, (1, 1)), [CameraSignature("", None, (1, 1))]) == 0
 
 

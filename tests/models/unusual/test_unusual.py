@@ -18,11 +18,11 @@ from tests.models.training import score, train
 
 ROWS, COLUMNS, FPS = 32, 48, 10
 RECIPE = UnusualRecipe(use=("speed",))
-Make = Callable[..., Features]
+VideoFactory = Callable[..., Features]
 
 
 @pytest.fixture
-def video(store: Store) -> Make:
+def video(store: Store) -> VideoFactory:
     """A video of a person crossing the frame, four times as fast during the seconds in `fast`."""
 
     def make(
@@ -52,15 +52,15 @@ def video(store: Store) -> Make:
     return make
 
 
-def judged(store: Store, folder: Path, normal: list[Features], new: list[Features]) -> Scores:
+def train_and_score(store: Store, folder: Path, normal: list[Features], new: list[Features]) -> Scores:
     """Train on `normal`, or on `new` if there are no normal videos, and score `new`."""
-    learned = train(store, "a", RECIPE, normal or new, folder / "resume")
-    return Scores(score(store, "b", learned, RECIPE, new))
+    trained = train(store, "a", RECIPE, normal or new, folder / "resume")
+    return Scores(score(store, "b", trained, RECIPE, new))
 
 
-def test_with_normal_videos_there_are_alarms(store: Store, tmp_path: Path, video: Make) -> None:
+def test_with_normal_videos_there_are_alarms(store: Store, tmp_path: Path, video: VideoFactory) -> None:
     new = video(9, fast=range(8, 12))
-    scores = judged(store, tmp_path, [video(number, "train") for number in range(4)], [new])
+    scores = train_and_score(store, tmp_path, [video(number, "train") for number in range(4)], [new])
     assert scores.threshold is not None and scores.threshold.value == pytest.approx(np.log(3600))
     alarms = scores.frames(new.source) > scores.threshold.value
     assert alarms[85:115].all() and not alarms[:70].any() and not alarms[130:].any()
@@ -70,30 +70,30 @@ def test_with_normal_videos_there_are_alarms(store: Store, tmp_path: Path, video
     assert x1 < column + 20 < x2 and y1 < 160 < y2  # the box covers the fast person
 
 
-def test_without_normal_videos_events_are_ranked(store: Store, tmp_path: Path, video: Make) -> None:
+def test_without_normal_videos_events_are_ranked(store: Store, tmp_path: Path, video: VideoFactory) -> None:
     new = [video(number, fast=range(8, 10) if number == 2 else range(0)) for number in range(4)]
-    scores = judged(store, tmp_path, [], new)
+    scores = train_and_score(store, tmp_path, [], new)
     assert scores.threshold is None and "no normal videos" in scores.remarks[0]
     highest = [scores.frames(each.source).max() for each in new]
     assert int(np.argmax(highest)) == 2 and highest[2] > 2 * sorted(highest)[-2]
 
 
-def test_a_fast_camera_does_not_hide_a_slow_one(store: Store, tmp_path: Path, video: Make) -> None:
+def test_a_fast_camera_does_not_hide_a_slow_one(store: Store, tmp_path: Path, video: VideoFactory) -> None:
     """In pixels, a runner seen by a distant camera is slower than a walker seen by a near one."""
     new = [video(1, camera=1, pace=0.02, fast=range(8, 10)), video(2, camera=2, pace=0.4)]
-    scores = judged(store, tmp_path, [], new)
+    scores = train_and_score(store, tmp_path, [], new)
     assert scores.frames(new[0].source).max() > 1.5 * scores.frames(new[1].source).max()
 
 
-def test_unseen_camera_is_scored_against_itself(store: Store, tmp_path: Path, video: Make) -> None:
+def test_unseen_camera_is_scored_against_itself(store: Store, tmp_path: Path, video: VideoFactory) -> None:
     new = video(9, camera=5, pace=0.5)
-    scores = judged(store, tmp_path, [video(number, "train") for number in range(4)], [new])
+    scores = train_and_score(store, tmp_path, [video(number, "train") for number in range(4)], [new])
     assert scores.frames(new.source).max() < np.log(3600)
 
 
-def test_a_still_video_has_nothing_unusual(store: Store, tmp_path: Path, video: Make) -> None:
+def test_a_still_video_has_nothing_unusual(store: Store, tmp_path: Path, video: VideoFactory) -> None:
     new = [video(1, pace=0), video(2)]
-    scores = judged(store, tmp_path, [], new)
+    scores = train_and_score(store, tmp_path, [], new)
     assert scores.frames(new[0].source).max() < 0.5 and not len(scores.objects(new[0].source))
 
 
@@ -102,9 +102,9 @@ def test_missing_motion_feature_is_named() -> None:
         UnusualRecipe.resolve({"name": "unusual"}, Context("folder", (), {}))
 
 
-def test_scene_cut_is_not_an_event(store: Store, tmp_path: Path, video: Make) -> None:
+def test_scene_cut_is_not_an_event(store: Store, tmp_path: Path, video: VideoFactory) -> None:
     """At a scene cut, everything appears to jump for one frame."""
     cut = video(9, leap=100)
-    scores = judged(store, tmp_path, [video(number, "train") for number in range(4)], [cut])
+    scores = train_and_score(store, tmp_path, [video(number, "train") for number in range(4)], [cut])
     assert scores.frames(cut.source).max() < np.log(3600)
     assert not (scores.objects(cut.source)[:, 0] == 100).any()
