@@ -1,7 +1,7 @@
 """Delete artifacts that no config or pin refers to. Without --delete, only list what would be deleted.
 
 Artifacts of earlier versions of a config are kept unless you pass --changed. Use `features pin` to protect the results
-of a dataset.
+of a dataset. The segments that an abandoned run left of a long video are deleted too.
 """
 
 import argparse
@@ -11,6 +11,7 @@ from typing import Any
 from features.cli.shared import arguments, output, stores
 from features.store.commit import DAY
 from features.store.gc import GRACE_PERIOD, UnusedFiles, find_unused
+from features.store.usage import folder_bytes
 from features.utils.formatting import format_count, format_size
 
 EXAMPLE = """
@@ -49,11 +50,14 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _kinds(unused: UnusedFiles) -> list[dict[str, Any]]:
-    """Return the number and size of the artifacts of each kind."""
+    """Return the number and size of the artifacts of each kind. The segments of one video count as one."""
     counts = Counter(stored.kind for stored in unused.artifacts)
     sizes: Counter[str] = Counter()
     for stored in unused.artifacts:
         sizes[stored.kind] += stored.path.stat().st_size
+    for folder in unused.segments:
+        counts["segments"] += 1
+        sizes["segments"] += folder_bytes(folder)
     return [{"kind": kind, "artifacts": counts[kind], "bytes": sizes[kind]} for kind in sorted(counts)]
 
 

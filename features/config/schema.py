@@ -66,6 +66,12 @@ class Config(BaseModel):
         "pyav", description="video decoding library: `pyav` or `decord`; pixels and keys are the same with either"
     )
     batch: int | None = Field(None, ge=1, description="videos per job; by default, jobs take about ten minutes")
+    segment_frames: int | None = Field(
+        None,
+        ge=0,
+        description="frames per segment of a long video, each computed by its own job; `0` computes videos whole; by "
+        "default, segments have 5,000 frames and jobs take up to about ten minutes",
+    )
     features: dict[str, Choices] = Field(
         default_factory=dict,
         description="features to compute: each maps to a preset, a backend, a parameter mapping, or a list of these",
@@ -292,8 +298,8 @@ def _valid_value(key: str, value: Any, typed: bool) -> Any:
     except ValidationError as error:
         where, problem = describe_first_error(error, Config)
         raise ConfigError(f"config key {where!r}: {problem}") from None
-    if key == "batch":
-        reject_booleans("config key 'batch'", value, single.batch)
+    if key in ("batch", "segment_frames"):
+        reject_booleans(f"config key {key!r}", value, getattr(single, key))
     for dataset in (single.dataset_name, *single.only):
         require_name("dataset", dataset)
     return expanded

@@ -4,6 +4,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
+from itertools import islice
 from pathlib import Path
 from typing import Any, ClassVar, Self
 
@@ -11,6 +12,7 @@ import numpy as np
 
 from features.datasets.base import Video, files_of
 from features.errors import SourceError
+from features.extract.cuts import Cuts, Segment
 from features.extract.frames.stored import StoredFrames
 from features.extract.parameters import validate_options
 from features.recipe import Context, Recipe
@@ -86,6 +88,11 @@ class BackendRecipe(Recipe):
     @property
     def uses_gpu(self) -> bool:
         """Whether the backend's jobs request a GPU."""
+        return False
+
+    @property
+    def segmentable(self) -> bool:
+        """Whether a long video can be computed in segments, because no state is kept between blocks of frames."""
         return False
 
 
@@ -198,6 +205,29 @@ class FeatureRecipe(BackendRecipe):
         """
         return frames * height * width // 10
 
+    def cuts(self, video: "VideoInput", machine: Machine) -> Cuts:
+        """Declare how a long video can be cut into segments. Only called if the recipe is `segmentable`.
+
+        Args:
+            video: The whole video.
+            machine: The device and batch size of the extractor.
+
+        Returns:
+            The overlap and alignment of segments. By default, each frame's result depends on that frame alone.
+        """
+        return Cuts()
+
+    def finish_join(self, video: "VideoInput", segments: Sequence[Artifact], out: ArtifactWriter) -> None:
+        """Write whatever summarises the whole video, after its segments were joined.
+
+        Statistics that are not noted here keep the values of the first segment.
+
+        Args:
+            video: The whole video.
+            segments: The arrays of each segment, without the overlap.
+            out: The writer of the joined artifact.
+        """
+
 
 @dataclass(frozen=True)
 class VideoInput:
@@ -212,6 +242,8 @@ class VideoInput:
         threads: Number of decoding threads.
         reader: Passed to `read_blocks`.
         checksum_cache: Passed to `read_blocks`.
+        segment: The part of a long video to compute, or None for all of it. `numbers`, `frames`, `blocks` and
+            `upstream` then cover only the segment and its overlap.
     """
 
     video: Video
@@ -222,6 +254,7 @@ class VideoInput:
     threads: int = field(default=1, kw_only=True)
     reader: ReaderName | None = field(default=None, kw_only=True)
     checksum_cache: Path | None = field(default=None, kw_only=True)
+    segment: Segment | None = field(default=None, kw_only=True)
 
     @property
     def names(self) -> Sequence[str]:
@@ -246,7 +279,8 @@ class VideoInput:
     @cached_property
     def numbers(self) -> np.ndarray:
         """The source indices of the sampled frames, int64 (frames,)."""
-        return sampled_frames(self.index, self.sampling)
+        numbers = sampled_frames(self.index, self.sampling)
+        return numbers if self.segment is None else numbers[self.segment.frames]
 
     @property
     def frames(self) -> int:
@@ -279,18 +313,32 @@ class VideoInput:
         """
         if self.video.recording is not None:
             raise SourceError(f"{self.video.path} was published without frames; request only imported features")
+        if self.segment is None:
+            return self._read(rows, 0, None)
+        runs = [self._read(rows, run.start, run.stop) for run in self.segment.runs]
+        return runs[0] if len(runs) == 1 else _regroup(runs, rows)
+
+    def _read(self, rows: int, start: int, stop: int | None) -> Iterator[np.ndarray]:
         if self.stored is not None:
-            return StoredFrames(self.stored).blocks(rows)
-        limits = replace(DEFAULT_LIMITS, threads=self.threads)
+            return StoredFrames(self.stored).blocks(rows, start, stop)
         return read_blocks(
             self.video.path,
             self.index,
             self.sampling,
             rows,
             reader=self.reader,
-            limits=limits,
+            limits=replace(DEFAULT_LIMITS, threads=self.threads),
             checksum_cache=self.checksum_cache,
+            start=start,
+            stop=stop,
         )
+
+
+def _regroup(runs: Sequence[Iterator[np.ndarray]], rows: int) -> Iterator[np.ndarray]:
+    """Chain several sequences of blocks into blocks of `rows` frames."""
+    frames = (frame for run in runs for block in run for frame in block)
+    while block := list(islice(frames, rows)):
+        yield np.stack(block)
 
 
 def precomputed_files(video: VideoInput, role: str, example: str) -> list[Path]:

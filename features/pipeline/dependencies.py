@@ -14,7 +14,14 @@ class Dependencies:
 
     def __init__(self, plan: Plan) -> None:
         self._plan = plan
-        self._by_group = {(rule, batch.group): batch for rule, batches in plan.batches.items() for batch in batches}
+        self._by_group: dict[tuple[str, int], Batch] = {}
+        self._parts: dict[tuple[str, int], list[JobId]] = {}
+        for rule, batches in plan.batches.items():
+            for batch in batches:
+                if batch.part:
+                    self._parts.setdefault((rule, batch.group), []).append((rule, batch.id))
+                else:
+                    self._by_group[rule, batch.group] = batch
 
     def of(self, rule: str, batch: Batch) -> list[JobId]:
         """Return the direct dependencies of one job."""
@@ -22,6 +29,8 @@ class Dependencies:
             return []
         if rule in ("index", "survey"):
             return self._all("index" if rule == "survey" else "prepare")
+        if not batch.part and (parts := self._parts.get((rule, batch.group))):
+            return parts  # they wait for the same inputs
         # Every later job reads the survey's video table. A job with other inputs depends on it through them.
         return self._inputs(rule, batch) or self._all("survey")
 
@@ -55,7 +64,7 @@ class Dependencies:
         return [(name, batch.id) for name, batch in batches if batch]
 
     def _all(self, rule: str) -> list[JobId]:
-        return [(rule, batch.id) for batch in self._plan.batches.get(rule, ())]
+        return [(rule, batch.id) for batch in self._plan.batches.get(rule, ()) if not batch.part]
 
     def _by_name(self, rule: str) -> Mapping[str, Batch]:
         return {batch.name: batch for batch in self._plan.batches.get(rule, ())}

@@ -17,13 +17,13 @@ def job_label(plan: Plan, rule: str, batch_id: str) -> str:
     batch = plan.batch(rule, batch_id)
     if rule in ("train", "score"):
         return f"{rule} {batch.name}"
-    if not batch.videos:
+    if not batch.videos and not batch.part:
         return rule
     recipe = plan.stages.features.get(rule)
     # A feature with one way to compute it, such as cubes, has no backend worth naming.
     has_choice = recipe is not None and (bool(registry.names(recipe.kind)) or [*own_backends(recipe)] != [recipe])
     backend = f" {backend_label(recipe)}" if recipe and has_choice else ""
-    return f"{rule}{backend}, {format_count(batch.videos, 'video')}"
+    return f"{rule}{backend}, {batch.name if batch.part else format_count(batch.videos, 'video')}"
 
 
 def label_nodes(dag: Any, plan: Plan) -> None:

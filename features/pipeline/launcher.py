@@ -5,6 +5,7 @@ import re
 import subprocess
 import sys
 import time
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -18,6 +19,7 @@ from features.pipeline.plan import PLAN_VARIABLE, Batch, Plan, load_plan, receip
 SNAKEFILE = workflow_folder() / "Snakefile"
 LOG_NAME = "run.log"
 POLL_SECONDS = 0.5  # interval between progress checks
+JOIN_SHARE = 0.05  # of a long video's progress, for joining its segments
 
 
 @dataclass(frozen=True)
@@ -76,8 +78,8 @@ def rule_progress(plan: Plan) -> list[RuleProgress]:
     progress = [
         RuleProgress(
             rule,
-            sum(_videos_done(plan, rule, batch) for batch in batches),
-            sum(max(1, batch.videos) for batch in batches),
+            _rule_done(plan, rule),
+            sum(max(1, batch.videos) for batch in batches if not batch.part),
         )
         for rule in order
         if (batches := plan.batches.get(rule, ()))
@@ -87,6 +89,16 @@ def rule_progress(plan: Plan) -> list[RuleProgress]:
         report_done or (plan.folder / PROGRESS_FOLDER / "report-report").exists()
     )  # most runs without work write no report
     return [*progress, RuleProgress("report", int(report_done), 1)] if report_started else progress
+
+
+def _rule_done(plan: Plan, rule: str) -> float:
+    """Return the number of finished videos of a rule. A video whose segments are shared counts by its parts."""
+    parts: dict[int, float] = defaultdict(float)
+    for batch in plan.batches[rule]:
+        if batch.part:
+            parts[batch.group] += (1 - JOIN_SHARE) * _videos_done(plan, rule, batch) / batch.part[1]
+    whole = (batch for batch in plan.batches[rule] if not batch.part)
+    return sum(max(_videos_done(plan, rule, batch), parts[batch.group]) for batch in whole)
 
 
 def _videos_done(plan: Plan, rule: str, batch: Batch) -> float:

@@ -45,6 +45,8 @@ class Batch:
     input_groups  for a dataset-wide step, the groups that hold its videos; None means all groups
     frame_cost    seconds per frame from the cost model, before correction by measurements
     extra_memory  megabytes that its largest frames need beyond the feature's usual request
+    part          (i, n) for the i-th of n jobs that compute the segments of one long video; its `videos` is 0. The
+                  group's ordinary batch waits for these jobs and joins the segments
     """
 
     id: str
@@ -56,6 +58,7 @@ class Batch:
     input_groups: Sequence[int] | None = None
     frame_cost: float = 0.0
     extra_memory: int = 0
+    part: Sequence[int] | None = None
 
 
 @dataclass(frozen=True)
@@ -124,7 +127,7 @@ class Plan:
         This exceeds 1 only if there are fewer batches than cores and threading does not change the results. One core is
         left for independent single-threaded features if that finishes sooner.
         """
-        batches = self.batches.get(rule, ())
+        batches = self._computing(rule)
         if rule == "report":  # it has no batches and runs alone
             return cores
         if not 0 < len(batches) < cores or not self.stages.threaded(rule):
@@ -134,11 +137,17 @@ class Plan:
             batch.seconds
             for name in self.stages.features
             if not (self.stages.threaded(name) or self._depends_on(name, rule) or self._depends_on(rule, name))
-            for batch in self.batches.get(name, ())
+            for batch in self._computing(name)
         )
         all_cores, one_spare = (min(MAX_BATCH_CORES, max(1, usable // len(batches))) for usable in (cores, cores - 1))
         sequential = threaded_seconds / len(batches) / all_cores + serial_seconds
         return all_cores if sequential < max(threaded_seconds / len(batches) / one_spare, serial_seconds) else one_spare
+
+    def _computing(self, rule: str) -> list[Batch]:
+        """Return a rule's batches without those that join the segments of other jobs."""
+        batches = self.batches.get(rule, ())
+        shared = {batch.group for batch in batches if batch.part}
+        return [batch for batch in batches if batch.part or batch.group not in shared]
 
     def _depends_on(self, rule: str, other: str) -> bool:
         """Return whether one feature depends on another, directly or indirectly."""

@@ -2,14 +2,14 @@
 
 Videos with missing features are split into groups of about ten minutes of work, in dataset order. A batch is the work
 for one feature in one group. Each batch therefore depends on one batch per input feature, and the job DAG grows
-linearly with the number of groups.
+linearly with the number of groups. The segments of a long video get batches of their own, which precede its batch.
 """
 
 import gc
 import shutil
 import time
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -30,6 +30,7 @@ from features.pipeline.inspection import inspect_run
 from features.pipeline.manifest import build_manifest, check_name_available, is_manifest_current, stored_manifest
 from features.pipeline.plan import Batch, Plan, batch_id, create_plan_folder, new_plan_path, write_plan
 from features.pipeline.run import Run
+from features.pipeline.segment_jobs import segment_batches, segment_job_counts
 from features.pipeline.videos import write_planned_videos
 
 JOB_SECONDS = 600.0
@@ -161,26 +162,55 @@ def feature_batches(
     startup = NETWORK_STARTUP_SECONDS * sum(run.stages.features[name].uses_gpu for name in seconds if name != "index")
     worthwhile = max(1, int(total.sum() / (2 * startup))) if startup else cores
     groups = split_into_groups(pending, total, run.config.batch, min(cores, worthwhile))
-    ids, source_frames = [video.id for video in run.videos], forecast.frames("index")
+    ids = [video.id for video in run.videos]
     for rule, estimate in seconds.items():
-        frames, modelled = forecast.frames(rule), forecast.modelled(rule)
-        extra = np.zeros(len(ids), np.int64) if rule == "index" else forecast.extra_bytes(rule)
+        describe = _batch_maker(forecast, rule, estimate, ids)
+        jobs = _segment_jobs(forecast, rule, estimate, cores)
         for group, rows in enumerate(groups):
-            if len(chosen := rows[wanted[rule][rows]]):
-                names = [ids[row] for row in chosen.tolist()]
-                batch = Batch(
-                    id=batch_id(rule, names),
-                    name=batch_name([names[0], names[-1]], len(chosen)),
-                    group=group,
-                    videos=len(chosen),
-                    frames=int(source_frames[chosen].sum()),
-                    seconds=float(estimate[chosen].sum()),
-                    frame_cost=float(modelled[chosen].sum() / max(1, frames[chosen].sum())),
-                    extra_memory=int(extra[chosen].max() // 10**6),
-                )
-                batches[rule].append(batch)
+            chosen = rows[wanted[rule][rows]]
+            for long in chosen[jobs[chosen] > 0, None]:
+                for batch in segment_batches(rule, describe(group, long), int(jobs[long[0]])):
+                    batches[rule].append(batch)
+                    members[rule, batch.id] = long
+            if len(chosen):
+                # It keeps the whole estimate: whether its videos can be cut is only known once they are indexed.
+                batches[rule].append(batch := describe(group, chosen))
                 members[rule, batch.id] = chosen
     return batches, members
+
+
+def _batch_maker(
+    forecast: Forecast, rule: str, seconds: np.ndarray, ids: Sequence[str]
+) -> Callable[[int, np.ndarray], Batch]:
+    """Return a function that describes a rule's batch, given its group and its dataset rows."""
+    source_frames, frames, modelled = forecast.frames("index"), forecast.frames(rule), forecast.modelled(rule)
+    extra = np.zeros(len(ids), np.int64) if rule == "index" else forecast.extra_bytes(rule)
+
+    def describe(group: int, rows: np.ndarray) -> Batch:
+        names = [ids[row] for row in rows.tolist()]
+        return Batch(
+            id=batch_id(rule, names),
+            name=batch_name([names[0], names[-1]], len(rows)),
+            group=group,
+            videos=len(rows),
+            frames=int(source_frames[rows].sum()),
+            seconds=float(seconds[rows].sum()),
+            frame_cost=float(modelled[rows].sum() / max(1, frames[rows].sum())),
+            extra_memory=int(extra[rows].max() // 10**6),
+        )
+
+    return describe
+
+
+def _segment_jobs(forecast: Forecast, rule: str, seconds: np.ndarray, cores: int) -> np.ndarray:
+    """Return int64 (videos,) jobs that share each video's segments, by the rules of `split_into_groups`."""
+    run, total = forecast.run, float(seconds.sum())
+    if rule == "index" or not run.stages.feature(rule).segmentable:
+        return np.zeros(len(seconds), np.int64)
+    # The jobs of a GPU take turns, so more of them do not finish sooner on this host.
+    at_once = 1 if forecast.on_gpu(rule) else cores
+    job_seconds = max(min(JOB_SECONDS, total / at_once), total / MAX_GROUPS)
+    return segment_job_counts(run.config, forecast.frames("index"), seconds, job_seconds)
 
 
 def batch_name(ends: Sequence[str], videos: int) -> str:

@@ -1,12 +1,12 @@
 """Receipts: small JSON files that record the outcome of a batch, and are the outputs that Snakemake tracks."""
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
 from features.errors import StoreError
-from features.pipeline.plan import Plan, receipt_path
+from features.pipeline.plan import Batch, Plan, receipt_path
 from features.utils.atomic import write_text
 from features.utils.safe_read import from_record, read_each, reading
 
@@ -73,6 +73,11 @@ def receipt_files(folder: Path) -> list[Path]:
 def read_receipts(folder: Path) -> Iterator[Receipt]:
     """Read all receipts of a plan folder by rule. Damaged ones are logged and skipped."""
     return read_each(receipt_files(folder), _read)
+
+
+def read_batch_receipts(plan: Plan, rule: str, batches: Iterable[Batch]) -> Iterator[Receipt]:
+    """Read the receipts of those batches of a rule that have finished."""
+    return read_each([path for batch in batches if (path := plan.receipt(rule, batch.id)).exists()], _read)
 
 
 def _read(path: Path) -> Receipt:

@@ -13,10 +13,10 @@ Example:
 import json
 import os
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Self
+from typing import TYPE_CHECKING, Any, Self, cast
 
 import numpy as np
 
@@ -67,6 +67,12 @@ class _ArrayBuffer:
             if self._pending_rows == self._chunk_rows:
                 self.flush(out)
 
+    def append_encoded(self, row: Array, chunks: Sequence[bytes], out: "ZarrWriter") -> None:
+        """Write one stored row, (1, *row_shape), that is already compressed into `chunks`."""
+        self.leaves.update(to_stored(self.spec, row, self.statistics))
+        out.write_encoded(self.spec.name, self._written, chunks)
+        self._written += 1
+
     def flush(self, out: "FormatWriter") -> None:
         """Write the buffered rows."""
         if self._pending_rows:
@@ -93,6 +99,7 @@ class ArtifactWriter:
         self._header = dict(header)
         self._arrays: dict[str, _ArrayBuffer] = {}
         self._facts: dict[str, Any] = {}
+        self._credited_seconds = 0.0
 
     def add(self, spec: ArraySpec) -> None:
         """Declare an array. Rows of different arrays may then be appended in any order.
@@ -126,6 +133,50 @@ class ArtifactWriter:
         self._arrays[name].append(np.asarray(rows), self._out)
         self.spent += time.perf_counter() - start
 
+    def copy(self, source: "Artifact", name: str) -> None:
+        """Append all rows of another artifact's array, in bounded memory.
+
+        Between Zarr files, rows that fill whole chunks are not compressed again.
+
+        Args:
+            source: The artifact to read.
+            name: Name of an array that has the same spec in both artifacts.
+
+        Raises:
+            Damaged: The source is corrupt.
+        """
+        rows, array = source.raw(name), self._arrays[name]
+        step = chunk_shape(array.spec)[0]
+        reusable = step == 1 and hasattr(self._out, "write_encoded") and str(source.address).endswith(SUFFIXES["zarr"])
+        for start in range(0, len(rows), step):
+            if reusable:
+                reader = cast("ZarrReader", source.reader)
+                array.append_encoded(
+                    rows[start : start + 1], reader.encoded_row(name, start), cast("ZarrWriter", self._out)
+                )
+            else:
+                array.append(rows[start : start + step], self._out)
+
+    def credit(self, meta: Mapping[str, Any]) -> None:
+        """Account for a part of this artifact that was computed separately.
+
+        Args:
+            meta: The part's metadata. Its `software` and `seconds` are added to this artifact's.
+        """
+        self._header["software"] = {**self._header["software"], **meta["software"]}
+        self._credited_seconds += meta["seconds"]
+
+    def statistics(self, name: str) -> ValueStatistics:
+        """Return the running statistics of an array.
+
+        Args:
+            name: Name of an array declared with `add`.
+
+        Returns:
+            The object whose values are stored when the artifact is closed.
+        """
+        return self._arrays[name].statistics
+
     def note(self, **facts: Any) -> None:
         """Add entries to `statistics` in the metadata.
 
@@ -152,6 +203,8 @@ class ArtifactWriter:
         start = time.perf_counter()
         for array in self._arrays.values():
             array.flush(self._out)
+        if self._credited_seconds:
+            late["seconds"] = round(late.get("seconds", 0.0) + self._credited_seconds, 3)
         leaves = {name: array.leaves.content() for name, array in self._arrays.items()}
         statistics = {name: array.statistics.content() for name, array in self._arrays.items()}
         metadata = {

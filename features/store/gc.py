@@ -1,14 +1,15 @@
-"""Garbage collection: finding and deleting the artifacts that no manifest refers to."""
+"""Garbage collection: finding and deleting the artifacts that no manifest refers to, and abandoned segments."""
 
 import time
 from collections.abc import Collection
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from features.errors import StoreError
 from features.store.commit import DAY, delete_file
 from features.store.layout import ArtifactFile
 from features.store.manifest import is_superseded, manifest_path
+from features.store.segments import abandoned_segments, delete_segments
 from features.store.store import Store
 
 GRACE_PERIOD = 14 * DAY
@@ -21,11 +22,13 @@ class UnusedFiles:
     artifacts  unreferenced artifacts older than the grace period
     young      number of unreferenced artifacts still within the grace period
     roots      superseded manifests to delete, if requested
+    segments   folders of checkpoints whose artifact is stored, or that no job has added to within the grace period
     """
 
     artifacts: list[ArtifactFile]
     young: int
     roots: list[Path]
+    segments: list[Path] = field(default_factory=list)
 
     def delete(self) -> None:
         """Delete the files. Raises StoreError if the store is not writable."""
@@ -33,6 +36,8 @@ class UnusedFiles:
         # remain.
         for path in [*self.roots, *(stored.path for stored in self.artifacts)]:
             delete_file(path)
+        for folder in self.segments:
+            delete_segments(folder)
 
 
 def find_unused(store: Store, grace: float = GRACE_PERIOD, changed: bool = False) -> UnusedFiles:
@@ -49,7 +54,8 @@ def find_unused(store: Store, grace: float = GRACE_PERIOD, changed: bool = False
     used = _referenced_keys(store, [name for name in names if name not in expired])
     unused = [stored for stored in store.artifacts() if stored.key not in used]
     old = [stored for stored in unused if _is_old(stored.path, grace)]
-    return UnusedFiles(old, len(unused) - len(old), [_manifest_file(store, name) for name in sorted(expired)])
+    roots = [_manifest_file(store, name) for name in sorted(expired)]
+    return UnusedFiles(old, len(unused) - len(old), roots, abandoned_segments(store, grace))
 
 
 def _manifest_file(store: Store, name: str) -> Path:

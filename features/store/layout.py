@@ -12,6 +12,8 @@ from features.errors import StoreError
 
 LAYOUT = "vad-features-store 1"
 FOLDERS = ("objects", "failed", "leases", "refused", "roots", "sources", "trash")
+# Checkpoints of long videos, created on demand; see `features.store.segments`.
+SEGMENTS_FOLDER = "segments"
 # Checksums of all files in a published store, in `sha256sum` format.
 CHECKSUM_FILE = "SHA256SUMS"
 SUFFIXES = {"zarr": ".zarr.zip", "hdf5": ".h5"}

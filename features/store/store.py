@@ -287,7 +287,8 @@ class Store:
 
     def sweep(self, older: float = DAY) -> list[Path]:
         """Delete abandoned temporary files and trash older than `older` seconds, and return their paths."""
-        folders = (path for path in (self.path, *self.path.glob("*"), *self.path.glob("*/??")) if path.is_dir())
+        nested = (path for pattern in ("*", "*/??", f"{layout.SEGMENTS_FOLDER}/*") for path in self.path.glob(pattern))
+        folders = (path for path in (self.path, *nested) if path.is_dir())
         deleted = [path for folder in folders for path in sweep_temporary_files(self._disk, folder, older)]
         for path in (self.path / "trash").glob("[!.]*"):
             with suppress(FileNotFoundError):  # already removed by another process

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from features.store.layout import iter_artifacts, kind_of
+from features.store.layout import SEGMENTS_FOLDER, iter_artifacts, kind_of
 from features.store.manifest import Manifest
 
 UNCLAIMED = "(in no project)"
@@ -42,7 +42,13 @@ def disk_usage(store: Path, roots: Sequence[Manifest]) -> list[DiskUsage]:
 def overhead_bytes(store: Path) -> dict[str, int]:
     """Return the size in bytes of everything except artifacts, by folder. `temporary` is unfinished artifacts."""
     sizes = {name: sum(map(_size, (store / name).rglob("*"))) for name in ("failed", "sources", "roots", "trash")}
-    return {**sizes, "temporary": sum(map(_size, (store / "objects").glob("*/.*.tmp")))}
+    unfinished = [*(store / "objects").glob("*/.*.tmp"), *(store / SEGMENTS_FOLDER).glob("*/*")]
+    return {**sizes, "temporary": sum(map(_size, unfinished))}
+
+
+def folder_bytes(folder: Path) -> int:
+    """Return the total size in bytes of the files directly in a folder."""
+    return sum(map(_size, folder.glob("*")))
 
 
 def _references(roots: Sequence[Manifest]) -> Iterator[tuple[str, str, str, Iterable[str]]]:

@@ -58,6 +58,13 @@ class ZarrWriter:
             chunk = pad_chunk(rows[(slice(None), *region)], shape, _fill(spec))
             self._add(chunk_name(name, (first // shape[0], *index)), self._encoders[name], chunk)
 
+    def write_encoded(self, name: str, row: int, chunks: Sequence[bytes]) -> None:
+        """Write one row from `ZarrReader.encoded_row`, for an array with the same spec and one row per chunk."""
+        self._write_finished(0)
+        self._rows[name] = row + 1
+        for file, chunk in zip(_row_chunks(self._specs[name], row), chunks, strict=True):
+            self._zip.add(file, chunk)
+
     def _add(self, name: str, encode: Encode, chunk: Array) -> None:
         if self._pool is None:
             self._zip.add(name, encode(chunk))
@@ -116,6 +123,10 @@ def chunk_name(array: str, place: Sequence[int]) -> str:
 def chunk_indices(shape: Sequence[int], chunk: Sequence[int]) -> Iterator[tuple[int, ...]]:
     """Yield the index of every chunk in an array's chunk grid."""
     return product(*(range(-(-whole // size)) for whole, size in zip(shape, chunk, strict=True)))
+
+
+def _row_chunks(spec: ArraySpec, row: int) -> list[str]:
+    return [chunk_name(spec.name, (row, *index)) for index in chunk_indices(spec.row_shape, chunk_shape(spec)[1:])]
 
 
 def pad_chunk(rows: Array, shape: tuple[int, ...], fill: int | float) -> Array:
@@ -185,6 +196,10 @@ class ZarrReader:
             into, source = _overlap(indices[chunk], array.chunk, region)
             values[into] = array.decode(bytes(data))[source]
         return values
+
+    def encoded_row(self, name: str, row: int) -> list[bytes]:
+        """Read the compressed chunks of one row of an array that has one row per chunk."""
+        return [bytes(self._zip.read(chunk)) for chunk in _row_chunks(self.spec(name), row)]
 
     def _contents(self, names: Sequence[str]) -> Iterator[tuple[str, bytes | memoryview]]:
         """Yield (name, content) of zip entries in file order, reading adjacent entries together."""

@@ -29,6 +29,7 @@ class ArrayVideo:
         seconds = tuple(np.arange(self.frames) / 25)
         self.index = VideoIndex("0" * 64, "pyav", self.frames, self.height, self.width, 0, seconds, (0,))
         self.digest = self.index.digest
+        self.numbers, self.segment = np.arange(self.frames), None
 
     def blocks(self, rows: int) -> Iterator[np.ndarray]:
         for start in range(0, self.frames, rows):

@@ -23,6 +23,7 @@ from features.store.store import Store
 from tests.slurm.cluster import PROGRAMS, cluster, output_of, wait_for
 from tests.support.lab import write_video
 from tests.support.paths import SHARED
+from tests.support.segments import contents, lease_holder
 
 ROOT = Path(__file__).parents[2]
 MISSING = [name for name in PROGRAMS if which(name, path=f"{os.environ['PATH']}:/usr/sbin") is None]
@@ -163,6 +164,33 @@ def test_stopped_job_is_resubmitted(disturb: Callable[[str], None], shared: Path
         for node in ("node1", "node2"):  # fails harmlessly for a node that was not drained
             subprocess.run(["scontrol", "update", f"nodename={node}", "state=resume"], check=False)
     assert same(run.flow(), local)
+
+
+@pytest.mark.slow
+def test_both_nodes_share_a_long_video_and_a_killed_job_loses_one_segment(shared: Path) -> None:
+    write_video(shared / "long" / "test" / "long.mp4", frames=600, size=(320, 240))
+    video = ["--config", f"root={shared / 'long'}"]
+    whole, run = Run(shared, "long-whole"), Run(shared, "long-segments")
+    whole.end(whole.start("--cores", "1", "flow", *video, "segment_frames=0"))
+    process = run.submit("flow", "--slurm-keep-successful-logs", *video, "segment_frames=150")
+    wait_for(lambda: list(run.folder.glob("store/segments/*/.*.tmp")), 600)
+    kill_a_writer(run)
+    run.end(process)
+    assert contents(Store(run.folder / "store")) == contents(Store(whole.folder / "store"))
+    assert not list(run.folder.glob("store/segments/*"))
+    (plan,) = (run.folder / "work" / "plans").iterdir()
+    assert sorted(each.frames for each in read_receipts(plan) if each.rule == "flow") == [0, 150, 150, 150, 150]
+    listed = output_of("sacct", "-nXP", f"--name={run.number()}", "-o", "JobID,NodeList,State")
+    jobs = {job: (node, state) for job, node, state in (line.split("|") for line in listed.splitlines())}
+    logs = (plan / "logs" / "slurm" / "rule_flow_batch").rglob("*.log")
+    assert {jobs[log.stem][0] for log in logs if "stored the segment" in log.read_text()} == {"node1", "node2"}
+    assert [state for _, state in jobs.values() if state != "COMPLETED"] == ["FAILED"]
+
+
+def kill_a_writer(run: Run) -> None:
+    """Kill a process that is computing a segment, as the kernel does when memory runs out."""
+    lease = max(run.folder.glob("store/leases/[0-9a-f]*"), key=lambda path: path.stat().st_mtime)
+    os.kill(lease_holder(lease), signal.SIGKILL)
 
 
 @pytest.mark.slow

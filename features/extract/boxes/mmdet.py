@@ -20,6 +20,7 @@ class MmdetRecipe(OpenMMLabRecipe, NamedClassesRecipe):
     """
 
     backend: ClassVar[str] = "mmdet"
+    segmentable: ClassVar[bool] = True
     origin: ClassVar[int] = DETECTOR
     worker: ClassVar[str] = "features.extract.boxes.mmdet:MmdetDetector"
 

@@ -32,6 +32,7 @@ class GradientRecipe(PlainRecipe, BoxBackendRecipe, BoxBackend):
     """
 
     backend: ClassVar[str] = "gradient"
+    segmentable: ClassVar[bool] = True
     origin: ClassVar[int] = MOTION
 
     threshold: int = Field(ge=0, le=254)
@@ -66,6 +67,7 @@ class FlowMotionRecipe(PlainRecipe, BoxBackendRecipe, BoxBackend):
     """
 
     backend: ClassVar[str] = "flow"
+    segmentable: ClassVar[bool] = True
     origin: ClassVar[int] = MOTION
     reads: ClassVar[tuple[str, ...]] = ("flow",)
 

@@ -55,6 +55,7 @@ class OnnxDetectorRecipe(OnnxFileRecipe, NamedClassesRecipe):
     """
 
     backend: ClassVar[str] = "onnx"
+    segmentable: ClassVar[bool] = True
     origin: ClassVar[int] = DETECTOR
     example: ClassVar[str] = "yolox_nano.onnx"
     worker: ClassVar[str] = "features.extract.boxes.onnx:OnnxDetector"

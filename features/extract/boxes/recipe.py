@@ -21,13 +21,14 @@ from features.extract.boxes.backend import (
 from features.extract.boxes.detectors import DETECTORS
 from features.extract.boxes.presets import PRESETS, preset_backends, preset_thresholds
 from features.extract.boxes.select import DetectionFilter
+from features.extract.cuts import Cuts
 from features.extract.feature import Extractor, Machine, Progress, VideoInput, frames_per_block
 from features.extract.frames.recipe import FrameBasedRecipe, input_frames_recipe
 from features.extract.parameters import parse_entry, validate_options
 from features.extract.pretrained.export_advice import reject_checkpoint_entry
 from features.recipe import Context
 from features.registry import find, names
-from features.store.artifact import ArtifactWriter
+from features.store.artifact import Artifact, ArtifactWriter
 from features.store.invariants import Invariant
 from features.store.table import TableWriter
 from features.validation import require_known
@@ -55,10 +56,10 @@ class BoxExtractor(Extractor):
         for block in blocks_with_neighbours(video, frames_per_block(video.height, video.width, self.batch)):
             for boxes in self.find(block):
                 table.frame(boxes)
-                counts += np.bincount(boxes[:, 6].astype(int), minlength=3)
+                counts += _count_origins(boxes)
             progress(block.numbers.stop)
         table.close()
-        out.note(boxes=dict(zip(("detector", "motion", "imported"), counts.tolist(), strict=True)))
+        out.note(boxes=_by_origin(counts))
         if self.classes is not None:
             out.note(classes=self.classes)
 
@@ -123,6 +124,28 @@ class BoxesRecipe(FrameBasedRecipe):
     def load(self, machine: Machine) -> BoxExtractor:
         """Load the detector and return the extractor."""
         return BoxExtractor(self.backends, self.keep, machine)
+
+    @property
+    def segmentable(self) -> bool:
+        """Whether every backend can work on segments."""
+        return all(backend.segmentable for backend in self.backends)
+
+    def cuts(self, video: VideoInput, machine: Machine) -> Cuts:
+        """Cut between blocks, and overlap by the neighbouring frame that motion backends compare with."""
+        overlap = int(self.motion is not None)
+        return Cuts(overlap, overlap, frames_per_block(video.height, video.width, machine.batch))
+
+    def finish_join(self, video: VideoInput, segments: Sequence[Artifact], out: ArtifactWriter) -> None:
+        """Count the boxes of all segments."""
+        out.note(boxes=_by_origin(np.sum([_count_origins(segment["boxes"][:]) for segment in segments], axis=0)))
+
+
+def _count_origins(boxes: np.ndarray) -> np.ndarray:
+    return np.bincount(boxes[:, 6].astype(int), minlength=3)
+
+
+def _by_origin(counts: np.ndarray) -> dict[str, int]:
+    return dict(zip(("detector", "motion", "imported"), counts.tolist(), strict=True))
 
 
 def _normalise_entry(choice: str | Mapping[str, Any]) -> dict[str, Any]:

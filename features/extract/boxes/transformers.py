@@ -33,6 +33,7 @@ class TransformersDetectorRecipe(huggingface.HubRecipe, BoxBackendRecipe):
     task: ClassVar[str] = "ObjectDetection"
     origin: ClassVar[int] = DETECTOR
     worker: ClassVar[str] = "features.extract.boxes.transformers:TransformersDetector"
+    segmentable: ClassVar[bool] = True
 
     side: int | None = Field(None, ge=32, le=MAX_SIDE)
     floor: float = Field(0.05, ge=0, lt=1)

@@ -6,6 +6,7 @@ import numpy as np
 
 from features.errors import SourceError
 from features.extract.clips.view import View
+from features.extract.cuts import Segment
 from features.extract.feature import VideoInput
 from features.video.sampling import Sampling, sampled_frames
 from features.video.windows import ClipWindows, clip_windows
@@ -62,12 +63,20 @@ class ClipIndices:
         stop = stop if count is None else min(start + count, stop)
         return int(self.picks[start]), int(self.picks[stop - 1]) + 1, stop - start
 
+    def within(self, segment: Segment) -> "ClipIndices":
+        """Return the clips that start in a segment, with frame indices relative to its start."""
+        clips = slice(*np.searchsorted(self.picks[self.windows.start], (segment.start, segment.stop)))
+        windows = replace(self.windows, start=self.windows.start[clips], stop=self.windows.stop[clips])
+        return ClipIndices(self.picks - segment.start, windows, self.seen)
+
 
 def split_into_clips(view: View, video: VideoInput) -> ClipIndices:
     """Divide a video into clips as the view specifies.
 
     Raises SourceError if the video is too short for a clip, or too long to be a single clip.
     """
+    if video.segment is not None:  # resampling and the tail rule depend on the whole video
+        return split_into_clips(view, replace(video, segment=None)).within(video.segment)
     picks = resample_indices(view.fps, video)
     clips = clip_windows(len(picks), view.length, view.stride, view.tail)
     if not len(clips):

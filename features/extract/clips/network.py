@@ -135,6 +135,10 @@ class NetworkRecipe(ClipBackendRecipe):
             return frames // self.step + 1
         return clip_count(frames, view.length, view.stride, view.tail)
 
+    def batch_size(self, machine: Machine, length: int) -> int:
+        """Return the number of crops per forward pass for clips of this length."""
+        return max(1, machine.batch * self.shared // length)
+
     @abstractmethod
     def networks(self, device: str) -> Mapping[str, Embed]:
         """Load the embedding function of each stream in the view.
@@ -196,7 +200,7 @@ class NetworkBackend(ClipBackend):
 
     def together(self, length: int) -> int:
         """Return the batch size for clips of this length."""
-        return max(1, self.machine.batch * self.recipe.shared // length)
+        return self.recipe.batch_size(self.machine, length)
 
     def remarks(self) -> dict[str, object]:
         """Return the rule that determines the clip count, and an `untrained` flag for random weights."""

@@ -1,20 +1,25 @@
 """The `clips` recipe, which combines the frames with a clip embedding backend."""
 
 import logging
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
 
 from pydantic import SerializeAsAny
 
 from features.errors import ConfigError
 from features.extract.clips.backend import ClipBackendRecipe
+from features.extract.clips.clip_indices import split_into_clips
+from features.extract.clips.long_videos import clip_cuts, joined_statistics
+from features.extract.clips.network import NetworkRecipe
 from features.extract.clips.presets import NETWORK_PRESETS, PRESETS
 from features.extract.clips.table import FEATURES
-from features.extract.feature import Machine
+from features.extract.cuts import Cuts
+from features.extract.feature import Machine, VideoInput
 from features.extract.frames.recipe import FrameBasedRecipe, input_frames_recipe
 from features.extract.parameters import parse_entry
 from features.recipe import Context
 from features.registry import find
+from features.store.artifact import Artifact, ArtifactWriter
 from features.store.invariants import NO_INFINITY, Invariant
 from features.validation import require_known
 from features.video.rate import rounding_matters
@@ -71,6 +76,22 @@ class ClipsRecipe(FrameBasedRecipe):
         if self.untrained:
             LOGGER.warning("clips: the network has random weights, so its features are meaningless; set a weights file")
         return self.source.load(machine)
+
+    @property
+    def segmentable(self) -> bool:
+        """Whether a network embeds clips of a fixed length."""
+        return isinstance(self.source, NetworkRecipe) and self.source.view.length is not None
+
+    def cuts(self, video: VideoInput, machine: Machine) -> Cuts:
+        """Cut between batches of clips."""
+        assert isinstance(self.source, NetworkRecipe)
+        clips = split_into_clips(self.source.view, video)
+        return clip_cuts(clips, self.source.crops, self.source.batch_size(machine, clips.length(0)))
+
+    def finish_join(self, video: VideoInput, segments: Sequence[Artifact], out: ArtifactWriter) -> None:
+        """Compute the value statistics of all segments."""
+        assert isinstance(self.source, NetworkRecipe)
+        out.note(**joined_statistics(segments, len(split_into_clips(self.source.view, video))).notes())
 
 
 def merge_parameters(published: Mapping[str, Any], entry: Mapping[str, Any]) -> dict[str, Any]:

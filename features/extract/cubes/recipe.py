@@ -1,6 +1,6 @@
 """The `cubes` recipe and extractor, which crop each box from the surrounding frames and their optical flow."""
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain, repeat
 from typing import Any, ClassVar
 
@@ -11,14 +11,15 @@ from features.errors import ConfigError
 from features.extract.boxes.backend import COLUMNS, TYPICAL_BOXES_PER_FRAME
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.cubes.crop import Border, crop_cubes, is_nonempty, sliding_windows
-from features.extract.feature import Extractor, PlainRecipe, Progress, VideoInput, frames_per_block
+from features.extract.cuts import Cuts
+from features.extract.feature import Extractor, Machine, PlainRecipe, Progress, VideoInput, frames_per_block
 from features.extract.flow.backend import FILL_VALUE, frame_flows
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import FrameBasedRecipe, input_frames_recipe
 from features.extract.parameters import validate_options
 from features.recipe import Context
 from features.store.arrays import ArraySpec
-from features.store.artifact import ArtifactWriter
+from features.store.artifact import Artifact, ArtifactWriter
 from features.store.table import TableWriter
 from features.validation import require_known
 
@@ -41,6 +42,7 @@ class CubesRecipe(PlainRecipe, FrameBasedRecipe, Extractor):
 
     kind: ClassVar[str] = "cubes"
     backend: ClassVar[str] = "cut"
+    segmentable: ClassVar[bool] = True
 
     boxes: BoxesRecipe
     flow: FlowRecipe | None
@@ -113,6 +115,15 @@ class CubesRecipe(PlainRecipe, FrameBasedRecipe, Extractor):
         if self.flow is not None:
             x, y = self.flow.scale(video.height, video.width).tolist()
             out.note(flow_grid={"x": x, "y": y})
+
+    def cuts(self, video: VideoInput, machine: Machine) -> Cuts:
+        """Overlap by a cube's length, which also covers the windows that `elastic` shifts at the ends of the video."""
+        return Cuts(before=self.length, after=self.length)
+
+    def finish_join(self, video: VideoInput, segments: Sequence[Artifact], out: ArtifactWriter) -> None:
+        """Count the cubes of all segments, and the boxes that have none."""
+        total = sum(len(segment["cubes"]) for segment in segments)
+        out.note(cubes=total, boxes_without_pixels=len(video.upstream["boxes"]["boxes"]) - total)
 
     def arrays(self) -> list[ArraySpec]:
         """Return the specs of the artifact's arrays, excluding the table of boxes."""

@@ -18,6 +18,7 @@ class DisRecipe(FlowRecipe):
     """
 
     backend: ClassVar[str] = "dis"
+    segmentable: ClassVar[bool] = True
     worker: ClassVar[str] = "features.extract.flow.dis:DisBackend"
     threaded: ClassVar[bool] = True
 

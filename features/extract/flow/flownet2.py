@@ -25,6 +25,7 @@ class FlowNet2Recipe(FlowRecipe):
     """
 
     backend: ClassVar[str] = "flownet2"
+    segmentable: ClassVar[bool] = True
     uses_gpu: ClassVar[bool] = True
     worker: ClassVar[str] = "features.extract.flow.flownet2_network:FlowNet2Backend"
 

@@ -24,6 +24,7 @@ class RaftRecipe(FlowRecipe):
     """
 
     backend: ClassVar[str] = "raft"
+    segmentable: ClassVar[bool] = True
     uses_gpu: ClassVar[bool] = True
     worker: ClassVar[str] = "features.extract.flow.raft_network:RaftBackend"
 

@@ -7,6 +7,8 @@ import numpy as np
 from pydantic import Field, model_validator
 
 from features.errors import ConfigError
+from features.extract.cuts import Cuts
+from features.extract.feature import Machine, VideoInput
 from features.extract.frames.recipe import FrameBasedRecipe, input_frames_recipe
 from features.extract.parameters import parse_entry
 from features.recipe import Context
@@ -51,6 +53,10 @@ class FlowRecipe(FrameBasedRecipe):
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """Estimate 1/15 of the float32 size. Measured: 1/16 to 1/28 on videos of people (`bench/flow_bytes.py`)."""
         return frames * 2 * height * width * 4 // 15
+
+    def cuts(self, video: VideoInput, machine: Machine) -> Cuts:
+        """Overlap by one frame, since each row pairs a frame with a neighbour, and cut between batches."""
+        return Cuts(before=1, after=1, multiple=machine.batch)
 
     @model_validator(mode="after")
     def _check_size(self) -> Self:

@@ -21,6 +21,7 @@ class Tvl1Recipe(FlowRecipe):
     """TV-L1 optical flow with OpenCV's defaults: tau 0.25, lambda 0.15, theta 0.3, 5 scales, 5 warps, epsilon 0.01."""
 
     backend: ClassVar[str] = "tvl1"
+    segmentable: ClassVar[bool] = True
     worker: ClassVar[str] = "features.extract.flow.tvl1:Tvl1Backend"
     threaded: ClassVar[bool] = True
 

@@ -14,7 +14,7 @@ from features.store.arrays import ArraySpec
 from features.store.artifact import ArtifactWriter
 from features.validation import require_known
 from features.video.rate import rounding_matters
-from features.video.sampling import Sampling, sampled_frames
+from features.video.sampling import Sampling
 
 BLOCK_BYTES = 64 * 2**20  # decoded frames in memory at a time
 DATA_ROWS = 2**20  # bytes of JPEG files per chunk
@@ -45,6 +45,7 @@ class FramesRecipe(PlainRecipe, FeatureRecipe, Extractor):
 
     kind: ClassVar[str] = "frames"
     backend: ClassVar[str] = "video"
+    segmentable: ClassVar[bool] = True
 
     policy: Literal["native", "every", "fps"] = "native"
     every: int = Field(1, ge=1)
@@ -96,7 +97,7 @@ class FramesRecipe(PlainRecipe, FeatureRecipe, Extractor):
 
         JPEG files are concatenated: file i is `data[offsets[i] : offsets[i + 1]]`.
         """
-        numbers = sampled_frames(video.index, self.sampling)
+        numbers = video.numbers
         out.add(ArraySpec("frame_numbers", "int64", (), TABLE_ROWS, ("frame",)))
         out.append("frame_numbers", numbers)
         out.add(ArraySpec("seconds", "float64", (), TABLE_ROWS, ("frame",), "s"))

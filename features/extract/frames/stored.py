@@ -41,17 +41,20 @@ class StoredFrames:
         index = range(len(self))[number]
         return np.asarray(self.rows(index, index + 1)[0])
 
-    def blocks(self, rows: int) -> Iterator[np.ndarray]:
-        """Iterate over all frames in blocks.
+    def blocks(self, rows: int, start: int = 0, stop: int | None = None) -> Iterator[np.ndarray]:
+        """Iterate over the frames in blocks.
 
         Args:
             rows: Maximum number of frames per block.
+            start: Index of the first frame.
+            stop: Index after the last frame. Defaults to the end of the video.
 
         Yields:
             RGB frames, uint8 (up to `rows`, h, w, 3).
         """
-        for start in range(0, len(self), rows):
-            yield self.rows(start, min(start + rows, len(self)))
+        frames = range(len(self))[start:stop]
+        for first in frames[::rows]:
+            yield self.rows(first, min(first + rows, frames.stop))
 
     def rows(self, start: int, stop: int) -> np.ndarray:
         """Read a range of frames.

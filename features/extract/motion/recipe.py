@@ -1,7 +1,8 @@
 """The `motion` feature: optical flow averaged over grid cells, compact enough to store hours and train in seconds."""
 
-from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass
+from collections import deque
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from functools import partial
 from itertools import islice
 from typing import Any, ClassVar
@@ -12,13 +13,14 @@ from pydantic import SerializeAsAny
 
 from features.errors import ConfigError
 from features.extract.cells.grid import Grid, grid_shape, pool_to_cells
+from features.extract.cuts import STATES, Cuts
 from features.extract.feature import Extractor, Machine, Progress, VideoInput
 from features.extract.flow.backend import FlowGeometry, PairBackend, flow_geometry
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import FrameBasedRecipe, input_frames_recipe
 from features.recipe import Context
 from features.store.arrays import ArraySpec
-from features.store.artifact import ArtifactWriter
+from features.store.artifact import Artifact, ArtifactWriter
 from features.video.sampling import exact_seconds
 
 CELLS_PER_SIDE = 32  # along the shorter side of the frame
@@ -32,6 +34,11 @@ DUPLICATE_THRESHOLD = 0.5  # grey levels: a frame is a duplicate if every cell d
 LIGHTING_THRESHOLD = 2.0  # grey levels: smaller lighting changes are ignored
 MAX_DUPLICATE_SECONDS = 0.25  # a frame repeated for longer than this means that the scene is still
 MAX_GAP_SECONDS = 2.0  # motion between frames further apart than this is unknown
+# Overlap of a segment, in frames. It usually holds two frames that are not duplicates, such as keyframes, after which
+# the estimator is in the same state as if it had read the whole video.
+WARM_UP_FRAMES = 120
+# Arrays of a segment: its share of the frames for `view`, and their indices.
+THUMBNAILS, THUMBNAIL_FRAMES = "thumbnails", "thumbnail_frames"
 
 # Computes one frame's velocities, float32 (2, rows, columns), or returns None to repeat the previous ones.
 VelocityTask = Callable[[], np.ndarray | None]
@@ -73,6 +80,24 @@ class MotionRecipe(FrameBasedRecipe):
         """Estimate half a byte per cell, since most cells are still and compress well."""
         return frames * int(np.prod(motion_grid(height, width))) // 2
 
+    @property
+    def segmentable(self) -> bool:
+        """Whether the flow backend can work on segments."""
+        return self.flow.segmentable
+
+    def cuts(self, video: VideoInput, machine: Machine) -> Cuts:
+        """Declare a state: each frame is compared with the last distinct one, which can be arbitrarily far back."""
+        arrays = THUMBNAILS, THUMBNAIL_FRAMES
+        # The video's first row copies the second.
+        return Cuts(before=WARM_UP_FRAMES, after=1, untrimmed=arrays, temporary=arrays, stateful=True)
+
+    def finish_join(self, video: VideoInput, segments: Sequence[Artifact], out: ArtifactWriter) -> None:
+        """Write `view` from the thumbnails of all segments. A correction precedes the segment that it corrects."""
+        thumbnails, frames = (
+            np.concatenate([segment[name][:] for segment in segments]) for name in (THUMBNAILS, THUMBNAIL_FRAMES)
+        )
+        _write_view(out, thumbnails[np.unique(frames, return_index=True)[1]])
+
 
 class MotionExtractor(Extractor):
     """The extractor of per-cell velocities."""
@@ -93,7 +118,7 @@ class MotionExtractor(Extractor):
         grid, views = motion_grid(video.height, video.width), list[np.ndarray]()
         dims = ("frame", "component", "row", "column")
         out.add(ArraySpec("motion", "int16", (2, *grid), CHUNK_ROWS, dims, units="1/s", scale_factor=VELOCITY_STEP))
-        results, done = self.backend.in_order(self._tasks(video, grid, views)), 0
+        results, done = self.backend.in_order(self._tasks(video, grid, views, out)), 0
         velocities = np.zeros((2, *grid), np.float32)
         while block := list(islice(results, self.machine.batch)):
             rows = []
@@ -105,22 +130,50 @@ class MotionExtractor(Extractor):
             out.append("motion", np.stack(rows))
             done += len(rows)
             progress(done)
-        out.add(ArraySpec("view", "uint8", (VIEW_SHAPE[1],), VIEW_SHAPE[0], ("y", "x")))
-        out.append("view", np.median(views, axis=0).astype(np.uint8))
+        thumbnails = np.array(views, np.uint8).reshape(-1, *VIEW_SHAPE)
+        if video.segment is None:
+            _write_view(out, thumbnails)
+        else:
+            out.add(ArraySpec(THUMBNAILS, "uint8", VIEW_SHAPE))
+            out.append(THUMBNAILS, thumbnails)
+            out.add(ArraySpec(THUMBNAIL_FRAMES, "int64", ()))
+            out.append(THUMBNAIL_FRAMES, video.segment.frames[sorted(_view_frames(video))])
 
-    def _tasks(self, video: VideoInput, grid: Grid, views: list[np.ndarray]) -> Iterator[VelocityTask]:
-        """Yield one task per frame, and append greyscale thumbnails of some frames to `views`."""
+    def _tasks(
+        self, video: VideoInput, grid: Grid, views: list[np.ndarray], out: ArtifactWriter
+    ) -> Iterator[VelocityTask]:
+        """Yield one task per frame, append thumbnails of some frames to `views`, and note a segment's states."""
         flow_size = self.recipe.flow.seen(video.height, video.width)
         size = flow_geometry(video.height, video.width, flow_size, self.backend.min_side, self.backend.multiple)
         estimator = VelocityEstimator(self.backend, size, grid)
         seconds = exact_seconds(video.index)[video.numbers].tolist()
-        view_frames = set(np.linspace(0, video.frames - 1, VIEW_FRAMES).astype(int).tolist())
+        segment, view_frames = video.segment, _view_frames(video)
+        states: dict[int, np.ndarray] = {}
+        checkpoints = {segment.position(frame): frame for frame in segment.checkpoints} if segment else {}
         frames = (frame for block in video.blocks(self.machine.batch) for frame in size.frames(block))
         for number, frame in enumerate(frames):
             step = estimator.to(frame, seconds[number])
             if number in view_frames:
                 views.append(cv2.resize(estimator.grey, VIEW_SHAPE[::-1], interpolation=cv2.INTER_AREA))
+            if segment and number + 1 in checkpoints:
+                states[checkpoints[number + 1]] = segment.frames[estimator.state]
+                out.note(**{STATES: states})
             yield step
+
+
+def _view_frames(video: VideoInput) -> set[int]:
+    """Return the positions of the frames for `view`, which are evenly spaced over the whole video."""
+    segment = video.segment
+    whole = video if segment is None else replace(video, segment=None)
+    chosen = np.linspace(0, whole.frames - 1, VIEW_FRAMES).astype(int).tolist()
+    if segment is None:
+        return set(chosen)
+    return {segment.position(frame) for frame in chosen if segment.start <= frame < segment.stop}
+
+
+def _write_view(out: ArtifactWriter, thumbnails: np.ndarray) -> None:
+    out.add(ArraySpec("view", "uint8", (VIEW_SHAPE[1],), VIEW_SHAPE[0], ("y", "x")))
+    out.append("view", np.median(thumbnails, axis=0).astype(np.uint8))
 
 
 @dataclass
@@ -135,6 +188,16 @@ class VelocityEstimator:
         self.grey = np.empty((0, 0), np.uint8)
         self._encoded: Any = None
         self._distinct_time = self._last_time = 0.0  # timestamps of the last distinct frame and of the last frame
+        self._position = -1
+        self._distinct: deque[int] = deque(maxlen=2)  # positions of the last distinct frames
+
+    @property
+    def state(self) -> list[int]:
+        """The positions of the frames that bring a new estimator into this state and yield the same velocities."""
+        positions = {self._distinct[-1], self._position}
+        if len(self._distinct) == 2 and self._last_time - self._distinct_time <= MAX_DUPLICATE_SECONDS:
+            positions |= {self._distinct[0], self._distinct[1] - 1}
+        return sorted(positions)
 
     def to(self, frame: np.ndarray, seconds: float) -> VelocityTask:
         """Advance to the next RGB frame, uint8 (height, width, 3), and return the task that computes its velocities.
@@ -143,9 +206,11 @@ class VelocityEstimator:
         previous velocities, and the next distinct frame uses the time elapsed since the first copy.
         """
         grey = cv2.cvtColor(frame, cv2.COLOR_RGB2GRAY)
+        self._position += 1
         if self._encoded is not None and self._is_duplicate(grey):
             self._last_time = seconds
             return self._still if seconds - self._distinct_time > MAX_DUPLICATE_SECONDS else _repeat_previous
+        self._distinct.append(self._position)
         (encoded,) = self.backend.encode(frame[None])
         step, elapsed = self._still, seconds - self._distinct_time
         if self._encoded is not None and 0 < seconds - self._last_time <= MAX_GAP_SECONDS:

@@ -36,6 +36,27 @@ class PoseBackendRecipe(BackendRecipe):
         return False
 
 
+class PoseStatistics:
+    """Running counts and mean scores of a video's poses."""
+
+    def __init__(self) -> None:
+        self._persons = self._frames = 0
+        self._sums, self._counts = np.zeros((2, len(SCORE_COLUMNS)))
+
+    def add(self, rows: np.ndarray) -> None:
+        """Add one frame's poses, (k, 57)."""
+        self._persons, self._frames = self._persons + len(rows), self._frames + (len(rows) > 0)
+        scores = rows[:, list(SCORE_COLUMNS.values())].astype(np.float64)
+        self._sums += np.nansum(scores, axis=0)
+        self._counts += np.isfinite(scores).sum(axis=0)
+
+    def notes(self) -> dict[str, object]:
+        """Return the statistics to store with the artifact. A mean is None if there are no scores."""
+        totals = zip(SCORE_COLUMNS, self._sums, self._counts, strict=True)
+        means = {name: float(total / count) if count else None for name, total, count in totals}
+        return {"persons": self._persons, "frames_with_persons": self._frames, "mean_scores": means}
+
+
 class PoseBackend(Extractor):
     """Base class of pose estimators. Each backend has its own module, together with its recipe."""
 
@@ -52,18 +73,13 @@ class PoseBackend(Extractor):
     def extract(self, video: VideoInput, out: ArtifactWriter, progress: Progress) -> None:
         """Write the video's pose table, and record the number of poses and their mean scores (None if empty)."""
         table = PosesWriter(out, self.recipe.dtype, self.recipe.identified)
-        persons = frames = 0
-        sums, counts = np.zeros((2, len(SCORE_COLUMNS)))
+        stats = PoseStatistics()
         for frame, (rows, ids) in enumerate(self.poses(video)):
             table.frame(rows, ids)
-            persons, frames = persons + len(rows), frames + (len(rows) > 0)
-            scores = rows[:, list(SCORE_COLUMNS.values())].astype(np.float64)
-            sums += np.nansum(scores, axis=0)
-            counts += np.isfinite(scores).sum(axis=0)
+            stats.add(rows)
             progress(frame + 1)
         table.close()
-        means = [float(total / count) if count else None for total, count in zip(sums, counts, strict=True)]
-        out.note(persons=persons, frames_with_persons=frames, mean_scores=dict(zip(SCORE_COLUMNS, means, strict=True)))
+        out.note(**stats.notes())
         if video.index.display.aspect != SQUARE:
             out.note(stretched=True)  # exports must undo the aspect ratio correction
 

@@ -28,6 +28,7 @@ class MmposeRecipe(OpenMMLabRecipe, PoseBackendRecipe):
     """
 
     backend: ClassVar[str] = "mmpose"
+    segmentable: ClassVar[bool] = True
 
     boxes: BoxesRecipe | None = None
     origins: Origins = ("detector",)

@@ -50,6 +50,7 @@ class OnnxPoseRecipe(PoseNetworkRecipe):
     """
 
     backend: ClassVar[str] = "onnx"
+    segmentable: ClassVar[bool] = True
     example: ClassVar[str] = "movenet-lightning.onnx"
 
     boxes: BoxesRecipe | None

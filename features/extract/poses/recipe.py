@@ -1,20 +1,22 @@
 """The `poses` recipe, which combines the frames with a pose estimation backend."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
 
 import numpy as np
 
 from features.errors import ConfigError
-from features.extract.feature import Machine
+from features.extract.cuts import Cuts
+from features.extract.feature import Machine, VideoInput, frames_per_block
 from features.extract.frames.recipe import FrameBasedRecipe, input_frames_recipe
 from features.extract.parameters import parse_entry
-from features.extract.poses.backend import PoseBackendRecipe
+from features.extract.poses.backend import PoseBackendRecipe, PoseStatistics
 from features.extract.poses.presets import PRESETS
 from features.extract.poses.table import BOX, COLUMNS, POSES
 from features.extract.pretrained.export_advice import reject_checkpoint_entry
 from features.recipe import Context
 from features.registry import find, names
+from features.store.artifact import Artifact, ArtifactWriter
 from features.store.invariants import NO_INFINITY, Invariant, probability_invariant
 from features.validation import require_known
 
@@ -63,6 +65,23 @@ class PosesRecipe(FrameBasedRecipe):
     def load(self, machine: Machine) -> Any:
         """Load the backend and its network."""
         return self.estimator.load(machine)
+
+    @property
+    def segmentable(self) -> bool:
+        """Whether the backend can work on segments."""
+        return self.estimator.segmentable
+
+    def cuts(self, video: VideoInput, machine: Machine) -> Cuts:
+        """Cut between blocks, within which people are batched across frames."""
+        return Cuts(multiple=frames_per_block(video.height, video.width, machine.batch))
+
+    def finish_join(self, video: VideoInput, segments: Sequence[Artifact], out: ArtifactWriter) -> None:
+        """Count the poses of all segments frame by frame, as the extractor does, so that sums round identically."""
+        stats = PoseStatistics()
+        for table in (segment.table(POSES) for segment in segments):
+            for frame in range(table.frames):
+                stats.add(table.frame(frame))
+        out.note(**stats.notes())
 
 
 def _apply_preset(entry: dict[str, Any]) -> dict[str, Any]:

@@ -31,6 +31,7 @@ class RtmoRecipe(PoseNetworkRecipe):
     """
 
     backend: ClassVar[str] = "rtmo"
+    segmentable: ClassVar[bool] = True
     example: ClassVar[str] = "rtmo-s_8xb32-600e_body7-640x640-dac2bf74_20231211.onnx"
     worker: ClassVar[str] = "features.extract.poses.rtmo:Rtmo"
 

@@ -30,6 +30,7 @@ class TransformersPoseRecipe(huggingface.HubRecipe, PoseBackendRecipe):
     task: ClassVar[str] = "PoseEstimation"
     reads: ClassVar[tuple[str, ...]] = ("boxes",)
     worker: ClassVar[str] = "features.extract.poses.transformers:TransformersTopDown"
+    segmentable: ClassVar[bool] = True
 
     boxes: BoxesRecipe
     origins: Origins = ("detector",)

@@ -3,7 +3,8 @@
 Several videos feed a GPU at once, so the network works on one while another is decoded or compressed. A video is
 retried once after a transient failure.
 
-This module handles locks, failures and progress. `features.pipeline.steps.extract_video` computes one video.
+This module handles locks, failures and progress. `features.pipeline.steps.extract_video` computes one video, and
+`features.pipeline.steps.extract_segments` a long one.
 """
 
 import time
@@ -12,20 +13,26 @@ from dataclasses import replace
 from functools import partial
 from threading import Lock
 
+from features.datasets.base import Video
 from features.errors import SourceError, Transient
+from features.extract.feature import VideoInput
 from features.extract.runtime.devices import INFERENCE_TIMER
 from features.extract.runtime.gpus import GpuMonitor
-from features.pipeline.artifact_wait import artifact_lock, wait_for_artifacts
+from features.pipeline.artifact_wait import MAX_LATENCY_SECONDS, artifact_lock, wait_for_artifacts
 from features.pipeline.job import Job, raise_if_cancelled
 from features.pipeline.job_logging import LOGGER
 from features.pipeline.out_of_memory import is_gpu_error, is_out_of_memory, out_of_memory_message
 from features.pipeline.progress import BatchProgress
 from features.pipeline.receipts import Receipt
 from features.pipeline.run_loader import open_batch_run
+from features.pipeline.segment_jobs import affordable_segments, finished_parts, segment_count
+from features.pipeline.steps.extract_segments import SegmentedExtraction
 from features.pipeline.steps.extract_video import Extraction
 from features.pipeline.steps.repair import with_repairs
 from features.pipeline.steps.worker_pool import WorkerPool, process_videos
+from features.store.segments import SegmentFolder
 from features.utils.formatting import format_count
+from features.video.index import VideoIndex
 
 
 class ExtractionJob:
@@ -43,12 +50,17 @@ class ExtractionJob:
         self.workers = WorkerPool(min(job.threads, len(videos)) if on_gpu else 1)
         self.work.decoding = job.threads // max(1, self.workers.at_once)
         self._job, self._feature, self._kind = job, feature, self.work.recipe.kind
+        self._part = job.plan.batch(job.rule, job.batch).part
         self._retry = job.plan.config.retry == "failed"
         self._lock, self._start_time, self._spent = Lock(), 0.0, 0.0
 
     def work_on(self, row: int, last: bool) -> bool:
         """Reuse or compute one video's artifact. Return False if another job holds it; the `last` attempt waits."""
         store, key, video = self.work.store, self.run.keys[self._feature][row], self.run.videos[row]
+        if self._part:
+            if not self._skip_reason(row) and not store.has(self._kind, key):
+                self._compute(row)
+            return True
         if reason := self._skip_reason(row):
             self.receipt.failed[video.id] = reason
             self.progress.end(video.id)
@@ -76,8 +88,11 @@ class ExtractionJob:
         """Record that a video failed. The store keeps the failure only if the video's content caused it."""
         video = self.run.videos[row]
         LOGGER.warning("%s: %s", video.id, error)
+        if self._part:  # the job that joins the segments tries again, and records the outcome
+            return
         if not isinstance(error, Transient):
             key = self.run.keys[self._feature][row]
+            SegmentFolder(self.work.store, self._kind, key).delete()
             self.work.store.fail(self._kind, key, str(error), name=video.id, where=str(video.path))
         self.receipt.failed[video.id] = str(error)
         self.progress.end(video.id)
@@ -103,19 +118,51 @@ class ExtractionJob:
             raise_if_cancelled()
             self.progress.count(video.id, index.frames, frames)
 
-        write = partial(self.work.write, video, index, self.work.store, progress)
+        write = partial(self._write, video, index, progress)
         frames = self._retry_on_oom(
             lambda: with_repairs(write, lambda: self.run, self._job.threads, self.receipt.repaired)
         )
-        if not self.work.store.has(self._kind, key):
+        if not self._part and not self.work.store.has(self._kind, key):
             raise Transient(f"{video.id}: a precomputed file changed after indexing; run snakemake again")
         with self._lock:
             end = time.perf_counter()
             self._spent += end - start
-            self.receipt.computed.append(video.id)
             self.receipt.frames += frames
             self.receipt.seconds = round(end - self._start_time, 3)
-            self.receipt.bytes += self.work.store.size(self._kind, key)
+            if not self._part:
+                self.receipt.computed.append(video.id)
+                self.receipt.bytes += self.work.store.size(self._kind, key)
+
+    def _write(self, video: Video, index: VideoIndex, progress: Callable[[int], None]) -> int:
+        """Compute a video, or this job's part of it. Return the number of sampled frames that were computed."""
+        planned = segment_count(self._job.config, index.frames) if self.work.recipe.segmentable else 1
+        if planned == 1:
+            return 0 if self._part else self.work.write(video, index, self.work.store, progress)
+        with self.work.open(video, index) as opened:
+            count = self._usable_segments(opened.source, planned)
+            # Fewer segments than planned are longer than a part's time limit allows, so the video's batch does them.
+            if self._part and count < planned:
+                return 0
+            if count == 1:
+                return self.work.write(video, index, self.work.store, progress)
+            segments = SegmentedExtraction(self.work, opened, count, progress)
+            if self._part:
+                segments.compute_part(*self._part)
+                return segments.computed
+            finished = finished_parts(self._job.plan, self._job.rule, video.id)
+            segments.wait(finished, self.run.asked + MAX_LATENCY_SECONDS)
+            segments.write()
+            return segments.computed
+
+    def _usable_segments(self, video: VideoInput, planned: int) -> int:
+        """Reduce the default number of segments if each would have to be decoded from the start of the file."""
+        if video.index.seekable or video.stored is not None or self._job.config.segment_frames:
+            return planned
+        count = min(planned, affordable_segments(self.work.recipe, video, self.work.machine.device != "cpu"))
+        if count < planned:
+            pieces = format_count(count, "segment")
+            LOGGER.info("%s: the file is not seekable, so one job computes it in %s", video.video.id, pieces)
+        return count
 
     def _retry_on_oom(self, compute: Callable[[], int]) -> int:
         """Call `compute`, halving the batch size and retrying whenever the GPU runs out of memory.

@@ -1,7 +1,8 @@
 """Extraction of one feature for one video: read the video and the stored inputs, compute, and store the result."""
 
-from collections.abc import Callable, Mapping
-from contextlib import ExitStack
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass
 from functools import cached_property
 from threading import Lock
 
@@ -15,6 +16,7 @@ from features.extract.runtime.devices import configure_machine
 from features.pipeline.job import raise_if_cancelled
 from features.pipeline.job_logging import LOGGER
 from features.pipeline.sources import file_digests, has_digest, scan_cache_for
+from features.store.artifact import ArtifactWriter
 from features.store.digest import artifact_key
 from features.store.store import Store
 from features.utils.telemetry import disable_telemetry
@@ -29,6 +31,22 @@ MAX_BLOCK_THREADS = 16
 def _no_progress(frames: int) -> None:
     """Report no progress, but raise if the job was cancelled."""
     raise_if_cancelled()
+
+
+@dataclass(frozen=True)
+class OpenVideo:
+    """A video ready for extraction: its frames and stored inputs, and the `key` and `inputs` of its artifact."""
+
+    source: VideoInput
+    key: str
+    inputs: Mapping[str, str]
+    watch: FileWatch
+
+    @property
+    def frame_side(self) -> int:
+        """The longest side of the source frames and the sampled frames, in pixels."""
+        source = self.source
+        return max(source.index.height, source.index.width, source.height, source.width)
 
 
 class Extraction:
@@ -68,6 +86,16 @@ class Extraction:
         from the index or change during extraction, since the key would no longer match the content. The same applies to
         values that violate the feature's invariants.
         """
+        with self.open(video, index) as opened:
+            extractor, source = self.loaded_extractor(), opened.source
+            with self.create(opened, into) as out:
+                checked = CheckedWriter(out, self.recipe.invariants, opened.frame_side)
+                extractor.extract(source, checked, lambda done: progress(done * index.frames // source.frames))
+        return source.frames
+
+    @contextmanager
+    def open(self, video: Video, index: VideoIndex) -> Iterator[OpenVideo]:
+        """Open a video's stored inputs. Raises Transient if its files differ from the index."""
         watch = FileWatch([video.path, *(path for role in self.recipe.roles for path in files_of(video.files, role))])
         if not has_digest(self.scans, video, index.digest):
             raise file_changed_error(video.path)
@@ -79,28 +107,34 @@ class Extraction:
         )
         if legacy_key != keys[self.name] and self.store.has(self.recipe.kind, legacy_key):
             LOGGER.info("%s: an earlier version used wrong timestamps for its %s; recomputing", video.id, self.name)
-        with self._lock:
-            extractor = self.extractor
         with ExitStack() as stack:
-            source = self._input(video, index, keys, stack)
-            out = stack.enter_context(
-                into.create(
-                    self.recipe.kind,
-                    keys[self.name],
-                    recipe=self.recipe,
-                    inputs=inputs,
-                    names=source.names,
-                    device=self.machine.device,
-                    threads=self.threads,
-                )
-            )
-            frame_side = max(index.height, index.width, source.height, source.width)
-            checked = CheckedWriter(out, self.recipe.invariants, frame_side)
-            extractor.extract(source, checked, lambda done: progress(done * index.frames // source.frames))
-            watch.require_unchanged()
+            yield OpenVideo(self._input(video, index, keys, stack), keys[self.name], inputs, watch)
+
+    @contextmanager
+    def create(self, video: OpenVideo, into: Store) -> Iterator[ArtifactWriter]:
+        """Yield the writer of a video's artifact, and commit it unless the video's files changed in the meantime."""
+        with into.create(
+            self.recipe.kind,
+            video.key,
+            recipe=self.recipe,
+            inputs=video.inputs,
+            names=video.source.names,
+            device=self.machine.device,
+            threads=self.threads,
+        ) as out:
+            yield out
+            video.watch.require_unchanged()
+        self.count_storing(out.spent)
+
+    def loaded_extractor(self) -> Extractor:
+        """Return `extractor`, which is loaded only once even if several threads need it."""
         with self._lock:
-            self.storing += out.spent
-        return source.frames
+            return self.extractor
+
+    def count_storing(self, seconds: float) -> None:
+        """Add to `storing`."""
+        with self._lock:
+            self.storing += seconds
 
     def _input(self, video: Video, index: VideoIndex, keys: Mapping[str, str], stack: ExitStack) -> VideoInput:
         read = self.stages.reads(self.name).items()

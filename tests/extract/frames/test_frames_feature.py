@@ -117,6 +117,10 @@ def test_frames_can_be_indexed(tmp_path, pixels, codec):
 
 def test_frame_numbers_and_timestamps_are_stored(tmp_path, pixels):
     class EveryOther(ArrayVideo):
+        def __post_init__(self):
+            super().__post_init__()
+            self.numbers = self.numbers[::2]
+
         def blocks(self, rows):
             yield self.pixels[::2]
 

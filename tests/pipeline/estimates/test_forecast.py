@@ -14,6 +14,7 @@ from features.cluster.options import SubmissionOptions, read_submission_options
 from features.cluster.resources import Resources, resources_of_run
 from features.config.schema import read_config
 from features.pipeline.checks import preflight
+from features.pipeline.dependencies import Dependencies
 from features.pipeline.estimates import footage
 from features.pipeline.estimates.measurements import MeasuredRates
 from features.pipeline.planner import PlanDraft, draft_plan
@@ -50,7 +51,21 @@ def test_a_day_of_video_gets_a_job_for_each_hour_with_enough_time(plan_for, heig
     assert len(requested) == 24
     assert all(1.5 <= each * 60 / (HOUR / speed) <= 6 for each in requested)
     (row,) = plan_rows(draft.run)
-    assert row["seconds"] == pytest.approx(sum(batch.seconds for batch in draft.plan.batches["motion"]))
+    assert row["seconds"] == pytest.approx(sum(batch.seconds for batch in draft.plan.batches["motion"] if batch.videos))
+
+
+def test_an_hour_of_video_is_shared_by_enough_jobs_for_the_cores(plan_for) -> None:
+    config = plan_for(
+        [VideoHeader(HOUR, 1080, 1920, 25.0, "h264")], features={"flow": "dis", "motion": "dis"}
+    ).plan.config
+    plan = draft_plan(config, cores=16).plan
+    *parts, join = plan.batches["motion"]
+    assert len(parts) >= 10 and sum(part.seconds for part in parts) == pytest.approx(join.seconds)
+    assert Dependencies(plan).of("motion", join) == [("motion", part.id) for part in parts]
+    assert Dependencies(plan).of("motion", parts[0]) == [("survey", plan.batches["survey"][0].id)]
+    on_a_cluster = draft_plan(config, cores=1).plan.batches
+    assert len(on_a_cluster["flow"]) == 18 + 1
+    assert all(300 < part.seconds <= 600 for part in on_a_cluster["motion"][:-1])
 
 
 def test_long_files_among_many_short_ones_are_found_by_their_size(plan_for) -> None:

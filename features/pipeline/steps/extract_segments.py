@@ -1,0 +1,192 @@
+"""Extraction of one feature for one long video, in segments that are checkpointed in the store and then joined."""
+
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from dataclasses import replace
+from itertools import pairwise
+from pathlib import Path
+from typing import NamedTuple
+
+from features.errors import Damaged, StoreError
+from features.extract.checked_writer import CheckedWriter
+from features.extract.cuts import STATES, Segment, split_into_segments
+from features.extract.join import ORIGIN, SegmentWriter, join_segments
+from features.pipeline.artifact_wait import POLL_SECONDS
+from features.pipeline.job import sleep
+from features.pipeline.job_logging import LOGGER
+from features.pipeline.steps.extract_video import Extraction, OpenVideo
+from features.store.artifact import Artifact
+from features.store.commit import delete_file
+from features.store.digest import digest
+from features.store.excerpt import ArtifactExcerpt
+from features.store.segments import SegmentFolder
+
+State = tuple[int, ...]
+
+
+class Piece(NamedTuple):
+    """The frames of a stored segment that go into the artifact: all, unless it started from a wrong state."""
+
+    frames: range
+    file: Path
+
+
+class SegmentedExtraction:
+    """The segments of one video. `progress` receives the number of finished source frames.
+
+    Any number of jobs may work on them at once. Errors are those of `Extraction.write`.
+
+    computed  number of sampled frames that this object has computed, excluding the overlap
+    """
+
+    def __init__(self, work: Extraction, video: OpenVideo, count: int, progress: Callable[[int], None]) -> None:
+        self._work, self._video, self._machine, self._progress = work, video, work.machine, progress
+        self._cuts = work.recipe.cuts(video.source, self._machine)
+        self._folder = SegmentFolder(work.store, work.recipe.kind, video.key)
+        self.segments = split_into_segments(self._cuts, video.source.frames, count)
+        self._span = range(video.source.frames)
+        self.computed = 0
+
+    def compute_part(self, part: int, parts: int) -> None:
+        """Compute the missing segments in one of `parts` equal shares, numbered from 0."""
+        if share := self._share(part, parts):
+            self._span = range(self.segments[share[0]].start, self.segments[share[-1]].stop)
+            self._unless_stored(lambda: self._compute_missing(share))
+
+    def wait(self, finished: Sequence[Sequence[int]], until: float) -> None:
+        """Wait for a network file system to show the `finished` (part, parts), at most until this monotonic time."""
+        files = [self._file(self.segments[number]) for part in finished for number in self._share(*part)]
+        while time.monotonic() < until and not self._is_stored() and not all(file.exists() for file in files):
+            sleep(POLL_SECONDS)
+
+    def write(self) -> None:
+        """Compute the missing segments, commit the artifact, and delete the segments."""
+        if stored := sum(self._file(segment).exists() for segment in self.segments):
+            LOGGER.info("%s: %d of %d segments are already stored", self._name, stored, len(self.segments))
+        self._unless_stored(self._join)
+        self._folder.delete()
+
+    @property
+    def _name(self) -> str:
+        return self._video.source.video.id
+
+    def _share(self, part: int, parts: int) -> range:
+        return range(part * len(self.segments) // parts, (part + 1) * len(self.segments) // parts)
+
+    def _unless_stored(self, step: Callable[[], None]) -> None:
+        """Run a step until it succeeds or another run has stored the artifact, which also deletes the segments.
+
+        A damaged segment is deleted and computed again, once.
+        """
+        damaged: set[Path] = set()
+        while not self._is_stored():
+            try:
+                step()
+                return
+            except Damaged as error:
+                file = self._folder.file(error.key) if error.key else None
+                if file is None or not file.exists() or file in damaged:
+                    raise
+                LOGGER.warning("%s: the segment %s is damaged; recomputing it", self._name, file)
+                damaged.add(file)
+                delete_file(file)
+            except (StoreError, FileNotFoundError):
+                if not self._is_stored():
+                    raise
+
+    def _is_stored(self) -> bool:
+        return self._work.store.has(self._folder.kind, self._folder.key)
+
+    def _file(self, segment: Segment, *variant: State) -> Path:
+        """Return a segment's file. Its key covers the device and batch size, which change a network's last bits."""
+        machine = [self._machine.device.partition(":")[0], self._machine.batch]
+        key = digest("segment", [self._video.key, segment.start, segment.stop, machine, *map(list, variant)])
+        return self._folder.file(key)
+
+    def _compute_missing(self, numbers: range) -> None:
+        for number in numbers:
+            segment, previous = self.segments[number], self._file(self.segments[number - 1])
+            if self._cuts.stateful and number and previous.exists():
+                segment = replace(segment, lead=_states(previous)[segment.start])
+            self._ensure(segment, self._file(segment))
+
+    def _ensure(self, segment: Segment, file: Path) -> None:
+        """Compute a segment unless it exists. If another job is computing it, wait for that job."""
+        while not file.exists():
+            if self._is_stored():
+                raise FileNotFoundError(file)
+            with self._work.store.lease(self._folder.kind, _key(file)) as acquired:
+                if acquired and not file.exists():
+                    self._compute(segment, file)
+            if not acquired:
+                sleep(POLL_SECONDS)
+        self._report(segment.stop)
+
+    def _compute(self, segment: Segment, file: Path) -> None:
+        whole, extractor = self._video.source, self._work.loaded_extractor()
+        frames = range(segment.start - len(segment.lead), segment.end)
+        with ExitStack() as stack:
+            upstream = {
+                kind: stack.enter_context(ArtifactExcerpt(artifact.address, frames))
+                for kind, artifact in ({} if self._cuts.stateful else whole.upstream).items()
+            }
+            out = SegmentWriter(stack.enter_context(self._folder.create(_key(file), self._work.threads)))
+            extractor.extract(
+                replace(whole, segment=segment, upstream=upstream),
+                CheckedWriter(out, self._work.recipe.invariants, self._video.frame_side),
+                lambda done: self._report(min(max(frames.start + done, segment.start), segment.stop)),
+            )
+            out.finish(segment)
+            self._video.watch.require_unchanged()
+        self._work.count_storing(out.spent)
+        self.computed += segment.stop - segment.start
+        LOGGER.info("%s: stored the segment of frames %d to %d", self._name, segment.start, segment.stop - 1)
+
+    def _report(self, frame: int) -> None:
+        self._progress((frame - self._span.start) * self._video.source.index.frames // len(self._span))
+
+    def _join(self) -> None:
+        self._compute_missing(range(len(self.segments)))
+        pieces = list(self._pieces())
+        with self._open(pieces) as parts, self._work.create(self._video, self._work.store) as out:
+            join_segments(self._cuts, parts, out, lambda: self._report(self._span.stop))
+            self._work.recipe.finish_join(self._video.source, parts, out)
+
+    def _pieces(self) -> Iterator[Piece]:
+        """Yield the pieces of the artifact in order, so that each continues the state of the one before."""
+        state: State | None = None
+        for segment in self.segments:
+            file, start = self._file(segment), segment.start
+            states = _states(file) if self._cuts.stateful else {}
+            for first, stop in pairwise(segment.checkpoints):
+                if state is None or state == states[first]:
+                    break
+                correction = Segment(first, stop, state, min(segment.end, stop + self._cuts.after))
+                self._ensure(correction, corrected := self._file(correction, state))
+                yield Piece(range(first, stop), corrected)
+                start, state = stop, _states(corrected)[stop]
+            if start < segment.stop:
+                yield Piece(range(start, segment.stop), file)
+                state = states.get(segment.stop)
+
+    @contextmanager
+    def _open(self, pieces: Sequence[Piece]) -> Iterator[list[ArtifactExcerpt]]:
+        with ExitStack() as stack:
+            yield [stack.enter_context(_excerpt(piece, self._cuts.untrimmed)) for piece in pieces]
+
+
+def _key(file: Path) -> str:
+    return file.name.partition(".")[0]
+
+
+def _states(file: Path) -> dict[int, State]:
+    """Read a stored segment's state before each of its checkpoints."""
+    with Artifact(file) as stored:
+        return {int(frame): tuple(state) for frame, state in stored.meta["statistics"][STATES].items()}
+
+
+def _excerpt(piece: Piece, untrimmed: Sequence[str]) -> ArtifactExcerpt:
+    with Artifact(piece.file) as stored:
+        origin = stored.meta["statistics"][ORIGIN]
+    return ArtifactExcerpt(piece.file, range(piece.frames.start - origin, piece.frames.stop - origin), untrimmed)

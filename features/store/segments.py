@@ -1,0 +1,67 @@
+"""The checkpoints of long videos: `segments/<artifact key>/<segment key>.<kind>.<format>`.
+
+A segment has the file format of an artifact. It is kept outside `objects`, so no listing, check or copy of a store sees
+it, in this or any earlier version. An artifact's segments are deleted once it is committed.
+"""
+
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+from features.store.artifact import ArtifactWriter, open_writer
+from features.store.commit import Disk, as_store_error, delete_file, new_file
+from features.store.layout import SEGMENTS_FOLDER, SUFFIXES, is_key_prefix, object_path
+from features.store.store import Store, software_versions
+from features.utils.atomic import remove_path
+
+
+@dataclass(frozen=True)
+class SegmentFolder:
+    """The stored segments of the artifact with this `kind` and `key`."""
+
+    store: Store
+    kind: str
+    key: str
+
+    @property
+    def path(self) -> Path:
+        """The folder, which exists only while there are segments."""
+        return self.store.path / SEGMENTS_FOLDER / self.key
+
+    def file(self, segment: str) -> Path:
+        """Return the path of the segment with this key."""
+        return self.path / object_path(self.kind, segment, SUFFIXES[self.store.format]).name
+
+    @contextmanager
+    def create(self, segment: str, threads: int = 1) -> Iterator[ArtifactWriter]:
+        """Yield a writer for a segment, which is committed when the block ends and discarded if it raises."""
+        start, header = time.perf_counter(), {"software": software_versions()}
+        with new_file(Disk(), self.file(segment)) as file:
+            writer = open_writer(file, self.store.format, segment, self.kind, header, threads)
+            yield writer
+            writer.close(seconds=round(time.perf_counter() - start, 3))
+
+    def delete(self) -> None:
+        """Delete all segments. Any that cannot be deleted are left to garbage collection."""
+        remove_path(self.path)
+
+
+def abandoned_segments(store: Store, grace: float) -> list[Path]:
+    """Return the segment folders whose artifact is stored, or that have not changed for `grace` seconds."""
+    abandoned = []
+    for folder in sorted((store.path / SEGMENTS_FOLDER).glob("*/")):
+        with suppress(FileNotFoundError):  # a job has just joined them
+            changed = max(path.stat().st_ctime for path in (folder, *folder.iterdir()))
+            if is_key_prefix(folder.name) and (time.time() - changed > grace or store.matching(folder.name)):
+                abandoned.append(folder)
+    return abandoned
+
+
+def delete_segments(folder: Path) -> None:
+    """Delete a segment folder. Raises StoreError on failure."""
+    with as_store_error(folder), suppress(FileNotFoundError):
+        for path in folder.iterdir():
+            delete_file(path)
+        folder.rmdir()
