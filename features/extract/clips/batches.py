@@ -1,6 +1,6 @@
 """Batching of a video's clips, with a thread that prefetches the next batch while the network runs."""
 
-from collections.abc import Generator, Iterator
+from collections.abc import Collection, Generator, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from itertools import groupby, islice
@@ -9,9 +9,12 @@ from typing import TypeVar
 import numpy as np
 
 from features.extract.clips.clip_indices import ClipIndices
-from features.extract.clips.streams import STREAMS
+from features.extract.clips.packing import ClipPacker
+from features.extract.clips.streams import STREAMS, InputStream
+from features.extract.clips.transforms import resize_threads
 from features.extract.clips.view import CROP_COUNTS, View
 from features.extract.feature import VideoInput
+from features.extract.runtime.packed import PackedBatch
 
 BLOCK_BYTES = 16 << 20  # bytes of decoded frames read at a time
 
@@ -24,18 +27,23 @@ class ClipBatch:
     """A batch of clip crops.
 
     rows    (clip, crop) of each row; all crops of a clip come before the next clip
-    inputs  network input per stream, float32 (rows, channels, length, height, width)
+    inputs  network input per stream, float32 (rows, channels, length, height, width), or packed for its device
     frames  number of video frames read so far
     """
 
     rows: list[BatchRow]
-    inputs: dict[str, np.ndarray]
+    inputs: dict[str, np.ndarray | PackedBatch]
     frames: int
 
 
-def clip_batches(view: View, cuts: ClipIndices, video: VideoInput, size: int) -> Generator[ClipBatch, None, None]:
-    """Yield all crops of all clips in batches of up to `size`, holding only one batch's frames and one block."""
-    frames = FrameBuffer(view, cuts, video)
+def clip_batches(
+    view: View, cuts: ClipIndices, video: VideoInput, size: int, packed: Collection[str] = ()
+) -> Generator[ClipBatch, None, None]:
+    """Yield all crops of all clips in batches of up to `size`, holding only one batch's frames and one block.
+
+    The streams named in `packed` are left for the device to crop and normalise.
+    """
+    frames = FrameBuffer(view, cuts, video, packed)
     for rows in batch_rows(cuts, CROP_COUNTS[view.crops], size):
         first, last = rows[0][0], rows[-1][0]
         frames.read(int(cuts.frames(last)[-1]))
@@ -55,11 +63,12 @@ def batch_rows(cuts: ClipIndices, crops: int, size: int) -> Iterator[list[BatchR
 class FrameBuffer:
     """Sliding buffer of preprocessed frames for each stream. `done` is the number of frames read so far."""
 
-    def __init__(self, view: View, cuts: ClipIndices, video: VideoInput) -> None:
+    def __init__(self, view: View, cuts: ClipIndices, video: VideoInput, packed: Collection[str] = ()) -> None:
         self.done = 0
         self._cuts, self._used = cuts, cuts.shown(video.frames)
         self._streams = {name: STREAMS[name](view, video) for name in view.streams}
-        rows = max(1, min(16, BLOCK_BYTES // (video.height * video.width * 3)))
+        self._packers = {name: ClipPacker(self._streams[name], cuts) for name in packed}
+        rows = min(16, max(resize_threads(view.resize), BLOCK_BYTES // (video.height * video.width * 3)))
         self._blocks = video.blocks(rows)
 
     def read(self, last: int) -> None:
@@ -68,7 +77,7 @@ class FrameBuffer:
             block = next(self._blocks)
             used = np.flatnonzero(self._used[self.done : self.done + len(block)])
             for stream in self._streams.values():
-                stream.take(self.done + used, block[used])
+                stream.take(self.done + used, block if len(used) == len(block) else block[used])
             self.done += len(block)
 
     def forget(self, before: int) -> None:
@@ -76,14 +85,18 @@ class FrameBuffer:
         for stream in self._streams.values():
             stream.forget(before)
 
-    def inputs(self, rows: list[BatchRow]) -> dict[str, np.ndarray]:
+    def inputs(self, rows: list[BatchRow]) -> dict[str, np.ndarray | PackedBatch]:
         """Return the network input of each stream for these (clip, crop) rows."""
-        inputs = {}
-        for name, stream in self._streams.items():
-            inputs[name] = stream.empty(len(rows), self._cuts.length(rows[0][0]))
-            for row, (clip, crop) in enumerate(rows):
-                stream.clip(self._cuts.frames(clip), crop, inputs[name][row])
-        return inputs
+        return {
+            name: self._packers[name].pack(rows) if name in self._packers else self._crop_on_host(stream, rows)
+            for name, stream in self._streams.items()
+        }
+
+    def _crop_on_host(self, stream: InputStream, rows: list[BatchRow]) -> np.ndarray:
+        batch = stream.empty(len(rows), self._cuts.length(rows[0][0]))
+        for row, (clip, crop) in enumerate(rows):
+            stream.clip(self._cuts.frames(clip), crop, batch[row])
+        return batch
 
 
 def prefetch(items: Generator[AnyItem, None, None]) -> Generator[AnyItem, None, None]:

@@ -17,12 +17,14 @@ from features.extract.clips.view import CROP_COUNTS, View, resolve_view, stream_
 from features.extract.feature import Machine, Progress, VideoInput
 from features.extract.parameters import validate_options
 from features.extract.pretrained.weights import RANDOM_WEIGHTS, find_weights
+from features.extract.runtime.packed import accepts_packed
 from features.recipe import Context, Weights
 from features.validation import require_known
 from features.video.windows import clip_count
 
-# Maps normalised float32 clips (n, 3 or 2, length, height, width) to float32 embeddings (n, width).
-Embed = Callable[[np.ndarray], np.ndarray]
+# Maps normalised float32 clips (n, 3 or 2, length, height, width) to float32 embeddings (n, width). One that
+# `accepts_packed`, such as a `NumpyRunner`, is given a `PackedBatch` instead.
+Embed = Callable[[Any], np.ndarray]
 
 WEIGHTS_FIELDS = {"rgb": "weights", "flow": "flow_weights"}
 _OR_RANDOM = f"; or, for an untrained network, set weights: {RANDOM_WEIGHTS} under clips"
@@ -162,13 +164,14 @@ class NetworkRecipe(ClipBackendRecipe):
 def with_shape_advice(embed: Embed, advice: str) -> Embed:
     """Wrap an embedding function so that a ValueError becomes a SourceError that ends in `advice`."""
 
-    def checked_embed(clips: np.ndarray) -> np.ndarray:
+    def checked_embed(clips: Any) -> np.ndarray:
         try:
             return embed(clips)
         except ValueError as error:
             length, height, width = clips.shape[2:]
             raise SourceError(f"clips of {length} frames of {height} x {width} {error}; {advice}") from None
 
+    checked_embed.accepts_packed = accepts_packed(embed)  # type: ignore[attr-defined]
     return checked_embed
 
 
@@ -187,7 +190,8 @@ class NetworkBackend(ClipBackend):
         size, crops = self.together(cuts.length(0)), self.recipe.crops
         pending: list[np.ndarray] = []
         clip = 0
-        with closing(prefetch(clip_batches(view, cuts, video, size))) as prefetched:
+        packed = [stream for stream in view.streams if accepts_packed(self.networks[stream])]
+        with closing(prefetch(clip_batches(view, cuts, video, size, packed))) as prefetched:
             for batch in prefetched:
                 embeddings = [self.networks[stream](clips) for stream, clips in batch.inputs.items()]
                 features = np.concatenate(embeddings, axis=-1)  # (rows, channels) or (rows, steps, channels)

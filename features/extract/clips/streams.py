@@ -1,13 +1,14 @@
 """Preprocessing of the RGB and flow input streams of clip networks."""
 
 from abc import ABC, abstractmethod
+from concurrent.futures import ThreadPoolExecutor
 from functools import cached_property
-from typing import ClassVar
+from typing import Any, ClassVar
 
 import numpy as np
 
 from features.errors import SourceError
-from features.extract.clips.transforms import Crop, make_crops, pad_to_multiple, resize_image
+from features.extract.clips.transforms import Crop, make_crops, pad_to_multiple, resize_image, resize_threads
 from features.extract.clips.view import FlowView, View
 from features.extract.feature import VideoInput
 
@@ -17,10 +18,14 @@ class InputStream(ABC):
 
     Each frame is preprocessed once for all clips and crops that contain it.
 
-    channels  number of channels per image
+    channels       number of channels per image
+    flips_plainly  whether mirroring only reverses the columns, and leaves the values unchanged
+    normalisation  the input's mean and standard deviation, each float32 (channels or 1, 1, 1, 1)
     """
 
     channels: ClassVar[int]
+    flips_plainly: ClassVar[bool] = True
+    normalisation: tuple[np.ndarray, np.ndarray]
 
     def __init__(self, view: View, video: VideoInput) -> None:
         self.view, self.video = view, video
@@ -30,9 +35,27 @@ class InputStream(ABC):
     def take(self, numbers: np.ndarray, frames: np.ndarray) -> None:
         """Preprocess and cache `frames`, uint8 (k, height, width, 3), under the indices `numbers`."""
 
-    @abstractmethod
+    def pixels(self, frames: np.ndarray, region: Crop, out: np.ndarray) -> None:
+        """Fill `out` (channels, length, height, width) with a region of these frames, before normalisation."""
+        for position, index in enumerate(frames.tolist()):
+            out[:, position] = region.of(self._pictures[index])
+
     def clip(self, frames: np.ndarray, crop: int, out: np.ndarray) -> None:
         """Fill `out`, float32 (channels, length, height, width), with one normalised crop of these frames."""
+        mean, std = self.normalisation
+        self.pixels(frames, self.crops[crop], out)
+        out -= mean
+        out /= std
+
+    @property
+    def pixel_dtype(self) -> np.dtype[Any]:
+        """The smallest dtype that holds the values of `pixels` exactly."""
+        return self._any_image().dtype
+
+    @property
+    def image_width(self) -> int:
+        """The width of the preprocessed images."""
+        return int(self._any_image().shape[2])
 
     def forget(self, before: int) -> None:
         """Evict the frames with an index below `before`."""
@@ -45,7 +68,7 @@ class InputStream(ABC):
 
         Raises SourceError if the images are smaller than a crop.
         """
-        height, width = next(iter(self._pictures.values())).shape[1:]
+        height, width = self._any_image().shape[1:]
         try:
             return make_crops(self.view.crops, height, width, self.view.side)
         except ValueError as error:
@@ -54,11 +77,10 @@ class InputStream(ABC):
     def empty(self, rows: int, length: int) -> np.ndarray:
         """Allocate a float32 batch (rows, channels, length, height, width), with one row per crop of a clip."""
         box = self.crops[0]
-        return np.empty((rows, self.channels, length, box.bottom - box.top, box.right - box.left), np.float32)
+        return np.empty((rows, self.channels, length, box.height, box.width), np.float32)
 
-    def _copy_crop(self, frames: np.ndarray, crop: int, out: np.ndarray) -> None:
-        for position, index in enumerate(frames.tolist()):
-            out[:, position] = self.crops[crop].of(self._pictures[index])
+    def _any_image(self) -> np.ndarray:
+        return next(iter(self._pictures.values()))
 
 
 class RgbStream(InputStream):
@@ -68,30 +90,35 @@ class RgbStream(InputStream):
 
     def __init__(self, view: View, video: VideoInput) -> None:
         super().__init__(view, video)
-        self._mean, self._std = (np.array(values, np.float32)[:, None, None, None] for values in (view.mean, view.std))
+        self.normalisation = _per_channel(view.mean), _per_channel(view.std)
 
     def take(self, numbers: np.ndarray, frames: np.ndarray) -> None:
         """Resize and cache the frames."""
-        for index, frame in zip(numbers.tolist(), frames, strict=True):
-            image = frame if self.view.colour == "rgb" else np.ascontiguousarray(frame[:, :, ::-1])
-            self._pictures[index] = _channels_first(resize_image(image, self.view.resize))
+        threads = min(resize_threads(self.view.resize), len(frames))
+        if threads > 1:
+            with ThreadPoolExecutor(threads) as pool:
+                images = list(pool.map(self._preprocess, frames))
+        else:
+            images = [self._preprocess(frame) for frame in frames]
+        self._pictures.update(zip(numbers.tolist(), images, strict=True))
 
-    def clip(self, frames: np.ndarray, crop: int, out: np.ndarray) -> None:
-        """Fill `out`, float32 (3, length, height, width)."""
-        self._copy_crop(frames, crop, out)
-        out -= self._mean
-        out /= self._std
+    def _preprocess(self, frame: np.ndarray) -> np.ndarray:
+        # Channels are resized independently, so their order is changed on the smaller image.
+        image = resize_image(frame, self.view.resize)
+        return _channels_first(image if self.view.colour == "rgb" else image[:, :, ::-1])
 
 
 class FlowStream(InputStream):
     """The stream of stored forward flow. The last frame reuses the flow of the previous one."""
 
     channels = 2
+    flips_plainly = False
 
     def __init__(self, view: View, video: VideoInput) -> None:
         super().__init__(view, video)
         assert view.flow is not None
         self._settings, self._resize = view.flow, view.flow.resize or view.resize
+        self.normalisation = _per_channel(view.flow.mean), _per_channel(view.flow.std)
         self._flow = video.upstream["flow"]["flow"]
         if len(self._flow) == 0:
             raise SourceError(f"{video.path}: a single frame has no flow; exclude the video")
@@ -103,20 +130,22 @@ class FlowStream(InputStream):
             vectors = np.asarray(self._flow[index], np.float32).transpose(1, 2, 0)
             self._pictures[index] = _channels_first(self._preprocess(vectors))
 
-    def clip(self, frames: np.ndarray, crop: int, out: np.ndarray) -> None:
-        """Fill `out`, float32 (2, length, height, width)."""
-        self._copy_crop(np.minimum(frames, len(self._flow) - 1), crop, out)
-        mirrored = self.crops[crop].mirrored
-        if self._settings.at == "resized":
-            if mirrored:
-                out[0] *= -1
-            out[:] = quantise_flow(out, self._settings)
-        elif mirrored:
-            out[0] = 255 - out[0]
-        if self._settings.components == "xx":
-            out[1] = out[0]
-        out -= np.float32(self._settings.mean)
-        out /= np.float32(self._settings.std)
+    def pixels(self, frames: np.ndarray, region: Crop, out: np.ndarray) -> None:
+        """Fill `out` (2, length, height, width) with grey levels. Mirroring also reverses the motion along x."""
+        for position, index in enumerate(np.minimum(frames, len(self._flow) - 1).tolist()):
+            x, y = region.of(self._pictures[index])
+            if self._settings.at == "resized":
+                x, y = (quantise_flow(vectors, self._settings) for vectors in (-x if region.mirrored else x, y))
+            elif region.mirrored:
+                x = 255 - x
+            out[0, position], out[1, position] = x, x if self._settings.components == "xx" else y
+
+    @property
+    def pixel_dtype(self) -> np.dtype[Any]:
+        """The smallest dtype that holds the grey levels exactly. `float` levels reach 256."""
+        if self._settings.at == "source":
+            return super().pixel_dtype
+        return np.dtype(np.uint8 if self._settings.levels == "rounded" else np.int16)
 
     def forget(self, before: int) -> None:
         """Evict the flow before this frame, except the last field, which the last frame also uses."""
@@ -144,6 +173,10 @@ def quantise_flow(vectors: np.ndarray, view: FlowView) -> np.ndarray:
     if view.levels == "rounded":
         return np.asarray(np.rint((clipped + bound) * step))
     return np.asarray(np.rint(128 + step * clipped))
+
+
+def _per_channel(values: float | tuple[float, ...]) -> np.ndarray:
+    return np.array(values, np.float32).reshape(-1, 1, 1, 1)
 
 
 def _channels_first(image: np.ndarray) -> np.ndarray:

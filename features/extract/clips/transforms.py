@@ -47,6 +47,13 @@ def resize_image(picture: np.ndarray, resize: Resize) -> np.ndarray:
     return _resize_opencv(picture, height, width, scale if resize.rule == "at-least" else None)
 
 
+def resize_threads(resize: Resize) -> int:
+    """Return how many images to resize at once: the job's thread count for Pillow, which is single-threaded, else 1."""
+    import cv2
+
+    return max(1, cv2.getNumThreads()) if resize.filter in PILLOW_FILTERS else 1
+
+
 def _resize_opencv(image: np.ndarray, height: int, width: int, scale: float | None) -> np.ndarray:
     """Resize bilinearly without antialiasing, in fixed point for uint8. `scale` works as in `_resize_torch`."""
     import cv2
@@ -100,6 +107,16 @@ class Crop:
     bottom: int
     right: int
     mirrored: bool = False
+
+    @property
+    def height(self) -> int:
+        """The height in pixels."""
+        return self.bottom - self.top
+
+    @property
+    def width(self) -> int:
+        """The width in pixels."""
+        return self.right - self.left
 
     def of(self, picture: np.ndarray) -> np.ndarray:
         """Crop an array (..., height, width) to (..., bottom - top, right - left) without copying."""

@@ -11,6 +11,7 @@ from torch import Tensor, nn
 from features.errors import WeightsError
 from features.extract.pretrained.weights import load_state_dict
 from features.extract.runtime.devices import INFERENCE_TIMER, Precision, inference
+from features.extract.runtime.packed import PackedBatch
 from features.recipe import Weights
 
 NetworkT = TypeVar("NetworkT", bound=nn.Module)
@@ -102,14 +103,18 @@ def to_numpy(found: Tensor) -> np.ndarray:
 class NumpyRunner:
     """A wrapper that runs a tensor function on a device, with NumPy input and output."""
 
+    accepts_packed = True
+
     def __init__(self, function: Callable[[Tensor], Tensor], device: str, precision: Precision = "float32") -> None:
         self.function, self.device, self.precision = function, torch.device(device), precision
 
-    def __call__(self, clips: np.ndarray) -> np.ndarray:
-        """Run the function on a batch. Input and output are float32."""
-        batch = torch.from_numpy(np.ascontiguousarray(clips, np.float32))
-        if self.device.type == "cuda":
+    def __call__(self, clips: np.ndarray | PackedBatch) -> np.ndarray:
+        """Run the function on a float32 batch, or on a packed one after expanding it on the device. Returns float32."""
+        if not isinstance(clips, PackedBatch):
+            clips = PackedBatch(np.ascontiguousarray(clips, np.float32), lambda batch: batch, clips.shape)
+        batch = torch.from_numpy(clips.pixels)
+        if self.device.type == "cuda" and batch.numel():
             batch = batch.pin_memory()  # lets the copy overlap with computation
         with inference(self.device.type, self.precision):
-            output = self.function(batch.to(self.device, non_blocking=True))
+            output = self.function(clips.expand(batch.to(self.device, non_blocking=True)))
         return to_numpy(output)
