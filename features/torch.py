@@ -25,7 +25,7 @@ from torch.utils.data import Dataset, Sampler, default_collate
 from features.datasets.people import NO_TRACK_ID
 from features.errors import StoreError
 from features.extract.poses.table import JOINTS
-from features.extract.rows import Rows, artifact_locations, open_cached, read_frame_range
+from features.extract.rows import Rows, artifact_locations, open_cached, raw_scale, read_frame_range
 from features.store.library import Library
 from features.store.linked import StorePaths
 
@@ -132,7 +132,7 @@ class Windows(Dataset[Window]):
             kind: Feature name, such as "flow".
         """
         address, _ = self._files[0][kind]
-        return float(open_cached(address, None).raw(kind).spec.scale_factor or 1)
+        return raw_scale(open_cached(address, None), kind)
 
 
 def _tensors(rows: Rows) -> Tensor | dict[str, Tensor]:

@@ -60,5 +60,6 @@ def _text(result: dict[str, Any]) -> str:
 def _notes(array: dict[str, Any]) -> str:
     notes = [f"x {array['scale_factor']}"] if array.get("scale_factor") is not None else []
     notes += [str(array["units"])] if array.get("units") else []
+    notes += ["resized to {} x {} on reading".format(*array["read_size"])] if "read_size" in array else []
     notes += [", ".join(array["columns"])] if array["columns"] else []
     return " · ".join(notes)

@@ -1,5 +1,6 @@
 """Cached random access to frame ranges of artifacts, for training data loaders."""
 
+from dataclasses import replace
 from functools import lru_cache
 from pathlib import Path
 
@@ -7,6 +8,7 @@ import numpy as np
 
 from features.errors import PackageMissing, StoreError
 from features.extract.maps.stored import read_maps
+from features.store.arrays import ValueStatistics, to_stored
 from features.store.artifact import Artifact
 from features.store.library import Library
 from features.store.table import OFFSETS
@@ -45,7 +47,7 @@ def read_frame_range(
 
     The result is an array with one row per frame, or a mapping of columns in which `frame` gives each row's frame
     relative to `start`. `table` holds the `frame_offsets` of the rows, and `frames` is the length of the video. With
-    `raw`, a per-frame array is returned as stored, without applying its scale factor.
+    `raw`, a per-frame array is returned as integers; multiply them by `raw_scale`.
 
     Raises StoreError if the artifact is neither a per-frame array nor a table.
     """
@@ -64,10 +66,30 @@ def read_frame_range(
         return read_maps(artifact, start, stop)
     if kind not in names or len(artifact[kind]) < frames - 1:
         raise StoreError(f"{kind} has no per-frame array (it has {', '.join(names)}); use Library.read")
-    array = artifact.raw(kind) if raw else artifact[kind]
-    values = array[min(start, len(array) - 1) : stop]
+    rows = slice(min(start, len(artifact[kind]) - 1), stop)
+    values = _read_raw(artifact, kind, rows) if raw else artifact[kind][rows]
     # Flow has no row for the last frame.
     return values if len(values) == stop - start else np.concatenate([values, values[-1:]])
+
+
+def raw_scale(artifact: Artifact, kind: str) -> float:
+    """Return the factor that converts the `raw` result of `read_frame_range` to physical values.
+
+    It is the same for all videos of a recipe, although the stored step of resized flow depends on the frame size.
+    """
+    spec = artifact.raw(kind).spec
+    if spec.read_size is None:
+        return float(spec.scale_factor or 1)
+    return 1 / float(artifact.meta["recipe"]["parameters"]["steps_per_pixel"])
+
+
+def _read_raw(artifact: Artifact, kind: str, rows: slice) -> np.ndarray:
+    """Read rows as integers. Flow that is stored at its working size is resized to the frame and quantised again."""
+    stored = artifact.raw(kind)
+    if stored.spec.read_size is None:
+        return stored[rows]
+    resized = artifact[kind]
+    return to_stored(replace(resized.spec, scale_factor=raw_scale(artifact, kind)), resized[rows], ValueStatistics())
 
 
 def _read_frames(frames: Artifact, start: int, stop: int) -> np.ndarray:

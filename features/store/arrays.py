@@ -44,6 +44,8 @@ class ArraySpec:
         codec: Compression in the Zarr format: "default" (pcodec for scaled integers wider than 8 bits, otherwise
             Blosc), "portable" (Blosc with zstd level 5 and byte shuffle, which every Zarr v3 reader supports), "pcodec"
             or "zstd".
+        read_size: (height, width) to which the last two axes of a scaled array are resized bilinearly when it is read
+            in physical units. None reads it at the stored size.
 
     Raises:
         StoreError: A field is invalid.
@@ -60,6 +62,7 @@ class ArraySpec:
     fill_value: int | float | None = None
     columns: tuple[str, ...] = ()
     codec: str = "default"
+    read_size: tuple[int, int] | None = None
 
     def __post_init__(self) -> None:
         for failed, message in self._checks():
@@ -70,6 +73,8 @@ class ArraySpec:
         scaled = self.scale_factor is not None
         integer = self.dtype in DTYPES and np.dtype(self.dtype).kind in "iu"
         extremes = (np.iinfo(self.dtype).min, np.iinfo(self.dtype).max) if integer else ()
+        size = self.read_size or ()
+        resizable = scaled and len(self.row_shape) >= 2 and len(size) == 2 and min(size) >= 1
         return [
             (
                 not _NAME.fullmatch(self.name) or self.name in _RESERVED_NAMES,
@@ -86,6 +91,7 @@ class ArraySpec:
             (bool(self.columns) and (len(self.columns),) != self.row_shape[-1:], "expected one name per column"),
             (self.codec not in CODECS, f"codec {self.codec!r} is not one of {', '.join(CODECS)}"),
             (self.codec == "pcodec" and self.dtype in ("int8", "uint8"), "pcodec does not support 8-bit types"),
+            (self.read_size is not None and not resizable, "read_size needs a scaled array of images, and two sizes"),
         ]
 
     def attributes(self) -> dict[str, Any]:
@@ -99,6 +105,8 @@ class ArraySpec:
             attributes["_FillValue"] = int(self.fill_value)
         if self.columns:
             attributes["columns"] = list(self.columns)
+        if self.read_size is not None:
+            attributes["read_size"] = list(self.read_size)
         return attributes
 
 
@@ -109,6 +117,8 @@ def spec_from_file(
     options = {
         field: attributes[field] for field in ("units", "scale_factor", "add_offset", "codec") if field in attributes
     }
+    if "read_size" in attributes:
+        options["read_size"] = tuple(attributes["read_size"])
     fill, columns = attributes.get("_FillValue"), tuple(attributes.get("columns", ()))
     return ArraySpec(name, dtype, shape[1:], chunk_rows, dims, fill_value=fill, columns=columns, **options)
 

@@ -25,6 +25,7 @@ from features.store.arrays import Array, ArraySpec, ValueStatistics, chunk_shape
 from features.store.checksums import LeafHasher, artifact_digest
 from features.store.layout import SUFFIXES, parse_artifact_name
 from features.store.lazy import LazyArray
+from features.store.resized import ResizedArray
 from features.store.table import Table
 from features.utils.urls import redact
 
@@ -40,6 +41,8 @@ if TYPE_CHECKING:
 __all__ = ["Artifact", "ArtifactWriter", "LazyArray", "open_writer", "read_artifact"]
 
 FORMAT_VERSION = 1
+# Written only for artifacts with a `read_size`, which a reader of version 1 would ignore.
+RESIZED_FORMAT_VERSION = 2
 
 
 class _ArrayBuffer:
@@ -207,8 +210,9 @@ class ArtifactWriter:
             late["seconds"] = round(late.get("seconds", 0.0) + self._credited_seconds, 3)
         leaves = {name: array.leaves.content() for name, array in self._arrays.items()}
         statistics = {name: array.statistics.content() for name, array in self._arrays.items()}
+        resized = any(array.spec.read_size for array in self._arrays.values())
         metadata = {
-            "format_version": FORMAT_VERSION,
+            "format_version": RESIZED_FORMAT_VERSION if resized else FORMAT_VERSION,
             "key": self.key,
             "kind": self.kind,
             **self._header,
@@ -368,6 +372,7 @@ class Artifact:
 
         Returns:
             A lazy array. A scaled array reads as float32 with NaN for missing values; any other keeps its stored dtype.
+            An array with a `read_size`, such as flow stored at its working size, is resized to that size.
 
         Raises:
             KeyError: There is no array of this name.
@@ -375,7 +380,7 @@ class Artifact:
         return self._lazy(name, raw=False)
 
     def raw(self, name: str) -> LazyArray:
-        """Open an array as stored, without applying its scale, offset or fill value.
+        """Open an array as stored, without applying its scale, offset, fill value or `read_size`.
 
         Args:
             name: Array name, one of `names`.
@@ -418,7 +423,10 @@ class Artifact:
     def _lazy(self, name: str, raw: bool) -> LazyArray:
         if name not in self.names:
             raise KeyError(f"{self.kind} has no array {name!r}; available: {', '.join(self.names)}")
-        return LazyArray(self, name, raw)
+        array = LazyArray(self, name, raw)
+        # The version is tested first, because reading the spec of a remote array costs a request.
+        may_be_resized = not raw and self.meta.get("format_version") == RESIZED_FORMAT_VERSION
+        return ResizedArray(array) if may_be_resized and array.spec.read_size else array
 
     def _close_reader(self) -> None:
         reader, self._reader = self._reader, None
@@ -428,11 +436,11 @@ class Artifact:
     def _check(self, meta: Mapping[str, Any]) -> None:
         """Reject a file that has a newer format version, or whose key and kind do not match its name."""
         version, identity = meta.get("format_version"), (str(meta.get("key")), str(meta.get("kind")))
-        if isinstance(version, int) and version > FORMAT_VERSION:
+        if isinstance(version, int) and version > RESIZED_FORMAT_VERSION:
             self._close_reader()
             raise Newer(
-                f"{self.address} has format version {version}, but only {FORMAT_VERSION} is supported; "
-                "update vad-features"
+                f"{self.address} has format version {version}, but only versions up to {RESIZED_FORMAT_VERSION} "
+                "are supported; update vad-features"
             )
         if parse_artifact_name(self.address) not in (None, identity):
             self._close_reader()

@@ -104,6 +104,7 @@ def array_digest(spec: ArraySpec, entry: Mapping[str, Any]) -> str:
             "scale_factor": None if spec.scale_factor is None else float(spec.scale_factor).hex(),
             "shape": list(entry["shape"]),
             "units": spec.units,
+            **({} if spec.read_size is None else {"read_size": list(spec.read_size)}),
         },
     )
 

@@ -107,7 +107,7 @@ class LazyArray:
             Damaged: The file is corrupt.
             StoreError: The artifact has been closed, or its server cannot be reached.
         """
-        first, *others = _expand_index(index, self.shape)
+        first, *others = expand_index(index, self.shape)
         cuts = [_split_index(entry, size) for entry, size in zip(others, self.shape[1:], strict=True)]
         stored, rest = self._read_rows(first, tuple(dense for dense, _ in cuts))
         values = stored[(rest, *(rest for _, rest in cuts))]
@@ -145,7 +145,7 @@ def max_abs_difference(one: LazyArray, other: LazyArray) -> float:
     return largest
 
 
-def _expand_index(index: Any, shape: tuple[int, ...]) -> list[Any]:
+def expand_index(index: Any, shape: tuple[int, ...]) -> list[Any]:
     """Expand an index to one entry per axis, filling in full slices."""
     entries = list(index) if isinstance(index, tuple) else [index]
     ellipses = [position for position, entry in enumerate(entries) if entry is Ellipsis]

@@ -12,7 +12,7 @@ from typing import Any
 import numpy as np
 
 from features.errors import StoreError
-from features.store.arrays import Array
+from features.store.arrays import Array, ArraySpec
 from features.store.artifact import Artifact
 from features.store.commit import Disk, new_file, sweep_temporary_files
 from features.store.lazy import LazyArray
@@ -51,6 +51,14 @@ class _MappedArray(LazyArray):
 
     def __reduce__(self) -> Any:
         return type(self), (self._packed, self._path)
+
+    @cached_property
+    def spec(self) -> ArraySpec:
+        return self._packed.spec
+
+    @cached_property
+    def shape(self) -> tuple[int, ...]:
+        return self._packed.shape
 
     def __getitem__(self, index: Any) -> Array:
         return np.array(self._map[index])

@@ -24,6 +24,7 @@ from features.store.store import Store
 from features.utils.system import usable_cores
 from tests import compare_devices
 from tests.extract.boxes.boxes_conformance import ArrayVideo, MockFlow
+from tests.extract.clips.test_packing import FLOW_VIEWS, assert_same_bits, noise_video
 from tests.extract.poses.poses_conformance import Boxes
 from tests.extract.poses.test_alphapose import checkout  # noqa: F401
 from tests.extract.test_networks_on_a_gpu import COMMON_OPTIONS, ENTRIES, context, gpu_backends, weights  # noqa: F401
@@ -31,6 +32,8 @@ from tests.extract.test_networks_on_a_gpu import COMMON_OPTIONS, ENTRIES, contex
 DEVICE = os.environ.get(compare_devices.DEVICE_VARIABLE, "")
 # float32 sums in another order differ by about 1e-6. Recurrent networks and quantized storage amplify that.
 MAX_RELATIVE_ERROR = 1e-2
+MAX_FLOAT16_ERROR = 5e-2
+HALF_PRECISION = [("flow", "raft"), ("clips", "i3d"), ("clips", "resnet50-i3d")]
 # Frames, height and width of the video for throughput. On a CPU the measurement is only exercised.
 TIMED_VIDEO = (3, 96, 128) if DEVICE in ("", "cpu") else (128, 480, 856)
 # With random weights, detections and keypoints are near ties. So for these, the layers' outputs are compared instead.
@@ -123,6 +126,37 @@ def test_the_device_agrees_with_the_cpu(
         size = f"{TIMED_VIDEO[2]}x{TIMED_VIDEO[1]}"
         print(f"\n{kind + ' ' + name:20} error {error:7.1e} {speed:9.1f} frames/s at {size} on {DEVICE}{toy} ", end="")
     assert error < MAX_RELATIVE_ERROR
+
+
+@pytest.mark.gpu
+@pytest.mark.skipif(not DEVICE, reason="run by make test-gpu")
+@pytest.mark.parametrize(("kind", "name"), HALF_PRECISION)
+def test_float16_on_the_device_is_close_to_float32_on_the_cpu(
+    kind: str,
+    name: str,
+    context: Context,  # noqa: F811
+    tmp_path: Path,
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    entry = {"backend": name, **COMMON_OPTIONS.get(kind, {}), **ENTRIES.get((kind, name), {})}
+    if DEVICE == "cpu" and kind == "clips":  # most CPUs emulate float16 convolutions, slowly
+        entry |= {"resize": {"rule": "exact", "size": [32, 32]}} | ({"pooling": "mean"} if name == "i3d" else {})
+    full, half = (find("feature", kind).resolve(entry | {"precision": p}, context) for p in ("float32", "float16"))
+    machine = configure_machine(DEVICE, usable_cores())
+    expected = results_on(Machine("cpu", machine.batch), full, tmp_path / "cpu")
+    error = relative_error(expected, results_on(machine, half, tmp_path / "device"))
+    speed = frames_per_second(machine, half, tmp_path)
+    with capsys.disabled():
+        print(f"\n{kind + ' ' + name:20} error {error:7.1e} {speed:9.1f} frames/s in float16 on {DEVICE} ", end="")
+    assert error < MAX_FLOAT16_ERROR
+
+
+@pytest.mark.gpu
+@pytest.mark.skipif(not DEVICE, reason="run by make test-gpu")
+@pytest.mark.parametrize("flow", FLOW_VIEWS)
+@pytest.mark.parametrize("crops", ["centre", "torchvision", "vadclip"])
+def test_the_device_crops_and_normalises_with_the_same_bits(crops: str, flow: dict[str, Any]) -> None:
+    assert_same_bits({"crops": crops, "stream": "both", "flow": flow}, noise_video(), 4, DEVICE)
 
 
 def test_relative_error_detects_wrong_results() -> None:

@@ -3,9 +3,10 @@
 from collections.abc import Mapping
 from typing import ClassVar, Literal, Self
 
-from pydantic import model_validator
+from pydantic import Field, model_validator
 
 from features.extract.clips.network import WEIGHTS_FIELDS, Embed, NetworkRecipe, with_shape_advice
+from features.extract.runtime.devices import Precision
 
 I3dVariant = Literal["slash", "port_head", "port_old"]
 Pooling = Literal["window", "mean", "steps"]
@@ -17,11 +18,13 @@ KINETICS_CLASSES = 400  # Kinetics-400
 class I3dRecipe(NetworkRecipe):
     """Inception I3D features.
 
-    variant  the PyTorch port: `slash` (piergiaj), `port_head` (hassony2), or `port_old` (hassony2 before 2020-09, and
-             its copies in video_features, UR-DMU and AR-Net's extractor). They differ in padding and BatchNorm epsilon
-    layer    output layer: `features` (1024 dimensions, after the average pool) or `logits`
-    pooling  `window`: the reference 2 x 7 x 7 average pool, then the mean over time, for 224 x 224 inputs; `mean`:
-             global average pooling, for any input size; `steps`: like `window`, but with one embedding per 8 frames
+    variant    the PyTorch port: `slash` (piergiaj), `port_head` (hassony2), or `port_old` (hassony2 before 2020-09, and
+               its copies in video_features, UR-DMU and AR-Net's extractor). They differ in padding and BatchNorm
+               epsilon
+    layer      output layer: `features` (1024 dimensions, after the average pool) or `logits`
+    pooling    `window`: the reference 2 x 7 x 7 average pool, then the mean over time, for 224 x 224 inputs; `mean`:
+               global average pooling, for any input size; `steps`: like `window`, but with one embedding per 8 frames
+    precision  `float32`, or `float16` autocast, which is for GPUs and changes the results
     """
 
     backend: ClassVar[str] = "i3d"
@@ -31,6 +34,7 @@ class I3dRecipe(NetworkRecipe):
     variant: I3dVariant = "slash"
     layer: Literal["features", "logits"] = "features"
     pooling: Pooling = "window"
+    precision: Precision = Field("float32", exclude_if=lambda precision: precision == "float32")
 
     @model_validator(mode="after")
     def _check_consistency(self) -> Self:

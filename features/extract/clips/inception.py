@@ -206,14 +206,14 @@ def load_embedder(recipe: I3dRecipe, stream: str, weights: Weights | None, devic
     With pooling `steps`, the result is (n, steps, width).
     """
     network = _load_network(recipe, INPUT_CHANNELS[stream], weights).to(device)
-    maps = optimize_for_inference(network.layers())
+    maps = optimize_for_inference(network.layers(), recipe.precision)
 
     def embed(clips: Tensor) -> Tensor:
-        steps = average_pool(maps(clips), recipe.pooling)
+        steps = average_pool(maps(clips).float(), recipe.pooling)
         output: Tensor = network.logits(steps) if recipe.layer == "logits" else steps
         return output if recipe.pooling == "steps" else output.mean(1)
 
-    return NumpyRunner(embed, device)
+    return NumpyRunner(embed, device, recipe.precision)
 
 
 def _load_network(recipe: I3dRecipe, channels: int, weights: Weights | None) -> InceptionI3d:

@@ -10,6 +10,8 @@ import torch
 from torch import Tensor, nn
 from torch.nn import functional
 
+from features.extract.runtime.devices import without_autocast
+
 EMBEDDING_DIM = 2048
 # For each layer: the block width, and the temporal radius of each block's first convolution.
 LAYERS: tuple[tuple[int, tuple[int, ...]], ...] = (
@@ -39,7 +41,9 @@ class NonLocal(nn.Module):
         """Return feature maps of the input's shape, (n, channels, t, h, w)."""
         coarse = functional.max_pool3d(maps, (1, 2, 2), (1, 2, 2))
         queries = self.theta(maps).flatten(2).transpose(1, 2)
-        weights = torch.softmax(queries @ self.phi(coarse).flatten(2) * self.inner**-0.5, dim=-1)
+        keys = self.phi(coarse).flatten(2)
+        with without_autocast(maps.device.type):  # the unscaled products can overflow float16
+            weights = torch.softmax(queries.float() @ keys.float() * self.inner**-0.5, dim=-1)
         attended = weights @ self.g(coarse).flatten(2).transpose(1, 2)
         residual: Tensor = self.bn(self.out(attended.transpose(1, 2).reshape(-1, self.inner, *maps.shape[2:])))
         return residual + maps

@@ -3,13 +3,17 @@
 from collections.abc import Mapping
 from typing import ClassVar
 
+from pydantic import Field
+
 from features.extract.clips.network import Embed, NetworkRecipe
+from features.extract.runtime.devices import Precision
 
 
 class ResNet50Recipe(NetworkRecipe):
     """ResNet-50 I3D. The embedding is the global average of the last feature maps, for any input size.
 
     non_local  include the five non-local blocks, which need their own weights
+    precision  `float32`, or `float16` autocast, which is for GPUs and changes the results
     """
 
     backend: ClassVar[str] = "resnet50-i3d"
@@ -17,6 +21,7 @@ class ResNet50Recipe(NetworkRecipe):
     shared: ClassVar[int] = 16
 
     non_local: bool = False
+    precision: Precision = Field("float32", exclude_if=lambda precision: precision == "float32")
 
     @property
     def published(self) -> Mapping[str, str]:
@@ -32,5 +37,5 @@ class ResNet50Recipe(NetworkRecipe):
 
         label = f"a ResNet-50 I3D network {'with' if self.non_local else 'without'} non-local blocks"
         network = build_network(lambda: ResNet3d(self.non_local), self.weights, self.seed, label, read_parameters)
-        maps = optimize_for_inference(network.layers().to(device))
-        return {"rgb": NumpyRunner(lambda clips: maps(clips).mean((2, 3, 4)), device)}
+        maps = optimize_for_inference(network.layers().to(device), self.precision)
+        return {"rgb": NumpyRunner(lambda clips: maps(clips).float().mean((2, 3, 4)), device, self.precision)}

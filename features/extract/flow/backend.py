@@ -4,7 +4,7 @@ from abc import abstractmethod
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, ClassVar, TypeVar
 
@@ -37,8 +37,8 @@ class FlowBackend(Extractor):
             video: The video to process.
 
         Yields:
-            The next flow fields, float32 (k, 2, height, width), and the number of frames processed so far. Vectors are
-                (x, y) in pixels of the frames that `video` provides.
+            The next flow fields, float32 (k, 2, height, width), and the number of frames processed so far. The size is
+                the recipe's `stored_shape`. Vectors are (x, y) in pixels of the frames that `video` provides.
 
         Raises:
             SourceError: The video cannot be used.
@@ -46,7 +46,7 @@ class FlowBackend(Extractor):
 
     def extract(self, video: VideoInput, out: ArtifactWriter, progress: Progress) -> None:
         """Write `flow` (rows, 2, height, width). The recipe's pairing determines the number of rows."""
-        out.add(flow_array_spec(video.height, video.width, self.recipe.steps_per_pixel))
+        out.add(stored_flow_spec(self.recipe, video.height, video.width))
         for rows, frames in self.rows(video):
             out.append("flow", rows)
             progress(frames)
@@ -83,10 +83,16 @@ class FlowGeometry:
         flow = self.inner(flow)
         if (self.inner_height, self.inner_width) == (self.height, self.width):
             return flow
-        scale = np.array([self.width / self.inner_width, self.height / self.inner_height], np.float32)
         size = (self.width, self.height)
         planes = [cv2.resize(plane, size, interpolation=cv2.INTER_LINEAR) for pair in flow for plane in pair]
-        return np.asarray(np.reshape(planes, (-1, 2, self.height, self.width)) * scale[:, None, None])
+        return np.asarray(np.reshape(planes, (-1, 2, self.height, self.width)) * self._to_frame_pixels())
+
+    def working_vectors(self, flow: np.ndarray) -> np.ndarray:
+        """Crop flow (n, 2, H, W) to float32 (n, 2, inner_height, inner_width), in pixels of the frame."""
+        return np.asarray(self.inner(flow) * self._to_frame_pixels())
+
+    def _to_frame_pixels(self) -> np.ndarray:
+        return np.array([self.width / self.inner_width, self.height / self.inner_height], np.float32)[:, None, None]
 
 
 def flow_geometry(height: int, width: int, size: tuple[int, int] | None, min_side: int, multiple: int) -> FlowGeometry:
@@ -196,7 +202,9 @@ class PairBackend(FlowBackend):
         distinct, inverse = np.unique(frame_pairs, axis=0, return_inverse=True)
         first: Sequence[Any] = [encodings[number] for number in distinct[:, 0].tolist()]
         second: Sequence[Any] = [encodings[number] for number in distinct[:, 1].tolist()]
-        return size.vectors(self.match(first, second))[inverse.reshape(-1)], done
+        convert = size.working_vectors if self.recipe.stored_size == "working" else size.vectors
+        flow, order = convert(self.match(first, second)), inverse.reshape(-1)
+        return flow if np.array_equal(order, np.arange(len(flow))) else flow[order], done
 
 
 class GrayBackend(PairBackend):
@@ -251,6 +259,21 @@ def flow_array_spec(height: int, width: int, steps_per_pixel: int) -> ArraySpec:
         scale_factor=1 / steps_per_pixel,
         fill_value=FILL_VALUE,
     )
+
+
+def stored_flow_spec(recipe: FlowRecipe, height: int, width: int) -> ArraySpec:
+    """Return the spec of a recipe's flow for frames of this size. Vectors are always in pixels of the frame.
+
+    On a coarser grid, the step grows by the largest power of two that keeps it within 1 / `steps_per_pixel` pixels of
+    that grid. Powers of two are exact in float32, and are quantised faster.
+    """
+    rows, columns = recipe.stored_shape(height, width)
+    spec = flow_array_spec(rows, columns, recipe.steps_per_pixel)
+    if (rows, columns) == (height, width):
+        return spec
+    reduction = max(1, min(height // rows, width // columns))
+    step = 2 ** (reduction.bit_length() - 1) / recipe.steps_per_pixel
+    return replace(spec, scale_factor=step, read_size=(height, width))
 
 
 def frame_flows(flow: LazyArray, frames: Iterable[int]) -> Iterator[np.ndarray]:

@@ -23,6 +23,8 @@ from features.extract.runtime.networks import build_network, coordinate_grid, to
 SIZE_MULTIPLE = 64  # the sides of a frame must be multiples of this
 FLOW_SCALE = 20.0  # the subnetworks predict flow in units of 20 pixels, at quarter resolution
 CORRELATION_RADIUS = 10  # correlation search radius, in steps of 2 cells
+# Pixels per forward pass on a GPU: eight pairs of 512 x 384, or two of 1024 x 768.
+BATCH_PIXELS = 8 * 512 * 384
 # Decoder level -> channels of the skip connection, and channels upsampled from the coarser level.
 DECODER_LEVELS = {5: (512, 512), 4: (512, 256), 3: (256, 128), 2: (128, 64)}
 
@@ -257,13 +259,20 @@ class FlowNet2Backend(PairBackend):
 
     def match(self, first: Sequence[np.ndarray], second: Sequence[np.ndarray]) -> np.ndarray:
         """Compute the flow of each pair, float32 (n, 2, height, width)."""
-        return np.concatenate([self._flow(one, other) for one, other in zip(first, second, strict=True)])
+        height, width = first[0].shape[:2]
+        # A CPU gains nothing from batches, and they would change the last bits of its results.
+        size = 1 if self.device.type == "cpu" else max(1, BATCH_PIXELS // (height * width))
+        batches = (slice(start, start + size) for start in range(0, len(first), size))
+        return np.concatenate([self._flow(first[batch], second[batch]) for batch in batches])
 
-    def _flow(self, first: np.ndarray, second: np.ndarray) -> np.ndarray:
-        one, other = (
-            torch.from_numpy(np.ascontiguousarray(frame)).to(self.device).permute(2, 0, 1)[None].float()
-            for frame in (first, second)
-        )
+    def _upload(self, frames: Sequence[np.ndarray]) -> Tensor:
+        """Copy uint8 frames to the device, and convert them there to float32 (n, 3, height, width)."""
+        images = [torch.from_numpy(np.ascontiguousarray(frame)).to(self.device).permute(2, 0, 1) for frame in frames]
+        # The memory layout selects the convolution algorithm, so a single frame keeps its own.
+        return (images[0][None] if len(images) == 1 else torch.stack(images)).float()
+
+    def _flow(self, first: Sequence[np.ndarray], second: Sequence[np.ndarray]) -> np.ndarray:
+        one, other = self._upload(first), self._upload(second)
         with inference(self.device.type, self.precision):
             flow = self.network(one, other)
         return to_numpy(flow)

@@ -39,6 +39,7 @@ class ImportedFlowRecipe(FlowRecipe):
 
     size: None = None
     pairing: Literal["forward"] = "forward"
+    stored_size: Literal["frame"] = Field("frame", exclude_if=lambda _: True)
     bound: float = Field(20.0, gt=0)
 
     @classmethod

@@ -7,6 +7,7 @@ from pydantic import Field
 
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.pretrained.weights import find_weights
+from features.extract.runtime.devices import Precision
 from features.recipe import Context, Weights
 
 # The authors' small model and torchvision's large model.
@@ -21,6 +22,8 @@ class RaftRecipe(FlowRecipe):
                 20)
     colour      channel order of the input: `rgb` as in training, or `bgr` as in the LBR-SPR and HF2-VAD reference code
     weights     file in a `weights` directory; defaults to the pretrained weights of `model`
+    precision   `float32`, or `float16` autocast, which is for GPUs and changes the results; correlations and the flow
+                itself stay in float32
     """
 
     backend: ClassVar[str] = "raft"
@@ -32,6 +35,7 @@ class RaftRecipe(FlowRecipe):
     iterations: int = Field(12, ge=1, le=100)
     colour: Literal["rgb", "bgr"] = "rgb"
     weights: Weights
+    precision: Precision = Field("float32", exclude_if=lambda precision: precision == "float32")
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:

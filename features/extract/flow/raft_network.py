@@ -10,7 +10,8 @@ parameters. It differs from calling torchvision's model on each pair in four way
   mean.) One small matrix multiplication gives all look-up coordinates.
 - The flow is upsampled only after the last iteration.
 
-The results equal torchvision's up to rounding.
+The results equal torchvision's up to rounding. Under autocast, correlations, coordinates and the flow stay in float32,
+as with the authors' `mixed_precision`: float16 cannot resolve fractions of a cell in a wide frame.
 """
 
 from collections.abc import Mapping, Sequence
@@ -26,7 +27,7 @@ from features.extract.flow.backend import PairBackend
 from features.extract.flow.raft import RaftRecipe
 from features.extract.pretrained.weights import load_state_dict
 from features.extract.runtime.accelerate import optimize_for_inference
-from features.extract.runtime.devices import inference
+from features.extract.runtime.devices import inference, without_autocast
 from features.extract.runtime.networks import ValueT, coordinate_grid, load_parameters, rename_parameter, to_numpy
 from features.extract.runtime.torchvision_shim import import_torchvision
 from features.recipe import Weights
@@ -105,13 +106,16 @@ class Raft(nn.Module):
         `second` holds the feature maps of the second frames.
         """
         _, _, h, w = second.shape
-        pyramid = CorrelationPyramid(first.features, second, self.model.corr_block.radius)
+        with without_autocast(second.device.type):
+            pyramid = CorrelationPyramid(first.features.float(), second.float(), self.model.corr_block.radius)
         start = coordinate_grid(h, w, second.device)
         flow = torch.zeros_like(start).expand(len(second), -1, -1, -1)
         hidden = first.hidden
         block = self.model.update_block
         for _ in range(iterations):
-            motion = block.motion_encoder(flow, pyramid.look_up(start + flow))
+            with without_autocast(second.device.type):
+                correlations = pyramid.look_up(start + flow)
+            motion = block.motion_encoder(flow, correlations)
             for unit, terms in zip(self.units, first.terms, strict=True):
                 hidden = unit(hidden, motion, terms)
             flow = flow + block.flow_head(hidden)
@@ -121,7 +125,7 @@ class Raft(nn.Module):
         """Upsample flow to the input size: bilinearly for the small model, by convex upsampling for the large one."""
         utils = import_torchvision("torchvision.models.optical_flow._utils")
         predictor = self.model.mask_predictor
-        mask = None if predictor is None else predictor(hidden).contiguous()
+        mask = None if predictor is None else predictor(hidden).float().contiguous()
         upsampled: Tensor = utils.upsample_flow(flow.contiguous(), mask, STRIDE)
         return upsampled
 
@@ -246,14 +250,15 @@ class RaftBackend(PairBackend):
     def __init__(self, recipe: RaftRecipe, machine: Machine) -> None:
         super().__init__(recipe, machine)
         self.iterations, self.colour = recipe.iterations, recipe.colour
+        self.precision = recipe.precision
         self.device = torch.device(machine.device)
-        self.network = optimize_for_inference(Raft(recipe.model, recipe.weights).to(self.device))
+        self.network = optimize_for_inference(Raft(recipe.model, recipe.weights).to(self.device), recipe.precision)
 
     def encode(self, frames: np.ndarray) -> Sequence[RaftEncoding]:
         """Run the feature and context encoders on each frame."""
         channels = frames[..., ::-1] if self.colour == "bgr" else frames
         images = torch.from_numpy(np.ascontiguousarray(channels)).to(self.device).permute(0, 3, 1, 2)
-        with inference(self.device.type):
+        with inference(self.device.type, self.precision):
             encoded = self.network.encode(images.float() / 127.5 - 1)
         return encoded.split()
 
@@ -265,7 +270,7 @@ class RaftBackend(PairBackend):
         flows = []
         for start in range(0, len(first), batch_size):
             batch = slice(start, start + batch_size)
-            with inference(self.device.type):
+            with inference(self.device.type, self.precision):
                 features = torch.cat([frame.features for frame in second[batch]])
                 flow = self.network(RaftEncoding.join(first[batch]), features, self.iterations)
             flows.append(to_numpy(flow))

@@ -28,6 +28,8 @@ class FlowRecipe(FrameBasedRecipe):
                      rounded down); None keeps the frame size
     pairing          which two frames each flow field is computed from: `forward`, `lbrspr` or `hf2vad`
     steps_per_pixel  quantisation of the stored flow, in steps per pixel; the maximum error is half a step
+    stored_size      `frame` stores flow at the frame size. `working` stores it at `size` and resizes it on reading,
+                     which is smaller and faster; `steps_per_pixel` then refers to pixels at `size`
     """
 
     kind: ClassVar[str] = "flow"
@@ -36,6 +38,7 @@ class FlowRecipe(FrameBasedRecipe):
     size: tuple[int, int] | int | None = None
     pairing: Pairing = "forward"
     steps_per_pixel: int = Field(64, ge=1, le=1024)
+    stored_size: Literal["frame", "working"] = Field("frame", exclude_if=lambda size: size == "frame")
 
     @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "FlowRecipe":
@@ -52,7 +55,8 @@ class FlowRecipe(FrameBasedRecipe):
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """Estimate 1/15 of the float32 size. Measured: 1/16 to 1/28 on videos of people (`bench/flow_bytes.py`)."""
-        return frames * 2 * height * width * 4 // 15
+        rows, columns = self.stored_shape(height, width)
+        return frames * 2 * rows * columns * 4 // 15
 
     def cuts(self, video: VideoInput, machine: Machine) -> Cuts:
         """Overlap by one frame, since each row pairs a frame with a neighbour, and cut between batches."""
@@ -62,7 +66,13 @@ class FlowRecipe(FrameBasedRecipe):
     def _check_size(self) -> Self:
         if self.size is not None and min(self.seen(1, 1)) < 16:
             raise ValueError(f"size {self.size}: width and height must be 16 or more")
+        if self.stored_size == "working" and self.size is None:
+            raise ValueError("stored_size: working needs a size to compute flow at; set size, such as size: 480")
         return self
+
+    def stored_shape(self, height: int, width: int) -> tuple[int, int]:
+        """Return the (height, width) at which flow is stored for frames of this size."""
+        return self.seen(height, width)[::-1] if self.stored_size == "working" else (height, width)
 
     def seen(self, height: int, width: int) -> tuple[int, int]:
         """Return the (width, height) at which flow is computed for frames of this size."""

@@ -2,6 +2,7 @@
 
 from abc import abstractmethod
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import Any, ClassVar, Literal, Self
 
 import numpy as np
@@ -11,6 +12,7 @@ from features.extract.frames.recipe import FrameBasedRecipe, input_frames_recipe
 from features.extract.maps.stored import LEVELS
 from features.extract.parameters import parse_entry, validate_options
 from features.extract.pretrained.weights import RANDOM_WEIGHTS, find_weights
+from features.extract.runtime.packed import PackedBatch, accepts_packed, normalise
 from features.recipe import Context, Weights
 from features.registry import find
 from features.store.arrays import ArraySpec
@@ -88,10 +90,9 @@ class MapsExtractor(Extractor):
 
     def extract(self, video: VideoInput, out: ArtifactWriter, progress: Progress) -> None:
         """Write int8 `maps` (frames, channels, rows, columns) and float32 `peaks` (frames,); see `read_maps`."""
-        mean, std = (np.array(each, np.float32) for each in (self.recipe.mean, self.recipe.std))
         done = 0
         for block in video.blocks(self.machine.batch):
-            maps = self.look(np.moveaxis((block - mean) / std, -1, 1))
+            maps = self.look(self._input(block))
             if not done:
                 out.add(ArraySpec("maps", "int8", maps.shape[1:], CHUNK_ROWS, ("frame", "channel", "y", "x")))
                 out.add(ArraySpec("peaks", "float32", (), 4096, ("frame",)))
@@ -101,3 +102,11 @@ class MapsExtractor(Extractor):
             out.append("peaks", peaks)
             done += len(block)
             progress(done)
+
+    def _input(self, block: np.ndarray) -> Any:
+        """Return uint8 frames as the network's input (n, 3, height, width), normalised on its device if possible."""
+        mean, std = (np.array(each, np.float32)[:, None, None] for each in (self.recipe.mean, self.recipe.std))
+        images = np.moveaxis(block, -1, 1)
+        if not accepts_packed(self.look):
+            return (images - mean) / std
+        return PackedBatch(np.array(images, order="C"), partial(normalise, mean=mean, std=std), images.shape)

@@ -8,6 +8,7 @@ from typing import TypeVar, cast
 import torch
 from torch import Tensor, nn
 
+from features.extract.runtime.devices import Precision
 from features.extract.runtime.layers import faster_layer
 
 ModuleT = TypeVar("ModuleT", bound=nn.Module)
@@ -16,21 +17,22 @@ ModuleT = TypeVar("ModuleT", bound=nn.Module)
 LARGE_MAP_SIZE = 2000
 
 
-def optimize_for_inference(network: ModuleT) -> ModuleT:
+def optimize_for_inference(network: ModuleT, precision: Precision = "float32") -> ModuleT:
     """Return an optimised copy of a network, in evaluation mode on the same device. It cannot load a state dict.
 
     BatchNorm is folded into the preceding convolution. On a CPU, layers are replaced using `faster_layer`, and an
-    `nn.Sequential` splits its batch across threads (`ThreadedSequential`).
+    `nn.Sequential` splits its batch across threads (`ThreadedSequential`). Both are for float32 only: the
+    replacement layers would lose too many bits in float16, and autocast does not extend to other threads.
     """
     faster = deepcopy(network).eval()
     _fold_norms(faster)
-    on_cpu = next(network.parameters()).device.type == "cpu"
-    if on_cpu:
+    for_cpu = next(network.parameters()).device.type == "cpu" and precision == "float32"
+    if for_cpu:
         _replace_layers(faster)
     for module in faster.modules():
         if isinstance(module, nn.Conv3d):  # the fastest layout for most 3D convolutions
             module.weight.data = module.weight.data.contiguous(memory_format=torch.channels_last_3d)
-    return cast(ModuleT, ThreadedSequential(*faster)) if on_cpu and isinstance(faster, nn.Sequential) else faster
+    return cast(ModuleT, ThreadedSequential(*faster)) if for_cpu and isinstance(faster, nn.Sequential) else faster
 
 
 class ThreadedSequential(nn.Sequential):

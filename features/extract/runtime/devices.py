@@ -156,3 +156,12 @@ def inference(device: str, precision: Precision = "float32") -> Iterator[None]:
     autocast = torch.autocast(device.partition(":")[0], torch.float16, enabled=precision == "float16")
     with INFERENCE_TIMER.running(), deterministic_float32(), torch.inference_mode(), autocast:
         yield
+
+
+@contextmanager
+def without_autocast(device: str) -> Iterator[None]:
+    """Suspend the autocast of `inference`, for operations that need float32."""
+    import torch
+
+    with torch.autocast(device.partition(":")[0], enabled=False):
+        yield

@@ -224,7 +224,7 @@ class TestBatches:
 
     def test_unused_frames_are_not_preprocessed(self, extract, monkeypatch):
         prepared = []
-        resized = "features.extract.clips.batches.resize_image"
+        resized = "features.extract.clips.streams.resize_image"
         monkeypatch.setattr(resized, lambda frame, how: prepared.append(int(frame[0, 0, 0]) - 40) or frame)
         extract(MockVideo(numbered_frames(23)), TINY | {"stride": 10})
         assert prepared == [0, 1, 2, 3, 10, 11, 12, 13]

@@ -105,3 +105,14 @@ def test_correlation_is_the_mean_product_of_displaced_cells() -> None:
 def test_warp_replicates_the_border() -> None:
     image = torch.arange(12.0).reshape(1, 1, 3, 4)
     assert warp(image, torch.full((1, 2, 3, 4), 100.0)).flatten().tolist() == [11.0] * 12
+
+
+@pytest.mark.slow
+def test_a_batch_of_pairs_gives_the_flow_of_each_pair() -> None:
+    """A GPU takes several pairs in one forward pass, and a CPU takes one."""
+    backend = FlowNet2Recipe(frames=FramesRecipe()).load(Machine())
+    frames = list(
+        np.random.default_rng(0).integers(0, 256, (3, 64, 64, 3), np.uint8) // np.uint8([[[[1]]], [[[2]]], [[[4]]]])
+    )
+    one_by_one = backend.match(frames[:2], frames[1:])
+    assert np.abs(backend._flow(frames[:2], frames[1:]) - one_by_one).max() < 1e-3 * np.abs(one_by_one).max()
