@@ -13,6 +13,7 @@ from torch import Tensor
 
 from features.extract.feature import Machine
 from features.extract.flow.backend import PairBackend
+from features.extract.flow.flownet2 import FlowNet2Recipe
 from features.extract.flow.flownet2_network import FlowNet2, channel_norm, correlate, warp
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import FramesRecipe
