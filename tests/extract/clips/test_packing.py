@@ -14,7 +14,7 @@ from features.extract.clips.transforms import resize_image
 from features.extract.clips.view import CropOrder, ResizeFilter, View
 from features.extract.runtime.networks import NumpyRunner
 from features.extract.runtime.packed import PackedBatch, accepts_packed
-from tests.extract.clips.conftest import Film
+from tests.extract.clips.mock_video import MockVideo
 from tests.extract.clips.tiny import VIEW, TinyRecipe
 from tests.support.mock_gpu import gpu
 
@@ -38,23 +38,23 @@ FLOW_VIEWS = [
 ]
 
 
-def noise_video(height: int = 30, width: int = 43) -> Film:
+def noise_video(height: int = 30, width: int = 43) -> MockVideo:
     rng = np.random.default_rng(0)
-    video = Film(rng.integers(0, 256, (11, height, width, 3), np.uint8))
+    video = MockVideo(rng.integers(0, 256, (11, height, width, 3), np.uint8))
     flow = rng.normal(0, 3, (10, 2, height, width)).astype(np.float32)
     flow[:, :, 3, 5] = np.nan
     video.upstream = {"flow": {"flow": flow}}
     return video
 
 
-def batches(changes: Mapping[str, Any], video: Film, size: int, packed: bool) -> list[Any]:
+def batches(changes: Mapping[str, Any], video: MockVideo, size: int, packed: bool) -> list[Any]:
     """The inputs of all batches and streams."""
     view = View.model_validate(BASE | dict(changes))
     made = clip_batches(view, split_into_clips(view, video), video, size, view.streams if packed else ())
     return [inputs for batch in made for inputs in batch.inputs.values()]
 
 
-def assert_same_bits(changes: Mapping[str, Any], video: Film, size: int, device: str = "cpu") -> None:
+def assert_same_bits(changes: Mapping[str, Any], video: MockVideo, size: int, device: str = "cpu") -> None:
     identity = NumpyRunner(lambda clips: clips, device)
     for expected, packed in zip(batches(changes, video, size, False), batches(changes, video, size, True), strict=True):
         actual = identity(packed)
