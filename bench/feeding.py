@@ -33,7 +33,7 @@ import numpy as np
 import psutil
 import torch
 
-from bench.machine import as_a_job, save, shared
+from bench.machine import restart_with_huge_pages, save, shared
 from features.datasets.base import Video
 from features.extract.clips.network import NetworkBackend, NetworkRecipe
 from features.extract.clips.recipe import ClipsRecipe
@@ -203,7 +203,7 @@ def main() -> None:
     source = args.video or shared("data", "shanghaitech_video_01_002", "01_002.avi")
     if not source.is_file():
         parser.error(f"{source} does not exist; pass a video file")
-    as_a_job()
+    restart_with_huge_pages()
     set_num_threads(1)
     results: Results = {}
     with tempfile.TemporaryDirectory() as folder:

@@ -114,7 +114,7 @@ def spec_from_file(
     name: str, dtype: str, shape: tuple[int, ...], chunk_rows: int, dims: tuple[str, ...], attributes: dict[str, Any]
 ) -> ArraySpec:
     """Rebuild the spec of a stored array. `attributes` are those written by `ArraySpec.attributes`."""
-    options = {
+    options: dict[str, Any] = {
         field: attributes[field] for field in ("units", "scale_factor", "add_offset", "codec") if field in attributes
     }
     if "read_size" in attributes:

@@ -11,6 +11,7 @@ from typing import Any
 
 from features.extract.boxes.backend import DETECTOR
 from features.extract.feature import FeatureRecipe
+from features.extract.flow.recipe import FlowRecipe
 from features.extract.poses.recipe import TYPICAL_PEOPLE_PER_FRAME
 
 # Decoding, per megapixel of a source frame, by FFmpeg's codec name.
@@ -37,8 +38,9 @@ def computing_seconds(recipe: FeatureRecipe, height: int, width: int, on_gpu: bo
     if not recipe.decodes:
         return WITHOUT_PIXELS
     network = _NETWORKS.get(recipe.kind, _any_network)(recipe, height, width)
-    # Flow is resized to the frame size and compressed on the CPU, regardless of the backend.
-    overhead = {"flow": 0.07, "frames": 0.012}.get(recipe.kind, 0.002) * height * width / 1e6
+    # Flow is resized to its stored size and compressed on the CPU, regardless of the backend.
+    pixels = math.prod(recipe.stored_shape(height, width) if isinstance(recipe, FlowRecipe) else (height, width))
+    overhead = {"flow": 0.07, "frames": 0.012}.get(recipe.kind, 0.002) * pixels / 1e6
     return overhead + network / (GPU_SPEEDUP if on_gpu else 1)
 
 

@@ -147,6 +147,17 @@ def test_segments_equal_a_single_pass(tmp_path: Path) -> None:
     assert set(seen) == {*features, "corrected", "clipped", "persons"}
 
 
+def test_flow_stored_at_its_working_size(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def with_working_size(rng: random.Random, choose: Any = random_features) -> dict[str, Any]:
+        features = choose(rng)
+        flow = features["flow"] | {"size": 20, "stored_size": "working"}
+        return {name: features[name] for name in ("frames", "boxes", "cubes", "clips")} | {"flow": flow}
+
+    monkeypatch.setattr(f"{__name__}.random_features", with_working_size)
+    seen = compare_all(tmp_path, 0, ["h264.mp4"])
+    assert seen["flow"] and seen["cubes"]
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(4))
 def test_segments_equal_a_single_pass_for_more_seeds(tmp_path: Path, seed: int) -> None:
