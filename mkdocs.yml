@@ -16,6 +16,9 @@ theme:
   highlightjs: false
   navigation_depth: 3
 
+extra_css:
+  - css/manual.css
+
 plugins:
   - search
   - mkdocstrings:
