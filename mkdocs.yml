@@ -26,6 +26,9 @@ plugins:
         python:
           options:
             docstring_style: google
+            docstring_options:  # a Returns section describes one value, even on several lines
+              returns_multiple_items: false
+              returns_named_value: false
             docstring_section_style: list
             filters: ["!^_"]
             heading_level: 3
