@@ -114,7 +114,8 @@ class FeatureRecipe(BackendRecipe):
     Subclasses set the class variables `kind` and `backend`, declare their parameters as pydantic fields and implement
     `resolve`.
 
-    memory  memory that a job requests on its first attempt, in MB
+    Attributes:
+        memory: Memory that a job requests on its first attempt, in MB.
     """
 
     memory: ClassVar[int] = 2000
