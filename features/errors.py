@@ -16,7 +16,7 @@ FeaturesError
     ├── NotStored               the artifact does not exist
     ├── Damaged                 an artifact differs from what was committed
     ├── Newer                   a file requires a newer version of this package
-    ├── Unreachable             a remote store cannot be reached or refuses the request
+    ├── Unreachable             a remote store cannot be reached or rejects the request
     └── NoSpace                 not enough disk space
 ```
 
@@ -138,7 +138,7 @@ class Newer(StoreError):
 
 
 class Unreachable(StoreError):
-    """A remote store cannot be reached or refuses the request.
+    """A remote store cannot be reached or rejects the request.
 
     Attributes:
         refused: True if the server answered with a refusal, so retrying will not help.

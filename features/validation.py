@@ -91,7 +91,7 @@ def _describe_first(errors: list[ErrorDetails], kind: type[BaseModel]) -> Valida
         known = _fields(kind, path[:-1])
         return ValidationProblem(where, f"unknown name{nearest(str(path[-1]), known)}; available: {', '.join(known)}")
     if first["type"] == "missing":
-        return _missing(path, first["input"])
+        return _missing_value_problem(path, first["input"])
     return ValidationProblem(where, _describe_value([each for each in errors if _path(each) == path]))
 
 
@@ -105,7 +105,7 @@ def _path(error: ErrorDetails) -> list[int | str]:
     return [part for part in error["loc"] if isinstance(part, int) or not _TYPE_TAG.fullmatch(part)]
 
 
-def _missing(path: list[int | str], found: Any) -> ValidationProblem:
+def _missing_value_problem(path: list[int | str], found: Any) -> ValidationProblem:
     if isinstance(path[-1], int):
         return ValidationProblem(
             ".".join(map(str, path[:-1])), f"expected more than {path[-1]} values; found {found!r}"
@@ -142,12 +142,12 @@ def _fields(kind: type[BaseModel], path: list[int | str]) -> Iterable[str]:
     """Return the valid field names at a path in a pydantic model."""
     for part in path:
         if part in kind.model_fields:
-            kind = next(_models(kind.model_fields[str(part)].annotation), kind)
+            kind = next(_nested_models(kind.model_fields[str(part)].annotation), kind)
     return kind.model_fields
 
 
-def _models(annotation: Any) -> Iterator[type[BaseModel]]:
+def _nested_models(annotation: Any) -> Iterator[type[BaseModel]]:
     if isinstance(annotation, type) and issubclass(annotation, BaseModel):
         yield annotation
     for inner in get_args(annotation):
-        yield from _models(inner)
+        yield from _nested_models(inner)

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from features.cli.shared import arguments, output
 from features.installation import find_config_file
+from features.utils.formatting import format_count
 
 if TYPE_CHECKING:
     from features.config.schema import Config
@@ -152,13 +153,13 @@ def _text(result: "Audit") -> str:
     checks = [(check.state.replace("fail", "FAIL"), check.name, check.says) for check in result.checks]
     return "\n".join(
         [
-            f"{result.name} on {result.dataset}: {result.videos:,} videos ({result.abnormal_videos:,} abnormal), "
-            f"{result.frames:,} frames ({result.abnormal_frames:,} abnormal)",
+            f"{result.name} on {result.dataset}: {format_count(result.videos, 'video')} "
+            f"({result.abnormal_videos:,} abnormal), {result.frames:,} frames ({result.abnormal_frames:,} abnormal)",
             "",
             output.format_table(head, rows),
             *(f"- {why}" for why in undefined_reasons(result)),
             "",
-            "in percent; * oracle built from the test labels: the best a system can do without temporal localization",
+            "in percent; * oracle built from the test labels: the best a system can do without temporal localisation",
             "",
             output.format_table(("", *alarm_columns(result)), alarms),
             "",

@@ -58,7 +58,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--modality",
         choices=("rgb", "flow", "combine"),
         default="rgb",
-        help="modality under which --layout files clip features (default: rgb)",
+        help="modality of the clip features, which --layout uses in their paths (default: rgb)",
     )
     parser.add_argument("--replace", action="store_true", help="overwrite existing files whose content differs")
     arguments.add_lookup_options(parser)

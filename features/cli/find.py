@@ -96,8 +96,7 @@ def _text(results: "SearchResult", sources: "Sources", page: Path | None) -> str
         lines += [f"not searched (no stored embeddings): {printable(', '.join(results.left_out))}"]
     hint = f"open {printable(str(page))}" if page else "check them with --html FILE"
     lines += [
-        f"best of {results.pictures} images (median similarity {results.usual:.3f}); they may show something "
-        f"else; {hint}"
+        f"best of {results.pictures} images (median similarity {results.usual:.3f}); some matches may be wrong; {hint}"
     ]
     return "\n".join(lines)
 

@@ -54,20 +54,20 @@ def dataset_rows(store: Store, root: Manifest) -> list[dict[str, Any]]:
         counts = {kind: int(np.count_nonzero(store.present(kind, kind_keys))) for kind, kind_keys in keys.items()}
         untrained = [kind for kind, kind_keys in keys.items() if _untrained(store, kind, kind_keys)]
         names = {"dataset": dataset, "videos": len(videos), "features": counts, "untrained": untrained}
-        rows.append(_owner(root) | names)
+        rows.append(_manifest_fields(root) | names)
     return rows
 
 
 def named_rows(store: Store, root: Manifest) -> list[dict[str, Any]]:
     """Return one row per dataset-level artifact of a manifest, such as a model or its scores."""
     return [
-        _owner(root) | {"kind": kind, "name": name, "there": store.has(kind, key)}
+        _manifest_fields(root) | {"kind": kind, "name": name, "there": store.has(kind, key)}
         for kind, names in root.named.items()
         for name, key in names.items()
     ]
 
 
-def _owner(root: Manifest) -> dict[str, Any]:
+def _manifest_fields(root: Manifest) -> dict[str, Any]:
     return {"project": root.path, "config": root.config, "root": root.name}
 
 
@@ -83,7 +83,7 @@ def video_rows(library: Library, store: Store, dataset: str) -> list[dict[str, A
     from features.video.scan import open_scan_cache
 
     videos, unusable = library.videos(dataset), open_scan_cache(store).unusable()
-    states = {kind: _states(library, store, dataset, videos, kind) for kind in library.kinds(dataset)}
+    states = {kind: _artifact_states(library, store, dataset, videos, kind) for kind in library.kinds(dataset)}
     rows = []
     for row, video in enumerate(videos):
         features = {kind: column[row] for kind, column in states.items()}
@@ -94,7 +94,7 @@ def video_rows(library: Library, store: Store, dataset: str) -> list[dict[str, A
     return rows
 
 
-def _states(library: Library, store: Store, dataset: str, videos: list[str], kind: str) -> list[str]:
+def _artifact_states(library: Library, store: Store, dataset: str, videos: list[str], kind: str) -> list[str]:
     keys = [library.key(dataset, video, kind) for video in videos]
     planned = [key for key in keys if key]
     stored = set(compress(planned, store.present(kind, planned)))

@@ -73,7 +73,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--device", default="auto", help="device to compute on: auto, cpu, cuda or cuda:N (default: auto)"
     )
     parser.add_argument("--threads", type=int, default=1, help="number of CPU threads (default: 1)")
-    arguments.add_config(parser, "a published set is compared with it (default: config.yaml)")
+    arguments.add_config(parser, "the config to compare a published feature set with (default: config.yaml)")
     arguments.add_json(parser)
 
 

@@ -76,7 +76,7 @@ def _add_mark(args: argparse.Namespace, library: Library) -> None:
     )
     _save_marks(args, learned, [*learned.recipe.normal, mark])
     moment = describe_mark(library, learned, mark)
-    print(printable(f"{moment}  normal from now on: {summarise_mark(mark)}{learned.camera(library.store, mark)}"))
+    print(printable(f"{moment}  marked as normal: {summarise_mark(mark)}{learned.camera(library.store, mark)}"))
 
 
 def _undo(args: argparse.Namespace, library: Library) -> None:
@@ -120,7 +120,7 @@ def _save_marks(args: argparse.Namespace, learned: "FeedbackModel", marks: Seque
 
     if not apply_marks(stores.open_stores(args), learned, marks):
         normal = json.dumps([mark.data() for mark in marks])
-        print(f"{learned.file} was not changed, since you wrote it; add this to its model: normal: {normal}")
+        print(f"{learned.file} is your own config, so it was not changed; add this to its model: normal: {normal}")
 
 
 def _alarm_file(moment: Sequence[str]) -> Path | None:

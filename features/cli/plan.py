@@ -33,7 +33,7 @@ def run(args: argparse.Namespace) -> int:
     if not args.config:
         args.config_file = configs.config_to_run(args)
     planned = inspect_run(check_config({**configs.config_file_keys(args), **configs.parse_overrides(args.config)}))
-    result = {"dataset": planned.called, "free": _free(planned), "features": list(plan_rows(planned))}
+    result = {"dataset": planned.called, "free": _free_store_bytes(planned), "features": list(plan_rows(planned))}
     result |= {
         "skipped_models": planned.stages.skipped,
         "missing_weights": [weights.name for weights in required_weights(planned)],
@@ -42,7 +42,7 @@ def run(args: argparse.Namespace) -> int:
     return 0
 
 
-def _free(run: Run) -> int:
+def _free_store_bytes(run: Run) -> int:
     return free_bytes(run.config.store[0])
 
 
@@ -62,13 +62,13 @@ def _rows(forecast: Forecast) -> Iterator[dict[str, Any]]:
             "videos": len(run.videos),
             "there": int(np.count_nonzero(run.present[name])),
             "failed": len(run.failed[name]),
-            **_work(forecast, name),
+            **_remaining_work(forecast, name),
             "bytes": forecast.stored_bytes(name),
             "cores": forecast.rates.cores(recipe),
         }
 
 
-def _work(forecast: Forecast, rule: str) -> dict[str, Any]:
+def _remaining_work(forecast: Forecast, rule: str) -> dict[str, Any]:
     wanted = forecast.wanted[rule]
     return {
         "to_do": int(np.count_nonzero(wanted)),
@@ -83,13 +83,13 @@ def format_plan(run: Run) -> str:
     forecast = Forecast(run, measured_rates(run.config.work, update_cache=False))
     rows = list(_rows(forecast))
     counts = ("feature", "videos", "there", "failed", "to_do", "frames")
-    cells = [(*(row[name] for name in counts), _time(row), format_size(row["bytes"])) for row in rows]
+    cells = [(*(row[name] for name in counts), _format_time(row), format_size(row["bytes"])) for row in rows]
     head = ("feature", "videos", "stored", "failed", "to do", "frames", "time", "size")
     stores = ", ".join(map(str, run.config.store))
     lines = [f"dataset {run.called}, store {stores}", "", output.format_table(head, cells), ""]
-    lines.append(f"{format_size(sum(row['bytes'] for row in rows))} needed, {format_size(_free(run))} free")
+    lines.append(f"{format_size(sum(row['bytes'] for row in rows))} needed, {format_size(_free_store_bytes(run))} free")
     if unknown := int(np.count_nonzero(~run.videos.known)):
-        indexing = format_duration(_work(forecast, "index")["seconds"])
+        indexing = format_duration(_remaining_work(forecast, "index")["seconds"])
         lines.append(f"{format_count(unknown, 'video is', 'videos are')} not indexed yet, which takes about {indexing}")
     if any(row["to_do"] and not row["measured"] for row in rows):
         lines.append("~ estimated from frame size and codec; this recipe has not been timed on this machine yet")
@@ -120,5 +120,5 @@ def _warnings(run: Run) -> list[str]:
     return lines
 
 
-def _time(row: dict[str, Any]) -> str:
+def _format_time(row: dict[str, Any]) -> str:
     return ("" if row["measured"] or not row["to_do"] else "~") + format_duration(row["seconds"])

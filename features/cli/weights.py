@@ -107,7 +107,7 @@ def _get(args: argparse.Namespace) -> int:
     elif args.names:
         paths = _get_named(args.names, folder or DEFAULT_WEIGHTS_DIR)
     else:
-        raise ConfigError("specify which weights: names as in features weights ls, or --for CONFIG")
+        raise ConfigError("no weights specified; pass names from features weights ls, or --for CONFIG")
     output.print_result(
         args, [str(path) for path in paths], lambda: "\n".join(map(str, paths)) or "all weights are present"
     )

@@ -62,7 +62,7 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
                 yield job
                 continue
             ended += 1
-            self._end(job, status)
+            self._handle_finished_job(job, status)
         first = self.workflow.executor_settings.init_seconds_before_status_checks
         self._pause = first if ended or not active_jobs else min(self._pause + 10, max(first, MAX_POLL_SECONDS))
         await asyncio.to_thread(self._resubmit)
@@ -74,7 +74,7 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
         while self.wait and monotonic() < end:
             await asyncio.sleep(0.5)
 
-    def _end(self, job: Any, status: SlurmStatus) -> None:
+    def _handle_finished_job(self, job: Any, status: SlurmStatus) -> None:
         log = job.aux["slurm_logfile"]
         if status.word == "success":
             self.report_job_success(job)
@@ -149,12 +149,12 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
 def _query_statuses(jobs: Sequence[Any]) -> dict[str, SlurmStatus]:
     """Return job ID -> status, querying the cluster that each job was submitted to."""
     by_job: dict[str, SlurmStatus] = {}
-    for cluster, group in groupby(sorted(jobs, key=_cluster), _cluster):
+    for cluster, group in groupby(sorted(jobs, key=_cluster_name), _cluster_name):
         by_job |= query_statuses([job.external_jobid for job in group], cluster)
     return by_job
 
 
-def _cluster(job: Any) -> str:
+def _cluster_name(job: Any) -> str:
     names = (job.job.resources.get(name) for name in ("cluster", "clusters", "slurm_cluster"))
     return next((str(name) for name in names if name), "")
 

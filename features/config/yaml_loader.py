@@ -231,7 +231,7 @@ def _restore_hash_suffix(node: yaml.Node) -> str:
     comment = _COMMENT.match(node.end_mark.buffer or "", node.end_mark.pointer)
     parts = re.split(r"(?<=\S)(?=[ \t]+#)", comment[0].rstrip()) if comment else []
     candidates = [*accumulate([str(node.value), *parts])][1:]
-    if existing := next((name for name in reversed(candidates) if _exists(name)), None):
+    if existing := next((name for name in reversed(candidates) if _path_exists(name)), None):
         return existing
     if parts and re.match(r"\s+#\d", parts[0]):
         line = node.start_mark.line + 1
@@ -241,7 +241,7 @@ def _restore_hash_suffix(node: yaml.Node) -> str:
     return str(node.value)
 
 
-def _exists(path: str) -> bool:
+def _path_exists(path: str) -> bool:
     with suppress(ConfigError, OSError):  # a comment may contain an unset variable or be too long for a path
         return Path(expand_path(path)).exists()
     return False

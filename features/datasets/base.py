@@ -16,6 +16,7 @@ from features.datasets.files import cached_array
 from features.errors import ConfigError, DatasetError
 from features.registry import nearest
 from features.store.digest import file_digest
+from features.utils.formatting import format_count
 from features.validation import describe_first_error, reject_booleans, require_known
 
 Split = Literal["train", "test"]
@@ -277,7 +278,9 @@ class Dataset(ABC):
         if mismatched:
             first, others = (
                 mismatched[0],
-                f" (and {len(mismatched) - 1} more videos differ)" if len(mismatched) > 1 else "",
+                f" (and {format_count(len(mismatched) - 1, 'more mismatch', 'more mismatches')})"
+                if len(mismatched) > 1
+                else "",
             )
             raise DatasetError(
                 f"dataset {self.name!r}: {first} has {frames[first]} frames but its labels have "

@@ -216,19 +216,19 @@ class Folder(Dataset):
         """Return video ID -> split for the videos that have one."""
         file = self.options.split or self._split_file()
         if file is not None:
-            splits, reason = self._splits_from_file(file, paths), f"are not listed in {file.name}"
+            splits, reason = self._splits_from_file(file, paths), f"not listed in {file.name}"
         else:
             prefixes = {f"{folder}/": split for folder, split in SPLIT_FOLDERS.items()}
             splits = {name: split for name in paths if (split := prefixes.get(name[: name.find("/") + 1].lower()))}
-            reason = "are outside train/ and test/"
+            reason = "outside train/ and test/"
         if file is None and not splits:
             self._unsplit = self.options.normal is None
             if len(paths) > 1 and self.options.normal is None:
-                self._split_notes.append(f"no split is given: all {len(paths)} videos are test videos")
+                self._split_notes.append(f"no split is given: using {format_count(len(paths), 'video')} for testing")
             return dict.fromkeys(paths, "test")
         if ignored := len(paths) - len(splits):
             first = next(name for name in paths if name not in splits)
-            self._split_notes.append(f"{ignored} videos {reason} and are skipped, e.g. {first}")
+            self._split_notes.append(f"skipped {format_count(ignored, 'video')} {reason}, e.g. {first}")
         return splits
 
     def _split_file(self) -> Path | None:
@@ -286,7 +286,7 @@ class Folder(Dataset):
             unmatched.remove(name)
         if unmatched:
             raise DatasetError(
-                f"{folders[0]} has labels of {len(unmatched)} videos that do not exist, e.g. {unmatched[0]}; "
+                f"{folders[0]} has labels for {format_count(len(unmatched), 'unknown video')}, e.g. {unmatched[0]}; "
                 f"put labels in labels/ID.npy, with the ID that `features ls` shows"
             )
         by_video = {ids[name]: labels for name, labels in listed.items()}
@@ -368,7 +368,7 @@ class Folder(Dataset):
             for video in self._labels:
                 self.published_labels(video)
             labelled = len(self._labels.keys() - self.unreadable.keys())
-            notes.append(f"labels of {labelled} of {len(videos)} videos in {LABELS_FOLDER}/")
+            notes.append(f"labels for {labelled} of {format_count(len(videos), 'video')} in {LABELS_FOLDER}/")
             training = {video.id for video in videos if video.split == "train"} if self.unreadable else set()
             for name, reason in self.unreadable.items():
                 notes.append(f"{name} {'has no frame labels' if name in training else 'is not evaluated'}: {reason}")

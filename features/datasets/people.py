@@ -5,6 +5,7 @@ from dataclasses import dataclass
 import numpy as np
 
 from features.errors import SourceError
+from features.utils.formatting import format_count
 
 NO_TRACK_ID = -1
 
@@ -75,7 +76,7 @@ def to_zero_based(found: People, first: int, name: str) -> People:
     """
     if len(found) and found.frames[0] < first:
         raise SourceError(
-            f"{name} has poses of frame {found.frames[0]}, so it does not count from {first}; set first_frame: 0"
+            f"{name} has poses in frame {found.frames[0]}, so it does not count from {first}; set first_frame: 0"
         )
     return People(found.frames - first, found.ids, found.keypoints, found.scores, found.boxes)
 
@@ -99,13 +100,13 @@ def _check_frames(poses: People, frames: int, name: str) -> None:
         return
     if last == frames and first >= 1:
         raise SourceError(
-            f"{name} has poses of frames {first} to {last}, the video has frames 0 to {frames - 1}: off by one, the "
+            f"{name} has poses in frames {first} to {last}, but the video has frames 0 to {frames - 1}, so the "
             "file counts from 1; set first_frame: 1"
         )
     beyond = int((poses.frames >= frames).sum())
     raise SourceError(
-        f"{name} has poses of frame {last}, the video has frames 0 to {frames - 1}: {beyond} poses are "
-        "beyond its end; they belong to another video or another cut; import the poses of this video"
+        f"{name} has poses up to frame {last}, but the video has frames 0 to {frames - 1} "
+        f"({format_count(beyond, 'pose')} out of range); import poses that were estimated from this exact video"
     )
 
 

@@ -87,22 +87,22 @@ class AlarmEvaluator:
         return any(not video.labels.any() for video in self._videos)
 
     @cached_property
-    def _false_alarm_videos(self) -> Sequence[LabelledScores]:
+    def _videos_for_false_alarm_rate(self) -> Sequence[LabelledScores]:
         return [video for video in self._videos if not (self.has_normal_videos and video.labels.any())]
 
     @cached_property
     def hours(self) -> float:
         """Duration of the normal frames in which false alarms are counted, in hours."""
-        return sum(int((video.labels == 0).sum()) / video.fps for video in self._false_alarm_videos) / 3600
+        return sum(int((video.labels == 0).sum()) / video.fps for video in self._videos_for_false_alarm_rate) / 3600
 
     @cached_property
     def _false_peaks(self) -> list[float]:
-        return [peak for video in self._false_alarm_videos for peak in video.false_peaks]
+        return [peak for video in self._videos_for_false_alarm_rate for peak in video.false_peaks]
 
     def threshold(self, per_hour: float) -> float:
         """Return the lowest alarm threshold with at most `per_hour` false alarms per hour, from normal frames only."""
         if not self._false_peaks:  # fall back to the highest median score of any video
-            return max((float(np.median(video.scores)) for video in self._false_alarm_videos), default=0.0)
+            return max((float(np.median(video.scores)) for video in self._videos_for_false_alarm_rate), default=0.0)
         return lowest_threshold(self._false_peaks, int(per_hour * self.hours + 1e-6))
 
     def figures(self, threshold: float) -> AlarmMetrics:

@@ -6,6 +6,7 @@ import numpy as np
 
 from features.errors import DatasetError
 from features.evaluate.metrics import UNKNOWN_LABEL
+from features.utils.formatting import format_count
 
 
 def check_labels(video: str, labels: np.ndarray) -> np.ndarray:
@@ -41,7 +42,9 @@ def check_scores(scores: Mapping[str, np.ndarray], labels: Mapping[str, np.ndarr
 
 def _video_scores(video: str, scores: Mapping[str, np.ndarray], frames: int) -> np.ndarray:
     if video not in scores:
-        raise DatasetError(f"video {video!r} has labels but no scores; {len(scores)} videos are scored")
+        raise DatasetError(
+            f"video {video!r} has labels but no scores; found scores for {format_count(len(scores), 'video')}"
+        )
     values = np.asarray(scores[video], np.float64)
     if values.shape != (frames,):
         raise DatasetError(

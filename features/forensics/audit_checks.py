@@ -8,7 +8,7 @@ import numpy as np
 
 from features.evaluate.metrics import LabelledFrames, auc
 from features.forensics.score_layout import ScoreLayout
-from features.utils.formatting import format_percent
+from features.utils.formatting import format_count, format_percent
 
 CheckState = Literal["pass", "note", "fail"]
 # Maximum AUC uncertainty due to ties. Published results often differ by less than one percentage point.
@@ -59,7 +59,9 @@ def check_video_coverage(labels: Mapping[str, np.ndarray], scores: Mapping[str, 
     """Check that every video in the ground truth has scores."""
     missing = [video for video in labels if video not in scores]
     extra = [video for video in scores if video not in labels]
-    unused = f"; {len(extra)} scored videos are not in the ground truth ({format_names(extra)})" if extra else ""
+    unused = (
+        f"; no ground truth for {format_count(len(extra), 'scored video')} ({format_names(extra)})" if extra else ""
+    )
     if missing:
         return AuditCheck(
             "every video", "fail", f"{len(missing)} of {len(labels)} have no scores ({format_names(missing)}){unused}"
@@ -73,7 +75,7 @@ def check_frame_coverage(
     """Check that every frame has a score. `off` lists the videos whose number of scores contradicts `fit`."""
     if off:
         expected = f"{fit.text} ({format_lengths(labels, scores, off)})"
-        message = f"{len(off)} videos do not have {expected}; they are excluded from all metrics"
+        message = f"excluded from all metrics: {format_count(len(off), 'video')} without {expected}"
         return AuditCheck("every frame", "fail", message)
     counts = {video: fit.frames(len(row)) for video, row in scores.items() if video in labels}
     frames = sum(len(labels[video]) for video in counts)
@@ -118,7 +120,7 @@ def check_finite(scores: Mapping[str, np.ndarray]) -> AuditCheck:
     return AuditCheck(
         "numbers",
         "fail",
-        f"{total:,} scores are missing, NaN or infinite and were excluded, in {format_names(affected)}",
+        f"excluded {format_count(total, 'missing, NaN or infinite score')} in {format_names(affected)}",
     )
 
 
@@ -131,7 +133,7 @@ def check_ties(frames: LabelledFrames) -> AuditCheck:
     normal = np.bincount(inverse, weights=frames.labels == 0)
     half = float(abnormal @ normal / abnormal.sum() / normal.sum() / 2)
     value = auc(frames).value or 0.0
-    message = f"{len(normal):,} distinct scores in {len(inverse):,} frames"
+    message = f"{format_count(len(normal), 'distinct score')} in {len(inverse):,} frames"
     if half <= MAX_TIE_UNCERTAINTY:
         return AuditCheck("ties", "pass", message)
     auc_range = (

@@ -140,13 +140,13 @@ def best_rules(clips: Mapping[str, tuple[int, int]]) -> dict[ClipCountRule, list
 def clip_remarks(clips: Mapping[str, tuple[int, int]]) -> dict[str, str]:
     """Return a remark for each video whose clip count does not fit the best rule."""
     for rule, fitting in best_rules(clips).items():
-        return {name: _remark(rule, *clips[name]) for name in clips if name not in fitting}
+        return {name: _explain_count_mismatch(rule, *clips[name]) for name in clips if name not in fitting}
     return {}
 
 
-def _remark(rule: ClipCountRule, frames: int, clips: int) -> str:
+def _explain_count_mismatch(rule: ClipCountRule, frames: int, clips: int) -> str:
     expected = rule.count(frames)
-    prefix = f"{clips} clips, {expected} expected for {frames} frames ({rule})"
+    prefix = f"{format_count(clips, 'clip')}, {expected} expected for {frames} frames ({rule})"
     if abs(clips - expected) == 1:
         return f"{prefix}: a different tail rule, or one frame more or fewer was decoded"
     if expected and abs(clips / expected - 1) > RETIMING_TOLERANCE:

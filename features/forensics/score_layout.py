@@ -31,7 +31,7 @@ class ScoreLayout:
         """A description of the layout."""
         if self.tail is None:
             return "one score per frame"
-        exception = f" ('drop' in {len(self.whole)} videos, as in DeepMIL)" if self.whole else ""
+        exception = f" ('drop' in {format_count(len(self.whole), 'video')}, as in DeepMIL)" if self.whole else ""
         scores = "one score" if self.each == 1 else "16 scores"
         return f"{scores} per 16-frame clip with tail rule {self.tail!r}{exception}"
 
@@ -156,6 +156,6 @@ def infer_row_layout(total: int, frames: Mapping[str, int]) -> ScoreLayout:
         else ""
     )
     raise DatasetError(
-        f"{total:,} values in one row do not fit {len(frames):,} videos ({expected}); pass {offset_hint}one array per "
-        "video, or the matching --ground-truth and a --list with each video's frame count"
+        f"{total:,} values in one row do not fit {format_count(len(frames), 'video')} ({expected}); pass {offset_hint}"
+        "one array per video, or the matching --ground-truth and a --list with each video's frame count"
     )

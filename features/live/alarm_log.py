@@ -57,7 +57,7 @@ class AlarmLog:
         self._lost += piece.lost
         now = [judged.normal] if judged.normal else []
         self._normal = [merge_marks([*self._normal, *now])] if self._normal or now else []
-        self._tell(self._alarms.add(judged.frames))
+        self._handle_events(self._alarms.add(judged.frames))
         self._normal = self._normal if self._alarms.current else now
         self._recorder.forget(self._alarms.current)
         if time.monotonic() - self._last_status > STATUS_INTERVAL_SECONDS:
@@ -72,7 +72,7 @@ class AlarmLog:
         self._start += found.seconds or 0.0  # exclude downtime from the throughput
 
     def _finish(self) -> None:
-        self._tell(self._alarms.add(np.empty(0), last=True))
+        self._handle_events(self._alarms.add(np.empty(0), last=True))
 
     def speed(self) -> str:
         """Format the throughput and any dropped video: `1 min 20 s scored, 9.8 frames/s`."""
@@ -81,11 +81,11 @@ class AlarmLog:
         lost = f", {format_duration(self._lost)} dropped because the model was busy" if self._lost else ""
         return f"{format_duration(frames / self._recent.fps)} scored, {rate:.1f} frames/s{lost}"
 
-    def _tell(self, events: Iterable[tuple[AnomalyEvent, bool]]) -> None:
+    def _handle_events(self, events: Iterable[tuple[AnomalyEvent, bool]]) -> None:
         for alarm, over in events:
             (self._end if over else self._begin)(alarm)
         if alarm_in_progress := self._alarms.current:
-            self._look(alarm_in_progress)
+            self._peak_snapshot(alarm_in_progress)
 
     def _begin(self, alarm: AnomalyEvent) -> None:
         """Report the start of an alarm immediately, with an image."""
@@ -99,7 +99,7 @@ class AlarmLog:
 
     def _end(self, alarm: AnomalyEvent) -> None:
         """Report a finished alarm, and replace its image with that of the peak."""
-        sight, to = self._look(alarm), self._recent.seconds(alarm.last)
+        sight, to = self._peak_snapshot(alarm), self._recent.seconds(alarm.last)
         picture = self._folder.picture(self._name, sight.picture)
         self._note()
         clip = self._folder.clip(self._name, self._recorder.clip(alarm), self._recent.fps)
@@ -111,7 +111,7 @@ class AlarmLog:
         if self._normal:
             self._folder.note(self._name, {"model": self._learned, "normal": self._normal[0].data()})
 
-    def _look(self, alarm: AnomalyEvent) -> AlarmSnapshot:
+    def _peak_snapshot(self, alarm: AnomalyEvent) -> AlarmSnapshot:
         """Return a snapshot of the peak so far. It must be taken while the peak's chunk is still in memory."""
         if self._sight is None or self._sight.frame != alarm.peak:
             self._sight = self._recent.sight(alarm)

@@ -20,6 +20,7 @@ from features.models.scores import ConcatScoresWriter
 from features.store.arrays import Array, ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
 from features.store.lazy import LazyArray
+from features.utils.formatting import format_count
 
 SAME_VIDEOS = "same-videos"
 
@@ -99,7 +100,7 @@ class CrossValidation(Model[FoldsRecipe]):
         statistics = []
         for number, fold in enumerate(folds):
             train_videos = [video for video in videos if video.source not in fold or self.recipe.folds == SAME_VIDEOS]
-            progress(f"fold {number + 1} of {len(folds)}: training on {len(train_videos)} videos")
+            progress(f"fold {number + 1} of {len(folds)}: training on {format_count(len(train_videos), 'video')}")
             writer = _FoldWriter(out, _prefix(number))
             folder = resume / f"fold-{number}"
             folder.mkdir(exist_ok=True)
@@ -128,7 +129,9 @@ def split_into_folds(sources: Sequence[str], folds: int | str) -> list[list[str]
     """
     count = 1 if isinstance(folds, str) else folds
     if len(sources) < count:
-        raise DatasetError(f"{len(sources)} labelled test videos are too few for {count} folds; use fewer folds")
+        raise DatasetError(
+            f"cannot split {format_count(len(sources), 'labelled test video')} into {count} folds; use fewer folds"
+        )
     ordered = sorted(sources)
     return [ordered[number::count] for number in range(count)]
 

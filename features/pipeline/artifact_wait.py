@@ -59,7 +59,7 @@ def require_artifacts(run: Run, selection: VideoSelection, features: Iterable[st
     lacking = [(row, name) for name in features for row in selection.used if not run.present[name][row]]
     if lacking := wait_for_artifacts(run, lacking):
         row, name = lacking[0]
-        others = f" (and {len(lacking) - 1} more are missing)" if len(lacking) > 1 else ""
+        others = f" (and {len(lacking) - 1} more)" if len(lacking) > 1 else ""
         raise StoreError(f"{run.videos[row].id} has no {name}{others}, for an unknown reason; run snakemake again")
     LOGGER.info("using %d of %s", len(selection.used), format_count(selection.total, "video"))
     failed = {run.videos[row].id: reason for row, reason in selection.failed.items()}

@@ -28,11 +28,11 @@ class Dependencies:
         if rule == "prepare":
             return []
         if rule in ("index", "survey"):
-            return self._all("index" if rule == "survey" else "prepare")
+            return self._batch_jobs("index" if rule == "survey" else "prepare")
         if not batch.part and (parts := self._parts.get((rule, batch.group))):
             return parts  # they wait for the same inputs
         # Every later job reads the survey's video table. A job with other inputs depends on it through them.
-        return self._inputs(rule, batch) or self._all("survey")
+        return self._inputs(rule, batch) or self._batch_jobs("survey")
 
     @cached_property
     def final(self) -> list[JobId]:
@@ -43,7 +43,7 @@ class Dependencies:
 
     def _inputs(self, rule: str, batch: Batch) -> list[JobId]:
         if rule == "evaluate":
-            return [*self._all("score"), *self._features(self._evaluated_features(), batch.input_groups)]
+            return [*self._batch_jobs("score"), *self._features(self._evaluated_features(), batch.input_groups)]
         if rule not in ("train", "score"):
             return self._features(self._plan.reads[rule], [batch.group])
         features = self._features(self._plan.stages.model(batch.name).reads.values(), batch.input_groups)
@@ -59,11 +59,11 @@ class Dependencies:
     def _features(self, names: Iterable[str], groups: Sequence[int] | None) -> list[JobId]:
         """Return the jobs of these features in these groups of videos; None means every group."""
         if groups is None:
-            return [job for name in names for job in self._all(name)]
+            return [job for name in names for job in self._batch_jobs(name)]
         batches = ((name, self._by_group.get((name, group))) for name in names for group in groups)
         return [(name, batch.id) for name, batch in batches if batch]
 
-    def _all(self, rule: str) -> list[JobId]:
+    def _batch_jobs(self, rule: str) -> list[JobId]:
         return [(rule, batch.id) for batch in self._plan.batches.get(rule, ()) if not batch.part]
 
     def _by_name(self, rule: str) -> Mapping[str, Batch]:

@@ -57,7 +57,7 @@ def mark_from_alarm(library: Library, file: Path, name: str | None) -> tuple[Fee
     Raises ConfigError if the file is missing or damaged.
     """
     if not file.is_file():
-        advice = f"only the model {DEFAULT_MODEL} writes it, in features watch"
+        advice = f"features watch writes it only with the model {DEFAULT_MODEL}"
         raise ConfigError(f"the alarm record {file} does not exist; {advice}")
     with reading(file, "alarm record", ConfigError, "choose another alarm"):
         record = json.loads(file.read_text(encoding="utf-8"))

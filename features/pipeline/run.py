@@ -197,13 +197,13 @@ class Run:
         Frame numbers refer to the frames sampled by the `frames` recipe, as in all features.
         """
         visible = self._visible_annotation(stage, row)
-        if visible is None or not visible.runs or not self._resamples:
+        if visible is None or not visible.runs or not self._resamples_frames:
             return visible
         labels = visible.labels(self.index(row).frames)
         return Annotation(visible.category, abnormal_runs(labels[self.frame_numbers(row)]))
 
     @property
-    def _resamples(self) -> bool:
+    def _resamples_frames(self) -> bool:
         return "frames" in self.config.features and self.stages.sampling.policy != "native"
 
     def _visible_annotation(self, stage: ModelStage, row: int) -> Annotation | None:
@@ -223,7 +223,7 @@ class Run:
             for source, annotation in annotations
         ]
         # Models of earlier versions got native frame numbers even for resampled videos, and must not be reused.
-        resampled = stage.recipe.taught == "frames" and self._resamples
+        resampled = stage.recipe.taught == "frames" and self._resamples_frames
         return [digest("resampled annotations" if resampled else "annotations", sorted(entries, key=str))]
 
     def cameras(self, stage: ModelStage) -> dict[int, str]:

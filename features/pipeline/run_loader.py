@@ -183,7 +183,7 @@ def _videos_for(config: Config, dataset: Dataset, stages: Stages) -> list[Video]
         if role not in stages.roles:
             read = ", ".join(stages.roles) or "none"
             hint = nearest(role, stages.roles)
-            raise ConfigError(f"published: no configured feature reads {role!r}{hint}; they read: {read}")
+            raise ConfigError(f"published: no configured feature reads {role!r}{hint}; available: {read}")
     videos = keep_roles(attach_precomputed(dataset.videos(), config.published), stages.roles)
     # An imported feature requires the files of the role with its name. Files of other roles are optional.
     require_precomputed(videos, [recipe.kind for recipe in stages.features.values() if recipe.kind in recipe.roles])

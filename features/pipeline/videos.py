@@ -144,7 +144,7 @@ def merge_index_results(plan: Plan) -> None:
     unindexed = np.flatnonzero(videos.usable & ~videos.known)
     if len(unindexed):
         others = f" and {len(unindexed) - 1} more" if len(unindexed) > 1 else ""
-        raise StoreError(f"{videos[unindexed[0]].id}{others}: neither indexed nor rejected; run snakemake again")
+        raise StoreError(f"indexing did not finish for {videos[unindexed[0]].id}{others}; run snakemake again")
     _write(plan.folder / "videos.zip", videos)
 
 

@@ -160,7 +160,7 @@ class Plaza(Dataset):
             ConfigError: The dataset has no such clip.
         """
         if video_id not in self._truths:
-            raise ConfigError(f"plaza has no video {video_id!r}; available videos: {', '.join(self._truths)}")
+            raise ConfigError(f"plaza has no video {video_id!r}; available: {', '.join(self._truths)}")
         return self._truths[video_id]
 
     def labels(self, video_id: str) -> np.ndarray | None:

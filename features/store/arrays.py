@@ -65,11 +65,11 @@ class ArraySpec:
     read_size: tuple[int, int] | None = None
 
     def __post_init__(self) -> None:
-        for failed, message in self._checks():
+        for failed, message in self._validation_rules():
             if failed:
                 raise StoreError(f"array {self.name!r}: {message}")
 
-    def _checks(self) -> list[tuple[bool, str]]:
+    def _validation_rules(self) -> list[tuple[bool, str]]:
         scaled = self.scale_factor is not None
         integer = self.dtype in DTYPES and np.dtype(self.dtype).kind in "iu"
         extremes = (np.iinfo(self.dtype).min, np.iinfo(self.dtype).max) if integer else ()
@@ -80,7 +80,7 @@ class ArraySpec:
                 not _NAME.fullmatch(self.name) or self.name in _RESERVED_NAMES,
                 "the name may only contain letters, digits and _ . -",
             ),
-            (self.dtype not in DTYPES, f"dtype {self.dtype!r} is not one of {', '.join(DTYPES)}"),
+            (self.dtype not in DTYPES, f"unsupported dtype {self.dtype!r}; available: {', '.join(DTYPES)}"),
             (any(size < 1 for size in self.row_shape), f"row shape {self.row_shape} is empty"),
             (self.chunk_rows < 1, f"chunk_rows must be at least 1, got {self.chunk_rows}"),
             (len(self.dims) not in (0, 1 + len(self.row_shape)), f"dims {self.dims} must name every axis"),
@@ -89,7 +89,7 @@ class ArraySpec:
             (self.fill_value is not None and not scaled, "only scaled arrays can have a fill_value"),
             (self.fill_value is not None and self.fill_value not in extremes, f"fill_value must be one of {extremes}"),
             (bool(self.columns) and (len(self.columns),) != self.row_shape[-1:], "expected one name per column"),
-            (self.codec not in CODECS, f"codec {self.codec!r} is not one of {', '.join(CODECS)}"),
+            (self.codec not in CODECS, f"unknown codec {self.codec!r}; available: {', '.join(CODECS)}"),
             (self.codec == "pcodec" and self.dtype in ("int8", "uint8"), "pcodec does not support 8-bit types"),
             (self.read_size is not None and not resizable, "read_size needs a scaled array of images, and two sizes"),
         ]

@@ -81,7 +81,7 @@ def copy_named(
     for name in names:
         if not any(keys for matched_name, _, keys in matches if matched_name == name):
             available = ", ".join(library.datasets()) or "none"
-            raise NotStored(f"{name!r} matches nothing in {library.store}; available datasets: {available}")
+            raise NotStored(f"{name!r} matches nothing in {library.store}; available: {available}")
     roots = {root.name: root for _, root, keys in matches if keys}
     if only_named:
         roots = {name: _shared_part(root, names, target) for name, root in roots.items()}

@@ -12,6 +12,7 @@ from features.store.retry import (
     call_with_retries,
     open_filesystem,
 )
+from features.utils.formatting import format_count
 
 HUB_PREFIX = "hf://"
 # Files per commit. The Hub allows 25,000, but smaller commits lose less to an interruption.
@@ -81,7 +82,7 @@ class HubStore(RemoteStore):
         if not api.repo_exists(repo.id, repo_type=repo.type):
             api.create_repo(repo.id, repo_type=repo.type, private=True)
         files = [CommitOperationAdd(f"{folder}{name}", content) for name, content in self._pending.items()]
-        message = f"Add {len(files)} files of features"
+        message = f"Add {format_count(len(files), 'feature file')}"
         try:
             api.create_commit(repo.id, files, commit_message=message, repo_type=repo.type, revision=repo.revision)
         except JSONDecodeError:  # the response did not come from the Hub

@@ -60,7 +60,7 @@ def find_violation(invariants: Sequence[Invariant], spec: ArraySpec, rows: Array
     for invariant in _applicable(invariants, spec):
         if missing := [name for name in invariant.columns if name not in spec.columns]:
             return f"column {missing[0]!r} is missing"
-        values = _physical(spec, rows)
+        values = _physical_values(spec, rows)
         if invariant.columns:
             values = values[..., [spec.columns.index(name) for name in invariant.columns]]
         low, high = invariant.bounds(frame_side)
@@ -72,7 +72,7 @@ def find_violation(invariants: Sequence[Invariant], spec: ArraySpec, rows: Array
         if not valid.all():
             index = np.unravel_index(np.argmin(valid), valid.shape)
             name = columns[index[-1]] if (columns := invariant.columns or spec.columns) else "a value"
-            return f"{name} is {values[index]:g}, expected {_expectation(invariant, low, high)}"
+            return f"{name} is {values[index]:g}, expected {_describe_expected(invariant, low, high)}"
     return ""
 
 
@@ -103,7 +103,7 @@ def _applicable(invariants: Sequence[Invariant], spec: ArraySpec) -> Iterator[In
             yield invariant
 
 
-def _physical(spec: ArraySpec, rows: Array) -> Array:
+def _physical_values(spec: ArraySpec, rows: Array) -> Array:
     if rows.dtype == spec.dtype:
         return to_physical(spec, rows)
     with np.errstate(over="ignore"):  # values that overflow the stored dtype are stored as infinity
@@ -117,7 +117,7 @@ def _is_proven(invariant: Invariant, summary: Mapping[str, Any], frame_side: int
     return bool(low <= summary["min"] and summary["max"] <= high)
 
 
-def _expectation(invariant: Invariant, low: float, high: float) -> str:
+def _describe_expected(invariant: Invariant, low: float, high: float) -> str:
     if invariant.near_frame:
         return "a coordinate in or near the frame"
     limits = [f"{word} {round(end, 2):g}" for word, end in (("from", low), ("up to", high)) if math.isfinite(end)]

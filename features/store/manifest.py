@@ -53,7 +53,9 @@ class PackedDigests(Sequence[str]):
 
     def __init__(self, text: str) -> None:
         if not isinstance(text, str) or len(text) % _DIGITS:
-            raise ValueError(f"{len(text)} hex digits are not a whole number of digests")
+            raise ValueError(
+                f"the length of the digest list, {len(text)} hex digits, is not a multiple of the digest length"
+            )
         self.text = text
 
     def __len__(self) -> int:

@@ -64,7 +64,7 @@ def compare_with_nearest(store: Store, kind: str, key: str) -> RecipeComparison:
             candidates.append((stored, read_metadata(store, kind, stored.key)))
     if not candidates:
         return RecipeComparison(meta, None, None, (), 0, len(others))
-    kin, kin_meta = min(candidates, key=lambda pair: _distance(pair[1], meta))
+    kin, kin_meta = min(candidates, key=lambda pair: _metadata_distance(pair[1], meta))
     return RecipeComparison(meta, kin, kin_meta, diff_metadata(kin_meta, meta), len(candidates), len(others))
 
 
@@ -81,7 +81,7 @@ def diff_mappings(kin: Mapping[str, Any], this: Mapping[str, Any]) -> tuple[Reci
     return tuple(RecipeDifference(*pair) for pair in pairs if pair[1] != pair[2])
 
 
-def _distance(kin: Mapping[str, Any], this: Mapping[str, Any]) -> tuple[int, bool]:
+def _metadata_distance(kin: Mapping[str, Any], this: Mapping[str, Any]) -> tuple[int, bool]:
     return len(diff_metadata(kin, this)), kin.get("names") != this.get("names")
 
 

@@ -104,7 +104,7 @@ class Store:
         self.format = format
         self._disk = disk or Disk()
         if create and not (self.path / "format").exists():
-            self._create()
+            self._create_layout()
         layout.check_layout(self.path)
         self.others = tuple(Store(other, format) for other in (*others, *linked))
         self.named_others = self.others[: len(others)]
@@ -120,7 +120,7 @@ class Store:
         """Return the folders of this store and its fallbacks, for messages."""
         return ", ".join(str(store.path) for store in (self, *self.others))
 
-    def _create(self) -> None:
+    def _create_layout(self) -> None:
         with as_store_error(self.path / "format"):
             if self.path.exists() and not layout.may_become_store(self.path):
                 raise StoreError(f"{self.path} contains other files; use an empty folder for the store")

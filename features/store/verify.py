@@ -61,7 +61,7 @@ def verify_artifact(path: Path, depth: Depth = "everything", share: float = 0.1)
     FileNotFoundError if the file does not exist, and ValueError for an unknown depth.
     """
     if depth not in DEPTHS:
-        raise ValueError(f"depth {depth!r} is not one of {', '.join(DEPTHS)}")
+        raise ValueError(f"unknown depth {depth!r}; available: {', '.join(DEPTHS)}")
     fraction = {"structure": 0.0, "share": share, "everything": 1.0}[depth]
     hdf5 = path.name.endswith(SUFFIXES["hdf5"])
     if hdf5 or depth == "everything":

@@ -15,10 +15,10 @@ def printable(text: str, keep: str = "") -> str:
     >>> printable("Test/\\x1b[31mred")
     'Test/\\\\x1b[31mred'
     """
-    return "".join(char if char in keep or not _unsafe(char) else ascii(char)[1:-1] for char in text)
+    return "".join(char if char in keep or not _is_unsafe_character(char) else ascii(char)[1:-1] for char in text)
 
 
-def _unsafe(char: str) -> bool:
+def _is_unsafe_character(char: str) -> bool:
     return unicodedata.category(char) in ("Cc", "Cs") or char in BIDI_CONTROLS
 
 

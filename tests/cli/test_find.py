@@ -55,7 +55,7 @@ def test_search_ranks_and_shows_events(features: Run, tmp_path: Path) -> None:
 
     status, output, errors = features("find", "a person riding", "lobby", "--html", "found.html")
     assert status == 0, errors
-    assert "lobby/" in output and "they may show something else; open found.html" in output
+    assert "lobby/" in output and "some matches may be wrong; open found.html" in output
     assert (tmp_path / "found.html").read_text(encoding="utf-8").count("data:image/jpeg") == output.count("lobby/")
 
     result = json.loads(features("find", "a person riding", "lobby/b", "--json")[1])

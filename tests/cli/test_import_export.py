@@ -98,7 +98,7 @@ class TestImport:
         pose_format("tracked-person").write(late, project / "published" / "1.json")
         code, out, _ = features("import", "poses", "published")
         assert code == 1
-        assert "off by one, the file counts from 1; set --first-frame 1" in out
+        assert "so the file counts from 1; set --first-frame 1" in out
         assert "failed\n  train/1" in out.replace("remarks", "")
         poses = json.loads(features("import", "poses", "published", "--first-frame", "1", "--json")[1])["imported"][0]
         assert "train/1" not in poses["failed"]
@@ -269,7 +269,7 @@ class TestExportLabels:
 
     def test_videos_without_labels_are_counted(self, labels: dict[str, np.ndarray], features: Run) -> None:
         Path("videos/labels/test/3.npy").unlink()
-        assert features("export", "labels", "--out", "gt")[1].endswith("; 1 videos have no labels\n")
+        assert features("export", "labels", "--out", "gt")[1].endswith("; 1 video without labels\n")
 
     def test_dataset_without_labels_is_an_error(self, features: Run) -> None:
         code, _, err = features("export", "labels", "--out", "gt")

@@ -66,7 +66,7 @@ def alarms(summary: str) -> set[str]:
 def test_next_run_drops_the_alarm_without_retraining(features: Run) -> None:
     status, output, errors = features("normal", "bike", "0:04")
     assert (status, errors) == (0, "") and output.startswith("bike  0:00")
-    assert "normal from now on: up to" in output and "times the usual speed" in output
+    assert "marked as normal: up to" in output and "times the usual speed" in output
     status, output, progress = features(*RUN_ARGUMENTS)
     assert status == 0 and "learning" not in progress
     assert alarms(output) == {"car"}
@@ -81,7 +81,7 @@ def test_live_alarm_is_identified_by_its_image(features: Run, tmp_path: Path) ->
     watch = ("watch", "street/car.mp4", "--out", tmp_path)
     _, output, errors = features(*watch)
     image = Path(json.loads(output.splitlines()[0])["picture"])
-    assert features("normal", image)[1].startswith(f"{image.stem}  normal from now on: up to"), errors
+    assert features("normal", image)[1].startswith(f"{image.stem}  marked as normal: up to"), errors
     assert features(*watch)[1] == ""
     assert features("normal", "--undo", image.with_suffix(".mp4"))[0] == 0
     assert features(*watch)[1] != ""
@@ -100,7 +100,7 @@ def test_user_written_config_is_not_modified(features: Run, learned: Path) -> No
     try:
         file.write_text(f"# mine\n{written}", encoding="utf-8")
         output = features("normal", "bike", 4)[1]
-        assert f"{file} was not changed, since you wrote it; add this to its model: normal: [{{" in output
+        assert f"{file} is your own config, so it was not changed; add this to its model: normal: [{{" in output
         assert file.read_text(encoding="utf-8") == f"# mine\n{written}"
     finally:
         file.write_text(written, encoding="utf-8")

@@ -30,7 +30,7 @@ def test_dataset_is_pushed_with_its_manifest(features: Run, store: Store, other:
     code, out, _ = features("push", other, "ped2")
     size = store.size("flow", FIRST) + store.size("flow", SECOND)
     assert (code, out.splitlines()[0]) == (0, f"2 artifacts copied to {other}, {size / 1000:.1f} kB")
-    assert out.splitlines()[1].startswith("3 are not in ")
+    assert out.splitlines()[1].startswith("3 not found in ")
     assert features("ls", "ped2", "--store", other)[1].count("yes") == 2
     assert features("verify", "--store", other)[0] == 0
 

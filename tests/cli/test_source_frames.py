@@ -38,14 +38,14 @@ def test_a_sampled_folder_of_images(
     Path("config.yaml").write_text("root: videos\nfeatures: {frames: {fps: 10}, motion: dis}\nmodels: unusual\n")
     status, summary, errors = features("run", "--config-file", "config.yaml", "--cores", 1)
     assert status == 0, errors
-    assert f"no start time for 1 of 1 videos ({VIDEO})" in summary
+    assert f"no start time for 1 of 1 video ({VIDEO})" in summary
     event = re.search(rf"{VIDEO}  frame (\d+) to frame (\d+)", summary)
     assert event and abs(int(event[1]) - 85) <= 8 and abs(int(event[2]) - 110) <= 8
     assert f"frames {event[1]} to {event[2]}" in Path("work/report.html").read_text(encoding="utf-8")
 
     assert f"has no alarm at frame 10; its alarms are frame {event[1]}" in features("normal", VIDEO, "frame", 10)[2]
     assert "ends at frame 124" in features("normal", VIDEO, "frame", 125)[2]
-    assert f"{event[0]}  normal from now on" in features("normal", event[0])[1]
+    assert f"{event[0]}  marked as normal" in features("normal", event[0])[1]
     assert event[0] in features("normal")[1]
     assert features("normal", "--undo", VIDEO, "frame", 100)[0] == 0
 

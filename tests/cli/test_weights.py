@@ -74,4 +74,4 @@ def test_modified_file_is_detected(
 
 def test_get_requires_a_name(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["weights", "get"]) == 2
-    assert "specify which weights" in capsys.readouterr().err
+    assert "no weights specified" in capsys.readouterr().err

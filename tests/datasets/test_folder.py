@@ -34,14 +34,14 @@ def test_subfolders_give_the_split(tmp_path: Path) -> None:
 def test_without_a_split_all_are_test_videos_and_that_is_noted(tmp_path: Path) -> None:
     layouts.files(tmp_path, "a.mp4", "deep/er/b.webm")
     assert ids_and_splits(tmp_path) == [("a", "test"), ("deep/er/b", "test")]
-    assert "all 2 videos are test videos" in Folder(tmp_path, tmp_path).notes()[0]
+    assert "using 2 videos for testing" in Folder(tmp_path, tmp_path).notes()[0]
 
 
 def test_videos_outside_splits_are_skipped_and_noted(tmp_path: Path) -> None:
     layouts.files(tmp_path, "train/a.mp4", "old/b.mp4")
     dataset = Folder(tmp_path, tmp_path)
     assert [video.id for video in dataset.videos()] == ["train/a"]
-    assert dataset.notes() == ["1 videos are outside train/ and test/ and are skipped, e.g. old/b"]
+    assert dataset.notes() == ["skipped 1 video outside train/ and test/, e.g. old/b"]
 
 
 def test_folders_of_images_are_videos(tmp_path: Path) -> None:
@@ -96,7 +96,7 @@ def test_split_file_assigns_splits(tmp_path: Path, name: str) -> None:
     lines = ["id,split", "# chosen by camera", "a b.mp4,test", "", unicodedata.normalize("NFD", "deep/ü") + ", train"]
     (tmp_path / name).write_text("\ufeff" + "\n".join(lines), encoding="utf-8")
     assert ids_and_splits(tmp_path) == [("deep/ü", "train"), ("a b", "test")]
-    assert "1 videos are not listed in" in Folder(tmp_path, tmp_path).notes()[0]
+    assert "skipped 1 video not listed in" in Folder(tmp_path, tmp_path).notes()[0]
 
 
 @pytest.mark.parametrize("name, text", [
@@ -166,7 +166,7 @@ def test_label_files_are_matched_by_video_id(tmp_path: Path, name: str, write: o
     dataset = Folder(tmp_path, tmp_path)
     assert dataset.labels("test/a").tolist() == [0, 1, -1] and dataset.labels("test/a").dtype == np.int8
     assert dataset.labels("test/b") is None and dataset.masks("test/a") is None
-    assert "labels of 1 of 2 videos in labels/" in dataset.notes()
+    assert "labels for 1 of 2 videos in labels/" in dataset.notes()
     with pytest.raises(DatasetError, match="test/a has 4 frames but its labels have 3"):
         dataset.check_frames({"test/a": 4, "test/b": 9})
     assert Folder(tmp_path, tmp_path, labels="none").labels("test/a") is None
@@ -181,7 +181,7 @@ def test_label_files_are_matched_by_video_id(tmp_path: Path, name: str, write: o
     ("a.csv", b"frame,label\n0,0\n2,1\n", "the label of frame 1 is missing"),
     ("a.csv", b"frame,label\n0,0\n1,\n", "the label of frame 1 is missing"),
     ("a.csv", b"frame,label\n0,0\n0,1\n", "frame 0 appears twice"),
-    ("a.csv", b"video,label\na,0\nb,1\n", "has labels of 2 videos; write a file for each"),
+    ("a.csv", b"video,label\na,0\nb,1\n", "has labels for 2 videos; write a file for each"),
     ("a.csv", b"start,end,fps\n0,2,25\n", "expected column names, such as video, frame, label"),
     ("a.txt", b"", "is empty; expected one label for each frame"),
     ("a.mat", b"MATLAB", "labels are read from .npy, .csv and .txt; save them in one of these formats"),
@@ -196,7 +196,7 @@ def test_unreadable_labels_exclude_only_their_video(tmp_path: Path, name: str, c
     assert name.split("/")[0] in note and reason in note
     dataset.check_frames({"a": 3, "b": 2})
     assert dataset.labels("a") is None and dataset.labels("b").tolist() == [0, 1]
-    assert "labels of 1 of 2 videos in labels/" in dataset.notes()
+    assert "labels for 1 of 2 videos in labels/" in dataset.notes()
 
 
 def test_other_files_in_labels_folder_are_ignored(tmp_path: Path) -> None:
@@ -210,7 +210,7 @@ def test_two_label_sources_for_one_video_are_rejected(tmp_path: Path, other: str
     layouts.files(tmp_path, "a.mp4", "labels/a.txt", f"labels/{other}")
     content = {"first_frame": 0, "last_included": True, "videos": {"a": {"frames": 2, "abnormal": []}}}
     (tmp_path / "labels" / other).write_text(json.dumps(content))
-    with pytest.raises(DatasetError, match=r"labels of (the same video|a); remove one"):
+    with pytest.raises(DatasetError, match=r"(both label the same video|labels of a); remove one"):
         Folder(tmp_path, tmp_path).labels("a")
 
 
@@ -335,7 +335,7 @@ def test_a_list_of_objects_with_a_byte_order_mark() -> None:
 
 @pytest.mark.parametrize("name, text, problem", [
     ("a.mp4.txt", "0\n", r"labels of a\.mp4 and of a, which are the same video; remove one"),
-    ("c.txt", "0\n", r"labels of 1 videos that do not exist, e\.g\. c"),
+    ("c.txt", "0\n", r"labels for 1 unknown video, e\.g\. c"),
     ("intervals.json", '{"videos": {}}',
      r"intervals\.json is not a valid JSON file of intervals.*expected .*first_frame"),
     ("intervals.json", '{"first_frame": 1, "last_included": 1, "videos": {"a": {"frames": 1e14, "abnormal": []}}}',

@@ -21,7 +21,7 @@ def test_videos_are_matched_by_id_in_any_order() -> None:
 
 
 def test_a_labelled_video_without_scores_is_named() -> None:
-    with pytest.raises(DatasetError, match="'Test/Test002' has labels but no scores; 1 videos are scored"):
+    with pytest.raises(DatasetError, match="'Test/Test002' has labels but no scores; found scores for 1 video"):
         check_scores({"Test/Test010": SCORES["Test/Test010"]}, LABELS)
 
 

@@ -140,7 +140,7 @@ def test_missing_videos_are_named(labels: Scores, sound: Scores) -> None:
     result = audit({**dict(list(sound.items())[3:]), "other": np.zeros(5)}, labels)
     assert not result.passed and result.videos == 196
     assert message(result, "every video") == (
-        f"3 of 199 have no scores ({', '.join(list(labels)[:3])}); 1 scored videos are not in the ground truth (other)"
+        f"3 of 199 have no scores ({', '.join(list(labels)[:3])}); no ground truth for 1 scored video (other)"
     )
 
 
@@ -149,7 +149,7 @@ def test_non_finite_scores_are_excluded_and_fail(labels: Scores, sound: Scores) 
     broken = {**sound, first: np.where(np.arange(len(sound[first])) < 10, np.nan, sound[first])}
     result = audit(broken, labels)
     assert result.frames == 141_870 - 10
-    assert message(result, "numbers") == f"10 scores are missing, NaN or infinite and were excluded, in {first}"
+    assert message(result, "numbers") == f"excluded 10 missing, NaN or infinite scores in {first}"
 
 
 @pytest.mark.parametrize(

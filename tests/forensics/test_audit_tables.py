@@ -225,7 +225,7 @@ def test_output_of_features_export_is_read(tmp_path: Path, truth: Path, ending: 
             with_columns("Datei,frame,score", lambda v, f, s, _: f"{v},{f},{s}"),
             "the column 'Datei' may identify the videos",
         ),
-        (with_columns(",,score", lambda v, f, s, _: f"{v},{f},{s}"), "column 1 without a name may identify the videos"),
+        (with_columns(",,score", lambda v, f, s, _: f"{v},{f},{s}"), "column 1 \\(unnamed\\) may identify the videos"),
         (text("nr,score\n1,.1\n1,.3\n1,.2\n2,.3\n"), "the column 'nr' may identify the videos"),
         (with_columns("video,frame,a,b", lambda v, f, s, _: f"{v},{f},{s},{s}"), "if each is a video, write rows of"),
         (

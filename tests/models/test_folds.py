@@ -86,7 +86,7 @@ def test_folds_are_order_independent_and_balanced() -> None:
     folds = split_into_folds(names, 4)
     assert folds == split_into_folds(names[::-1], 4)
     assert sorted(name for fold in folds for name in fold) == names and {len(fold) for fold in folds} == {2, 3}
-    with pytest.raises(DatasetError, match="3 labelled test videos are too few for 4 folds"):
+    with pytest.raises(DatasetError, match="cannot split 3 labelled test videos into 4 folds"):
         split_into_folds(names[:3], 4)
 
 

@@ -97,7 +97,7 @@ def test_an_impossible_setting_is_rejected_and_not_skipped(lab: Lab, setting: di
 
 def test_a_window_that_is_longer_than_every_training_video_is_rejected(lab: Lab) -> None:
     write_video(lab.videos / "train/a.mp4", 10)
-    with pytest.raises(ConfigError, match="stgnf needs windows of 24 frames, and the longest training video has 10"):
+    with pytest.raises(ConfigError, match="stgnf needs windows of 24 frames, but the longest training video has 10"):
         open_stub_run(lab, "test/b", "stgnf")
     assert open_stub_run(lab, "test/b", {"name": "stgnf", "seg_len": 8}).stages.models
 

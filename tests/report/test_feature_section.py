@@ -113,7 +113,7 @@ def test_view_draws_the_clips(chain, monkeypatch):
 
 def test_the_summary_of_the_demo_names_its_ground_truth_and_the_real_chain(chain):
     text = (chain.folder / "work/summary.txt").read_text(encoding="utf-8")
-    assert "Ground truth: the poses are the renderer's own" in text
+    assert "Ground truth: the poses come from the renderer" in text
     assert text.endswith("  features run /my/videos --config-file chain\n")
 
 

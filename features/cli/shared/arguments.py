@@ -36,7 +36,7 @@ def add_lookup_options(parser: argparse.ArgumentParser) -> None:
         metavar="DIR",
         help="resolve names in this project folder, or in `all` projects (default: the current project)",
     )
-    add_config(parser, "limits names to this config (default: all of the project; settings from config.yaml)")
+    add_config(parser, "resolve names only in this config (default: the whole project, with settings from config.yaml)")
     add_store(parser)
 
 

@@ -77,7 +77,7 @@ def check_size(path: Path, mask: np.ndarray, size: tuple[int, int]) -> np.ndarra
     """Return the mask, or raise DatasetError if its shape is not `size` (height, width)."""
     if mask.shape != size:
         actual, expected = (" x ".join(map(str, reversed(shape))) for shape in (mask.shape, size))
-        raise DatasetError(f"{path}: a mask of {actual}, expected {expected}; is it from another subset?")
+        raise DatasetError(f"{path}: the mask has size {actual}, expected {expected}; is it from another subset?")
     return mask
 
 

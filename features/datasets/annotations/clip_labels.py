@@ -11,6 +11,7 @@ import numpy as np
 
 from features.datasets.base import Annotation
 from features.errors import DatasetError
+from features.utils.formatting import format_count
 from features.video.windows import TailPolicy, clip_count
 
 CLIP_FRAMES = 16
@@ -51,12 +52,14 @@ def align_to_clips(labels: np.ndarray, clips: int, length: int = CLIP_FRAMES, pa
     missing = needed - len(kept)
     if missing and pad == "cut":
         raise DatasetError(
-            f"{clips} clips of {length} frames need {needed} labels, there are {len(labels)}: the clips were cut by "
-            f"{_rule_names(len(labels), clips, length)}, and labels under 'cut' end with the last whole clip; "
+            f"{clips} clips of {length} frames need {needed} labels, but there are {len(labels)} (the clip count fits "
+            f"{_rule_names(len(labels), clips, length)}), and 'cut' does not pad labels; "
             "pad them with 'last' or 'zero'"
         )
     if missing and not len(kept):
-        raise DatasetError(f"{clips} clips of {length} frames, but no labels; check the annotation")
+        raise DatasetError(
+            f"there are no labels for {format_count(clips, 'clip')} of {length} frames; check the annotation"
+        )
     return np.concatenate([kept, np.full(missing, kept[-1] if missing and pad == "last" else 0, np.int8)])
 
 
@@ -71,7 +74,7 @@ def align_by_tail_rule(
     if clips != expected:
         raise DatasetError(
             f"{len(labels)} labels give {expected} clips of {length} frames under {tail!r}, but the features have "
-            f"{clips}, as under {_rule_names(len(labels), clips, length)}; expand the labels with the features' rule"
+            f"{clips}, which fits {_rule_names(len(labels), clips, length)}; expand the labels with the features' rule"
         )
     return align_to_clips(labels, clips, length, pad)
 

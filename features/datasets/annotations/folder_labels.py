@@ -61,7 +61,7 @@ def _read_values(path: Path) -> np.ndarray:
         return np.asarray(array[:, 0] if array.shape[1:] == (1,) else open_mask(path, 1))
     table = read_frame_values(read_sheet(path, FRAME | LABEL | SCORE), LABEL, alone=True)
     if isinstance(table, dict) and len(table) != 1:
-        raise DatasetError(f"{path} has labels of {len(table)} videos; write a file for each")
+        raise DatasetError(f"{path} has labels for {len(table)} videos; write a file for each")
     return next(iter(table.values())) if isinstance(table, dict) else table
 
 
@@ -87,7 +87,7 @@ def find_label_files(
         if suffix not in suffixes and not (suffix in READABLE_SUFFIXES and name in videos):
             others[name] = path
         elif files.setdefault(name, path) != path:
-            raise DatasetError(f"{path} and {files[name].name} are labels of the same video; remove one")
+            raise DatasetError(f"{path} and {files[name].name} both label the same video; remove one")
     return {name: path for name, path in others.items() if name in videos} | files
 
 

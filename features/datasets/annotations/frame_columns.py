@@ -222,7 +222,7 @@ def reject_ambiguous_columns(
 
 
 def _describe(sheet: Sheet, column: int) -> str:
-    return f"the column {sheet.head[column]!r}" if sheet.head[column] else f"column {column + 1} without a name"
+    return f"the column {sheet.head[column]!r}" if sheet.head[column] else f"column {column + 1} (unnamed)"
 
 
 def _ranks(sheet: Sheet, column: int) -> np.ndarray | None:

@@ -202,5 +202,7 @@ def sort_mask_images(folder: Path, images: Iterable[tuple[int, Path]]) -> list[P
     order = sorted(numbered)
     if order and order[-1] - order[0] + 1 != len(order):
         missing = next(number for number in range(order[0], order[-1]) if number not in numbered)
-        raise DatasetError(f"{folder}: masks {order[0]} to {order[-1]}, but {missing} is missing; unpack it again")
+        raise DatasetError(
+            f"{folder}: mask {missing} is missing from the sequence {order[0]} to {order[-1]}; unpack it again"
+        )
     return [numbered[number] for number in order]

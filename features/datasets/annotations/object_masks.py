@@ -49,7 +49,9 @@ def read_tracks(path: Path) -> list[AbnormalObject]:
                 f"{sheet.where(number)}: expected object_id,start,end, found {','.join(row)[:80]!r}"
             ) from None
         if not 0 <= first <= last:
-            raise DatasetError(f"{sheet.where(number)}: object {identity} is abnormal from {first} to {last}")
+            raise DatasetError(
+                f"{sheet.where(number)}: object {identity} has an invalid frame range, {first} to {last}"
+            )
         objects.append(AbnormalObject(identity, first, last))
     return objects
 

@@ -18,6 +18,7 @@ from features.datasets.base import Split
 from features.datasets.benchmarks.base_pose import TRACKED_PERSON_SUFFIX, PoseClip, PoseDataset, SizedOptions
 from features.datasets.discovery.videos import find_clip_files, normalize_nfc, videos_by_id
 from features.errors import DatasetError
+from features.utils.formatting import format_count
 from features.utils.safe_read import reading
 from features.video.frame_names import natural_sort_key
 
@@ -151,11 +152,11 @@ class Aihub(PoseDataset):
         splits: dict[str, Split] = {name: split for name, split in inferred.items() if split is not None}
         ignored = [name for name in inferred if name not in splits]
         if ignored and not splits:
-            self._split_notes.append(f"no split is given: all {len(inferred)} videos are test videos")
+            self._split_notes.append(f"no split is given: using {format_count(len(inferred), 'video')} for testing")
             return dict.fromkeys(inferred, "test")
         if ignored:
             self._split_notes.append(
-                f"{len(ignored)} videos are outside the split folders and are skipped, e.g. {ignored[0]}"
+                f"skipped {format_count(len(ignored), 'video')} outside the split folders, e.g. {ignored[0]}"
             )
         return splits
 

@@ -16,6 +16,7 @@ from features.datasets.files import cached_count
 from features.datasets.formats import detect
 from features.datasets.formats.trajectories import csv_files
 from features.errors import ConfigError, DatasetError
+from features.utils.formatting import format_count
 
 # STG-NF loads only files with this suffix (orhir/STG-NF @edb5f32, dataset.py).
 TRACKED_PERSON_SUFFIX = "_alphapose_tracked_person.json"
@@ -185,7 +186,9 @@ class PoseDataset(Dataset):
             )
         empty = [name for name in self.clips if name not in self._videos]
         if empty:
-            notes.append(f"{len(empty)} clips have neither frames nor poses and are skipped: {_first_few(empty)}")
+            notes.append(
+                f"skipped {format_count(len(empty), 'clip')} with neither frames nor poses: {_first_few(empty)}"
+            )
         return notes
 
     def _total_notes(self) -> list[str]:

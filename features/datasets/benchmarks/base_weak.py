@@ -31,6 +31,7 @@ from features.datasets.files import cached_count
 from features.datasets.precomputed.matching import PrecomputedFiles
 from features.errors import DatasetError
 from features.store.digest import digest
+from features.utils.formatting import format_count
 
 CLIPS_ROLE = "clips"
 # Folders under the root to search for features, unless the option `clips` is set.
@@ -235,8 +236,8 @@ class WeakDataset(Dataset):
         if first >= frames + CLIP_FRAMES:
             raise DatasetError(
                 f"dataset {self.name!r}: {entry.id} has {frames:,} frames, but an annotated anomaly starts at "
-                f"frame {first:,}; is it another video, or truncated? if its length was estimated from features, add "
-                "the video itself, or frame counts to the annotation file"
+                f"frame {first:,}; check that the video is correct and complete; if its length was estimated from "
+                "features, add the video itself, or add frame counts to the annotation file"
             )
         return entry.annotation.labels(frames)
 
@@ -276,8 +277,8 @@ class WeakDataset(Dataset):
         nominal = [video for video in recorded if self.entries[video.id].frames is None]
         if nominal:
             notes.append(
-                f"the length of {len(nominal)} videos is unknown: it is estimated as {CLIP_FRAMES} frames per "
-                "clip or segment of their features"
+                f"the length of {format_count(len(nominal), 'video')} is unknown: it is estimated as "
+                f"{CLIP_FRAMES} frames per clip or segment of the features"
             )
         return [*notes, *self._total_notes()]
 

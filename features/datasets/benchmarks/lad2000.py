@@ -96,14 +96,14 @@ class Lad2000(WeakDataset):
             lines += [(split, line.strip()) for line in read_lines(path)]
         frames, classes = self._read_labels(FRAME_LABELS, _frame_labels), self._read_labels(VIDEO_LABELS, _video_label)
         names = [(split, _path_name(name)) for split, name in lines if name]
-        return [self._listed(split, name, frames.get(name), classes.get(name)) for split, name in names]
+        return [self._build_entry(split, name, frames.get(name), classes.get(name)) for split, name in names]
 
     def _read_labels(self, names: Sequence[str], read: Callable[[Any, Path, str], T]) -> dict[str, T]:
         """Read video -> label from the first of these pickles that exists; empty if none does."""
         path = first_file([self.folder / "GT"], names)
         return {} if path is None else {_path_name(name): read(value, path, name) for name, value in _read(path)}
 
-    def _listed(self, split: Split, name: str, frame_labels: np.ndarray | None, label: float | None) -> WeakEntry:
+    def _build_entry(self, split: Split, name: str, frame_labels: np.ndarray | None, label: float | None) -> WeakEntry:
         """Build an entry from frame labels, int8 (frames,), and a class index (AR-Net: 1 abnormal, 0 normal)."""
         if split == "test" and self.options.labels == "none":
             return WeakEntry(name, split, None, None if frame_labels is None else len(frame_labels))

@@ -68,15 +68,15 @@ class Msad(WeakDataset):
         annotation = first_file(places, ANNOTATIONS)
         runs = {} if annotation is None else read_annotation(annotation)
         names = [(split, name) for split, path in files.items() if path for name in read_names(path, NAME)]
-        return [self._listed(split, name, runs) for split, name in names]
+        return [self._build_entry(split, name, runs) for split, name in names]
 
-    def _listed(self, split: Split, name: str, runs: Mapping[str, tuple[int, int]]) -> WeakEntry:
+    def _build_entry(self, split: Split, name: str, runs: Mapping[str, tuple[int, int]]) -> WeakEntry:
         category = category_of(name)
         if category == NORMAL:
-            return WeakEntry(name, split, Annotation(NORMAL) if self._labelled(split) else None)
+            return WeakEntry(name, split, Annotation(NORMAL) if self._uses_labels(split) else None)
         if self.options.protocol == "normal":
             split = "test"
-        if not self._labelled(split):
+        if not self._uses_labels(split):
             return WeakEntry(name, split, None)
         needs_frames = split == "test" or self.options.supervised
         if needs_frames and name not in runs:
@@ -86,7 +86,7 @@ class Msad(WeakDataset):
             )
         return WeakEntry(name, split, Annotation(category, (runs[name],) if needs_frames else None))
 
-    def _labelled(self, split: Split) -> bool:
+    def _uses_labels(self, split: Split) -> bool:
         return split == "train" or self.options.labels != "none"
 
 

@@ -65,14 +65,14 @@ class ShanghaiTechWeak(WeakDataset):
     def listed(self, places: Sequence[Path]) -> Sequence[WeakEntry]:
         """Read the videos from `weak_split.json`, or else from a pair of lists."""
         masks = self._masks()
-        return [self._listed(split, name, frames, masks) for split, name, frames in _read_lists(places)]
+        return [self._build_entry(split, name, frames, masks) for split, name, frames in _read_lists(places)]
 
     def _masks(self) -> Mapping[str, Path]:
         root, chosen = self.folder, self.option_folder("masks")
         folders = [chosen] if chosen else [root / base / inside for base in BASES for inside in FRAME_MASKS]
         return next(filter(None, (find_clip_files([folder], CLIP_NAME, ".npy") for folder in folders)), {})
 
-    def _listed(self, split: Split, name: str, frames: int | None, masks: Mapping[str, Path]) -> WeakEntry:
+    def _build_entry(self, split: Split, name: str, frames: int | None, masks: Mapping[str, Path]) -> WeakEntry:
         if split == "test" and self.options.labels == "none":
             return WeakEntry(name, split, None, frames)
         if not is_abnormal(name):

@@ -24,6 +24,7 @@ from features.datasets.base import OfficialCounts
 from features.datasets.benchmarks.base_pose import TRACKED_PERSON_SUFFIX, PoseClip, PoseDataset, SizedOptions
 from features.datasets.discovery.videos import find_clip_files, find_clip_videos
 from features.errors import DatasetError
+from features.utils.formatting import format_count
 
 NAME = r"(?:normal|abnormal)_scene_\d+_scenario[0-9]*(?:_(?!annotations|tracks|alphapose)[A-Za-z0-9]+)+"
 BASES = (".", "UBnormal", "data/UBnormal")
@@ -162,7 +163,9 @@ class UBnormal(PoseDataset):
             self._scenes = scenes = find_scene_files(base)
             if scenes.videos or scenes.poses:
                 parts = self._parts(base)
-                train = [name for name in sorted(parts) if parts[name] == "training" and self._wanted(name)]
+                train = [
+                    name for name in sorted(parts) if parts[name] == "training" and self._is_used_for_training(name)
+                ]
                 scored = [name for name in sorted(parts) if parts[name] == self.options.scored]
                 labels = self._labels_of(scored)
                 training = {f"{ID_PREFIXES['training']}/{name}": self._training_clip(name) for name in train}
@@ -174,7 +177,7 @@ class UBnormal(PoseDataset):
                 }
         return {}
 
-    def _wanted(self, name: str) -> bool:
+    def _is_used_for_training(self, name: str) -> bool:
         return self.options.supervised or not is_abnormal(name)
 
     def _parts(self, base: Path) -> dict[str, UBnormalSplit]:
@@ -251,7 +254,7 @@ class UBnormal(PoseDataset):
         if self._source and self.options.labels != "none":
             notes.append(f"labels: {'abnormal objects of the archive' if self._source == 'tracks' else SOURCE_ARRAYS}")
         if self._unlisted:
-            notes.append(f"{self._unlisted} videos are in none of the lists and are skipped")
+            notes.append(f"skipped {format_count(self._unlisted, 'video')} not named in any list")
         return notes
 
 

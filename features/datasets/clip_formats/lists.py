@@ -14,6 +14,7 @@ from features.datasets.base import Annotation, Split
 from features.datasets.files import write_array
 from features.errors import ConfigError, DatasetError
 from features.utils.atomic import atomic_write
+from features.utils.formatting import format_count
 from features.utils.quoting import csv_line, quote_shell
 from features.video.windows import TailPolicy
 
@@ -76,7 +77,7 @@ class ClipExport:
     def write(self, name: str, lines: Sequence[str]) -> str:
         """Write a text file with one line per video, and return a summary line."""
         write_lines(self.folder / name, lines)
-        return f"{name}: {len(lines)} videos"
+        return f"{name}: {format_count(len(lines), 'video')}"
 
 
 def all_crops(paths: Sequence[Path]) -> Sequence[Path]:
@@ -178,7 +179,7 @@ def _write_segments(export: ClipExport) -> str:
         return f"no segments: {error}"
     for name, column in (("segment", 0), ("label", 1)):
         write_objects(export.folder / f"gt_{name}_{export.dataset}.npy", [entry[column] for entry in segments])
-    return f"gt_segment_{export.dataset}.npy, gt_label_{export.dataset}.npy: {len(segments)} videos"
+    return f"gt_segment_{export.dataset}.npy, gt_label_{export.dataset}.npy: {format_count(len(segments), 'video')}"
 
 
 def write_lagovad_list(export: ClipExport) -> list[str]:
@@ -194,7 +195,7 @@ def write_lagovad_list(export: ClipExport) -> list[str]:
         listed.append({**facts, "descriptions": None, "anomaly_span": spans})
     name = f"{export.dataset}_test_anno.json"
     write_lines(export.folder / name, [json.dumps(listed)])
-    return [f"{name}: {len(listed)} videos"]
+    return [f"{name}: {format_count(len(listed), 'video')}"]
 
 
 def write_ground_truth(export: ClipExport, name: str) -> str:
@@ -255,7 +256,7 @@ def _write_list(export: ClipExport, name: str, split: Split, chosen: CropSelecto
     lines = [(video, path) for video in export.abnormal_first(split) for path in chosen(export.files[video.name])]
     write_lines(export.folder / name.format(export.dataset), [str(path) for _, path in lines])
     abnormal = sum(video.annotation.abnormal for video, _ in lines)
-    return f"{name.format(export.dataset)}: {len(lines)} lines, the first {abnormal} abnormal"
+    return f"{name.format(export.dataset)}: {format_count(len(lines), 'line')}, the first {abnormal} abnormal"
 
 
 def _write_classes(export: ClipExport, split: Split, chosen: CropSelector) -> str:
@@ -266,4 +267,4 @@ def _write_classes(export: ClipExport, split: Split, chosen: CropSelector) -> st
         shown = codes if label else video.class_name
         lines += [csv_line(path, shown) for path in chosen(export.files[video.name])]
     write_lines(export.folder / f"{export.dataset}_{split}.csv", ["path,label", *lines])
-    return f"{export.dataset}_{split}.csv: {len(lines)} lines"
+    return f"{export.dataset}_{split}.csv: {format_count(len(lines), 'line')}"

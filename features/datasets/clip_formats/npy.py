@@ -121,8 +121,8 @@ class CropFilesFormat(FilesPerVideo):
                 )
             if crop.shape != crops[0].shape:
                 raise SourceError(
-                    f"{path.name} has shape {crop[:, 0].shape}, {paths[0].name} {crops[0][:, 0].shape}; all crops of a "
-                    "video must have the same shape; download them again"
+                    f"{path.name} has shape {crop[:, 0].shape}, but {paths[0].name} has {crops[0][:, 0].shape}; "
+                    "all crops of a video must have the same shape; download them again"
                 )
         return replace(
             of_array(paths[0].name, crops[0]),
@@ -162,8 +162,8 @@ class TwoStreamFormat(FilesPerVideo):
         rgb, flow = (open_clip_array(path, crop_axis) for path in both)
         if rgb.shape[:2] != flow.shape[:2]:
             raise SourceError(
-                f"{both[0].name} has shape {rgb.shape}, {both[1].name} {flow.shape}; both must cover the same clips; "
-                "download them again"
+                f"{both[0].name} has shape {rgb.shape}, but {both[1].name} has {flow.shape}; "
+                "both must cover the same clips; download them again"
             )
         return replace(
             of_array(both[0].name, rgb),

@@ -20,6 +20,7 @@ from features.datasets.files import write_array
 from features.errors import ConfigError
 from features.registry import nearest
 from features.utils.atomic import atomic_write
+from features.utils.formatting import format_count
 from features.utils.quoting import csv_line
 
 
@@ -56,7 +57,7 @@ def write_mist_labels(export: ClipExport) -> list[str]:
     return [
         export.write("SH_Train_new.txt", [f"{video.name},{int(video.annotation.abnormal)}" for video in train]),
         export.write("SH_Test_NEW.txt", tested),
-        f"test_frame_mask: {len(abnormal)} masks",
+        f"test_frame_mask: {format_count(len(abnormal), 'mask')}",
         _write_annotation(export, "Temporal_Anomaly_Annotation_New.txt", frames),
     ]
 
@@ -282,5 +283,5 @@ TRAINERS: Mapping[str, TrainerLayout] = {
 def get_trainer(name: str) -> TrainerLayout:
     """Look up a trainer by name. Raises ConfigError with the closest known name."""
     if name not in TRAINERS:
-        raise ConfigError(f"trainer {name!r} is not known{nearest(name, TRAINERS)}; choose from: {', '.join(TRAINERS)}")
+        raise ConfigError(f"unknown trainer {name!r}{nearest(name, TRAINERS)}; available: {', '.join(TRAINERS)}")
     return TRAINERS[name]

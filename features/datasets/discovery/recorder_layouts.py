@@ -44,7 +44,7 @@ def hour_folder_time(path: Path) -> datetime | None:
 
     `path` has no suffix, here and in `folder_date`.
     """
-    text = _tail(path)
+    text = _last_path_parts(path)
     for pattern in (_FRIGATE, *_HOUR_FOLDERS):
         if (match := pattern.search(text)) and (time := _as_datetime(match)):
             return datetime.fromtimestamp(time.replace(tzinfo=UTC).timestamp()) if pattern is _FRIGATE else time
@@ -53,7 +53,7 @@ def hour_folder_time(path: Path) -> datetime | None:
 
 def folder_date(path: Path) -> datetime | None:
     """Return the date in a video's parent folders: `2026-11-03/porch/NAME`, `2026/11/03/NAME`."""
-    match = _DATE_FOLDER.match(_tail(path))
+    match = _DATE_FOLDER.match(_last_path_parts(path))
     return _as_datetime(match) if match else None
 
 
@@ -104,7 +104,7 @@ def _classify_series(numbers: list[int]) -> tuple[bool, bool]:
     return invalid or 2 * steps.count(1) > len(steps), numbers[-1] < 10_000 and not whole_minutes
 
 
-def _tail(path: Path) -> str:
+def _last_path_parts(path: Path) -> str:
     return "/".join(path.parts[-MAX_DEPTH - 1 :])
 
 

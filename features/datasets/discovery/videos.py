@@ -14,6 +14,7 @@ from typing import Any
 from features.datasets.discovery.file_types import COMMON_VIDEO_SUFFIXES, is_video, is_video_name, without_suffix
 from features.datasets.discovery.sidecars import are_derived_from_frames, are_numbered, find_sidecars, is_sidecar_name
 from features.errors import DatasetError, SourceError
+from features.utils.formatting import format_count
 from features.video.frame_names import find_video_prefixes
 from features.video.source import FLOW_IMAGE_PATTERN, is_image_name, list_frames
 
@@ -234,7 +235,7 @@ def videos_by_name(root: Path, meant: Mapping[str, str] | None = None) -> dict[s
     duplicates = [name for name, paths in chosen.items() if len(paths) > 1 and (meant is None or name in meant)]
     if duplicates:
         one, other = sorted(chosen[duplicates[0]])[:2]
-        others = f" ({len(duplicates) - 1} more names are duplicated)" if len(duplicates) > 1 else ""
+        others = f" (and {format_count(len(duplicates) - 1, 'more duplicate name')})" if len(duplicates) > 1 else ""
         raise DatasetError(f"{one} and {other} are both video {duplicates[0]}; remove one{others}")
     return {name: paths[0] for name, paths in chosen.items()}
 

@@ -12,6 +12,7 @@ from features.datasets.formats.skeletons import EXTENDED_SKELETONS
 from features.datasets.keypoints import COCO17, bounding_boxes
 from features.datasets.people import NO_TRACK_ID, People, describe_row, make_people
 from features.errors import SourceError
+from features.utils.formatting import format_count
 from features.utils.safe_read import reading
 
 KEYPOINT_VALUES = 3 * len(COCO17)
@@ -141,7 +142,7 @@ class PersonRows:
             joints = len(keypoints) // 3
             if joints not in EXTENDED_SKELETONS:
                 raise SourceError(
-                    f"{where}: keypoints has {len(keypoints)} numbers, expected {KEYPOINT_VALUES}; "
+                    f"{where}: keypoints has {len(keypoints)} values, expected {KEYPOINT_VALUES}; "
                     f"a skeleton of {joints} "
                     "joints is unknown, so export COCO's 17, or COCO annotations that name the joints"
                 )
@@ -176,7 +177,9 @@ def parse_numbers(value: Any, count: int, where: str, what: str) -> np.ndarray:
             f"{where}: {what} is {describe_value(value)}, expected {count} numbers; download the file again"
         )
     if len(value) != count:
-        raise SourceError(f"{where}: {what} has {len(value)} numbers, expected {count}; download the file again")
+        raise SourceError(
+            f"{where}: {what} has {format_count(len(value), 'value')}, expected {count}; download the file again"
+        )
     if invalid := [entry for entry in value if type(entry) not in (int, float)]:
         raise SourceError(
             f"{where}: {what} contains {describe_value(invalid[0])}, expected numbers; download the file again"

@@ -42,10 +42,12 @@ def read_json(path: Path) -> Any:
     except RecursionError:
         raise SourceError(f"{path} is nested too deeply for a pose file; download it again") from None
     except ValueError as error:
-        raise SourceError(f"{path} is not valid JSON, or is truncated ({_short(error)}); download it again") from None
+        raise SourceError(
+            f"{path} is not valid JSON, or is truncated ({_truncate_message(error)}); download it again"
+        ) from None
 
 
-def _short(error: Exception) -> str:
+def _truncate_message(error: Exception) -> str:
     text = str(error)
     return text if len(text) <= 120 else f"{text[:117]}..."
 

@@ -123,7 +123,7 @@ def _array_of_arrays(data: Any, shape: Any) -> np.ndarray:
 
 
 def _array(data: Any, dtype: Any, shape: Any, order: str) -> np.ndarray:
-    kind = _real(dtype)
+    kind = _numpy_dtype(dtype)
     raw = data.encode("latin-1") if isinstance(data, str) else data
     if not isinstance(raw, bytes | bytearray):
         raise _ForbiddenError("it contains an array of objects")
@@ -132,7 +132,7 @@ def _array(data: Any, dtype: Any, shape: Any, order: str) -> np.ndarray:
     return np.frombuffer(bytearray(raw), kind).reshape(shape, order="F" if order == "F" else "C")
 
 
-def _real(dtype: Any) -> np.dtype[Any]:
+def _numpy_dtype(dtype: Any) -> np.dtype[Any]:
     if not isinstance(dtype, _Dtype):
         raise _ForbiddenError("it contains an array of an unknown type")
     return dtype.real()

@@ -15,6 +15,7 @@ from features.exchange.export.tables import Columns, require_format, write_table
 from features.exchange.view.videos import scoring_models
 from features.store.layout import kind_of
 from features.store.library import Library
+from features.utils.formatting import format_count
 
 
 def score_table(library: Library, dataset: str, video: str) -> Columns:
@@ -86,7 +87,7 @@ def _write_contents(exported: ArtifactContents, video: Path, kind: str, format_n
         path = write_table(video.with_name(f"{video.name}_{kind}"), exported.table, format_name)
         columns = list(exported.table)
         listed = ", ".join(columns[:8]) + (f", ... ({len(columns)} columns)" if len(columns) > 8 else "")
-        files[path] = f"{len(exported.table[columns[0]])} rows; {listed}"
+        files[path] = f"{format_count(len(exported.table[columns[0]]), 'row')}; {listed}"
     for name, array in exported.arrays.items():
         variant = kind.removeprefix(kind_of(kind))  # `-raft` of `flow-raft`
         path = video.with_name(f"{video.name}_{name}{variant}.npy")

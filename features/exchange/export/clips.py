@@ -22,6 +22,7 @@ from features.extract.clips.table import read_clips
 from features.pipeline.run_loader import open_dataset
 from features.store.artifact import Artifact
 from features.store.library import Library
+from features.utils.formatting import format_count
 
 CLIP_FRAMES = 16
 
@@ -125,7 +126,7 @@ def export_for_trainer(
             for each, clip_file in _read_clips(library, stored, crop)
         )
         chosen.format.write(folder / features, clips)
-    return [f"{out / features}: features of {len(videos)} videos", *remarks], missing
+    return [f"{out / features}: features of {format_count(len(videos), 'video')}", *remarks], missing
 
 
 def _predict_paths(
@@ -206,7 +207,9 @@ def _read_clips(
         with library.read(each.dataset, each.video, "clips") as artifact:
             clip_file = of_array(each.video, read_clips(artifact).features)
             if crop is not None and not 0 <= crop < clip_file.crops:
-                raise ConfigError(f"{each.video} has {clip_file.crops} crops, so --crop {crop} is out of range")
+                raise ConfigError(
+                    f"{each.video} has {format_count(clip_file.crops, 'crop')}, so --crop {crop} is out of range"
+                )
             yield each, clip_file if crop is None else clip_file.crop(crop)
 
 

@@ -108,6 +108,6 @@ def cube_trainer(name: str) -> CubeTrainer:
     """Look up a cube trainer. Raises ConfigError for an unknown name, and suggests the closest one."""
     if name not in CUBE_TRAINERS:
         raise ConfigError(
-            f"unknown cube trainer {name!r}{nearest(name, CUBE_TRAINERS)}; choose from: {', '.join(CUBE_TRAINERS)}"
+            f"unknown cube trainer {name!r}{nearest(name, CUBE_TRAINERS)}; available: {', '.join(CUBE_TRAINERS)}"
         )
     return CUBE_TRAINERS[name]

@@ -27,6 +27,7 @@ from features.store.artifact import Artifact
 from features.store.library import Library
 from features.store.video_metadata import VideoMetadata
 from features.utils.atomic import make_folder
+from features.utils.formatting import format_count
 from features.video.source import list_images
 
 SPLITS: tuple[Split, Split] = ("train", "test")
@@ -87,7 +88,7 @@ def export_for_cube_trainer(
     """
     trainer, dataset = cube_trainer(layout), open_dataset(config)
     if kind not in WRITERS:
-        raise ConfigError(f"{layout} does not read {kind}{nearest(kind, WRITERS)}; it reads: {', '.join(WRITERS)}")
+        raise ConfigError(f"{layout} does not read {kind}{nearest(kind, WRITERS)}; available: {', '.join(WRITERS)}")
     job = CubeExport(library, out, out, layout, trainer, trainer.place(dataset.name), config.called(dataset.name))
     parts: list[tuple[Split, list[ExportVideo]]] = []
     missing: list[str] = []
@@ -142,7 +143,7 @@ def _export_frames(job: CubeExport, split: Split, clips: Sequence[ExportVideo]) 
 
     folder = job.path(job.trainer.folders["frames"][0], split)
     _write_frames(job, folder, clips, partial(_read_frames, job), write)
-    return [f"{folder}: frames of {len(clips)} videos"]
+    return [f"{folder}: frames of {format_count(len(clips), 'video')}"]
 
 
 def _write_frames(
@@ -177,7 +178,7 @@ def _export_flow(job: CubeExport, split: Split, clips: Sequence[ExportVideo]) ->
 
     folder = job.path(job.trainer.folders["flow"][0], split)
     _write_frames(job, folder, clips, partial(_read_flow, job), write)
-    return [f"{folder}: flow of {len(clips)} videos"]
+    return [f"{folder}: flow of {format_count(len(clips), 'video')}"]
 
 
 def _read_flow(job: CubeExport, clip: ExportVideo) -> Iterator[np.ndarray]:
@@ -219,7 +220,7 @@ def _export_cubes(job: CubeExport, split: Split, clips: Sequence[ExportVideo]) -
 
     size = clips[0].facts.height, clips[0].facts.width
     count = job.trainer.write_cubes(job.out, job.place, split, frames(), size)
-    return [f"{job.out / 'data'}: {count} cubes of {len(clips)} {split} videos"]
+    return [f"{job.out / 'data'}: {count} cubes of {format_count(len(clips), f'{split} video')}"]
 
 
 def _export_labels(job: CubeExport, split: Split, clips: Sequence[ExportVideo]) -> list[str]:
@@ -229,7 +230,7 @@ def _export_labels(job: CubeExport, split: Split, clips: Sequence[ExportVideo]) 
     if unknown := next((name for name in labels if name not in known), None):
         raise ConfigError(f"the labels of {unknown} are unknown, and {job.layout} needs labels for all test videos")
     path = job.trainer.write_labels(job.out, job.place, known)
-    return [f"{path}: labels of {len(known)} {split} videos"]
+    return [f"{path}: labels of {format_count(len(known), f'{split} video')}"]
 
 
 def _require_parameters(

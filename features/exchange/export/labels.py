@@ -12,6 +12,7 @@ from features.exchange.export.cube_layouts import CUBE_TRAINERS
 from features.exchange.export.output import file_names, staged_export
 from features.pipeline.run_loader import open_dataset
 from features.registry import nearest
+from features.utils.formatting import format_count
 
 
 @dataclass(frozen=True)
@@ -60,7 +61,7 @@ def export_labels(config: Config, out: Path, layout: str, replace: bool = False)
     """
     if layout not in LABEL_LAYOUTS:
         known = (*LABEL_LAYOUTS, *CUBE_TRAINERS)
-        raise ConfigError(f"unknown label layout {layout!r}{nearest(layout, known)}; choose from: {', '.join(known)}")
+        raise ConfigError(f"unknown label layout {layout!r}{nearest(layout, known)}; available: {', '.join(known)}")
     label_layout, dataset = LABEL_LAYOUTS[layout], open_dataset(config)
     videos = [video.id for video in dataset.videos() if video.split in label_layout.splits]
     names = file_names(videos)
@@ -73,5 +74,5 @@ def export_labels(config: Config, out: Path, layout: str, replace: bool = False)
                 files, frames, abnormal = files + 1, frames + len(labels), abnormal + int((labels == 1).sum())
         if not files:
             raise ConfigError(f"{dataset.name} has no frame labels for {' and '.join(label_layout.splits)} videos")
-    missing = f"; {len(videos) - files} videos have no labels" if files < len(videos) else ""
-    return f"{out}: {files} files, {frames} frames, {abnormal} abnormal{missing}"
+    missing = f"; {format_count(len(videos) - files, 'video')} without labels" if files < len(videos) else ""
+    return f"{out}: {format_count(files, 'file')}, {frames} frames, {abnormal} abnormal{missing}"

@@ -63,7 +63,7 @@ def export_poses(
                 continue
             name = file_format.file_name(names[video])
             remarks = file_format.write(people, folder / name)
-            written += [f"{out / name}: {len(people)} poses", *(f"  {remark}" for remark in remarks)]
+            written += [f"{out / name}: {format_count(len(people), 'pose')}", *(f"  {remark}" for remark in remarks)]
     return written, missing
 
 
@@ -77,7 +77,7 @@ def export_for_stgnf(
     Raises ConfigError if a label is unknown, or if the folders contain other files, which STG-NF would also read.
     """
     if layout != "stgnf":
-        raise ConfigError(f"unknown pose layout {layout!r}{nearest(layout, ['stgnf'])}; choose from: stgnf")
+        raise ConfigError(f"unknown pose layout {layout!r}{nearest(layout, ['stgnf'])}; available: stgnf")
     dataset = open_dataset(config)
     videos, dataset_name = dataset.videos(), config.called(dataset.name)
     names = shanghaitech_names([video.id for video in videos])
@@ -151,7 +151,7 @@ def _read_source_poses(library: Library, dataset: str, video: str, config: Calla
     index = (stored_index(library, dataset, listed) or find_video_index(library, listed)) if listed else None
     if index is None:
         raise ConfigError(
-            f"the frames of {dataset}/{video} were sampled or resized, but the config lists no such indexed video; "
+            f"the frames of {dataset}/{video} were sampled or resized, but the config has no index of this video; "
             "pass --config-file with the config of that run"
         )
     return to_source_coordinates(people, index, sampled)

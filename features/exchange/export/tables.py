@@ -28,7 +28,7 @@ def require_format(name: str) -> None:
     """Raise ConfigError for an unknown format, and PackageMissing if it needs a package that is not installed."""
     if name not in TABLE_SUFFIXES:
         raise ConfigError(
-            f"unknown table format {name!r}{nearest(name, TABLE_SUFFIXES)}; choose from: {', '.join(TABLE_SUFFIXES)}"
+            f"unknown table format {name!r}{nearest(name, TABLE_SUFFIXES)}; available: {', '.join(TABLE_SUFFIXES)}"
         )
     if name == "parquet":
         _import_pyarrow()

@@ -121,7 +121,7 @@ def select_scores(library: Library, dataset: str, video: str, model: str | None)
     names = _score_names(library, dataset)
     if len(names) > 1:
         listed = ", ".join(name[len(dataset) + 1 :] for name in names)
-        raise ConfigError(f"{video} was scored by none of several models ({listed}); pass --model NAME to see why")
+        raise ConfigError(f"none of the models ({listed}) has scored {video}; pass --model NAME to see why")
     return names[0] if names else dataset
 
 

@@ -289,7 +289,7 @@ def load_image_processor(model: Weights) -> Any:
 def import_transformers() -> Any:
     """Import `transformers`, which takes seconds. Raises PackageMissing if it is not installed."""
     if find_spec("transformers") is None:
-        raise PackageMissing("transformers is not installed; install it: pip install transformers sentencepiece")
+        raise PackageMissing("transformers is not installed; pip install transformers sentencepiece")
     from features.extract.runtime.torchvision_shim import import_torchvision
 
     import_torchvision()  # transformers imports torchvision, which needs the shim if its extension does not load

@@ -195,7 +195,7 @@ def timm_version() -> str:
     try:
         return version("timm")
     except PackageNotFoundError:
-        raise PackageMissing("timm is not installed; install it: pip install timm") from None
+        raise PackageMissing("timm is not installed; pip install timm") from None
 
 
 def require_timm_version(recorded: str) -> None:

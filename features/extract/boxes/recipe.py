@@ -178,7 +178,7 @@ def _resolve_backend(
     if parameters is None:
         return None
     if "backend" not in parameters:
-        raise ConfigError(f"boxes: {role} has no backend; choose from: {', '.join(sorted(names('boxes')))}")
+        raise ConfigError(f"boxes: {role} has no backend; available: {', '.join(sorted(names('boxes')))}")
     name = str(parameters.pop("backend"))
     backend: type[BoxBackendRecipe] = find("boxes", name)
     if (backend.origin == MOTION) != (role == "motion"):

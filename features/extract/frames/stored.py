@@ -90,5 +90,5 @@ def decode_jpeg(data: np.ndarray) -> np.ndarray:
 
     frame = cv2.imdecode(data, cv2.IMREAD_COLOR)
     if frame is None:
-        raise ValueError("these bytes are not a JPEG file")
+        raise ValueError("the data is not a valid JPEG image")
     return np.ascontiguousarray(frame[:, :, ::-1])

@@ -211,10 +211,10 @@ class VelocityEstimator:
         self._position += 1
         if self._encoded is not None and self._is_duplicate(grey):
             self._last_time = seconds
-            return self._still if seconds - self._distinct_time > MAX_DUPLICATE_SECONDS else _repeat_previous
+            return self._zero_motion if seconds - self._distinct_time > MAX_DUPLICATE_SECONDS else _repeat_previous
         self._distinct.append(self._position)
         (encoded,) = self.backend.encode(frame[None])
-        step, elapsed = self._still, seconds - self._distinct_time
+        step, elapsed = self._zero_motion, seconds - self._distinct_time
         if self._encoded is not None and 0 < seconds - self._last_time <= MAX_GAP_SECONDS:
             adjusted = self._match_lighting(frame, grey)
             current = encoded if adjusted is frame else self.backend.encode(adjusted[None])[0]
@@ -222,7 +222,7 @@ class VelocityEstimator:
         self.grey, self._encoded, self._distinct_time, self._last_time = grey, encoded, seconds, seconds
         return step
 
-    def _still(self) -> np.ndarray:
+    def _zero_motion(self) -> np.ndarray:
         return np.zeros((2, *self.grid), np.float32)
 
     def _velocities(self, previous: Any, current: Any, elapsed: float) -> np.ndarray:

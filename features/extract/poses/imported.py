@@ -133,14 +133,14 @@ class ImportedPoses(PoseBackend):
         if self.recipe.counted == "frames" and skipped > 0:
             return people, (
                 f"the video skips {format_count(skipped, 'frame')}; if {name} counts images that FFmpeg extracted at a "
-                "constant rate, its poses lag behind: in that case set counted: constant rate"
+                "constant rate, its poses lag behind, so set counted: constant rate"
             )
         if self.recipe.counted == "frames" or skipped <= 0:
             return people, ""
         if len(people) and people.frames.max() > image_indices[-1]:
             raise SourceError(
                 f"{name} has poses for image {people.frames.max()}, but FFmpeg extracts images 0 to "
-                f"{image_indices[-1]}; they belong to another video, or are counted differently: remove counted"
+                f"{image_indices[-1]}; check that they belong to this video, or remove the option 'counted'"
             )
         kept = people.only(np.isin(people.frames, image_indices))  # the other images duplicate a frame
         return replace(kept, frames=np.searchsorted(image_indices, kept.frames)), ""

@@ -36,7 +36,7 @@ def download_from_hub(model: str, folder: Path) -> Path:
     model_dir = folder / name
     make_folder(folder)
     try:
-        _fetch(name, revision, model_dir)
+        _download_model(name, revision, model_dir)
     except Exception as error:  # the client and its HTTP library have many exception types
         raise WeightsError(redact(f"{hub_url(name)} {_explain(error, revision)}")) from None
     for path in (model_dir, *model_dir.rglob("*")):
@@ -45,7 +45,7 @@ def download_from_hub(model: str, folder: Path) -> Path:
     return model_dir
 
 
-def _fetch(name: str, revision: str, model_dir: Path) -> None:
+def _download_model(name: str, revision: str, model_dir: Path) -> None:
     from huggingface_hub import HfApi, snapshot_download
     from huggingface_hub.utils.tqdm import disable_progress_bars
 

@@ -65,7 +65,7 @@ def offline_instructions(missing: Iterable[Weights], folders: Sequence[Path]) ->
     """Return manual installation instructions: the destination and the sources of each file."""
     lines = ["Put these files in place, then run the command again:"]
     for weights in _unique(missing):
-        lines.append(f"  {(_first(folders) / _relative_path(weights.name)).absolute()}")
+        lines.append(f"  {(_first_folder(folders) / _relative_path(weights.name)).absolute()}")
         lines += [f"      {line}" for line in _sources(weights.name)]
     return printable("\n".join(lines), keep="\n")
 
@@ -84,7 +84,7 @@ def download_all(missing: Iterable[Weights], folders: Sequence[Path]) -> list[Pa
             failed.append(weights)
             continue
         try:
-            paths.append(download_weights(weights.name, _first(folders)))
+            paths.append(download_weights(weights.name, _first_folder(folders)))
         except (WeightsError, Unwritable) as error:
             failed.append(weights)
             reasons += [f"  {line}" for line in str(error).splitlines()]
@@ -153,5 +153,5 @@ def _relative_path(name: str) -> PurePath:
     return PurePath(name.removeprefix(HUB_PREFIX).partition("@")[0] if name.startswith(HUB_PREFIX) else name)
 
 
-def _first(folders: Sequence[Path]) -> Path:
+def _first_folder(folders: Sequence[Path]) -> Path:
     return Path(folders[0]) if folders else Path()

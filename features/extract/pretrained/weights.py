@@ -227,7 +227,7 @@ def load_checkpoint(path: Path) -> Any:
         if isinstance(error, MemoryError) or reports_out_of_memory(str(error)):
             reason = f"does not fit into memory; {memory_advice()}"
         elif isinstance(error, pickle.UnpicklingError) and zipfile.is_zipfile(path):
-            reason = "holds more than tensors and settings, and was not loaded; export its state_dict"
+            reason = "contains objects other than tensors and settings, and was not loaded; export its state_dict"
         else:
             reason = (
                 "is not a torch file that can be read safely, or is damaged; get it again, or export its state_dict"

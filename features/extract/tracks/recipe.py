@@ -94,7 +94,7 @@ class TracksRecipe(FeatureRecipe):
 
 def _tracked_recipe(of: str, context: Context) -> Recipe:
     if of not in TABLES:
-        raise ConfigError(f"tracks: of is {of!r}{nearest(of, TABLES)}; expected one of: {', '.join(TABLES)}")
+        raise ConfigError(f"tracks: of is {of!r}{nearest(of, TABLES)}; available: {', '.join(TABLES)}")
     if of not in context.recipes:
         alternative = "; or set of: boxes" if of == "poses" and "boxes" in context.recipes else ""
         raise ConfigError(f"tracks needs {of}; add it under 'features' in the config{alternative}")

@@ -65,7 +65,7 @@ class Attributes(Model[AttributesRecipe]):
         _write_scorer(out, scorer)
         transductive = any(video.split == "test" for video in ordered)
         count = sum(len(part.frames) for part in objects)
-        progress(f"stored {count} objects from {len(videos)} videos in the memory bank")
+        progress(f"stored {format_count(count, 'object')} from {format_count(len(videos), 'video')} in the memory bank")
         statistics = {
             "posture_shape": aspect,
             "usual_speeds": _normal_speed_range(banks),

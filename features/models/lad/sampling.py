@@ -62,7 +62,7 @@ class LadSampler:
         rng = np.random.default_rng([self._recipe.seed, step])
         abnormal, normal = (rng.choice(group, self._recipe.sample_size, replace=False) for group in self._groups)
         starts = [self._abnormal_start(video, rng) for video in abnormal]
-        starts += [self._start(video, rng) for video in normal]
+        starts += [self._sample_start(video, rng) for video in normal]
         videos, length = np.concatenate([abnormal, normal]), self._recipe.max_seqlen
         clips = np.zeros((len(videos), length, self._bags.channels), np.float32)
         labels = np.zeros((len(videos), length, SCORES_PER_CLIP), np.float32)
@@ -72,14 +72,14 @@ class LadSampler:
             labels[row, : len(window)] = self._labels_of(video)[start : start + length]
         return LadBatch(clips, labels, self._class[videos])
 
-    def _start(self, video: int, rng: np.random.Generator) -> int:
+    def _sample_start(self, video: int, rng: np.random.Generator) -> int:
         return int(rng.integers(0, max(0, len(self._bags[video]) - self._recipe.max_seqlen), endpoint=True))
 
     def _abnormal_start(self, video: int, rng: np.random.Generator) -> int:
         """Sample window starts until the window has an anomalous frame or the tries run out."""
         labels = self._labels_of(video)
         for _ in range(self._recipe.tries):
-            start = self._start(video, rng)
+            start = self._sample_start(video, rng)
             if labels[start : start + self._recipe.max_seqlen].any():
                 break
         return start

@@ -23,6 +23,7 @@ from features.models.scores import ScoresWriter
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
 from features.store.digest import digest
+from features.utils.formatting import format_count
 
 BlockIndex = tuple[int, int]
 
@@ -136,8 +137,8 @@ class Lbrspr(Model[LbrsprRecipe]):
         ordered = sort_by_digest(videos)
         samples = load_samples(ordered, recipe, resume)
         if len(samples) == 0:
-            raise DatasetError(f"lbrspr: none of {len(videos)} videos has a cube to train on; check their boxes")
-        progress(f"{len(samples)} cubes of {len(videos)} videos")
+            raise DatasetError(f"lbrspr: no cubes to train on in {format_count(len(videos), 'video')}; check the boxes")
+        progress(f"{len(samples)} cubes from {format_count(len(videos), 'video')}")
         entries, cubes = [], [video.open("cubes").key for video in ordered]
         for block in np.ndindex(recipe.blocks):
             rows = samples.rows_of(block)

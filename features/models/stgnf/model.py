@@ -29,6 +29,7 @@ from features.models.stgnf.train import train_network
 from features.models.stgnf.weights import load_weights
 from features.store.artifact import Artifact, ArtifactWriter
 from features.store.digest import digest
+from features.utils.formatting import format_count
 
 SCORING_BATCH_SIZE = 1024
 
@@ -116,7 +117,8 @@ class Stgnf(Model[StgnfRecipe]):
         samples = load_samples(ordered, recipe)
         _check_samples(samples, len(videos), recipe)
         progress(
-            f"{len(samples) // recipe.num_transform} windows from {len(videos)} videos, {recipe.num_transform} variants"
+            f"{len(samples) // recipe.num_transform} windows from {format_count(len(videos), 'video')}, "
+            f"{recipe.num_transform} variants"
         )
         state = resume / "stgnf.safetensors", _training_identity(recipe, ordered)
         network, losses = train_network(samples, recipe, torch.device(self.device), state, progress)
@@ -176,12 +178,13 @@ def _score_video(network: NormalisingFlow, video: Features, recipe: StgnfRecipe)
 def _check_samples(samples: PoseSamples, videos: int, recipe: StgnfRecipe) -> None:
     if len(samples) == 0:
         raise DatasetError(
-            f"stgnf: no person in {videos} videos is tracked for {recipe.seg_len} frames; check the poses and tracks"
+            f"stgnf: no person in {format_count(videos, 'video')} is tracked for {recipe.seg_len} frames; "
+            "check the poses and tracks"
         )
     if recipe.supervised and (samples.labels > 0).all():
         raise DatasetError(
-            f"stgnf: supervised training needs abnormal windows, but {videos} videos have none; check that the "
-            "dataset provides its abnormal training videos (dataset option supervised) and their masks"
+            f"stgnf: supervised training needs abnormal windows, but found none in {format_count(videos, 'video')}; "
+            "check that the dataset provides its abnormal training videos (dataset option supervised) and their masks"
         )
 
 

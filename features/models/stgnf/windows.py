@@ -118,7 +118,7 @@ class PublishedRule(PoseWindowRule):
         starts = person.frames[firsts]
         present = (person.frames[positions] < starts[:, None] + seg_len).sum(axis=1)
         kept = present >= seg_len - MAX_MISSING_FRAMES
-        joints = to_openpose18(self._ordered(person))[..., :2].astype(np.float32)[positions[kept]]
+        joints = to_openpose18(self._joints_in_frame_order(person))[..., :2].astype(np.float32)[positions[kept]]
         return PoseWindows(joints.transpose(0, 3, 1, 2), starts[kept], person.rows[firsts][kept])
 
     def augmented(self, joints: np.ndarray, transform: int) -> np.ndarray:
@@ -143,7 +143,7 @@ class PublishedRule(PoseWindowRule):
         """Assign each window's score to its centre frame only, `seg_len // 2` after its start."""
         return starts + seg_len // 2, scores
 
-    def _ordered(self, person: PoseTrack) -> np.ndarray:
+    def _joints_in_frame_order(self, person: PoseTrack) -> np.ndarray:
         if self.frame_order == "integer":
             return person.joints
         return person.joints[np.argsort(person.frames.astype(str), kind="stable")]

@@ -154,4 +154,4 @@ def summarise_mark(mark: Mark) -> str:
         parts.append(f"people who {' or '.join(behaviours)}")
     sides = np.array([area[:4] for area in (*mark.speeds, *mark.persons)])
     x1, y1, x2, y2 = (f"{100 * side:.0f}%" for side in (*sides[:, :2].min(axis=0), *sides[:, 2:].max(axis=0)))
-    return f"{', '.join(parts)}; from {x1},{y1} to {x2},{y2} of the frame"
+    return f"{', '.join(parts)}; in the area from {x1},{y1} to {x2},{y2} of the frame"

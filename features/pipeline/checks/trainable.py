@@ -76,15 +76,15 @@ def _missing_videos(run: Run, recipe: ModelRecipe, splits: Sequence[str]) -> str
     own, present = run.dataset.own, any(video.split in splits for video in run.videos)
     if recipe.taught == "pixels":
         remedy = "label them" if "test" in splits else "to train on labelled test videos, set folds: 4"
-        return f"needs videos with frame labels or masks in {' or '.join(splits)}, and there are none; {remedy}"
+        return f"needs videos with frame labels or masks in {' or '.join(splits)}, but there are none; {remedy}"
     if "train" not in splits:
-        return "is trained on the test videos, and there are none; " + ("put videos into test/" if own else "add them")
+        return "is trained on the test videos, but there are none; " + ("put videos into test/" if own else "add them")
     if recipe.taught:
         remedy = f"{LABEL_VIDEOS_ADVICE}, and the videos to score into test/" if own else OTHER_DATASET_ADVICE
-        return f"needs normal and abnormal training videos, and there are no training videos; {remedy}"
+        return f"needs normal and abnormal training videos, but there are no training videos; {remedy}"
     problem = "all training videos are labelled abnormal" if present else "there are none"
     remedy = "put normal videos into train/ and the videos to score into test/" if own else "add the training split"
-    return f"needs normal training videos, and {problem}; {remedy}"
+    return f"needs normal training videos, but {problem}; {remedy}"
 
 
 def missing_video_labels(training: Sequence[Video], own: bool = False) -> str:
@@ -96,10 +96,10 @@ def missing_video_labels(training: Sequence[Video], own: bool = False) -> str:
     if unlabelled:
         problem = f"{len(unlabelled):,} of {len(training):,} have no label, e.g. {unlabelled[0]}"
         remedy = LABEL_VIDEOS_ADVICE if own else OTHER_DATASET_ADVICE
-        return f"needs a label for each training video, and {problem}; {remedy}"
+        return f"needs a label for each training video, but {problem}; {remedy}"
     if not _class_sizes(training)[0]:
         remedy = "put videos with an anomaly into train/abnormal/" if own else OTHER_DATASET_ADVICE
-        return f"needs abnormal training videos, and there are none; {remedy}"
+        return f"needs abnormal training videos, but there are none; {remedy}"
     return ""
 
 
@@ -108,7 +108,7 @@ def _missing_class_or_frames(recipe: ModelRecipe, training: Sequence[Video], dat
         return ""
     if recipe.needs_normal_videos and not _class_sizes(training)[1]:
         remedy = "put videos without an anomaly into train/normal/" if dataset.own else OTHER_DATASET_ADVICE
-        return f"needs normal training videos too, and there are none; {remedy}"
+        return f"needs normal training videos too, but there are none; {remedy}"
     coarse = [video.id for video in training if (a := video.annotation) and a.abnormal and a.runs is None]
     if recipe.needs_frame_labels and coarse:
         remedy = f"write a 0 or 1 for each frame into labels/{coarse[0]}.txt" if dataset.own else "use lad2000"
@@ -132,7 +132,7 @@ def _too_short(run: Run, stage: ModelStage, rows: Sequence[int]) -> str:
     if longest + (run.stages.sampling.policy == "fps") >= window:
         return ""
     return (
-        f"needs windows of {window} frames, and the longest training video has {longest}; "
+        f"needs windows of {window} frames, but the longest training video has {longest}; "
         "use longer videos, or shorter windows (seg_len for stgnf)"
     )
 

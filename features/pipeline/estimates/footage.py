@@ -46,11 +46,11 @@ def estimate_footage(videos: RunVideos, wanted: np.ndarray, dataset: Dataset | N
     """
     rows = np.flatnonzero(wanted & videos.usable)
     sizes = {row: _size(videos[row].path) for row in rows.tolist()} if len(rows) <= MAX_SIZES else {}
-    sample = dict.fromkeys([*rows[:: len(rows) // MAX_HEADERS + 1].tolist(), *_largest(sizes)])
+    sample = dict.fromkeys([*rows[:: len(rows) // MAX_HEADERS + 1].tolist(), *_largest_file_rows(sizes)])
     headers = {row: header for row in sample if (header := _header(videos, row, sizes.get(row, 0), dataset))}
     typical = _mean(headers) if headers else DEFAULT_HEADER
     columns = np.tile(np.array([*typical[:4], decoding_seconds(typical.codec, 1.0)]), (len(videos), 1))
-    for row, header in (_extrapolated(videos, headers, sizes) | headers).items():
+    for row, header in (_extrapolate_headers(videos, headers, sizes) | headers).items():
         columns[row] = (*header[:4], decoding_seconds(header.codec, 1.0))
     known = np.stack([videos.frames, videos.heights, videos.widths, np.abs(videos.rates)], axis=1)
     columns[:, :4] = np.where(videos.frames[:, None] > 0, known, columns[:, :4])
@@ -68,7 +68,7 @@ def _size(path: Path) -> int:
         return 0
 
 
-def _largest(sizes: Mapping[int, int]) -> list[int]:
+def _largest_file_rows(sizes: Mapping[int, int]) -> list[int]:
     return sorted(filter(sizes.get, sizes), key=sizes.__getitem__, reverse=True)[:MAX_HEADERS]
 
 
@@ -93,7 +93,7 @@ def _mean(headers: Mapping[int, VideoHeader]) -> VideoHeader:
     return by_pixels[len(by_pixels) // 2]._replace(frames=round(np.mean([header.frames for header in by_pixels])))
 
 
-def _extrapolated(
+def _extrapolate_headers(
     videos: RunVideos, headers: Mapping[int, VideoHeader], sizes: Mapping[int, int]
 ) -> dict[int, VideoHeader]:
     by_suffix: dict[str, list[int]] = defaultdict(list)

@@ -76,8 +76,12 @@ def _ground_truth_caveats(run: Run) -> list[str]:
     if not names:
         return []
     models = [stage.label for stage in run.stages.models if ground_truth_inputs(run, stage.reads.values())]
-    effect = f" The AUC of {' and '.join(models)} rests on them; expect less on real videos." if models else ""
-    return [f"Ground truth: the {' and '.join(names)} are the renderer's own, not estimated from the frames.{effect}"]
+    effect = (
+        f" The AUC of {' and '.join(models)} depends on them; expect lower values on real videos." if models else ""
+    )
+    return [
+        f"Ground truth: the {' and '.join(names)} come from the renderer and are not estimated from the frames.{effect}"
+    ]
 
 
 def _no_detection_caveats(run: Run) -> list[str]:
@@ -115,7 +119,7 @@ def _no_detection_advice(network: BackendRecipe) -> str:
     if isinstance(network, OnnxDetectorRecipe) and network.input == "auto":
         return (
             "If objects are visible, it may expect other pixel values: set the detector's input: plain (mmdeploy's "
-            "YOLOX), normalised or unit. Or lower score."
+            "YOLOX), normalised or unit. Alternatively, lower its score threshold."
         )
     return "If objects are visible, check its weights and input options, or lower its score threshold."
 

@@ -38,6 +38,7 @@ from features.pipeline.run_loader import open_dataset
 from features.pipeline.steps.repair import repairs_damaged
 from features.store.artifact import Artifact, ArtifactWriter
 from features.store.digest import artifact_key
+from features.utils.formatting import format_count
 
 # Opens an artifact, given a video ID and a kind.
 ArtifactOpener = Callable[[str, str], Artifact]
@@ -152,7 +153,11 @@ def _masked_videos(run: Run, rows: Mapping[str, int]) -> dict[str, MaskedVideo]:
 def _failure_notes(run: Run, failed: Collection[int]) -> list[str]:
     """Return a note on the test videos that could not be evaluated."""
     ids = [run.videos[row].id for row in failed]
-    return [f"{len(ids)} test videos failed and are not evaluated: {', '.join(ids[:5])}"] if ids else []
+    return (
+        [f"{format_count(len(ids), 'test video')} failed and could not be evaluated: {', '.join(ids[:5])}"]
+        if ids
+        else []
+    )
 
 
 def _variant_notes(run: Run) -> list[str]:

@@ -91,7 +91,7 @@ class PreviewBuilder:
         events = [event.moment for event in video.moments.get(scorer.name, ())] if scorer else []
         numbers = np.zeros(1, np.int64) if short else overview_frames(self.footage.played, events)
         poster = events[0].peak if events and not short else 0
-        return self._take("whole", scorer, numbers, poster, partial(self._overlay, scorer, numbers.tolist()))
+        return self._build_spec("whole", scorer, numbers, poster, partial(self._overlay, scorer, numbers.tolist()))
 
     def moment(self, scorer: ModelScores, found: DescribedEvent) -> PreviewSpec:
         """Specify the clip of one event at the full frame rate, with its anomalous object highlighted."""
@@ -104,13 +104,13 @@ class PreviewBuilder:
             return overlays.event_overlay(scorer.scores.objects(self._source), found, background)
 
         poster = found.frame if found.box else found.moment.peak
-        return self._take("moment", scorer, np.array(numbers), poster, drawing)
+        return self._build_spec("moment", scorer, np.array(numbers), poster, drawing)
 
     @property
     def _source(self) -> str:
         return self.run.videos.digests[self.row]
 
-    def _take(
+    def _build_spec(
         self,
         kind: str,
         scorer: ModelScores | None,

@@ -5,6 +5,7 @@ import re
 from features.datasets.annotations.folder_annotations import format_first_few
 from features.models.unusual.time_of_day import MIN_HOURS, MIN_SECONDS_PER_HOUR
 from features.pipeline.run import Run
+from features.utils.formatting import format_count
 from features.video.rate import DEFAULT_FPS
 
 _DATE = re.compile(r"(?<!\d)20\d\d\D?[01]\d\D?[0-3]\d|\d\d?[-_.]\d\d?[-_.]20\d\d")
@@ -23,8 +24,8 @@ def start_time_notes(run: Run) -> list[str]:
     if not (partly_dated or _could_cover_a_day(run)):
         return []
     return [
-        f"no start time for {len(undated):,} of {len(run.videos):,} videos ({format_first_few(undated)}), so "
-        f"{models[0].label} "
+        f"no start time for {len(undated):,} of {format_count(len(run.videos), 'video')} "
+        f"({format_first_few(undated)}), so {models[0].label} "
         "ignores the time of day in them; put the date and time in their names, as in 20261224_085300.mp4"
     ]
 

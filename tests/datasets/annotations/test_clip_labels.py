@@ -41,7 +41,7 @@ def test_too_few_labels_with_pad_cut_names_both_rules() -> None:
 
 
 def test_empty_labels_cannot_be_padded() -> None:
-    with pytest.raises(DatasetError, match="2 clips of 16 frames, but no labels"):
+    with pytest.raises(DatasetError, match="no labels for 2 clips of 16 frames"):
         align_to_clips(np.zeros(0), 2)
 
 
@@ -52,11 +52,11 @@ def test_tail_rule_gives_expected_clip_count(tail: TailPolicy, clips: int) -> No
 
 def test_tail_rule_mismatch_names_both_rules_and_counts() -> None:
     message = (
-        "96 labels give 6 clips of 16 frames under 'drop', but the features have 7, as under 'repeat-extra'; expand"
+        "96 labels give 6 clips of 16 frames under 'drop', but the features have 7, which fits 'repeat-extra'; expand"
     )
     with pytest.raises(DatasetError, match=message):
         align_by_tail_rule(np.ones(96), 7, "drop")
-    with pytest.raises(DatasetError, match="the features have 9, as under none of the known rules"):
+    with pytest.raises(DatasetError, match="the features have 9, which fits none of the known rules"):
         align_by_tail_rule(np.ones(96), 9, "drop")
 
 

@@ -121,12 +121,12 @@ def test_without_any_split_all_videos_are_test_videos(tmp_path: Path) -> None:
     layouts.files(tmp_path, "b/clip 10.mp4", "b/clip 9.mp4")
     dataset = open_dataset(tmp_path, labels="none")
     assert [(video.id, video.split) for video in dataset.videos()] == [("b/clip 9", "test"), ("b/clip 10", "test")]
-    assert dataset.notes() == ["no split is given: all 2 videos are test videos"]
+    assert dataset.notes() == ["no split is given: using 2 videos for testing"]
 
 
 def test_videos_outside_splits_are_skipped_and_counted(tmp_path: Path) -> None:
     layouts.files(tmp_path, "train/a.mp4", "extra/b.mp4")
-    assert open_dataset(tmp_path).notes() == ["1 videos are outside the split folders and are skipped, e.g. extra/b"]
+    assert open_dataset(tmp_path).notes() == ["skipped 1 video outside the split folders, e.g. extra/b"]
 
 
 def test_sidecar_labels_disambiguate_videos_with_the_same_name(tmp_path: Path) -> None:

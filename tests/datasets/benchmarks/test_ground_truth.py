@@ -131,5 +131,7 @@ def test_xd_violence_by_its_evaluated_lengths(shared: Path) -> None:
 
 def test_rtfm_features_do_not_match_drop_rule(shanghaitech: dict[str, np.ndarray]) -> None:
     labels = shanghaitech["01_001"]
-    with pytest.raises(DatasetError, match=r"764 labels give 47 clips .* under 'drop', .* have 48, as under 'repeat'"):
+    with pytest.raises(
+        DatasetError, match=r"764 labels give 47 clips .* under 'drop', .* have 48, which fits 'repeat'"
+    ):
         align_by_tail_rule(labels, 48, "drop")

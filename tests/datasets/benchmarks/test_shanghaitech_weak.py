@@ -82,7 +82,7 @@ def test_length_without_frames_comes_from_masks_lists_or_clip_count(tree: Path) 
     assert recordings["test/01_0015"] == Recording(5, height=480, width=856, fps=24.0)
     notes = open_dataset(tree).notes()
     assert "4 of 4 videos are available as precomputed features only" in notes
-    assert any(note.startswith("the length of 1 videos is unknown") for note in notes)
+    assert any(note.startswith("the length of 1 video is unknown") for note in notes)
 
 
 def test_feature_file_is_both_source_and_clips_input(tree: Path) -> None:

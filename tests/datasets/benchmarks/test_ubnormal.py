@@ -172,7 +172,7 @@ def test_partial_dataset_is_noted(archive: Path) -> None:
     notes = open_dataset(archive).notes()
     assert any("found 1 training and 2 test clips of 186 and 211" in note for note in notes)
     assert "labels: abnormal objects of the archive" in notes
-    assert "1 videos are in none of the lists and are skipped" in notes
+    assert "skipped 1 video not named in any list" in notes
 
 
 def test_interval_past_last_frame_is_rejected(archive: Path) -> None:
@@ -183,7 +183,7 @@ def test_interval_past_last_frame_is_rejected(archive: Path) -> None:
 
 def test_missing_mask_is_reported(archive: Path) -> None:
     (archive / "Scene1" / f"{FOG}_annotations" / f"{FOG}_0003_gt.png").unlink()
-    with pytest.raises(DatasetError, match="masks 0 to 5, but 3 is missing"):
+    with pytest.raises(DatasetError, match="mask 3 is missing from the sequence 0 to 5"):
         open_dataset(archive).videos()
 
 
@@ -205,7 +205,7 @@ def test_tracks_accept_any_number_format_and_line_ending(
 @pytest.mark.parametrize("text, problem", [
     ("1,2\n", "line 1: expected object_id,start,end, found '1,2'"),
     ("1,2,3\nnan,2,3\n", "line 2: expected object_id"),
-    ("1,9,3\n", "line 1: object 1 is abnormal from 9 to 3"),
+    ("1,9,3\n", "line 1: object 1 has an invalid frame range, 9 to 3"),
 ])  # fmt: skip
 def test_invalid_line_is_reported(tmp_path: Path, text: str, problem: str) -> None:
     (tmp_path / "a_tracks.txt").write_text(text)

@@ -197,14 +197,14 @@ def test_labels_none_needs_no_label_files(tmp_path: Path) -> None:
 
 def test_missing_mask_is_reported(archive: Path) -> None:
     (archive / "UCSD_Anomaly_Dataset.v1p2" / "UCSDped2" / "Test" / "Test001_gt" / "002.bmp").unlink()
-    with pytest.raises(DatasetError, match="masks 1 to 4, but 2 is missing"):
+    with pytest.raises(DatasetError, match="mask 2 is missing from the sequence 1 to 4"):
         ped2(archive).labels("Test/Test001")
 
 
 def test_masks_of_wrong_size_are_rejected(tmp_path: Path) -> None:
     layouts.ucsd(tmp_path, train={}, test={1: 1})
     layouts.bmp_masks(tmp_path / "Test" / "Test001_gt", [1], (158, 238))
-    with pytest.raises(DatasetError, match="a mask of 238 x 158, expected 360 x 240"):
+    with pytest.raises(DatasetError, match="the mask has size 238 x 158, expected 360 x 240"):
         ped2(tmp_path).labels("Test/Test001")
 
 

@@ -157,7 +157,7 @@ class TestCropFiles:
 
     def test_crops_of_different_lengths_are_rejected(self, tmp_path: Path) -> None:
         files = [*self.files(tmp_path, ["v__0.npy"]), save_npy(tmp_path / "v__1.npy", clips(5)[:, 0])]
-        with pytest.raises(SourceError, match=r"v__1\.npy has shape \(5, 6\), v__0\.npy \(4, 6\)"):
+        with pytest.raises(SourceError, match=r"v__1\.npy has shape \(5, 6\), but v__0\.npy has \(4, 6\)"):
             clip_format("crop-files").load(files, "v")
 
     def test_multi_crop_files_are_rejected(self, tmp_path: Path) -> None:
@@ -289,7 +289,7 @@ def test_blocks_concatenate_to_the_full_array(rows: int, crops: int, block: int)
 class TestStreams:
     def test_streams_of_different_lengths_are_rejected(self, tmp_path: Path) -> None:
         files = [save_npy(tmp_path / f"v_{name}.npy", stacked((rows, 4))) for name, rows in (("rgb", 3), ("flow", 2))]
-        with pytest.raises(SourceError, match=r"v_rgb\.npy has shape \(3, 1, 4\), v_flow\.npy \(2, 1, 4\)"):
+        with pytest.raises(SourceError, match=r"v_rgb\.npy has shape \(3, 1, 4\), but v_flow\.npy has \(2, 1, 4\)"):
             detect(files).load(files, "v")
 
     def test_explicit_format_rejects_other_files(self, tmp_path: Path) -> None:

@@ -247,5 +247,5 @@ class TestLabelFiles:
 
 
 def test_unknown_trainer_suggests_closest_name() -> None:
-    with pytest.raises(ConfigError, match=r"trainer 'rtmf' is not known .did you mean 'rtfm'"):
+    with pytest.raises(ConfigError, match=r"unknown trainer 'rtmf' .did you mean 'rtfm'"):
         get_trainer("rtmf")

@@ -22,7 +22,7 @@ def listed(*more: dict[str, Any]) -> list[dict[str, Any]]:
 
 
 TRACKED: list[tuple[Any, str]] = [
-    (person(keypoints=pose()[:50]), "person 3, frame 12: keypoints .* has 50 numbers, expected 51"),
+    (person(keypoints=pose()[:50]), "person 3, frame 12: keypoints .* has 50 values, expected 51"),
     (person(keypoints=[*pose()[:50], True]), "person 3, frame 12: keypoints .* contains True, expected numbers"),
     (person(keypoints=[*pose()[:50], None]), "contains None, expected numbers"),
     (person(keypoints=[*pose()[:50], "7"]), "contains '7', expected numbers"),
@@ -58,14 +58,14 @@ LISTS: list[tuple[str, Any, str]] = [
     ("njust", listed({"track_id": None}), "track_id is None"),
     ("njust", [7], "entry 0 is 7, expected an object"),
     ("njust", {}, "contains an object, expected a list of poses"),
-    ("njust", listed({"center": [1], "w": 1, "h": 1}), "center has 1 numbers, expected 2"),
+    ("njust", listed({"center": [1], "w": 1, "h": 1}), "center has 1 value, expected 2"),
     ("njust", listed({"center": [1, 1e300], "w": 1, "h": 1}), r"entry 0: center contains 1e\+300, beyond the limit"),
     ("njust", listed({"image_id": 2**31 - 1}), "frame 2147483647 is beyond the limit of 10000000 frames"),
     ("alphapose", listed({"image_id": "cover.jpg"}), "image 'cover.jpg' has no number at its end"),
     ("alphapose", listed({"image_id": "a_1.jpg"}, {"image_id": "b_1.jpg"}), "are the same frame"),
     ("alphapose", listed({"image_id": "a_1.jpg"}, {"image_id": "b_2.jpg"}), "images of two videos"),
     ("alphapose", listed({"idx": "2"}), "idx is '2', expected a track ID"),
-    ("alphapose", listed({"idx": 2, "box": [1, 2, 3]}), "box .* has 3 numbers, expected 4"),
+    ("alphapose", listed({"idx": 2, "box": [1, 2, 3]}), "box .* has 3 values, expected 4"),
     ("alphapose", {"0.jpg": {"version": "0.3", "bodies": []}}, "OpenPose's 18 joints; run AlphaPose without --format"),
     ("coco", {"images": []}, "has no 'annotations'"),
     ("coco", {"images": [], "annotations": [{"image_id": 5}]}, "annotation 0 refers to image 5, which is not listed"),
@@ -160,11 +160,11 @@ def doubled(depth: int, inside: list[Any]) -> list[Any]:
 
 
 PICKLES: list[tuple[Any, str]] = [
-    (doubled(40, [1.0]), "person 3, frame 12: keypoints .* contains a list of 2, expected numbers|has 8 numbers"),
-    (doubled(40, []), "has 8 numbers, expected 51"),
-    ([[[[]] * 1000] * 1000] * 1000, "has 510 numbers, expected 51"),
-    ([0.5] * 68, "has 68 numbers, expected 51"),
-    ([], "has 0 numbers, expected 51"),
+    (doubled(40, [1.0]), "person 3, frame 12: keypoints .* contains a list of 2, expected numbers|has 8 values"),
+    (doubled(40, []), "has 8 values, expected 51"),
+    ([[[[]] * 1000] * 1000] * 1000, "has 510 values, expected 51"),
+    ([0.5] * 68, "has 68 values, expected 51"),
+    ([], "has 0 values, expected 51"),
 ]
 
 

@@ -22,19 +22,21 @@ def test_poses_within_the_video_are_fine() -> None:
 
 
 def test_one_based_file_is_detected() -> None:
-    with pytest.raises(SourceError, match=r"1.json .* frames 1 to 10, .* off by one, .* set first_frame: 1"):
+    with pytest.raises(
+        SourceError, match=r"1.json .* frames 1 to 10, .* so the file counts from 1; set first_frame: 1"
+    ):
         check(people_at([1, 5, 10]))
     assert check(to_zero_based(people_at([1, 5, 10]), 1, "1.json")) == ()
 
 
 @pytest.mark.parametrize("frames", [[0, 10], [3, 12], [1, 344], [2**31 - 1]])
 def test_poses_past_the_end_are_rejected(frames: list[int]) -> None:
-    with pytest.raises(SourceError, match=rf"poses of frame {frames[-1]}, .*0 to 9.* 1 poses .* to another video"):
+    with pytest.raises(SourceError, match=rf"up to frame {frames[-1]}, .*0 to 9 .1 pose out of .* this exact video"):
         check(people_at(frames))
 
 
 def test_frame_zero_in_one_based_file_is_rejected() -> None:
-    with pytest.raises(SourceError, match="has poses of frame 0, so it does not count from 1; set first_frame: 0"):
+    with pytest.raises(SourceError, match="has poses in frame 0, so it does not count from 1; set first_frame: 0"):
         to_zero_based(people_at([0, 3]), 1, "1.json")
 
 

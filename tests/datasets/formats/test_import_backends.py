@@ -96,7 +96,7 @@ def test_one_based_file_requires_first_frame(store: Store, tmp_path: Path) -> No
     original = crowd(persons=1)
     late = make_people(original.frames + 1, original.ids, original.keypoints, original.scores)
     video = PrecomputedVideo(write_precomputed(tmp_path, late))
-    with pytest.raises(SourceError, match="off by one, the file counts from 1; set first_frame: 1"):
+    with pytest.raises(SourceError, match="so the file counts from 1; set first_frame: 1"):
         import_poses(store, video)
     same(import_poses(store, video, first_frame=1), original)
 

@@ -181,4 +181,4 @@ class TestFormats:
     def test_unknown_format_error_is_one_line(self, features: Run, tmp_path: Path) -> None:
         code, _, err = features("export", "boxes", VIDEO, "--format", "cvs", "--out", tmp_path)
         assert (code, err.count("\n")) == (2, 1)
-        assert "unknown table format 'cvs' (did you mean 'csv'?); choose from: csv, parquet, npy" in err
+        assert "unknown table format 'cvs' (did you mean 'csv'?); available: csv, parquet, npy" in err

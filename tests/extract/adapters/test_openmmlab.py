@@ -66,6 +66,6 @@ def test_checkpoint_with_a_system_call_is_rejected(trained, tmp_path, monkeypatc
     name, parameters = trained
     monkeypatch.chdir(tmp_path)
     torch.save({"meta": Malicious(os.mkdir, "harm-was-done"), "state_dict": parameters}, "harmful.pth")
-    with pytest.raises(WeightsError, match="holds more than tensors and settings, and was not loaded"):
+    with pytest.raises(WeightsError, match="contains objects other than tensors and settings, and was not loaded"):
         load(name, tmp_path, "harmful.pth")
     assert not (tmp_path / "harm-was-done").exists()

@@ -98,7 +98,7 @@ def test_code_in_a_weights_file_is_not_run(tmp_path, monkeypatch):
     with pytest.raises(WeightsError, match="is not a torch file that can be read safely, or is damaged; get it again"):
         load_state_dict(find_weights("net.pth", [tmp_path]))
     with pytest.raises(
-        WeightsError, match="holds more than tensors and settings, and was not loaded; export"
+        WeightsError, match="contains objects other than tensors and settings, and was not loaded; export"
     ) as caught:
         load_state_dict(save_weights(tmp_path, {"a": Malicious()}))
     assert "weights_only" not in str(caught.value)

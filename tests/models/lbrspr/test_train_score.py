@@ -77,7 +77,7 @@ def test_corrupt_checkpoint_is_rejected(store: Store, video: VideoFactory, tmp_p
 
 
 def test_videos_without_cubes_are_rejected(store: Store, video: VideoFactory, tmp_path: Path) -> None:
-    with pytest.raises(DatasetError, match="none of 1 videos has a cube"):
+    with pytest.raises(DatasetError, match="no cubes to train on in 1 video;"):
         train(store, "a", LbrsprRecipe(use_flow=False), [video("a", [0, 0])], tmp_path)
 
 

@@ -80,7 +80,7 @@ def test_corrupt_checkpoint_is_rejected(store: Store, video: VideoFactory, tmp_p
 
 @pytest.mark.parametrize("tracks", [{}, {1: range(7)}], ids=["nobody", "too short"])
 def test_videos_without_windows_are_rejected(store: Store, video: VideoFactory, tmp_path: Path, tracks: Any) -> None:
-    with pytest.raises(DatasetError, match="no person in 1 videos is tracked for 8 frames"):
+    with pytest.raises(DatasetError, match="no person in 1 video is tracked for 8 frames"):
         train(store, "a", StgnfRecipe(**TINY), [video("a", tracks)], tmp_path)
 
 
@@ -99,7 +99,9 @@ def test_supervised_training_counts_abnormal_windows_and_calibrates_without_them
 def test_supervised_training_without_abnormal_windows_is_rejected(
     store: Store, video: VideoFactory, tmp_path: Path
 ) -> None:
-    with pytest.raises(DatasetError, match=r"abnormal windows, but 1 videos have none.*\(dataset option supervised\)"):
+    with pytest.raises(
+        DatasetError, match=r"abnormal windows, but found none in 1 video.*\(dataset option supervised\)"
+    ):
         train(store, "a", StgnfRecipe(supervised=True, **TINY), [video("a", {1: range(60)})], tmp_path)
 
 

@@ -57,7 +57,10 @@ WRONG = {
     "half.pt": (broken, "not a torch file"),
     "text.npz": (lambda path: path.write_text("no weights"), "not a valid npz file"),
     "pickled.npz": (lambda path: np.savez(path, a=np.array([Hostile()], object)), "not a valid npz file"),
-    "hostile.tar": (lambda path: torch.save({"state_dict": Hostile()}, path), "holds more than tensors and settings"),
+    "hostile.tar": (
+        lambda path: torch.save({"state_dict": Hostile()}, path),
+        "contains objects other than tensors and settings",
+    ),
     "plain.tar": (lambda path: path.write_bytes(pickle.dumps(Hostile())), "not a torch file"),
     "list.pt": (lambda path: torch.save([1, 2], path), "contains no named tensors"),
     "other.pt": (lambda path: torch.save({"a": torch.ones(2)}, path), "contains no STG-NF parameters"),

@@ -61,6 +61,6 @@ def test_supervised_model_needs_abnormal_training_videos(model: str, tmp_path: P
         config = read_config({"dataset": dataset, "work": tmp_path, "features": clips, "models": model})
         return list_videos(config, open_dataset(config), resolve(config, "plaza"))
 
-    with pytest.raises(ConfigError, match=f"model {model} needs abnormal training videos, and there are none"):
+    with pytest.raises(ConfigError, match=f"model {model} needs abnormal training videos, but there are none"):
         plan("plaza")
     assert plan({"name": "plaza", "abnormal": 1})

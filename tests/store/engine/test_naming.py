@@ -61,7 +61,7 @@ def test_each_config_keeps_its_own_names(project: Path, store: Store) -> None:
     assert features.open(store.path, config="a.yaml").key(*VIDEO) == key_of(1)
     assert features.open(store.path, config=project / "config" / "b.yaml").key(*VIDEO) == key_of(2)
     with pytest.raises(
-        StoreError, match=r"no manifest for the config 'c.yaml'; run it, or choose one of: config/b.yaml, a"
+        StoreError, match=r"no manifest for the config 'c.yaml'; run it first; available: config/b.yaml, a"
     ):
         features.open(store.path, config="c.yaml").datasets()
 

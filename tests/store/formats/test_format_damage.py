@@ -209,7 +209,7 @@ def test_missing_file_raises_instead_of_giving_a_finding(tmp_path: Path, form: s
 
 
 def test_unknown_depth_is_rejected(sound: Path) -> None:
-    with pytest.raises(ValueError, match="'all' is not one of structure, share, everything"):
+    with pytest.raises(ValueError, match="depth 'all'; available: structure, share, everything"):
         verify_artifact(sound, "all")  # type: ignore[arg-type]
 
 
