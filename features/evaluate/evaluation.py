@@ -288,7 +288,9 @@ def best_snapshot(snapshots: ScoresByVideo, labels: LabelsByVideo) -> tuple[Scor
     """
     counts = {snapshots[video].shape[1] for video in labels} if snapshots else {0}
     if len(counts) > 1:
-        raise DatasetError(f"videos have {min(counts)} to {max(counts)} snapshots of scores; rerun the scoring")
+        raise DatasetError(
+            f"the number of score snapshots differs between videos ({min(counts)} to {max(counts)}); rerun the scoring"
+        )
     (count,) = counts
     scores = [check_scores({video: snapshots[video][:, index] for video in labels}, labels) for index in range(count)]
     aucs = [

@@ -89,7 +89,7 @@ def test_system_without_snapshots_has_no_best_on_test_row() -> None:
 
 def test_mismatched_snapshot_counts_are_rejected() -> None:
     snapshots = {"a": np.zeros((4, 2)), "b": np.zeros((3, 3))}
-    with pytest.raises(DatasetError, match="2 to 3 snapshots"):
+    with pytest.raises(DatasetError, match=r"snapshots differs between videos \(2 to 3\)"):
         evaluate_one(SCORES, LABELS, find_protocols(["best-on-test"]), snapshots=snapshots)
 
 

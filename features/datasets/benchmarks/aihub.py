@@ -67,7 +67,9 @@ class BlockLabels(FrameLabels):
             frames = check_frame_count(blocks[-1][2] + 1, str(self.path))
         for detail, first, last in blocks:
             if not 0 <= first <= last < frames:
-                raise DatasetError(f"{self.path}: block {detail} is from frame {first} to {last} of {frames}")
+                raise DatasetError(
+                    f"{self.path}: block {detail} has the invalid range {first} to {last} in {frames} frames"
+                )
         runs = [(first, last + 1) for detail, first, last in blocks if detail == self.target]
         return IntervalLabels(frames, runs).read()
 

@@ -35,7 +35,7 @@ def test_labels_end_with_the_last_clip(clips: int, pad: Pad, found: list[int]) -
 
 
 def test_too_few_labels_with_pad_cut_names_both_rules() -> None:
-    message = "7 clips of 16 frames need 112 labels, .* 100: .* by 'repeat' or 'repeat-extra', and .* under 'cut'"
+    message = "7 clips of 16 frames need 112 labels, .* 100 .* fits 'repeat' or 'repeat-extra'., and 'cut' does not pad"
     with pytest.raises(DatasetError, match=message):
         align_to_clips(np.zeros(100), 7, pad="cut")
 

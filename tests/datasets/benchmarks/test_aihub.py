@@ -195,7 +195,7 @@ def test_json_without_blocks_error_names_the_file(tmp_path: Path, content: str, 
 
 def test_block_past_the_end_is_rejected(tmp_path: Path) -> None:
     path = blocks(tmp_path / "a.json", [("A20", 3, 9), ("A18", 6, 7)])
-    with pytest.raises(DatasetError, match="block A20 is from frame 3 to 9 of 8"):
+    with pytest.raises(DatasetError, match="block A20 has the invalid range 3 to 9 in 8 frames"):
         BlockLabels(path, "A20").read()
 
 
