@@ -10,7 +10,7 @@ import pandas as pd
 import pytest
 
 from features.errors import PackageMissing
-from features.exchange.export import artifacts, contents, tables
+from features.exchange.export import contents, tables
 from features.exchange.export.tables import write_table
 from features.store.library import Library
 from tests.exchange.export.compute import compute
@@ -128,14 +128,14 @@ def test_videos_without_the_feature_are_reported(features: Run, tmp_path: Path) 
 
 def test_interrupted_export_leaves_no_file(features: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(contents, "BLOCK_BYTES", 1)
-    rows = artifacts.StoredFrames.rows
+    rows = contents.StoredFrames.rows
 
-    def interrupting_rows(frames: artifacts.StoredFrames, start: int, stop: int) -> np.ndarray:
+    def interrupting_rows(frames: contents.StoredFrames, start: int, stop: int) -> np.ndarray:
         if start == 5:
             raise KeyboardInterrupt
         return rows(frames, start, stop)
 
-    monkeypatch.setattr(artifacts.StoredFrames, "rows", interrupting_rows)
+    monkeypatch.setattr(contents.StoredFrames, "rows", interrupting_rows)
     assert features("export", "frames", VIDEO, "--out", tmp_path)[0] == 130
     assert not [*tmp_path.iterdir()]
 
