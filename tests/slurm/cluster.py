@@ -19,6 +19,8 @@ PROGRAMS = ("munged", "slurmctld", "slurmd", "slurmdbd", "mariadbd", "sbatch", "
 # Snakemake's plugin removes SLURM_CONF from the environment, so the file must be at SLURM's default path.
 CONF = Path("/etc/slurm/slurm.conf")
 PORT = 17917
+# Mounts $1 at $0, and writes the process ID of the file system to $2.
+MOUNT = 'bindfs -f "$1" "$0" & echo $! > "$2"; until mountpoint -q "$0"; do kill -0 $! || exit 1; sleep 0.1; done'
 
 SETTINGS = """\
 ClusterName=test
@@ -124,12 +126,12 @@ def _start(folder: Path, shared: Path, real: Path, password: str) -> None:
     ]
     call("munged", "--force", *paths, f"--seed-file={folder}/munge.seed")
     _start_accounting(folder, password)
-    call("bindfs", real, shared)
+    call("sh", "-c", MOUNT, shared, real, folder / "mount1.pid")
     call("slurmctld")
     call("slurmd", "-N", "node1")
     # The second node has its own mount, so it sees different device numbers.
-    second = 'umount "$0" && bindfs "$1" "$0" && exec slurmd -N node2'
-    call("unshare", "--mount", "--propagation", "private", "sh", "-c", second, shared, real)
+    second = f'umount "$0" && {{ {MOUNT}; }} && exec slurmd -N node2'
+    call("unshare", "--mount", "--propagation", "private", "sh", "-c", second, shared, real, folder / "mount2.pid")
     wait_for(lambda: output_of("sinfo", "-h", "-t", "idle", "-o", "%D") == "2", 60)
 
 
@@ -153,13 +155,13 @@ def _stop(folder: Path, shared: Path) -> None:
     with suppress(subprocess.SubprocessError):
         output_of("scancel", "--user=root")
         wait_for(lambda: not output_of("squeue", "-h"), 30)
-    for name in ("node1", "node2", "slurmctld", "slurmdbd", "mariadb", "munge"):
+    for name in ("node1", "node2", "slurmctld", "slurmdbd", "mariadb", "munge", "mount1", "mount2"):
         with suppress(FileNotFoundError, ProcessLookupError):
             process = int((folder / f"{name}.pid").read_text())
             os.kill(process, signal.SIGTERM)
             wait_for(lambda process=process: _ended(process), 30)  # type: ignore[misc]
-    subprocess.run(["umount", shared], check=False)
-    subprocess.run(["pkill", "-f", f"bindfs .* {shared}"], check=False)
+    if shared.is_mount():  # bindfs unmounts it on SIGTERM
+        subprocess.run(["umount", shared], check=False)
 
 
 def _ended(process: int) -> bool:
