@@ -168,18 +168,18 @@ def test_stopped_job_is_resubmitted(disturb: Callable[[str], None], shared: Path
 
 @pytest.mark.slow
 def test_both_nodes_share_a_long_video_and_a_killed_job_loses_one_segment(shared: Path) -> None:
-    write_video(shared / "long" / "test" / "long.mp4", frames=600, size=(320, 240))
+    write_video(shared / "long" / "test" / "long.mp4", frames=640, size=(320, 240))
     video = ["--config", f"root={shared / 'long'}"]
     whole, run = Run(shared, "long-whole"), Run(shared, "long-segments")
     whole.end(whole.start("--cores", "1", "flow", *video, "segment_frames=0"))
-    process = run.submit("flow", "--slurm-keep-successful-logs", *video, "segment_frames=150")
+    process = run.submit("flow", "--slurm-keep-successful-logs", *video, "segment_frames=160")
     wait_for(lambda: list(run.folder.glob("store/segments/*/.*.tmp")), 600)
     kill_a_writer(run)
     run.end(process)
     assert contents(Store(run.folder / "store")) == contents(Store(whole.folder / "store"))
     assert not list(run.folder.glob("store/segments/*"))
     (plan,) = (run.folder / "work" / "plans").iterdir()
-    assert sorted(each.frames for each in read_receipts(plan) if each.rule == "flow") == [0, 150, 150, 150, 150]
+    assert sorted(each.frames for each in read_receipts(plan) if each.rule == "flow") == [0, 160, 160, 160, 160]
     listed = output_of("sacct", "-nXP", f"--name={run.number()}", "-o", "JobID,NodeList,State")
     jobs = {job: (node, state) for job, node, state in (line.split("|") for line in listed.splitlines())}
     logs = (plan / "logs" / "slurm" / "rule_flow_batch").rglob("*.log")

@@ -62,12 +62,13 @@ def random_features(rng: random.Random) -> dict[str, Any]:
     """Choose a recipe for every feature that can be cut."""
     frames = rng.choice([{}, {}, {"every": 2}, {"fps": 17}, {"fps": 30, "max_side": 48}])
     pairing = rng.choice(["forward", "forward", "lbrspr", "hf2vad"])
+    flow_size = rng.choice([{}, {"size": 32}, {"size": 32, "stored_size": "working"}])
     clips = {"length": rng.choice([4, 6]), "stride": rng.choice([1, 4, 7]), "fps": rng.choice([None, 12, 40])}
     clips |= rng.choice([{}, {"crops": "torchvision", "side": 16}, {"pooling": "steps"}])
     clips["tail"] = rng.choice(["drop", "repeat", "repeat-extra", "drop-last", "half"])
     return {
         "frames": frames | {"codec": rng.choice(["none", "none", "lossless", "jpeg"])},
-        "flow": {"backend": "dis", "quality": "ultrafast", "pairing": pairing, "size": rng.choice([None, 32])},
+        "flow": {"backend": "dis", "quality": "ultrafast", "pairing": pairing, **flow_size},
         "motion": {"quality": "ultrafast", "size": 32},
         "boxes": {
             "motion": rng.choice([{"backend": "flow"}, {"backend": "gradient", "threshold": 9}]) | {"min_area": 4}
