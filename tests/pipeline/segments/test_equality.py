@@ -64,8 +64,8 @@ def random_features(rng: random.Random) -> dict[str, Any]:
     pairing = rng.choice(["forward", "forward", "lbrspr", "hf2vad"])
     flow_size = rng.choice([{}, {"size": 32}, {"size": 32, "stored_size": "working"}])
     clips = {"length": rng.choice([4, 6]), "stride": rng.choice([1, 4, 7]), "fps": rng.choice([None, 12, 40])}
-    clips |= rng.choice([{}, {"crops": "torchvision", "side": 16}, {"pooling": "steps"}])
     clips["tail"] = rng.choice(["drop", "repeat", "repeat-extra", "drop-last", "half"])
+    clips |= rng.choice([{}, {"crops": "torchvision", "side": 16}, {"pooling": "steps", "tail": "drop"}])
     return {
         "frames": frames | {"codec": rng.choice(["none", "none", "lossless", "jpeg"])},
         "flow": {"backend": "dis", "quality": "ultrafast", "pairing": pairing, **flow_size},
