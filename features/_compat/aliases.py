@@ -636,15 +636,18 @@ NAMES: dict[str, dict[str, str]] = {
     "features.datasets.files": {
         "remembered": "cached_array",
         "remembered_count": "cached_count",
+        "written": "features.utils.atomic:atomic_write",
         "written_folder": "features.utils.atomic:atomic_folder",
     },
     "features.datasets.folder": {
         "EXPECTED": "features.datasets.annotations.folder_labels:INTERVALS_SCHEMA",
+        "INTERVALS": "features.datasets.annotations.folder_labels:INTERVALS_FILE",
         "LABEL_SUFFIXES": "features.datasets.annotations.folder_labels:LABEL_SUFFIXES",
         "LabelFile": "features.datasets.annotations.folder_labels:LabelFile",
         "OTHER_LABELS": "MISPLACED_LABELS",
         "SPLIT_FOLDERS": "features.datasets.annotations.video_labels:SPLIT_FOLDERS",
         "find_videos": "features.datasets.discovery.videos:find_videos",
+        "label_files": "features.datasets.annotations.folder_labels:find_label_files",
     },
     "features.datasets.formats.base": {
         "FARTHEST": "MAX_COORDINATE",
@@ -1073,7 +1076,6 @@ NAMES: dict[str, dict[str, str]] = {
         "PIXEL_SHARE": "MIN_PIXEL_FRACTION",
         "Regions": "RegionBoxes",
         "drawable": "finite_objects",
-        "inclusive_iou": "features.utils.iou:inclusive_iou",
         "iou": "features.utils.iou:inclusive_iou",
         "judge_places": "evaluate_localisation",
         "linked": "link_regions",
@@ -1121,9 +1123,12 @@ NAMES: dict[str, dict[str, str]] = {
         "EvaluationRecipe": "features.evaluate.recipe:EvaluationRecipe",
         "Scores": "VideoScoreMap",
         "each": "per_video",
-        "evaluation_recipe": "features.evaluate.recipe:evaluation_recipe",
+        "evaluation_recipe": "features.evaluate.recipe:build_evaluation_recipe",
         "gaussian": "gaussian_smooth",
         "minmax": "minmax_normalise",
+    },
+    "features.evaluate.recipe": {
+        "evaluation_recipe": "build_evaluation_recipe",
     },
     "features.evaluate.scores": {
         "Measures": "SpeedMeasures",
@@ -1247,6 +1252,7 @@ NAMES: dict[str, dict[str, str]] = {
     "features.exchange.publish.publisher": {
         "CARD": "CARD_FILE",
         "CROISSANT": "CROISSANT_FILE",
+        "SUMS": "features.store.layout:CHECKSUM_FILE",
         "again": "features.exchange.publish.manifests:reproduction_config",
         "description": "metadata_files",
         "published": "features.exchange.publish.manifests:public_manifest",
@@ -1294,7 +1300,6 @@ NAMES: dict[str, dict[str, str]] = {
     },
     "features.exchange.view.videos": {
         "KnownVideo": "StoredVideo",
-        "cached_index": "find_video_index",
         "file_names": "features.exchange.export.output:file_names",
         "footage_of": "open_footage",
         "index_of": "load_index",
@@ -1355,7 +1360,6 @@ NAMES: dict[str, dict[str, str]] = {
         "BINS": "NANODET_BINS",
         "GREY": "PAD_VALUE",
         "PLUS_BINS": "NANODET_PLUS_BINS",
-        "box_iou": "features.utils.iou:box_iou",
         "cells": "yolox_grid",
         "decode_raw": "decode_raw_yolox",
         "nanodet_cells": "nanodet_cell_counts",
@@ -1648,9 +1652,6 @@ NAMES: dict[str, dict[str, str]] = {
         "padded": "pad_to_multiple",
         "resized": "resize_image",
         "target": "target_size",
-    },
-    "features.extract.clips.value_statistics": {
-        "ValueStatistics": "ClipStatistics",
     },
     "features.extract.clips.view": {
         "CROPS": "CROP_COUNTS",
@@ -1956,10 +1957,13 @@ NAMES: dict[str, dict[str, str]] = {
         "DRIVE": "DRIVE_LINK",
         "PAUSE": "features.store.retry:INITIAL_BACKOFF",
         "Progress": "DownloadProgress",
+        "SUMS": "features.store.layout:CHECKSUM_FILE",
+        "TRIES": "features.store.retry:MAX_ATTEMPTS",
         "check": "verify_weights",
         "download": "download_weights",
         "fault": "weights_problem",
         "get": "download_catalog_file",
+        "get_from_hub": "features.extract.pretrained.hub_downloads:download_from_hub",
     },
     "features.extract.pretrained.hub_cache": {
         "SHARDED": "SHARDED_MESSAGE",
@@ -2019,6 +2023,7 @@ NAMES: dict[str, dict[str, str]] = {
     "features.extract.runtime.devices": {
         "BATCH": "BATCH_SIZES",
         "DEVICES": "features.extract.runtime.gpus:DEVICE_DIR",
+        "DRIVERS": "features.extract.runtime.gpu_check:DRIVER_FILES",
         "DRIVER_GPUS": "features.extract.runtime.gpus:DRIVER_GPUS",
         "NETWORKS": "INFERENCE_TIMER",
         "Usage": "features.extract.runtime.gpus:GpuMonitor",
@@ -2159,7 +2164,6 @@ NAMES: dict[str, dict[str, str]] = {
         "by_video": "split_row",
         "plain": "base_video_name",
         "read_list": "read_listed_videos",
-        "read_video_list": "read_listed_videos",
         "renamed": "match_video_names",
         "truth_in_file": "ground_truth_from_file",
         "truth_of_dataset": "ground_truth_from_dataset",
@@ -2479,6 +2483,7 @@ NAMES: dict[str, dict[str, str]] = {
         "InMemory": "CachedModel",
         "Judged": "ChunkScores",
         "MEMORY": "RAM_DISK",
+        "Piece": "features.live.chunks:Chunk",
         "PieceInput": "ChunkInput",
         "WAITING": "features.live.chunks:MAX_QUEUED_CHUNKS",
         "Watcher": "LiveScorer",
@@ -2999,12 +3004,14 @@ NAMES: dict[str, dict[str, str]] = {
         "NEAR": "NUM_NEIGHBOURS",
         "PACE": "PRIOR_PACE",
         "PART": "PART_SECONDS",
+        "Persons": "features.models.unusual.kinematics:Kinematics",
         "REMEMBERED": "MAX_BANK_SIZE",
         "TRUSTED": "FULL_WEIGHT_SECONDS",
         "UsualPersons": "PersonBank",
         "feet_of": "relative_foot_positions",
         "frame_rarity": "max_person_score",
         "persons_in": "read_kinematics",
+        "persons_of": "features.models.unusual.kinematics:measure_kinematics",
         "persons_seen": "measure_person_cue",
     },
     "features.models.unusual.recipe": {
@@ -3145,7 +3152,7 @@ NAMES: dict[str, dict[str, str]] = {
         "classes": "video_classes",
         "evaluation_recipe": "resolve_evaluation",
         "judged_features": "evaluated_features",
-        "judged_videos": "evaluated_videos",
+        "judged_videos": "select_evaluated_videos",
     },
     "features.pipeline.feedback": {
         "Judged": "features.pipeline.scored_videos:ScoredVideo",
@@ -3262,7 +3269,6 @@ NAMES: dict[str, dict[str, str]] = {
         "is_content_of": "has_digest",
         "make_index_of": "index_video",
         "only": "keep_roles",
-        "open_scan_cache": "scan_cache_for",
         "recorded_digest": "recording_digest",
         "recorded_index": "recording_index",
         "scan_of": "lookup_videos",
@@ -3319,7 +3325,6 @@ NAMES: dict[str, dict[str, str]] = {
         "BOOKKEEPING": "BOOKKEEPING_ARRAYS",
         "Preview": "FeaturePreview",
         "Sample": "TileSource",
-        "SampleFrame": "TileSource",
         "VERSION": "IMAGE_VERSION",
         "instant_of": "build_tiles",
     },
@@ -3561,11 +3566,6 @@ NAMES: dict[str, dict[str, str]] = {
         "SEEN_IN": "JOINT_PARTS",
         "people_of": "people_in_frame",
     },
-    "features.plugin": {
-        "Say": "features.models.base:ProgressCallback",
-        "checked": "features.extract.parameters:validate_options",
-        "only_known": "features.validation:require_known",
-    },
     "features.report.annotate": {
         "CALM": "NORMAL_COLOUR",
         "ENLARGED": "MAX_LONG_SIDE",
@@ -3605,7 +3605,6 @@ NAMES: dict[str, dict[str, str]] = {
         "most_suspect": "top_people",
         "pictured": "videos_with_cards",
         "striking": "highlighted_events",
-        "top_events": "highlighted_events",
         "verdict": "format_auc",
     },
     "features.report.charts": {
@@ -3799,7 +3798,6 @@ NAMES: dict[str, dict[str, str]] = {
         "Footage": "features.report.footage:Footage",
         "KEYED": "MIN_KEYFRAME_INTERVAL",
         "PLAIN": "features.report.footage:BLANK_COLOUR",
-        "PersonScores": "PersonTimelines",
         "QUALITY": "H264_CRF",
         "ScoredPersons": "PersonTimelines",
         "TALLEST": "features.report.footage:MAX_ASPECT_RATIO",
@@ -3924,6 +3922,7 @@ NAMES: dict[str, dict[str, str]] = {
         "File": "DiskFile",
         "delete": "delete_file",
         "is_alive": "features.utils.atomic:is_alive",
+        "share": "features.utils.atomic:inherit_permissions",
         "sweep": "sweep_temporary_files",
     },
     "features.store.copying": {
@@ -3962,6 +3961,8 @@ NAMES: dict[str, dict[str, str]] = {
         "largest_difference": "max_abs_difference",
     },
     "features.store.leases": {
+        "EXPIRY": "features.utils.atomic:EXPIRY_SECONDS",
+        "HEARTBEAT": "features.utils.atomic:HEARTBEAT_SECONDS",
         "lease": "acquire_lease",
     },
     "features.store.leaves": {
@@ -4006,6 +4007,7 @@ NAMES: dict[str, dict[str, str]] = {
     },
     "features.store.ranges": {
         "merged": "merge_spans",
+        "remote": "features.store.retry:open_filesystem",
     },
     "features.store.recipe": {
         "Recipe": "features.recipe:Recipe",
@@ -4213,6 +4215,7 @@ NAMES: dict[str, dict[str, str]] = {
         "FORMATS": "FORMAT_WHITELIST",
         "MOST_THREADS": "MAX_THREADS",
         "NO_PICTURES": "NO_VIDEO_STREAM",
+        "Position": "features.video.display:Orientation",
         "ROUNDED": "features.video.frame_converter:MATRIX_TOLERANCE",
         "Screen": "features.video.frame_converter:FrameConverter",
         "THREADED_PIXELS": "MAX_THREADED_PIXELS",
@@ -4340,8 +4343,10 @@ NAMES: dict[str, dict[str, str]] = {
     "features.video.readers": {
         "AS_STORED": "NO_ADJUSTMENTS",
         "Beat": "Heartbeat",
+        "Decoding": "features.video.decoding:DecodingPass",
         "FORMATS": "features.video.decoding:FORMAT_WHITELIST",
         "Reader": "FrameReader",
+        "opened": "features.video.decoding:open_video",
         "scaled": "resize_frame",
     },
     "features.video.reading": {

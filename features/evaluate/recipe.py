@@ -36,7 +36,7 @@ class EvaluationRecipe(Recipe):
         return tuple(dict.fromkeys(kind for name in self.baselines for kind in BASELINES[name].reads))
 
 
-def evaluation_recipe(
+def build_evaluation_recipe(
     protocols: Sequence[str], features: Mapping[str, Recipe], annotated: bool = False
 ) -> EvaluationRecipe:
     """Build the evaluation recipe for a config's protocols, with every baseline that its features allow.

@@ -7,7 +7,7 @@ from features.config.schema import Config
 from features.config.stages import Stages
 from features.datasets.base import Video
 from features.errors import ConfigError
-from features.evaluate.recipe import EvaluationRecipe, evaluation_recipe
+from features.evaluate.recipe import EvaluationRecipe, build_evaluation_recipe
 from features.pipeline.run import Run, VideoSelection
 from features.store.digest import artifact_key, digest
 
@@ -19,7 +19,7 @@ def resolve_evaluation(config: Config, stages: Stages, videos: Sequence[Video]) 
 
     Raises ConfigError for an unknown protocol, or for a model that has the name of a baseline.
     """
-    recipe = evaluation_recipe(config.protocols, stages.features, all_test_videos_annotated(videos))
+    recipe = build_evaluation_recipe(config.protocols, stages.features, all_test_videos_annotated(videos))
     for stage in stages.models:
         if stage.label in recipe.beside:
             raise ConfigError(f"model {stage.label!r} has the same name as a baseline; give it another 'label'")
@@ -37,7 +37,7 @@ def evaluated_features(recipe: EvaluationRecipe, stages: Stages) -> list[str]:
     return list(dict.fromkeys([*recipe.reads, *(name for stage in stages.models for name in stage.reads.values())]))
 
 
-def evaluated_videos(recipe: EvaluationRecipe, run: Run) -> VideoSelection:
+def select_evaluated_videos(recipe: EvaluationRecipe, run: Run) -> VideoSelection:
     """Select the test videos that the baselines and all models can score, along with those that failed."""
     return run.select(evaluated_features(recipe, run.stages), EVALUATED_SPLITS)
 
@@ -48,7 +48,7 @@ def evaluation_inputs(recipe: EvaluationRecipe, run: Run) -> dict[str, list[str]
     Labels, classes and cameras are hashed together with their videos' digests, and model names with their scores. A key
     sorts its inputs, so it would otherwise not change when two videos or two models swap names.
     """
-    rows = evaluated_videos(recipe, run).used
+    rows = select_evaluated_videos(recipe, run).used
     videos, sources = [run.videos[row] for row in rows], [run.videos.digests[row] for row in rows]
     categories, by_camera = list(video_classes(videos).values()), video_cameras(videos)
     return {

@@ -156,11 +156,11 @@ def test_camera_reconnects_until_interrupted(lobby: Lab, features: Run, monkeypa
         (["--ignore", "0,0 500,0 500,500"], "extends beyond the frame, which is 96 x 72 pixels"),
     ],
 )
-def test_invalid_options(lobby: Lab, features: Run, words: list[str], said: str) -> None:
+def test_invalid_options(lobby: Lab, features: Run, capsys, words: list[str], said: str) -> None:
     try:
         status, _, errors = features("watch", lobby.folder / "run.mp4", "--store", lobby.folder / "store", *words)
     except SystemExit as end:
-        status, errors = end.code, said
+        status, errors = end.code, capsys.readouterr().err
     assert status == 2 and said in errors and errors.count("\n") <= 1
 
 

@@ -7,7 +7,7 @@ import pytest
 
 from features.datasets.people import make_people
 from features.errors import NotStored
-from features.evaluate.recipe import evaluation_recipe
+from features.evaluate.recipe import build_evaluation_recipe
 from features.evaluate.scores import AlarmThreshold, Scores, person_scores
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.frames.recipe import FramesRecipe
@@ -30,7 +30,7 @@ class Poses(Recipe):
 @pytest.fixture(params=["zarr", "hdf5"])
 def scores(request: pytest.FixtureRequest, tmp_path: Path) -> Scores:
     store = Store(tmp_path, request.param, create=True)
-    with store.create("scores", KEY, recipe=evaluation_recipe(["raw"], {}), inputs={}) as out:
+    with store.create("scores", KEY, recipe=build_evaluation_recipe(["raw"], {}), inputs={}) as out:
         writer = ScoresWriter(out)
         writer.video("first", np.array([1.0, 2.0]), np.array([[0, 1, 2, 3, 4, 1.0], [1, 1, 2, 3, 4, 2.0]]))
         writer.video("without objects", np.array([3.0]))
@@ -57,24 +57,24 @@ def test_a_video_that_was_not_scored_is_an_error(scores: Scores) -> None:
 
 def test_evaluation_recipe_names_protocols_and_baselines_with_versions() -> None:
     features = {"boxes": BOXES}
-    recipe = evaluation_recipe(["raw"], features)
+    recipe = build_evaluation_recipe(["raw"], features)
     assert recipe.protocols == {"raw": 1}
     assert recipe.reads == ("boxes",)
-    assert recipe.digest != evaluation_recipe(["raw", "hf2vad"], features).digest
+    assert recipe.digest != build_evaluation_recipe(["raw", "hf2vad"], features).digest
 
 
 @pytest.mark.parametrize(("of", "follows"), [("poses", True), ("boxes", False)])
 def test_body_speed_baseline_needs_pose_tracks(of: str, follows: bool) -> None:
     features = {"boxes": BOXES, "poses": Poses()}
     tracks = TracksRecipe.resolve({"backend": "bytetrack", "of": of}, Context("plaza", (), features))
-    baselines = evaluation_recipe(["raw"], {**features, "tracks": tracks}).baselines
+    baselines = build_evaluation_recipe(["raw"], {**features, "tracks": tracks}).baselines
     assert ("speed of the body's centre" in baselines) is follows and "number of persons" in baselines
 
 
 def test_person_objects_have_track_ids(tmp_path: Path) -> None:
     store = Store(tmp_path, create=True)
     objects = np.array([[0, 1, 2, 3, 4, 1.0], [1, 1, 2, 3, 4, 2.0]])
-    with store.create("scores", KEY, recipe=evaluation_recipe(["raw"], {}), inputs={}) as out:
+    with store.create("scores", KEY, recipe=build_evaluation_recipe(["raw"], {}), inputs={}) as out:
         writer = ScoresWriter(out, identified=True)
         writer.video("nobody", np.zeros(2))
         writer.video("walkers", np.array([1.0, 2.0]), objects, np.array([7, 9]))
@@ -91,7 +91,7 @@ def test_person_objects_have_track_ids(tmp_path: Path) -> None:
 def test_measures_refer_to_normal_videos_of_the_same_camera(tmp_path: Path) -> None:
     store = Store(tmp_path, create=True)
     objects = np.array([[0, 1, 2, 3, 4, 1.0]])
-    with store.create("scores", KEY, recipe=evaluation_recipe(["raw"], {}), inputs={}) as out:
+    with store.create("scores", KEY, recipe=build_evaluation_recipe(["raw"], {}), inputs={}) as out:
         writer = ScoresWriter(out, times=True)
         for source in ("known", "stranger"):
             writer.video(source, np.ones(2), objects, times=np.array([3.0]))
@@ -113,7 +113,7 @@ def test_untracked_objects_have_no_ids(scores: Scores) -> None:
 
 def test_snapshots_are_read_by_video(tmp_path: Path) -> None:
     store = Store(tmp_path, create=True)
-    with store.create("scores", KEY, recipe=evaluation_recipe(["raw"], {}), inputs={}) as out:
+    with store.create("scores", KEY, recipe=build_evaluation_recipe(["raw"], {}), inputs={}) as out:
         writer = ScoresWriter(out, snapshots=2)
         writer.video("one", np.array([1.0]), snapshots=np.array([[0.5, 1.0]]))
         writer.video("two", np.array([2.0, 3.0]), snapshots=np.array([[4.0, 2.0], [5.0, 3.0]]))
@@ -131,8 +131,8 @@ def test_scores_without_snapshots_say_so(scores: Scores) -> None:
 
 
 def test_only_annotated_evaluations_have_oracles() -> None:
-    assert not evaluation_recipe(["raw"], {}).oracles
-    recipe = evaluation_recipe(["raw"], {}, annotated=True)
+    assert not build_evaluation_recipe(["raw"], {}).oracles
+    recipe = build_evaluation_recipe(["raw"], {}, annotated=True)
     assert "perfect video label" in recipe.oracles and "minus video length" in recipe.baselines
 
 

@@ -64,7 +64,7 @@ def test_mask_supervised_models_are_cross_validated_and_reported(lab: Lab, capsy
 
     assert main(["runs", "--store", str(lab.folder / "store"), "--metric", "f1"]) == 0
     table = capsys.readouterr().out
-    assert table.count("videos    raw") == 2 and "2 runs, in percent" in table
+    assert table.count("videos   raw") == 2 and "2 runs, in percent" in table
     assert main(["runs", "--metric", "f2"]) == 2
     assert "the table has no metric 'f2'; available: micro_auc" in capsys.readouterr().err
 

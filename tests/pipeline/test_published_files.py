@@ -116,4 +116,4 @@ def test_video_with_incomplete_flow_is_reported_and_the_others_continue(with_flo
     (with_flow.folder / "flow" / "test" / "läufer" / "flow_y_00012.jpg").unlink()
     first = with_flow.run(**with_clips(with_flow))
     assert computed(first)["clips"] == sorted(set(VIDEOS) - {"test/läufer"})
-    assert "flow picture y 12 is missing" in (with_flow.folder / "work" / "summary.txt").read_text(encoding="utf-8")
+    assert "flow image y 12 is missing" in (with_flow.folder / "work" / "summary.txt").read_text(encoding="utf-8")

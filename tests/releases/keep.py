@@ -72,11 +72,7 @@ RULE = re.compile(r"^ *rule (\w+):", re.MULTILINE)
 API_ENTRIES = (
     *("features:open", "features.store.library:Library", "features.store.library:Variant"),
     *("features.store.artifact:Artifact", "features.store.lazy:LazyArray", "features.store.table:Table"),
-    *(
-        "features.store.video_metadata:DatasetMetadata",
-        "features.store.video_metadata:VideoMetadata",
-        "features.evaluate.scores:Scores",
-    ),
+    *("features.store.facts:DatasetFacts", "features.store.facts:VideoFacts", "features.evaluate.scores:Scores"),
     *("features.torch:Windows", "features.torch:Shuffled", "features.torch:Streamed"),
 )
 

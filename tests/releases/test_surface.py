@@ -107,7 +107,7 @@ def test_a_signature_may_only_grow(new: str, compatible: bool) -> None:
 def test_a_lost_name_is_found() -> None:
     recorded = {"features.utils.formatting": {"count": ["renamed"], "gone": None}, "features.gone": {}}
     assert [line.split()[0] for line in broken_names(recorded)] == [
-        "features.utils.formatting:format_count",
+        "features.utils.formatting:count",
         "features.utils.formatting:gone",
         "features.gone:",
     ]

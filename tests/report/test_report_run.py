@@ -96,7 +96,7 @@ def test_calibrated_scores_show_only_outstanding_events(monkeypatch):
         DescribedEvent(AnomalyEvent(0, 9, 5, score), box=box)
         for score, box in ((8, BOX), (5, BOX), (3, BOX), (2, None))
     ]
-    monkeypatch.setattr(f"{scored_events.with_events.__module__}.unusual_moments", lambda *_: events)
+    monkeypatch.setattr(scored_events, "top_events", lambda *_: events)
     events.insert(1, replace(events[0], common=True))
     for measured, limit, shown in ((True, 9.0, [8, 5]), (False, 9.0, [8, 8, 5]), (True, 1.0, [8, 8, 5, 3, 2])):
         scores = SimpleNamespace(measured=measured, threshold=AlarmThreshold(0.99, limit))

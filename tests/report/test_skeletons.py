@@ -133,7 +133,7 @@ def test_highest_score_is_drawn_on_top():
 
 def test_narrow_scale_gets_enough_decimals(monkeypatch):
     written = []
-    monkeypatch.setattr("features.report.text.draw_label", lambda picture, text, *rest: written.append(text))
+    monkeypatch.setattr("features.report.drawing.draw_label", lambda picture, text, *rest: written.append(text))
     keypoints = np.repeat(walkers(1).keypoints, 2, axis=0)
     people = make_people(np.zeros(2), np.arange(2), keypoints)
     draw_scores(GROUND, people, np.array([12.9871, 13.0127]), 12.9, 13.1)

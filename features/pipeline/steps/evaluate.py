@@ -22,9 +22,9 @@ from features.pipeline.artifact_wait import artifact_lock, require_artifacts
 from features.pipeline.evaluation_key import (
     all_test_videos_annotated,
     evaluated_features,
-    evaluated_videos,
     evaluation_inputs,
     resolve_evaluation,
+    select_evaluated_videos,
     video_cameras,
     video_classes,
 )
@@ -51,7 +51,7 @@ def evaluate_scores(job: Job) -> Receipt:
     recipe = resolve_evaluation(run.config, run.stages, run.videos.listed)
     inputs = evaluation_inputs(recipe, run)
     key = artifact_key(recipe.digest, [entry for listed in inputs.values() for entry in listed])
-    videos = evaluated_videos(recipe, run)
+    videos = select_evaluated_videos(recipe, run)
     failed = require_artifacts(run, videos, evaluated_features(recipe, run.stages))
     receipt = job.receipt(recipe=recipe.digest, failed=failed)
     start = time.perf_counter()

@@ -14,7 +14,7 @@ from features.errors import StoreError
 from features.evaluate.curves import read_curves
 from features.evaluate.evaluation import Evaluation
 from features.evaluate.metrics import MetricValue
-from features.pipeline.evaluation_key import evaluated_videos, evaluation_key, report_digest, resolve_evaluation
+from features.pipeline.evaluation_key import evaluation_key, report_digest, resolve_evaluation, select_evaluated_videos
 from features.pipeline.failed_models import run_without_failed_models
 from features.pipeline.job import Job
 from features.pipeline.job_logging import LOGGER
@@ -167,7 +167,7 @@ def evaluated_video_entries(
 def unevaluated_videos(run: Run, judged: Collection[str]) -> Iterator[ReportVideo]:
     """Yield the readable test videos that were left out of the evaluation because they lack a feature."""
     recipe = resolve_evaluation(run.config, run.stages, run.videos.listed)
-    for row, reason in evaluated_videos(recipe, run).failed.items():
+    for row, reason in select_evaluated_videos(recipe, run).failed.items():
         if not run.videos.problems[row] and run.videos[row].id not in judged:
             yield replace(video_entry(run, row), trouble=reason)
 
@@ -195,7 +195,7 @@ def work_rows(run: Run, done: Sequence[Receipt], evaluation: str) -> list[WorkSt
         trained, scored = map(run.trained_on, models), map(run.scored, models)
         rows.append(_work_row(run, done, "train", "model", {run.model_key(stage) for stage in models}, trained))
         rows.append(_work_row(run, done, "score", "scores", {run.scores_key(stage) for stage in models}, scored))
-    evaluated = evaluated_videos(resolve_evaluation(run.config, run.stages, run.videos.listed), run)
+    evaluated = select_evaluated_videos(resolve_evaluation(run.config, run.stages, run.videos.listed), run)
     return [*rows, _work_row(run, done, "evaluate", "evaluation", [evaluation], [evaluated])]
 
 

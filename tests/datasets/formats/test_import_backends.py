@@ -13,7 +13,7 @@ from features.datasets.people import NO_TRACK_ID, People, make_people
 from features.errors import ConfigError, SourceError
 from features.extract.feature import FeatureRecipe, Machine
 from features.extract.frames.recipe import FramesRecipe
-from features.extract.poses import imported as poses_import
+from features.extract.poses import imported
 from features.extract.poses.recipe import PosesRecipe
 from features.extract.poses.table import read_people
 from features.extract.tracks.recipe import TracksRecipe
@@ -136,7 +136,7 @@ def test_remarks_are_logged_with_the_video_name(store: Store, tmp_path: Path, ca
     with caplog.at_level(logging.WARNING):
         import_poses(store, video, unpadded="sort")
     assert "test/01_0014: 1 of 1 tracks have frame keys that sort differently" in caplog.text
-    assert {record.name for record in caplog.records} == {poses_import.REMARKS.name}
+    assert {record.name for record in caplog.records} == {imported.REMARKS.name}
 
 
 def test_missing_file_error_says_where_to_put_it(store: Store) -> None:
@@ -161,11 +161,11 @@ def test_provenance_is_stored_as_text_and_presets_are_expanded() -> None:
     parameters = recipe(provenance="njust").content()["parameters"]["estimator"]["parameters"]
     assert parameters == {
         "format": "auto",
-        "provenance": poses_import.PROVENANCE["njust"],
+        "provenance": imported.PROVENANCE["njust"],
         "first_frame": 0,
         "unpadded": "refuse",
     }
-    assert "HRNet" in poses_import.PROVENANCE["njust-hrnet"]
+    assert "HRNet" in imported.PROVENANCE["njust-hrnet"]
     assert recipe(provenance="by hand").digest != recipe().digest
 
 

@@ -289,7 +289,7 @@ class TestCubeTrainers:
         ):
             export("cubes", "hf2vad.yaml", "new", "lbrspr")
         (exported / "half/data/avenue/testing/flows").mkdir(parents=True)
-        with pytest.raises(ConfigError, match="avenue/testing/flows is there already"):
+        with pytest.raises(ConfigError, match="avenue/testing/flows already exists"):
             export("flow", "hf2vad.yaml", "half", "hf2vad")
         assert not (exported / "half/data/avenue/training").exists(), "it is refused before anything is written"
         (labels := exported / "half/data/avenue/ground_truth_demo/gt_label.json").parent.mkdir()

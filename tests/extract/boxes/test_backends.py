@@ -134,7 +134,10 @@ class TestImport:
             ({"a_boxes": np.zeros((3, 4)), "a_offsets": np.array([0, 2])}, "does not split a_boxes"),
             ({"a_boxes": np.zeros((3, 5)), "a_offsets": np.array([0, 3])}, "does not split a_boxes"),
             ({"a_boxes": np.zeros((3, 4)), "a_offsets": np.array([0, 4, 3])}, "does not split a_boxes"),
-            ({"a_boxes": np.array([{}, []], object), "a_offsets": np.array([0, 2])}, "no npz file of plain arrays"),
+            (
+                {"a_boxes": np.array([{}, []], object), "a_offsets": np.array([0, 2])},
+                "not a valid npz file of plain arrays",
+            ),
         ],
         ids=["no boxes", "offsets too short", "five columns", "offsets turn back", "pickled objects"],
     )

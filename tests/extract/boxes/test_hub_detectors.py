@@ -79,7 +79,7 @@ def test_only_requested_classes_are_kept(folder: Path) -> None:
         for only in ([], ["cat"], ["person", "dog"])
     ]
     assert counts == [8, 8, 0]
-    with pytest.raises(ConfigError, match=r"tiny/detr has no class 'persn' \(did you mean 'person'\?\); there"):
+    with pytest.raises(ConfigError, match=r"tiny/detr has no class 'persn' \(did you mean 'person'\?\); available"):
         recipe(folder / "cats", only=["persn"])
 
 
@@ -106,7 +106,7 @@ def test_random_weights_depend_on_the_seed(folder: Path) -> None:
 
 def test_network_for_another_task_is_rejected(tmp_path: Path) -> None:
     saved(tmp_path, "dinov2")
-    with pytest.raises(ConfigError, match=r"^boxes backend 'transformers': tiny/dinov2 is a Dinov2Model, .*; name a"):
+    with pytest.raises(ConfigError, match=r"^boxes backend 'transformers': tiny/dinov2 is a Dinov2Model, .*; choose a"):
         recipe(tmp_path, model="tiny/dinov2")
 
 

@@ -103,8 +103,8 @@ def test_mmdeploy_yolox_is_recognised_by_its_stem(tmp_path, stem_channels, expec
 def test_a_catalogue_file_has_one_digest_with_and_without_the_file(tmp_path, monkeypatch):
     path = save_network(tmp_path / "net.onnx", V8, metadata=DETECT)
     entry = CatalogEntry(sha256=find_weights("net.onnx", [tmp_path]).sha256)
-    for module in ("onnx_session", "weights"):
-        monkeypatch.setattr(f"features.extract.{module}.known_weights", lambda: {"net.onnx": entry})
+    for module in ("runtime.onnx_session", "pretrained.weights"):
+        monkeypatch.setattr(f"features.extract.{module}.load_catalog", lambda: {"net.onnx": entry})
     present = detector(tmp_path).digest
     path.unlink()
     with allow_missing_weights():

@@ -45,7 +45,7 @@ def command(folder, *words):
 
 def test_matching_features_pass(reference, capsys):
     assert command(reference) == 0
-    assert "tiny: 2 clips, smallest cosine 1.000000, largest difference 0 where" in capsys.readouterr().out
+    assert "tiny: 2 clips, smallest cosine 1.000000, largest difference 0 at a" in capsys.readouterr().out
 
 
 def test_different_features_fail(reference, capsys):

@@ -165,7 +165,7 @@ class TestFailures:
             poses(estimator, video)
 
     def test_timeout_kills_the_program_and_its_children(self, checkout, tmp_path, monkeypatch):
-        monkeypatch.setattr(alphapose.time, "monotonic", lambda: 3.0 if hanging_pids(checkout) else 0.0)
+        monkeypatch.setattr(time, "monotonic", lambda: 3.0 if hanging_pids(checkout) else 0.0)
         with pytest.raises(SourceError, match="did not finish within 2 s and was killed; increase its 'timeout'"):
             poses(backend(checkout, "hang", timeout=2), folder_video(tmp_path / "images", spots(1)))
         assert len(hanging_pids(checkout)) == 2 and all(map(has_exited, hanging_pids(checkout)))

@@ -47,7 +47,7 @@ def test_gpus_are_shared_when_locking_fails(files: list[Path], monkeypatch: pyte
     def refuse(*_: object) -> None:
         raise OSError(errno.ENOLCK, "no locks")
 
-    monkeypatch.setattr(devices.fcntl, "flock", refuse)
+    monkeypatch.setattr(gpus.fcntl, "flock", refuse)
     assert acquire_gpu(2, files) in {0, 1}
 
 
