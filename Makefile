@@ -53,12 +53,14 @@ test-slurm: $(READY) ## run on a local two-node SLURM cluster; needs root and De
 	@dpkg -s $(SLURM) >/dev/null 2>&1 || apt-get install -y --no-install-recommends $(SLURM)
 	@$(BIN)/python -m pytest tests/slurm
 
-check: site ## check formatting, lint, types, import layers, the workflow and the manual
-	@$(BIN)/ruff format --check --quiet . && $(BIN)/ruff check --quiet .
-	@$(BIN)/mypy
-	@$(BIN)/snakefmt --check --compact-diff Snakefile rules workflow examples
-	@$(BIN)/python -m pytest -q -p no:cacheprovider tests/project/test_layers.py
-	@$(BIN)/snakemake --lint
+# mypy takes as long as all other checks together, so it runs beside them.
+check: $(READY) ## check formatting, lint, types, import layers, the workflow and the manual
+	@$(BIN)/mypy & types=$$!; \
+	$(BIN)/ruff format --check --quiet . && $(BIN)/ruff check --quiet . \
+	&& $(BIN)/snakefmt --check --compact-diff Snakefile rules workflow examples \
+	&& $(BIN)/python -m pytest -q -p no:cacheprovider tests/project/test_layers.py \
+	&& $(BIN)/snakemake --lint && $(BIN)/mkdocs build; \
+	others=$$?; wait $$types && exit $$others
 
 format: $(READY) ## format the code
 	@$(BIN)/ruff format --quiet . && $(BIN)/ruff check --quiet --fix . && $(BIN)/snakefmt Snakefile rules workflow examples

@@ -1,5 +1,6 @@
 """Settings and fixtures shared by all tests."""
 
+import gc
 import os
 from pathlib import Path
 
@@ -17,6 +18,11 @@ os.environ.setdefault("OMP_NUM_THREADS", "1")
 # Models in the developer's own Hugging Face cache would be found by tests that expect them to be missing.
 os.environ["HF_HUB_CACHE"] = str(Path(__file__).parent / "no-hub-cache")
 disable_telemetry()
+
+
+def pytest_collection_finish() -> None:
+    """Exempt the imported modules and thousands of test items from garbage collection, which would rescan them."""
+    gc.freeze()
 
 
 @pytest.fixture(scope="session")

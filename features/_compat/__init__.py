@@ -52,8 +52,8 @@ class AliasingModule(ModuleType):
 
     def __setattr__(self, name: str, value: object) -> None:
         if isinstance(value, ModuleType):
-            # The import system binds submodules this way. An old path must not replace a function of the same name.
-            if not (callable(vars(self).get(name)) and _alias_spec(f"{self.__name__}.{name}")):
+            # The import system binds submodules this way. An old path must not replace a current name.
+            if name not in vars(self) or not isinstance(vars(value).get("__loader__"), _AliasLoader):
                 super().__setattr__(name, value)
         elif successor := _successor(self, name):
             setattr(*successor, value)

@@ -25,6 +25,8 @@ from tests.support.commands import Run, commands
 from tests.support.in_process import in_this_process
 from tests.support.lab import do, write_video
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.fixture
 def features(tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> Run:

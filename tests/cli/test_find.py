@@ -18,6 +18,8 @@ from tests.support.hub_folders import saved
 from tests.support.in_process import in_this_process
 from tests.support.lab import write_video
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.fixture
 def features(tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> Run:

@@ -19,6 +19,8 @@ from tests.datasets.formats.crowds import crowd, same
 from tests.support.commands import Run, commands
 from tests.support.lab import do_all, write_video
 
+pytestmark = pytest.mark.integration
+
 FRAMES = 14
 CONFIG = "{dataset: folder, root: videos, store: store, work: work, device: cpu}"
 

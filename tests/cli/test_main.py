@@ -125,6 +125,7 @@ def test_startup_is_fast_and_imports_nothing_heavy(store: Store, words: list[str
     assert after.children_user + after.children_system - before.children_user - before.children_system < 2.0
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("words", [["plan"], ["view", "ped2/Test/a"], ["import", "poses", "."], ["doctor"], ["ls"]])
 def test_without_pipeline_packages_a_command_works_or_says_what_to_install(
     store: Store, tmp_path: Path, words: list[str]

@@ -12,6 +12,8 @@ from tests.support.commands import Run, commands
 from tests.support.in_process import in_this_process
 from tests.support.lab import write_video
 
+pytestmark = pytest.mark.integration
+
 MODEL = {"features": {"flow": "dis", "boxes": "motion", "objects": {"look": "off"}}, "models": "attributes"}
 
 

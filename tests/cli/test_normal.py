@@ -16,6 +16,8 @@ from features.pipeline import feedback, launcher
 from tests.support.commands import Run, commands
 from tests.support.in_process import in_this_process
 
+pytestmark = pytest.mark.integration
+
 RUN_ARGUMENTS = ("run", "street", "--normal", "normal", "--name", "lobby", "--cores", "1")
 
 

@@ -10,6 +10,8 @@ import yaml
 from features.cli import main
 from tests.support.lab import Lab
 
+pytestmark = pytest.mark.integration
+
 
 class PlanCommand:
     """Runs `features plan` in a lab folder with a config.yaml."""

@@ -16,6 +16,8 @@ from tests.support.commands import Run, commands
 from tests.support.in_process import in_this_process
 from tests.support.lab import Lab, write_video
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.fixture
 def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
@@ -85,6 +87,7 @@ def test_failed_run_gives_the_reason(lab: Lab, features: Run) -> None:
     assert "none of 1 video can be used" in errors and "run.log" in errors
 
 
+@pytest.mark.slow
 def test_run_with_a_failed_video_exits_with_1(lab: Lab, features: Run, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(launcher, "run_workflow", in_this_process)
     (lab.folder / "normal" / "broken.mp4").write_bytes(b"no video")

@@ -30,6 +30,8 @@ from tests.support.lab import Lab, write_video
 from tests.support.stream_server import serve
 from tests.support.web_server import serving
 
+pytestmark = pytest.mark.integration
+
 CONFIG = {
     "features": {
         "frames": {"fps": 10},

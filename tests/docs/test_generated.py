@@ -31,6 +31,7 @@ def anchors(page: Path) -> set[str]:
     return {re.sub(r"[^\w\- ]", "", title.lower()).replace(" ", "-") for title in titles}
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("path", generate_files(), ids=lambda path: path.name)
 def test_generated_text_is_current(path: Path) -> None:
     assert path.read_text(encoding="utf-8") == generate_files()[path], "run `make docs`"

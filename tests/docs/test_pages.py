@@ -34,6 +34,7 @@ from tests.support.lab import a_narrow_network
 
 # The docs cover two warnings: other programs may not support pcodec, and the machine may have too few cores.
 pytestmark = [
+    pytest.mark.integration,
     pytest.mark.filterwarnings("ignore:unclosed file .*snakemake/report"),  # `snakemake --report` leaves files open
     pytest.mark.filterwarnings("ignore:Numcodecs codecs are not in the Zarr"),
     pytest.mark.filterwarnings("ignore:This DataLoader will create"),

@@ -16,6 +16,8 @@ from features.store.store import Store
 from tests.extract.clips.tiny import VIEW
 from tests.support.lab import Lab, computed, planned, write_video
 
+pytestmark = pytest.mark.integration
+
 CONFIG = {"features": {}, "models": [], "protocols": ["raw"]}
 CATEGORIES = {"1": "Fighting", "2": "Fire", "3": NORMAL}
 Annotate = Callable[[Mapping[str, str]], None]

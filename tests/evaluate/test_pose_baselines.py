@@ -109,6 +109,7 @@ def test_an_artifact_of_another_length_is_named(short: str) -> None:
         baseline_scores(SPEED, {"v": 4}, read.of)
 
 
+@pytest.mark.integration
 @pytest.mark.shared
 def test_reference_baselines_on_shanghaitech_skeletons(shared: Path) -> None:
     """Five cameras of HR-ShanghaiTech (Morais et al., CVPR 2019), 63 test clips, without any training."""

@@ -30,6 +30,7 @@ def scored(name: str, labels: Labels) -> dict[str, LabelledFrames]:
     return {video: LabelledFrames(row, BASELINES[name].compute({}, len(row))) for video, row in labels.items()}
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("truth", "name", "micro_auc", "ap"),
     [

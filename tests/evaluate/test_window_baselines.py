@@ -55,6 +55,7 @@ class Long:
         return passing(*[(NEAR, 0.5)] * len(stretch))
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("baseline", [SPEED, BY_PLACE], ids=lambda baseline: baseline.name)
 def test_long_video_is_read_in_chunks(baseline: baselines.Baseline) -> None:
     motion = Long()

@@ -26,6 +26,8 @@ from features.store.digest import file_digest
 from tests.extract.onnx_models import CELLS, save_graph, save_network
 from tests.support.hub_folders import SMALL, saved
 
+pytestmark = pytest.mark.integration
+
 # Read by compiled code, which Python's audit events do not show.
 NATIVELY_OPENED = ("*.onnx", "*.data", "*.safetensors")
 _traces: list[set[Path]] = []

@@ -92,6 +92,7 @@ def test_invalid_value_error_suggests_a_fix(kind: str, choice: Any, message: str
         recipe(kind, choice)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("name", OPENMMLAB)
 def test_config_and_checkpoint_are_paired_as_in_the_package(name: str) -> None:
     preset = OPENMMLAB[name]

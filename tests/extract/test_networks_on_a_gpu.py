@@ -25,6 +25,8 @@ from tests.extract.poses.test_alphapose import checkout, folder_video  # noqa: F
 from tests.support.hub_folders import saved
 from tests.support.mock_gpu import GPU, gpu
 
+pytestmark = pytest.mark.integration
+
 # These do not use torch, so the mock GPU cannot observe them.
 NOT_TORCH = {
     ("boxes", "onnx"): "onnxruntime computes",

@@ -6,6 +6,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from tests.support.plugin_backends import BACKENDS, install
 
 FILES = (
@@ -17,6 +19,7 @@ FILES = (
 )
 
 
+@pytest.mark.slow
 def test_plugin_backends_are_tested_and_a_faulty_one_fails(project: Path, tmp_path: Path) -> None:
     paths = os.pathsep.join(map(str, (install(tmp_path, BACKENDS), project)))
     command = [sys.executable, "-m", "pytest", "-qrA", "-p", "no:cacheprovider", "-k", "newcomer"]

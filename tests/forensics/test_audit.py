@@ -19,6 +19,8 @@ from features.forensics.audit_page import alarm_columns, published_rows
 from features.forensics.score_layout import SCORE_LAYOUTS, ScoreLayout, infer_layout, infer_row_layout
 from tests.evaluate.truths import shanghaitech
 
+pytestmark = pytest.mark.integration
+
 Scores = dict[str, np.ndarray]
 
 
@@ -76,6 +78,7 @@ def test_scores_that_are_the_videos_length_fail(labels: Scores) -> None:
     assert message(result, "more than video length").endswith("minus video length alone gives 92.14")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "smooth",
     [
@@ -152,6 +155,7 @@ def test_non_finite_scores_are_excluded_and_fail(labels: Scores, sound: Scores) 
     assert message(result, "numbers") == f"excluded 10 missing, NaN or infinite scores in {first}"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("rule", "count", "frames", "told"),
     [

@@ -171,6 +171,7 @@ PERFECT = {
 }
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("write", PERFECT.values(), ids=PERFECT)
 def test_perfect_scores_stay_perfect(tmp_path: Path, truth: Path, write: Callable[[Path], Path]) -> None:
     assert auc(write(tmp_path), truth) == 100

@@ -58,6 +58,7 @@ def test_nan_is_never_equal(plain: Array) -> None:
         assert not result.equal and findings_on(result, "values") == "some values are not finite; recompute them"
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("changes", "topic", "words"),
     [

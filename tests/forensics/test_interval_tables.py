@@ -21,6 +21,7 @@ def table(folder: Path, text: str, name: str = "scores.csv") -> Path:
     return folder / name
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("names", ["start,end", "Start Frame,End Frame", "frame_from,frame_to", "begin,stop"])
 @pytest.mark.parametrize(("origin", "exclusive"), [(0, 0), (0, 1), (1, 0), (1, 1)])
 def test_each_frame_of_an_interval_counts(tmp_path: Path, names: str, origin: int, exclusive: int) -> None:

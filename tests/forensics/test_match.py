@@ -32,7 +32,7 @@ from tests.forensics.results import recipes, run_match
 from tests.forensics.small import FRAMES, write_frames, write_weights
 from tests.support.commands import Run
 
-pytestmark = pytest.mark.usefixtures("small")
+pytestmark = [pytest.mark.integration, pytest.mark.usefixtures("small")]
 Array = np.ndarray
 Publish = Callable[..., Path]
 

@@ -24,6 +24,8 @@ from tests.forensics.small import FRAMES, MOVING, PLANES, write_weights
 from tests.forensics.synthetic import Network, Settings
 from tests.support.commands import Run
 
+pytestmark = pytest.mark.integration
+
 Publish = Callable[..., Path]
 
 
@@ -116,6 +118,7 @@ def test_each_half_of_two_streams_is_computed_with_its_weights(
     assert result["impossible"] == {}
 
 
+@pytest.mark.slow
 def test_duplicated_flow_component_is_named(
     publish: Publish, videos: Path, weights: dict[str, Path], features: Run
 ) -> None:

@@ -9,6 +9,8 @@ from features.registry import BUILTIN
 from tests.fuzz.readers import DATASETS, readers
 from tests.fuzz.trials import MAX_MEMORY, MAX_SECONDS, Trial, trials
 
+pytestmark = pytest.mark.integration
+
 
 def is_handled(trial: Trial) -> bool:
     """Return whether a file was read, or rejected in one line, within the time and memory limits."""

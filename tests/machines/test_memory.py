@@ -19,6 +19,8 @@ from features.video.reading import make_index, read_blocks
 from features.video.sampling import Sampling
 from tests.video.numbered import write_video
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux enforces the limit")
 @pytest.mark.parametrize("step", [60, pytest.param(5, marks=pytest.mark.slow)])

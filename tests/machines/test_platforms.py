@@ -21,6 +21,8 @@ from features.utils import system
 from features.video.decoder import _is_readable
 from tests.video.numbered import write_video
 
+pytestmark = pytest.mark.integration
+
 HERE = Path(__file__).parent
 READ = """
 import subprocess, sys

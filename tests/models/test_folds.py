@@ -24,6 +24,8 @@ from features.store.store import Store
 from tests.models.bags import balanced_videos
 from tests.models.training import score, train
 
+pytestmark = pytest.mark.integration
+
 
 class Remembers(ModelRecipe):
     backend: ClassVar[str] = "remembers"

@@ -19,6 +19,8 @@ from tests.models.stgnf.conftest import video as video_with_poses  # noqa: F401
 from tests.models.training import Stop, score, train
 from tests.support.mock_gpu import GPU, gpu
 
+pytestmark = pytest.mark.integration
+
 # These models use NumPy and scikit-learn.
 LEFT_OUT = {"attributes", "cells", "unusual"}
 FEATURES: dict[str, Any] = {

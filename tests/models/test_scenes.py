@@ -23,6 +23,8 @@ from features.store.store import Store
 from tests.models.scenes import scene, some
 from tests.models.training import score, train
 
+pytestmark = pytest.mark.integration
+
 SHORT: dict[str, ModelRecipe] = {
     "cells": CellsModelRecipe(trees=20, smallest=5, by_place=False),
     "cells by place": CellsModelRecipe(trees=20, smallest=5),

@@ -18,6 +18,8 @@ from features.video import scan
 from tests.support.image_folders import image_folder
 from tests.support.lab import Lab, computed, do, order, write_video
 
+pytestmark = pytest.mark.integration
+
 FLOW = {"features": {"flow": "dis"}, "models": []}
 
 
@@ -42,6 +44,7 @@ def stored_paths(lab: Lab, kind: str) -> list[Path]:
     return sorted((lab.folder / "store" / "objects").glob(f"*/*.{kind}.*"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("step", ["train", "evaluate", "flow"])
 def test_chmod_or_hard_link_mid_run_drops_no_video(lab: Lab, step: str) -> None:
     def touch() -> None:

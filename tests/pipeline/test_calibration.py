@@ -12,6 +12,8 @@ from features.pipeline.estimates.measurements import measured_rates
 from features.pipeline.run_loader import open_run
 from tests.support.lab import Lab, write_video
 
+pytestmark = pytest.mark.integration
+
 
 def test_unknown_speed_is_measured_once(lab: Lab) -> None:
     config = lab.config(features={"flow": "dis", "boxes": "motion"}, models=[])

@@ -4,6 +4,8 @@ import json
 import re
 from pathlib import Path
 
+import pytest
+
 import features
 from features.pipeline.dependencies import Dependencies
 from features.pipeline.job_labels import job_label
@@ -13,6 +15,8 @@ from features.pipeline.planner import draft_plan
 from features.pipeline.receipts import failed_models, write_receipt
 from tests.support.lab import Lab, do, order, write_video
 from tests.support.workflow import snakemake
+
+pytestmark = pytest.mark.integration
 
 CHAIN = {
     "features": {"flow": "dis", "motion": "dis", "boxes": "motion", "cubes": "lbrspr"},
@@ -84,6 +88,7 @@ def test_a_killed_training_leaves_the_other_scores_and_the_report(lab: Lab) -> N
     assert [batch.name for batch in lab.plan(**CHAIN).batches["train"]] == ["lbrspr"], "the next run tries again"
 
 
+@pytest.mark.slow
 def test_failed_model_exits_with_status_1_after_the_report(lab: Lab) -> None:
     for seed, video in enumerate(lab.videos.glob("test/*.mp4")):
         write_video(video, speed=0, seed=seed)  # no boxes, so LBR-SPR has nothing to train on
@@ -98,6 +103,7 @@ def test_failed_model_exits_with_status_1_after_the_report(lab: Lab) -> None:
     assert json.loads(receipt.read_bytes())["computed"]
 
 
+@pytest.mark.slow
 def test_a_model_that_cannot_be_trained_stops_only_the_targets_that_need_it(lab: Lab) -> None:
     config = {"features": {"clips": "i3d"}, "models": ["arnet"]}
     whole, clips = (snakemake(lab, *target, "-n", asked=config) for target in ((), ("clips",)))

@@ -13,6 +13,8 @@ from features.pipeline.receipts import read_receipts
 from features.pipeline.run_loader import open_run
 from tests.support.lab import Lab, a_narrow_network, computed, planned, write_video
 
+pytestmark = pytest.mark.integration
+
 
 def broken(lab: Lab) -> Path:
     path = lab.videos / "test" / "broken.mp4"

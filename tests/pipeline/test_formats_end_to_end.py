@@ -10,6 +10,8 @@ from features.pipeline.run_loader import open_run
 from features.store.verify import verify_artifact
 from tests.support.lab import Lab, computed, planned, write_video
 
+pytestmark = pytest.mark.integration
+
 HEAVY = ("torch", "snakemake", "cv2", "pydantic", "rfc8785", "av", "matplotlib", "sklearn")
 
 READER = f"""

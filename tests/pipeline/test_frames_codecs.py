@@ -10,6 +10,8 @@ from features.pipeline.run_loader import open_run
 from features.store.artifact import Artifact
 from tests.support.lab import Lab, computed, planned
 
+pytestmark = pytest.mark.integration
+
 FEATURES = {"flow": "dis", "boxes": "motion", "cubes": "lbrspr"}
 KINDS = tuple(FEATURES)
 VIDEOS = ["test/fußgänger", "test/läufer", "train/walk 0", "train/walk 1"]

@@ -7,6 +7,8 @@ import pytest
 from features.errors import ConfigError, NotStored
 from tests.support.lab import Lab, computed, planned, write_video
 
+pytestmark = pytest.mark.integration
+
 CONFIG = {
     "features": {"flow": "dis", "boxes": "motion", "objects": {"look": "off"}},
     "models": [{"name": "attributes"}],

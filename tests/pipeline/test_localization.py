@@ -46,6 +46,7 @@ def result(lab: Lab) -> Evaluation:
         return Evaluation.from_json(artifact.meta["statistics"]["result"])
 
 
+@pytest.mark.integration
 def test_mask_supervised_models_are_cross_validated_and_reported(lab: Lab, capsys) -> None:
     lab.run(**CONFIG)
     evaluation = result(lab)

@@ -10,6 +10,8 @@ from features.config.schema import read_config
 from features.errors import ConfigError, StoreError
 from tests.support.lab import Lab, computed, planned
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.fixture
 def mine(finished: Lab) -> Lab:

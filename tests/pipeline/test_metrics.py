@@ -9,6 +9,8 @@ from features.pipeline.progress import BatchProgress
 from tests.support.lab import Lab
 from tests.support.pages import page_text
 
+pytestmark = pytest.mark.integration
+
 
 def write_labels(lab: Lab, **labels: str) -> None:
     folder = lab.videos / "labels" / "test"

@@ -15,6 +15,8 @@ from features.pipeline.steps.report import write_report
 from tests.support.commands import commands
 from tests.support.lab import Lab, write_video
 
+pytestmark = pytest.mark.integration
+
 
 def boxes(threshold: int) -> Mapping[str, Any]:
     """Return a config with only boxes; 25 is the preset's default threshold."""

@@ -12,6 +12,8 @@ from features.errors import ConfigError, SourceError
 from tests.datasets.formats.box_files import frame_boxes, save_boxes
 from tests.support.lab import Lab, computed, planned, write_video
 
+pytestmark = pytest.mark.integration
+
 TRAIN, TEST = ["train/walk 0", "train/walk 1"], ["test/fußgänger", "test/läufer"]
 
 

@@ -12,6 +12,8 @@ from features import registry
 from tests.extract.clips.tiny import VIEW
 from tests.support.lab import Lab, computed, planned
 
+pytestmark = pytest.mark.integration
+
 VIDEOS = {"train/walk 0": 14, "train/walk 1": 14, "test/fußgänger": 14, "test/läufer": 14}
 
 

@@ -18,6 +18,8 @@ from features.store.artifact import Artifact
 from features.store.lazy import max_abs_difference
 from tests.support.lab import Lab
 
+pytestmark = pytest.mark.integration
+
 Array = np.ndarray
 
 

@@ -9,6 +9,8 @@ import pytest
 
 from tests.support.lab import Lab, computed, planned, write_video
 
+pytestmark = pytest.mark.integration
+
 IMPORTED = {"backend": "import", "files": "boxes.npz"}
 
 

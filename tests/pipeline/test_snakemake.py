@@ -17,6 +17,8 @@ from features.pipeline.plan import load_plan
 from tests.support.lab import Lab
 from tests.support.workflow import command_line, snakemake
 
+pytestmark = pytest.mark.integration
+
 
 def test_a_run_and_a_second_one_that_has_nothing_to_do(lab: Lab) -> None:
     first = snakemake(lab, "--cores", "1")
@@ -31,6 +33,7 @@ def test_a_run_and_a_second_one_that_has_nothing_to_do(lab: Lab) -> None:
     assert [Path(path).name for path in json.loads(results)] == ["report.html"]
 
 
+@pytest.mark.slow
 def test_run_with_a_failed_video_exits_with_status_1_until_it_is_fixed(lab: Lab) -> None:
     broken = lab.videos / "test" / "broken.mp4"
     broken.write_bytes(b"no video")
@@ -60,6 +63,7 @@ def mock_cluster_without_gpus(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None
         (lab.folder / program).chmod(0o755)
 
 
+@pytest.mark.slow
 def test_dry_run_rejects_an_unknown_partition(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     mock_cluster_without_gpus(lab, monkeypatch)
     documented = Path(__file__).parents[2] / "profiles" / "slurm" / "config.yaml"
@@ -88,6 +92,7 @@ def test_workflow_catalog_snakefile_targets_the_report(lab: Lab) -> None:
     assert "work/report.html" in result.stdout + result.stderr
 
 
+@pytest.mark.slow
 def test_braces_in_the_names_of_folders_and_videos_are_no_wildcards(lab: Lab) -> None:
     (lab.videos / "test" / "läufer.mp4").rename(lab.videos / "test" / "{batch}.mp4")
     lab.videos.rename(lab.folder / "my{root}")
@@ -104,6 +109,7 @@ def test_a_feature_is_a_target(lab: Lab) -> None:
     assert kinds == {"flow"}
 
 
+@pytest.mark.slow
 def test_another_workflow_uses_it_as_a_module(lab: Lab) -> None:
     example = Path(__file__).parents[2] / "examples" / "own_workflow" / "Snakefile"
     command = [sys.executable, "-m", "snakemake", "--snakefile", str(example), "--cores", "2"]
@@ -119,6 +125,7 @@ def test_another_workflow_uses_it_as_a_module(lab: Lab) -> None:
     assert not (lab.folder / "work" / "report.html").exists(), "its own default target stays the default"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("words", [["--forceall"], ["--forcerun", "flow"], ["flow", "--force"]])
 def test_forcing_stored_artifacts_is_rejected_in_one_line(lab: Lab, words: list[str]) -> None:
     result = snakemake(lab, *words, "--cores", "1")

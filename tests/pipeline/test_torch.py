@@ -64,6 +64,7 @@ def test_windows_join_features_in_time(store: str) -> None:
     assert Windows(store, "videos", ["flow"], length=1)[13]["flow"].shape == (1, 2, 72, 96)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("start", ["fork", "spawn"])
 def test_workers_of_any_kind_give_the_same_batches(store: str, start: str) -> None:
     windows = Windows(store, "videos", KINDS, length=4)
@@ -199,6 +200,7 @@ def test_persons_are_those_tracked_through_the_whole_window(ids: list[int], foun
 ABSENT = ("snakemake", "pydantic", "rfc8785", "yaml", "cv2", "av", "decord", "torchvision", "onnxruntime", "matplotlib")
 
 
+@pytest.mark.slow
 def test_the_tutorial_trains_on_a_store_without_the_pipeline(store: str, project: Path) -> None:
     code = (
         f"import runpy, sys; sys.modules.update(dict.fromkeys({ABSENT}))\n"

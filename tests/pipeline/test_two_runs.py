@@ -16,6 +16,8 @@ from features.pipeline.steps.extract_video import Extraction
 from features.store.verify import verify_artifact
 from tests.support.lab import Lab, computed, do, planned, write_video
 
+pytestmark = pytest.mark.integration
+
 # Runs all jobs in its own work folder. It waits for a file to appear, so that two runs start together.
 RUN = """
 import json, sys, time

@@ -1,8 +1,12 @@
 """Two variants of a feature in one run: common parts are computed once, and one table has all models."""
 
+import pytest
+
 import features
 from features.evaluate.evaluation import Evaluation
 from tests.support.lab import Lab, computed, planned
+
+pytestmark = pytest.mark.integration
 
 VIDEOS = ["test/fußgänger", "test/läufer", "train/walk 0", "train/walk 1"]
 FAST = {"backend": "dis", "quality": "ultrafast", "label": "fast"}

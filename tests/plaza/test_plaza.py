@@ -17,6 +17,8 @@ from features.plaza import Plaza, Truth
 from features.plaza.render import PARTS, add_sensor_noise, render_frame
 from features.plaza.writer import write_video
 
+pytestmark = pytest.mark.integration
+
 SMALL = {"clips": 3, "frames": 12, "size": [160, 120]}
 ROLES = {"test/1": "cyclist", "test/2": "runner", "test/3": "fall"}
 

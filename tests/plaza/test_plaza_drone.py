@@ -11,6 +11,8 @@ import pytest
 from features.plaza import Plaza
 from features.plaza.render import PARTS, render_frame
 
+pytestmark = pytest.mark.integration
+
 OPTIONS = {"clips": 1, "frames": 30, "size": "160x120", "camera": "drone"}
 
 

@@ -17,6 +17,8 @@ from features.installation import default_config, find_config_file, pipeline_ins
 from tests.support.commands import commands
 from tests.support.lab import write_video
 
+pytestmark = pytest.mark.integration
+
 FILES = ("pyproject.toml", "setup.py", "README.md", "LICENSE", "NOTICE", "Snakefile", "config.yaml")
 FOLDERS = ("features", "rules", "scripts", "envs", "profiles", "config", "requirements")
 BUILD = "import sys; from setuptools import build_meta as b; to = sys.argv[1]; b.build_wheel(to); b.build_sdist(to)"
@@ -59,6 +61,7 @@ def bash(built: Path, tmp_path_factory: pytest.TempPathFactory) -> Bash:
     return run
 
 
+@pytest.mark.slow
 def test_wheel_and_sdist_include_the_workflow(built: Path, project: Path, tmp_path: Path) -> None:
     with zipfile.ZipFile(next(built.glob("*.whl"))) as file:
         names = file.namelist()

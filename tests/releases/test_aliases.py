@@ -55,6 +55,7 @@ def test_each_name_of_3f63f9d_imports_or_is_listed_as_removed():
     assert {(path, name) for path, name in removed if modules[path]} == listed
 
 
+@pytest.mark.integration
 def test_the_package_and_its_examples_use_no_alias():
     """mypy checks the package's imports as well; it sees neither the examples nor import paths in strings."""
     files = [path for folder in (PACKAGE, PROJECT / "examples", PROJECT / "scripts") for path in folder.rglob("*.py")]
@@ -68,6 +69,7 @@ def test_the_package_and_its_examples_use_no_alias():
     assert aliases | {each for each in used if each[0] in MODULES or ".".join(each) in MODULES} == set()
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     "program",
     [
@@ -90,8 +92,14 @@ def test_a_star_import_includes_renamed_names():
 
 
 def test_a_submodule_of_a_moved_package_is_loaded_once():
-    program = "import features.datasets.plaza.cast as old, features.plaza.actors as new; print(old is new)"
-    assert run_python("-c", program) == "True\n"
+    program = "import features.datasets.plaza.camera as old; print(old.__name__)"
+    assert run_python("-c", program) == "features.plaza.camera\n"
+
+
+def test_an_old_module_does_not_replace_a_current_one():
+    current = importlib.import_module("features.plaza.texture")
+    assert importlib.import_module("features.datasets.plaza.texture") is not current
+    assert importlib.import_module("features.plaza").texture is current
 
 
 def test_python_m_runs_an_old_path(tmp_path, monkeypatch):

@@ -17,6 +17,8 @@ from tests.support.commands import Run
 from tests.support.in_process import in_this_process
 from tests.support.lab import write_video
 
+pytestmark = pytest.mark.integration
+
 AGAIN = ("run", "lobby", "--normal", "normal", "--cores", 1)
 
 
@@ -59,6 +61,7 @@ def test_new_videos_are_scored_with_the_existing_model(lobby: Path, features: Ru
     assert json.loads(output.splitlines()[0])["alarm"] == 1
 
 
+@pytest.mark.slow
 def test_changed_defaults_retrain_and_keep_names_unambiguous(
     lobby: Path, features: Run, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -98,6 +98,7 @@ def known(world: Path) -> dict[str, Any]:
     }
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("page", release_samples("programs/docs/*.py"))
 @pytest.mark.filterwarnings("ignore")  # warnings from other packages
 def test_a_page_runs(page: Path, known: dict[str, Any]) -> None:
@@ -164,6 +165,7 @@ PLUG_INS = {
 }
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("examples", release_samples("programs/examples/extending"))
 def test_plug_ins_run(examples: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
@@ -183,6 +185,7 @@ def test_plug_ins_run(examples: Path, tmp_path: Path, monkeypatch: pytest.Monkey
     assert {"flow", "speed", "train", "score", "evaluate"} <= set(computed(plan))
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("examples", release_samples("programs/examples/own_workflow"))
 def test_a_workflow_that_uses_the_pipeline_is_planned_and_reads(
     examples: Path, world: Path, project: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

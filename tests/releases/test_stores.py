@@ -52,6 +52,7 @@ def test_names_and_values_are_read(lab: Lab) -> None:
         assert len(scores["scores"][:]) == 8
 
 
+@pytest.mark.integration
 def test_a_run_reuses_everything(lab: Lab, features: Run) -> None:
     assert set(computed(lab.run(**VIDEOS_CONFIG))) <= {"index", "evaluate"}
     # The old names resolve to the new run and are listed once.
@@ -60,6 +61,7 @@ def test_a_run_reuses_everything(lab: Lab, features: Run) -> None:
     assert status == 0 and output.count("yes") == 6
 
 
+@pytest.mark.integration
 def test_ambiguous_dataset_name_is_rejected(lab: Lab, features: Run) -> None:
     lab.run(**VIDEOS_CONFIG)
     shutil.copytree(lab.videos, lab.folder / "yard")
@@ -84,6 +86,7 @@ READING = [
 ]
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(("command", "said", "words"), READING, ids=[entry[0] for entry in READING])
 def test_a_command_reads_it(lab: Lab, features: Run, command: str, said: str, words: str) -> None:
     if command == "publish":  # needs video metadata and labels, which earlier versions did not write
@@ -143,6 +146,7 @@ def test_evaluation_from_a_later_version_is_skipped_with_a_warning(
     assert "plaza in" in caplog.text and "run its config again" in caplog.text
 
 
+@pytest.mark.integration
 def test_earlier_versions_read_what_is_written_now(lab: Lab) -> None:
     """Version 3f63f9d rejects manifests and failure records with extra fields (docs/reference/store-format.md)."""
     (former,) = (RELEASES / "3f63f9d" / "lobby" / "store" / "roots").glob("*.json")

@@ -27,6 +27,8 @@ from features.store.library import Library
 from tests.support.lab import Lab, write_video
 from tests.support.pages import Page
 
+pytestmark = pytest.mark.integration
+
 PLAZA = {"dataset": {"name": "plaza", "clips": 1, "frames": 18, "size": "160x120"}, "root": None, "models": []}
 CHAIN = {
     "frames": "jpeg",

@@ -16,6 +16,8 @@ from features.extract.feature import Machine
 from features.report.footage import Footage
 from tests.support.lab import Lab, write_video
 
+pytestmark = pytest.mark.integration
+
 PERSON, BICYCLE = 0, 1  # COCO class indices
 DOWNLOAD_COMMAND = "features weights get --everywhere hf-hub:facebook/detr-resnet-50"
 

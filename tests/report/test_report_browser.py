@@ -24,6 +24,8 @@ from features.report.runs_page import render_table
 from features.store.manifest import Manifest
 from tests.report.sample import sample, with_persons
 
+pytestmark = pytest.mark.integration
+
 FLAGS = [
     "--headless",
     "--no-sandbox",

@@ -21,6 +21,8 @@ from features.report.page import render_page, write_page
 from tests.report.sample import HOSTILE, metric_values, sample, with_persons
 from tests.support.pages import Page
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.fixture(scope="module", params=[sample, with_persons], ids=["boxes", "persons"])
 def html(request) -> str:

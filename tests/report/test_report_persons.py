@@ -22,6 +22,8 @@ from features.report.data import ReportData
 from features.report.page import render_page
 from tests.support.lab import Lab
 
+pytestmark = pytest.mark.integration
+
 PLAZA = {"name": "plaza", "clips": 1, "frames": 40, "size": "160x120"}
 CONFIG: dict[str, Any] = {
     "dataset": PLAZA,

@@ -22,6 +22,8 @@ from features.report.footage import Footage
 from tests.support.image_folders import image_folder
 from tests.support.lab import Lab, a_narrow_network
 
+pytestmark = pytest.mark.integration
+
 BOX = (0.0, 0.0, 9.0, 9.0)
 
 

@@ -123,6 +123,7 @@ def test_accounting_is_queried_only_for_the_purged_jobs(programs: Path) -> None:
     assert query_statuses([*expected]) == expected
 
 
+@pytest.mark.integration
 def test_run_succeeds_whatever_happens_to_its_jobs(programs: Path, tmp_path: Path) -> None:
     messages = {
         "sbatch: error: AssocMaxSubmitJobLimit": "is not accepting more jobs (AssocMaxSubmitJobLimit)",
@@ -141,12 +142,14 @@ def test_run_succeeds_whatever_happens_to_its_jobs(programs: Path, tmp_path: Pat
     assert (tmp_path / "done").exists()
 
 
+@pytest.mark.slow
 def test_purged_job_is_checked_by_its_output_files(programs: Path, tmp_path: Path) -> None:
     result = run(programs, tmp_path, "accounting: lost", "accounting: COMPLETED", accounting=False)
     assert result.returncode == 0, result.stderr
     assert "MissingOutputException" in result.stderr
 
 
+@pytest.mark.integration
 def test_permanent_submission_error_fails_the_run(programs: Path, tmp_path: Path) -> None:
     result = run(programs, tmp_path, *["sbatch: error: Memory specification can not be satisfied"] * 4)
     assert result.returncode == 1
@@ -173,6 +176,7 @@ def run(programs: Path, folder: Path, *fates: str, accounting: bool = True) -> "
     )  # fmt: skip
 
 
+@pytest.mark.integration
 def test_a_missing_account_ends_the_run_with_slurms_message(programs: Path, tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setattr(sys.modules[__name__], "SQUEUE", "true")  # the user has no job in the queue
     monkeypatch.setattr(sys.modules[__name__], "SNAKEFILE", SNAKEFILE.replace("FORGOTTEN", "OWN_LIMIT_TIMEOUT"))

@@ -28,6 +28,7 @@ from tests.support.segments import contents, lease_holder
 ROOT = Path(__file__).parents[2]
 MISSING = [name for name in PROGRAMS if which(name, path=f"{os.environ['PATH']}:/usr/sbin") is None]
 pytestmark = [
+    pytest.mark.integration,
     pytest.mark.skipif(
         bool(MISSING or os.geteuid()), reason=f"needs root and {', '.join(MISSING)}; see make test-slurm"
     ),

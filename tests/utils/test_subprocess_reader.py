@@ -53,6 +53,7 @@ def test_one_subprocess_is_reused_for_many_files(file: Path) -> None:
     assert {child.pid for child in psutil.Process().children()} == before
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("read", "reason"),
     [

@@ -185,6 +185,7 @@ CONTAINERS = {
 RATES, UNSUPPORTED = (10, 25, 30), ("a.mxf", 10)  # MXF does not support this rate
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     "name, rate", [(name, rate) for name in CONTAINERS for rate in RATES if (name, rate) != UNSUPPORTED]
 )

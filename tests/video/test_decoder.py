@@ -18,6 +18,8 @@ from features.video.reading import make_index, read_blocks
 from features.video.sampling import Sampling
 from tests.video.numbered import numbers_of, write_video
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.fixture(autouse=True)
 def no_decoders_left():

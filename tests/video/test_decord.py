@@ -16,6 +16,8 @@ from features.video.reading import make_index, read_blocks, require_reader
 from features.video.sampling import Sampling
 from tests.video.numbered import copy_stream, cut_bytes, numbered, numbers_of, write_video
 
+pytestmark = pytest.mark.integration
+
 needs_decord = pytest.mark.skipif(not find_spec("decord"), reason="decord has wheels for Linux on x86-64 only")
 Log = pytest.LogCaptureFixture
 

@@ -85,6 +85,7 @@ def test_a_thermal_image_is_not_a_mask_but_sixteen_bit_instances_are(tmp_path: P
     assert [are_masks([folder / name]) for name in ("0.png", "1.png")] == [False, True]
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     "name, stored, aspect, rotation",
     [

@@ -28,6 +28,7 @@ NON_VIDEOS = {
 }
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     "name, arguments",
     [
@@ -198,6 +199,7 @@ DECODING_SET = [
 ]  # fmt: skip
 
 
+@pytest.mark.integration
 @pytest.mark.shared
 @pytest.mark.parametrize("name", DECODING_SET)
 def test_every_frame_of_the_decoding_test_set_is_correct(shared: Path, name: str) -> None:

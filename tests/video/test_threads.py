@@ -13,6 +13,8 @@ from features.video.probe import probe_source
 from features.video.readers import read_pyav, resize_frame
 from tests.video.numbered import write_video
 
+pytestmark = pytest.mark.integration
+
 FORMATS = {
     "x.mp4": ("libx264", 2),
     "x.mkv": ("libx264", 0),

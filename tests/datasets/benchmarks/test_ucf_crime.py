@@ -14,6 +14,8 @@ from features.errors import DatasetError
 from tests.datasets import layouts
 from tests.datasets.weak_layouts import by_id, features, ids, lines, of_split, totals
 
+pytestmark = pytest.mark.integration
+
 ARREST, NORMAL_TEST, NORMAL_TRAIN = "Arrest001_x264", "Normal_Videos_003_x264", "Normal_Videos066_x264"
 OFFICIAL = (f"{ARREST}.mp4  Arrest  5  10  31  40  ", f"{NORMAL_TEST}.mp4  Normal  -1  -1  -1  -1  ")
 IDS = ["train/Abuse001_x264", f"train/{NORMAL_TRAIN}", f"test/{ARREST}", f"test/{NORMAL_TEST}"]

@@ -15,6 +15,8 @@ from tests.datasets.clip_formats.samples import clips, table
 from tests.support.commands import Run, commands
 from tests.support.lab import write_video
 
+pytestmark = pytest.mark.integration
+
 FRAMES = 40
 CONFIG = "{dataset: folder, root: videos, store: store, work: work, device: cpu}"
 VIDEOS = ("train/1", "test/2", "test/3")

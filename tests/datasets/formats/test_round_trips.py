@@ -13,6 +13,8 @@ from features.datasets.people import NO_TRACK_ID, People, make_people
 from features.registry import names
 from tests.datasets.formats.crowds import crowd, crowds, same
 
+pytestmark = pytest.mark.integration
+
 
 def round_trip(name: str, found: People) -> People:
     with TemporaryDirectory() as folder:

@@ -160,6 +160,7 @@ def test_crafted_pickles_give_one_line_errors(data: bytes, tmp_path: Path) -> No
     assert "\n" not in str(error.value)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("data", "reason"),
     [(nested(2, 60), "takes too long to parse"), (nested(1, 200_000), r"crashes the parser \(SIGSEGV\)")],

@@ -26,6 +26,8 @@ from tests.exchange.export.compute import compute
 from tests.exchange.export.loaders import TrainerData
 from tests.support.lab import Lab, write_video
 
+pytestmark = pytest.mark.integration
+
 CLIPS = {"Abuse001_x264": 2, "Normal_Videos066_x264": 1, "Arrest001_x264": 3, "Normal_Videos_003_x264": 2}
 ABNORMAL = [*range(4, 10), *range(30, 40)]
 

@@ -19,6 +19,8 @@ from tests.support.commands import commands
 from tests.support.dataset_hub import running_hub
 from tests.support.lab import Lab
 
+pytestmark = pytest.mark.integration
+
 Run = Callable[..., tuple[int, str, str]]
 # Codecs that TensorStore, zarrs and zarr-python support without extra packages.
 STANDARD_CODECS = {"bytes", "blosc", "gzip", "zstd", "crc32c", "transpose"}

@@ -17,6 +17,8 @@ from features.store.digest import file_digest
 from features.store.store import Store
 from tests.support.lab import Lab, write_video
 
+pytestmark = pytest.mark.integration
+
 MARKER = "PRIVATE"
 FEATURES = {"frames": {"max_side": 640}, "motion": "dis"}
 

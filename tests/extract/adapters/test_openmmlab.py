@@ -14,6 +14,8 @@ from features.extract.poses.mmpose import MmposeRecipe
 from features.recipe import Context
 from tests.extract.poses.samples import DETECTOR_BOXES, FRAMES
 
+pytestmark = pytest.mark.integration
+
 BACKENDS = {
     "mmdet": (MmdetRecipe, "yolox_nano_8xb8-300e_coco"),
     "mmpose": (MmposeRecipe, "rtmpose-t_8xb256-420e_coco-256x192"),

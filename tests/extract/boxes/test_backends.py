@@ -19,6 +19,8 @@ from features.utils.system import usable_cores
 from tests.extract.boxes.boxes_conformance import ArrayVideo, BoxesConformance, MockFlow, walkers
 from tests.extract.registered import backends, load_backend
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.mark.parametrize("name", backends("boxes", "onnx", "mmdet", "transformers", "import"))
 class TestEveryBackend(BoxesConformance):

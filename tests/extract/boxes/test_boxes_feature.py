@@ -16,6 +16,8 @@ from features.store.store import Store
 from features.utils.iou import box_iou
 from tests.extract.boxes.boxes_conformance import ArrayVideo, walkers
 
+pytestmark = pytest.mark.integration
+
 NO_BOXES = np.empty((0, 6), np.float32)
 
 

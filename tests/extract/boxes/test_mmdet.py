@@ -16,6 +16,8 @@ from features.extract.frames.recipe import FramesRecipe
 from features.recipe import Context
 from tests.extract.boxes.boxes_conformance import BoxesConformance, walkers
 
+pytestmark = pytest.mark.integration
+
 # The RTMDet-nano architecture of rtmdet_nano_mmdet.pth.
 NANO = """
 _base_ = "mmdet::rtmdet/rtmdet_tiny_8xb32-300e_coco.py"

@@ -150,6 +150,7 @@ def test_boxes_are_inside_the_frame_and_erasing_it_leaves_none(seed, height, wid
     assert len(gradient_boxes(gradient, everything, recipe)) == 0
 
 
+@pytest.mark.integration
 @pytest.mark.shared
 @pytest.mark.parametrize(("clip", "share"), [("Test001", 0.85), ("Test006", 0.85)])
 def test_reproduces_vec_gradient_boxes(shared, clip, share):

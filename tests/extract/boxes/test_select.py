@@ -94,6 +94,7 @@ def test_kept_boxes_are_sorted_by_area(table):
     assert (np.diff(box_areas(drop_covered(table, 0.6))) >= 0).all()
 
 
+@pytest.mark.integration
 @given(tables())
 def test_the_largest_box_is_always_kept(table):
     kept = drop_covered(table, 0.6)

@@ -124,6 +124,7 @@ class TestMarking:
         assert (row["features"], row["untrained"]) == ({"flow": 4, "clips": 4}, ["clips"])
         assert features("ls", "videos")[1].count("untrained") == 4
 
+    @pytest.mark.integration
     @pytest.mark.parametrize(
         ("name", "ending"), [("rtfm", "_i3d.npy"), ("crop-files", "__0.npy"), ("sultani", "_C.txt")]
     )
@@ -133,6 +134,7 @@ class TestMarking:
         written = {path.name for path in (tmp_path / "out").iterdir()}
         assert written == {f"{video}_untrained{ending}" for video in ("fußgänger", "läufer")}
 
+    @pytest.mark.integration
     @pytest.mark.parametrize(
         "layout", [["videos", "--format", "arnet"], ["videos", "--format", "mist"], ["--layout", "rtfm"]]
     )

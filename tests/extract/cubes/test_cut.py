@@ -10,6 +10,8 @@ from hypothesis import strategies as st
 
 from features.extract.cubes.crop import crop_bounds, crop_cubes, is_nonempty, sliding_windows, window_indices
 
+pytestmark = pytest.mark.integration
+
 GOLDEN = Path(__file__).parents[2] / "golden/lbrspr/stc_ped2.npz"
 CLIPS = np.array([180, 180, 150, 180, 150, 180, 180, 180])
 STARTS = np.concatenate([[0], np.cumsum(CLIPS)])

@@ -14,6 +14,8 @@ from features.recipe import Context
 from tests.extract.conformance import FlowAccuracyConformance, FlowConformance, panned
 from tests.extract.registered import backends, load_backend
 
+pytestmark = pytest.mark.integration
+
 
 def context(folder):
     return Context("folder", (folder,), {"frames": FramesRecipe()})

@@ -119,6 +119,7 @@ def test_batch_size_does_not_affect_flow(tmp_path, batch):
         assert np.array_equal(one.raw("flow")[:], other.raw("flow")[:])
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("choice", ["dis", "tvl1"])
 def test_thread_count_does_not_affect_flow(tmp_path, monkeypatch, choice):
     pixels, recipe, flows = panned(11, 48, 64, (1, 2)), FlowRecipe.resolve(choice, context()), []

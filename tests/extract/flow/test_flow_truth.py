@@ -31,6 +31,7 @@ def frame(truth, number):
     return np.clip(truth.image(number) + noise, 0, 255).astype(np.uint8)[None]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("choice", "everywhere", "moving"), BOUNDS, ids=["ultrafast", "fast", "medium", "tvl1", "raft-small"]
 )

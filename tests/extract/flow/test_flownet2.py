@@ -20,6 +20,8 @@ from features.extract.frames.recipe import FramesRecipe
 from features.recipe import Context
 from tests.extract.conformance import FlowConformance
 
+pytestmark = pytest.mark.integration
+
 PARAMETERS = 162_518_834
 
 

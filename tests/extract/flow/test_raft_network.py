@@ -15,6 +15,8 @@ from features.extract.runtime.accelerate import optimize_for_inference
 from features.recipe import Context
 from tests.extract.conformance import panned
 
+pytestmark = pytest.mark.integration
+
 
 def images(count, height=128, width=144):
     pixels = torch.from_numpy(panned(count, height, width, (2, 1))).permute(0, 3, 1, 2)

@@ -31,6 +31,7 @@ def make_recipe(context: Context = CONTEXT, **entry: Any) -> MapsRecipe:
     return MapsRecipe.resolve({"weights": "random", **entry}, context)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("entry", [{"stride": 8}, {}, {"stride": 32}, {"backend": "timm", "model": "resnet18"}])
 def test_stored_maps_match_the_network_output(entry: dict[str, Any], store: Store) -> None:
     recipe = make_recipe(**entry)

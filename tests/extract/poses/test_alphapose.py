@@ -22,6 +22,8 @@ from features.recipe import Context
 from tests.extract.boxes.boxes_conformance import ArrayVideo
 from tests.extract.poses.poses_conformance import PosesAccuracyConformance, spot_position, spots
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.fixture
 def checkout(tmp_path) -> Path:

@@ -14,6 +14,8 @@ from tests.extract.boxes.boxes_conformance import ArrayVideo
 from tests.extract.poses.poses_conformance import Boxes, PosesConformance, spot_box, spots
 from tests.extract.poses.samples import DETECTOR_BOXES, FRAMES, MOTION_BOXES
 
+pytestmark = pytest.mark.integration
+
 RTMPOSE = "rtmpose-t_8xb256-420e_coco-256x192"
 # RTMO for small images with few persons.
 RTMO = """

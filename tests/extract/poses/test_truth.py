@@ -27,6 +27,7 @@ def walkers(truth, frames):
 SIMPLE, MOVENET = "onnx/ultralight_simplepose_256x192.onnx", "onnx/movenet-lightning.onnx"
 
 
+@pytest.mark.slow
 @pytest.mark.shared
 @pytest.mark.parametrize(
     ("name", "heatmap", "least"),

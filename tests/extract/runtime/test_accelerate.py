@@ -28,6 +28,7 @@ def norms(network: nn.Module) -> int:
     return sum(isinstance(module, nn.BatchNorm2d | nn.BatchNorm3d) for module in network.modules())
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     "make",
     [
@@ -48,6 +49,7 @@ def test_video_networks(make: Callable[[], nn.Module]) -> None:
         assert difference(fast(inputs), plain(inputs)) < 1e-4
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("size", ["small", "large"])
 def test_raft(size: str) -> None:
     torch.manual_seed(1)
@@ -108,6 +110,7 @@ def test_batch_norm_without_a_preceding_convolution_is_kept() -> None:
     assert norms(optimize_for_inference(network)) == 2
 
 
+@pytest.mark.slow
 def test_thread_count_does_not_affect_results() -> None:
     network = optimize_for_inference(init_random(lambda: InceptionI3d(3, "slash").layers(), 0))
     inputs = torch.cat([clip(3, 16, 64, 64).roll(step, 3) for step in range(5)])

@@ -9,6 +9,8 @@ from features.errors import PackageMissing
 from features.extract.runtime import torchvision_shim
 from features.extract.runtime.torchvision_shim import extension_loads, import_torchvision
 
+pytestmark = pytest.mark.integration
+
 
 def test_networks_can_be_built():
     assert hasattr(import_torchvision("torchvision.models.optical_flow"), "raft_large")

@@ -57,6 +57,7 @@ def crowds(unique=False):
 some = settings(max_examples=40, suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow])
 
 
+@pytest.mark.integration
 @some
 @given(crowd=crowds())
 def test_ids_are_unique_within_a_frame(backend, crowd):
@@ -67,6 +68,7 @@ def test_ids_are_unique_within_a_frame(backend, crowd):
         assert len(set(frame_ids[frame_ids >= 0])) == (frame_ids >= 0).sum()
 
 
+@pytest.mark.integration
 @some
 @given(crowd=crowds(unique=True), seed=st.integers(0, 99))
 def test_ids_do_not_depend_on_row_order(backend, crowd, seed):
@@ -80,6 +82,7 @@ def test_ids_do_not_depend_on_row_order(backend, crowd, seed):
     assert other.tolist() == np.concatenate(expected).tolist()
 
 
+@pytest.mark.integration
 @some
 @given(crowd=crowds())
 def test_ids_count_from_0_in_the_order_of_first_appearance(backend, crowd):
@@ -90,6 +93,7 @@ def test_ids_count_from_0_in_the_order_of_first_appearance(backend, crowd):
     assert (np.diff(rows.frames[ids >= 0][first]) >= 0).all()
 
 
+@pytest.mark.integration
 @some
 @given(crowd=crowds(), other=crowds())
 def test_no_state_is_kept_between_videos(backend, crowd, other):
@@ -273,6 +277,7 @@ def test_recipe_includes_frames_only_for_a_moving_camera():
     assert BotSortRecipe.configured({"camera": "still"}, jpeg).reads == ()
 
 
+@pytest.mark.integration
 def test_planning_imports_no_tracker_and_loading_is_silent_and_offline(project):
     """There is no output, warning or network connection, and torch is not imported."""
     code = """

@@ -30,6 +30,8 @@ from tests.extract.tracks.scenes import (
     tracker,
 )
 
+pytestmark = pytest.mark.integration
+
 CLIPS = (1, 2, 3)
 EAGER = {"track_activation_threshold": 0.5, "high_conf_det_threshold": 0.4}
 COMPENSATED = {"backend": "botsort", "camera": "flow"}
@@ -53,6 +55,7 @@ def tracking_counts(name: str, camera: str, noise: Noise) -> TrackingCounts:
     return total
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", LIBRARY)
 def test_ground_truth_boxes_are_tracked_almost_perfectly(name):
     """Ground-truth boxes give no false positives; 1 % may be missed or switch identity."""
@@ -102,6 +105,7 @@ def test_tracking_keeps_most_detections_of_a_small_detector(shared: Path):
     assert detector.missed <= tracked.missed < detector.missed + detector.truth / 10
 
 
+@pytest.mark.slow
 def test_compensation_has_little_effect_on_a_static_camera():
     still, compensated = tracking_counts("botsort", "still", FAIR), tracking_counts("flown", "still", FAIR)
     assert abs(compensated.switches - still.switches) <= 1

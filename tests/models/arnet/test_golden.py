@@ -10,6 +10,8 @@ from features.models.arnet.recipe import ArNetRecipe
 from features.models.arnet.sampling import sample_jittered, sample_window
 from tests.models.closed_form import features, fill, golden, gradients
 
+pytestmark = pytest.mark.integration
+
 GOLDEN = golden("arnet.npz")
 
 

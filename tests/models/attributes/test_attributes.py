@@ -21,6 +21,8 @@ from features.store.store import Store
 from features.store.table import TableWriter
 from tests.models.training import assert_equal, score, train
 
+pytestmark = pytest.mark.integration
+
 FRAMES, PERSONS = 40, 3
 ALL = ("velocity", "posture", "look")
 REASONS = ("too fast", "too slow", "unusual direction", "unusual posture", "unfamiliar thing")

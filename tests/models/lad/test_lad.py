@@ -27,6 +27,8 @@ from features.store.store import Store
 from tests.models.bags import balanced_videos, clips_video
 from tests.models.clip_model_conformance import ClipModelConformance, TrainedModel
 
+pytestmark = pytest.mark.integration
+
 
 class TestLad(ClipModelConformance):
     recipe = LadRecipe

@@ -12,6 +12,8 @@ from features.models.lbrspr.recipe import LbrsprRecipe
 from features.models.lbrspr.train import train_step
 from tests.models.lbrspr import closed_form
 
+pytestmark = pytest.mark.integration
+
 GOLDEN = np.load(Path(__file__).parents[2] / "golden/lbrspr/network.npz")
 
 both = pytest.mark.parametrize("use_flow", [False, True], ids=["frames", "frames and flow"])

@@ -21,6 +21,8 @@ from tests.models import training
 from tests.models.training import Stop, assert_equal
 from tests.support.lab import a_narrow_network
 
+pytestmark = pytest.mark.integration
+
 VideoFactory = Callable[..., Features]
 TINY: dict[str, Any] = {"epochs": 2, "warmup": 1, "batch": 4}
 

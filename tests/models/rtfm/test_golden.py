@@ -9,6 +9,8 @@ from features.models.rtfm.network import RtfmNetwork
 from features.models.rtfm.recipe import RtfmRecipe
 from tests.models.closed_form import features, fill, golden, gradients
 
+pytestmark = pytest.mark.integration
+
 GOLDEN = golden("rtfm.npz")
 
 

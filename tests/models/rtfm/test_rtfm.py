@@ -16,6 +16,8 @@ from features.store.store import Store
 from tests.models.bags import balanced_videos, clips_video
 from tests.models.clip_model_conformance import ClipModelConformance
 
+pytestmark = pytest.mark.integration
+
 CONTEXT = Context("any", (), {})
 
 

@@ -26,6 +26,7 @@ def recipe_of(clip: str, settings: Mapping[str, float]) -> StgnfRecipe:
     return StgnfRecipe(windows="published", fill=False, frame_order=order, **settings)
 
 
+@pytest.mark.integration
 @pytest.mark.shared
 @pytest.mark.parametrize(
     ("golden", "weights", "archive", "below"),

@@ -24,6 +24,8 @@ from tests.models.stgnf.checkpoints import parameters, prior, write
 from tests.models.stgnf.conftest import SyntheticRecipe
 from tests.models.training import Stop, assert_equal
 
+pytestmark = pytest.mark.integration
+
 VideoFactory = Callable[..., Features]
 TINY: dict[str, Any] = {"seg_len": 8, "epochs": 2, "batch_size": 16, "K": 3}
 

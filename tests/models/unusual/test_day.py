@@ -18,6 +18,8 @@ from features.store.arrays import ArraySpec
 from features.store.store import Store
 from tests.models.training import assert_equal, score, train
 
+pytestmark = pytest.mark.integration
+
 FPS, SECONDS = 2, 200
 RECIPE = UnusualRecipe(use=("speed",), false_alarms=10)
 VIEW = np.random.default_rng(0).integers(0, 255, (72, 96), np.uint8)

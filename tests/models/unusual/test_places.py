@@ -9,6 +9,8 @@ from features.models.unusual.camera_motion import remove_camera_motion
 from features.models.unusual.return_period import ReturnPeriodModel, per_second_maxima, return_period_threshold
 from features.models.unusual.speeds import SpeedHistograms, relative_pace, usual_speeds, window_speeds
 
+pytestmark = pytest.mark.integration
+
 ROWS, COLUMNS, FPS = 32, 48, 10
 
 

@@ -16,6 +16,8 @@ from features.store.arrays import ArraySpec
 from features.store.store import Store
 from tests.models.training import score, train
 
+pytestmark = pytest.mark.integration
+
 ROWS, COLUMNS, FPS = 32, 48, 10
 RECIPE = UnusualRecipe(use=("speed",))
 VideoFactory = Callable[..., Features]

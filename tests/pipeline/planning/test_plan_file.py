@@ -49,6 +49,7 @@ def listed(count: int) -> list[Video]:
     return [Video(f"test/{number}", Path(f"/videos/{number}.mp4"), "test") for number in range(count)]
 
 
+@pytest.mark.integration
 @given(st.lists(videos, max_size=8), st.data())
 def test_videos_and_batches_round_trip(
     tmp_path_factory: pytest.TempPathFactory, all_videos: list[Video], data: st.DataObject

@@ -13,6 +13,8 @@ from features.registry import names
 from tests.cluster.test_resources import plan_in
 from tests.support.paths import PROJECT
 
+pytestmark = pytest.mark.integration
+
 
 def test_every_feature_is_a_target_by_its_name(project: Path, tmp_path: Path) -> None:
     command = [sys.executable, "-m", "snakemake", "--list-rules", "--snakefile", str(project / "Snakefile")]

@@ -11,6 +11,8 @@ from features.store.store import Store
 from features.store.verify import verify_artifact
 from tests.store.engine.mocks import FORMATS, Crash, FailingDisk, holds, key_of, put, temporaries
 
+pytestmark = pytest.mark.integration
+
 KEY = key_of("artifact")
 
 

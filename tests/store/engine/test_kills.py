@@ -19,6 +19,8 @@ from features.store.store import Store
 from features.store.verify import verify_artifact
 from tests.store.engine.mocks import FORMATS, holds, key_of, put, temporaries
 
+pytestmark = pytest.mark.integration
+
 COMMITTER = Path(__file__).with_name("committer.py")
 
 

@@ -131,6 +131,7 @@ class StoreMachine(RuleBasedStateMachine):
         self.failed.pop((kind, key), None)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("examples, steps", [(12, 25), pytest.param(200, 50, marks=pytest.mark.slow, id="10000 steps")])
 def test_the_store_against_its_model(examples: int, steps: int) -> None:
     run_state_machine_as_test(

@@ -35,6 +35,7 @@ def read(web: Web, video: str = "a") -> np.ndarray:
         return flow["flow"][1:2]
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("form", FORMATS)
 @pytest.mark.parametrize(
     "behaviour",
@@ -103,6 +104,7 @@ def test_missing_file_is_reported_and_the_others_are_pulled(
     assert "1 artifact copied" in out and f"not copied: no flow {key_of('a')[:12]} in {web.address}" in out
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("lists", "part"),
     [(False, "/format"), (False, "/roots/.*json"), (False, "/objects/.*zip"), (True, "/objects/.*zip")],

@@ -10,6 +10,8 @@ from features.store.artifact import Artifact
 from features.store.store import Store
 from tests.store.engine.mocks import FORMATS, key_of, put, rows_of
 
+pytestmark = pytest.mark.integration
+
 
 def windows(artifact: Artifact, seed: int) -> int:
     """Read random rows and return how many were wrong."""

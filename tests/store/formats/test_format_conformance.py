@@ -33,6 +33,7 @@ def split_arrays(draw: st.DrawFn) -> tuple[ArraySpec, list[np.ndarray]]:
     return spec, [draw(hnp.arrays(dtype, (length, *row_shape))) for length in lengths]
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("form", SUFFIXES)
 @SETTINGS
 @given(split_arrays())
@@ -134,6 +135,7 @@ def test_an_artifact_may_have_no_array(write: Write) -> None:
     assert verify_artifact(path) == []
 
 
+@pytest.mark.integration
 def test_a_row_above_16_megabytes_is_split_and_reads_as_one(write: Write) -> None:
     spec = ArraySpec("flow", "int16", (2, 2161, 2200), 1, ("frame", "component", "y", "x"), scale_factor=1 / 64)
     rows = (np.arange(2 * 2161 * 2200) % 997).astype(np.int16).reshape(1, 2, 2161, 2200)

@@ -27,6 +27,7 @@ def test_intact_artifact_has_no_findings(sound: Path) -> None:
     assert [verify_artifact(sound, depth) for depth in DEPTHS] == [[], [], []]
 
 
+@pytest.mark.slow
 def test_every_flipped_bit_is_found(sound: Path) -> None:
     rng = np.random.default_rng(1)
     whole = sound.read_bytes()

@@ -13,6 +13,8 @@ from features.store.arrays import ArraySpec
 from features.store.artifact import open_writer
 from tests.store.formats.format_samples import KEY
 
+pytestmark = pytest.mark.integration
+
 
 class Failing(io.BytesIO):
     """A file that raises `kind` from the n-th write on."""

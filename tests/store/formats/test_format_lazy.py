@@ -29,6 +29,7 @@ def artifact(write: Write, values: np.ndarray) -> Artifact:
     return read_artifact(write([(ArraySpec("a", "int32", SHAPE[1:], 3), values)]))
 
 
+@pytest.mark.integration
 @settings(max_examples=150, suppress_health_check=UNTIMED)
 @given(index=hnp.basic_indices(SHAPE, allow_newaxis=False))
 def test_basic_indexing_matches_numpy(artifact: Artifact, values: np.ndarray, index: Any) -> None:

@@ -15,6 +15,8 @@ from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact, LazyArray, read_artifact
 from tests.store.formats.format_samples import Write
 
+pytestmark = pytest.mark.integration
+
 
 def check_windows(array: LazyArray, seed: int) -> int:
     """Return how many of 50 random windows were correct."""

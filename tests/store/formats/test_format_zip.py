@@ -10,6 +10,8 @@ from features.errors import Damaged
 from features.store.ranges import LocalRanges
 from features.store.zipped import ZipReader, ZipWriter
 
+pytestmark = pytest.mark.integration
+
 
 def reader(path: Path) -> ZipReader:
     return ZipReader(LocalRanges(str(path)), str(path))

@@ -27,6 +27,8 @@ from tests.extract.clips.networks.recipes import make_input, recipe
 from tests.extract.conformance import panned
 from tests.support.model_hub import running_model_hub
 
+pytestmark = pytest.mark.integration
+
 import_torchvision()
 timm: Any = pytest.importorskip("timm")
 FRAMES = panned(4, 190, 251, (1, 1))

@@ -17,6 +17,8 @@ from features.extract.runtime.networks import load_parameters
 from tests.extract.clips.networks.closed_form import clip, difference, parameters, sampled
 from tests.support.paths import GOLDEN_DIR
 
+pytestmark = pytest.mark.integration
+
 GOLDEN = GOLDEN_DIR / "clip_networks"
 TOLERANCE = 1e-4  # the tolerance given in the golden data's README
 INPUTS = ["rgb_16x112x112", "flow_16x112x112", "rgb_17x130x115"]
@@ -70,6 +72,7 @@ def test_every_layer_matches_the_reference(name: str, variant: I3dVariant) -> No
     assert difference(maps.mean((3, 4))[0], golden[f"{variant}/Mixed_5c/mean_hw"]) < TOLERANCE
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("variant", PORT_SETTINGS)
 @pytest.mark.parametrize("name", INPUTS)
 def test_optimised_network_matches_the_reference(name: str, variant: I3dVariant) -> None:
@@ -147,6 +150,7 @@ def test_new_names_are_unchanged() -> None:
     assert to_slash_names(names) == names
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("variant", PORT_SETTINGS)
 @pytest.mark.parametrize("size", [(16, 32, 32), (9, 47, 64), (5, 33, 50), (23, 61, 39), (2, 32, 32)])
 def test_optimised_and_plain_networks_match_for_odd_sizes(variant: I3dVariant, size: tuple[int, int, int]) -> None:

@@ -19,6 +19,8 @@ from features.recipe import Context
 from tests.extract.clips.networks.closed_form import clip, difference
 from tests.extract.clips.networks.recipes import WIDTHS, make_input, recipe
 
+pytestmark = pytest.mark.integration
+
 
 def backend(choice: Any, folder: Path | None = None) -> NetworkBackend:
     """Load the backend with weights from the folder, or with random weights if there is no folder."""
@@ -40,6 +42,7 @@ def test_embedding_has_the_declared_width(preset: str) -> None:
     assert network.remarks()["untrained"] is True
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("choice", [{"preset": "mist"}, {"preset": "rtfm", "non_local": True}], ids=["i3d", "resnet50"])
 def test_random_weights_depend_on_the_seed(choice: dict[str, Any]) -> None:
     first, again, other = (
@@ -57,6 +60,7 @@ def test_random_initialisation_preserves_the_global_rng_state() -> None:
     assert torch.rand(1) == expected
 
 
+@pytest.mark.slow
 def test_steps_pooling_gives_one_vector_per_window() -> None:
     network = backend("piergiaj")
     steps = network.networks["rgb"](make_input((24, 224, 224)))
@@ -163,6 +167,7 @@ def test_parameter_of_another_backend_is_rejected() -> None:
         recipe({"preset": "r2plus1d", "variant": "slash"})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("choice", ["mist", "rtfm"])
 @pytest.mark.parametrize("clips", [1, 2, 5])
 def test_thread_count_does_not_affect_results(choice: str, clips: int) -> None:

@@ -1,5 +1,6 @@
 """R(2+1)D matches torchvision, including its seeded initialisation."""
 
+import pytest
 import torch
 
 from features.extract.clips.r2plus1d_network import R2Plus1d
@@ -9,6 +10,7 @@ from features.extract.runtime.torchvision_shim import import_torchvision
 from tests.extract.clips.networks.closed_form import clip, difference
 
 
+@pytest.mark.slow
 def test_matches_torchvision() -> None:
     reference, ours = (
         init_random(import_torchvision("torchvision.models.video").r2plus1d_18, 3),

@@ -17,6 +17,8 @@ from features.extract.runtime.networks import init_random, load_parameters
 from tests.extract.clips.networks.closed_form import clip, difference, parameters, sampled
 from tests.support.paths import GOLDEN_DIR
 
+pytestmark = pytest.mark.integration
+
 GOLDEN = GOLDEN_DIR / "clip_networks"
 TOLERANCE = 1e-4
 SMALL = ["16x112x112", "nl_16x112x112", "17x230x226"]
@@ -57,6 +59,7 @@ def test_matches_the_reference_at_224_pixels(shared: Path, name: str) -> None:
     check(name, shared / "golden/i3d")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [(16, 32, 32), (10, 37, 50), (21, 64, 45)])
 def test_batched_and_single_results_match_for_odd_sizes(size: tuple[int, int, int]) -> None:
     plain = init_random(lambda: ResNet3d(non_local=True), 1)
@@ -110,6 +113,7 @@ def blob_name(name: str) -> str:
     return f"res{layer}_{block}_branch{branch}{'_bn' if norm else ''}_{last}"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("non_local", "wrapped"), [(True, True), (False, False)], ids=["non-local", "bare"])
 def test_caffe2_file_is_loaded(tmp_path: Path, non_local: bool, wrapped: bool) -> None:
     model = ResNet3d(non_local)
