@@ -209,4 +209,4 @@ def test_the_tutorial_trains_on_a_store_without_the_pipeline(store: str, project
     command = [sys.executable, "-c", code, project / "examples/train_in_torch.py", store, "videos", "--epochs", "2"]
     result = subprocess.run(command, capture_output=True, text=True, check=False)
     assert result.returncode == 0, result.stderr
-    assert "epoch 2: loss" in result.stdout and "no labels, so there is no AUC" in result.stdout
+    assert "epoch 2: loss" in result.stdout and "no labels, so the AUC is undefined" in result.stdout
