@@ -1,6 +1,6 @@
 """Writes the stored samples of a format version: `python tests/golden/store/make.py`.
 
-Run once for each new FORMAT_VERSION and kept with it; samples of older versions stay and must stay readable. The
+Run once for each new format version and kept with it; samples of older versions stay and must stay readable. The
 values are formulas (see README.md), so the samples can be checked without the code that wrote them.
 """
 
@@ -10,7 +10,7 @@ from pathlib import Path
 import numpy as np
 
 from features.store.arrays import ArraySpec
-from features.store.artifact import FORMAT_VERSION, open_writer
+from features.store.artifact import RESIZED_FORMAT_VERSION, open_writer
 from features.store.layout import SUFFIXES
 from features.store.table import TableWriter
 
@@ -42,7 +42,7 @@ def values() -> dict[str, np.ndarray]:
     }
 
 
-def write(path: Path, form: str, codec: str) -> None:
+def write(path: Path, form: str, codec: str, version: int = 1) -> None:
     """One sample."""
     found = values()
     dims = ("frame", "component", "y", "x")
@@ -58,6 +58,9 @@ def write(path: Path, form: str, codec: str) -> None:
         for spec in specs:
             writer.add(spec)
             writer.append(spec.name, found[spec.name])
+        if version >= 2:
+            writer.add(ArraySpec("small_flow", "int16", (2, 1, 2), 1, dims, "pixel", 1 / 64, read_size=(2, 4)))
+            writer.append("small_flow", np.array([[[[0, 256]], [[64, 64]]]], np.int16))
         table = TableWriter(writer, "boxes", ("x1", "y1"))
         for i in range(7):
             table.frame(found["boxes"][i * (i - 1) // 2 : i * (i + 1) // 2])
@@ -72,4 +75,4 @@ if __name__ == "__main__":
         ("portable", "zarr", "portable"),
         ("plain", "hdf5", "default"),
     ]:
-        write(HERE / f"v{FORMAT_VERSION}-{name}{SUFFIXES[form]}", form, codec)
+        write(HERE / f"v{RESIZED_FORMAT_VERSION}-{name}{SUFFIXES[form]}", form, codec, RESIZED_FORMAT_VERSION)

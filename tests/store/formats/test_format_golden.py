@@ -7,7 +7,7 @@ from types import ModuleType
 import numpy as np
 import pytest
 
-from features.store.artifact import FORMAT_VERSION, read_artifact
+from features.store.artifact import RESIZED_FORMAT_VERSION, read_artifact
 from features.store.verify import verify_artifact
 
 GOLDEN = Path(__file__).parents[2] / "golden" / "store"
@@ -25,7 +25,7 @@ def make() -> ModuleType:
 
 
 def test_every_version_has_samples_in_both_formats() -> None:
-    for version in range(1, FORMAT_VERSION + 1):
+    for version in range(1, RESIZED_FORMAT_VERSION + 1):
         names = [path.name for path in SAMPLES if path.name.startswith(f"v{version}-")]
         assert len([name for name in names if name.endswith(".zarr.zip")]) >= 2
         assert len([name for name in names if name.endswith(".h5")]) >= 1
@@ -44,6 +44,13 @@ def test_a_stored_sample_reads_as_it_was_written(sample: Path, make: ModuleType)
         assert artifact.meta["names"] == ["Test/Läufer 01"]
         assert artifact.meta["digest"] == (GOLDEN / f"digest-{sample.name[:2]}.txt").read_text().strip()
     assert verify_artifact(sample) == []
+
+
+@pytest.mark.parametrize("sample", [path for path in SAMPLES if path.name >= "v2"], ids=lambda path: path.name)
+def test_a_stored_resized_array_is_enlarged_bilinearly(sample: Path) -> None:
+    with read_artifact(sample) as artifact:
+        assert artifact.meta["format_version"] == 2
+        assert artifact["small_flow"][0].tolist() == [[[0, 1, 3, 4]] * 2, [[1, 1, 1, 1]] * 2]
 
 
 @pytest.mark.parametrize("name", ["v1-portable.zarr.zip", "v1-plain.h5"])
