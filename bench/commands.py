@@ -49,26 +49,6 @@ while True:
     last = grey
 np.save("flow.npy", np.stack(found))
 """
-READ = """
-import sys
-from pathlib import Path
-from features.video.reading import make_index, read_blocks
-from features.video.sampling import Sampling
-path = Path(sys.argv[1])
-index = make_index(path)
-for _ in range(5):
-    for block in read_blocks(path, index, Sampling(), 16):
-        block.sum()
-"""
-SIMPLE_READ = """
-import sys
-import av
-for _ in range(6):
-    with av.open(sys.argv[1]) as video:
-        video.streams.video[0].thread_count = 1
-        for frame in video.decode(video=0):
-            frame.to_ndarray(format="rgb24").sum()
-"""
 
 # Each Python process of a command writes down what it spent.
 DIARY = """
@@ -90,8 +70,8 @@ for path in sys.argv[1:]:
 """
 
 
-# What the three samples are cut from the street clips to: frames, width, height.
-SAMPLES = {"short.mp4": (48, 856, 480), "small.mp4": (180, 360, 240), "large.mp4": (180, 1280, 720)}
+# What the two samples are cut from the street clips to: frames, width, height.
+SAMPLES = {"short.mp4": (48, 856, 480), "small.mp4": (180, 360, 240)}
 
 Way = Callable[[Path], float]
 
@@ -107,7 +87,7 @@ def main() -> None:
     rows = []
     with tempfile.TemporaryDirectory() as folder:
         base = Path(folder)
-        short, small, large = (encoded(base / name, clips[0], *shape) for name, shape in SAMPLES.items())
+        short, small = (encoded(base / name, clips[0], *shape) for name, shape in SAMPLES.items())
 
         def each(way: Callable[..., Way], *given: Any) -> dict[str, Way]:
             return {name: way(code, *given) for name, code in versions.items()}
@@ -116,8 +96,6 @@ def main() -> None:
             "features run, three street clips": each(run_of, clips),
             "flow of 48 frames, 856x480": {**each(flow_of, short), "simple": python(None, SIMPLE_FLOW, short)},
             "flow of 180 frames, 360x240": {**each(flow_of, small), "simple": python(None, SIMPLE_FLOW, small)},
-            "decoding, 1280x720": {**each(python, READ, large), "simple": python(None, SIMPLE_READ, large)},
-            "decoding, 360x240": {**each(python, READ, small), "simple": python(None, SIMPLE_READ, small)},
             "snakemake with nothing to do": {**each(idle, small), "simple": trivial},
         }
         for title, ways in cases.items():

@@ -1,6 +1,7 @@
 """PyTorch datasets and samplers for a store: windows of frames with their features, labels and timestamps.
 
-Requires only torch and the packages for reading a store, not those of the pipeline.
+Requires only torch and the packages for reading a store, not those of the pipeline. Only frames that are
+decoded from the videos need those too.
 
 Example:
     ```python
@@ -15,7 +16,7 @@ from bisect import bisect_right
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import accumulate
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 
 import numpy as np
 import torch
@@ -23,9 +24,10 @@ from torch import Tensor
 from torch.utils.data import Dataset, Sampler, default_collate
 
 from features.datasets.people import NO_TRACK_ID
-from features.errors import StoreError
+from features.errors import ConfigError, PackageMissing, StoreError
 from features.extract.poses.table import JOINTS
 from features.extract.rows import Rows, artifact_locations, open_cached, raw_scale, read_frame_range
+from features.installation import pipeline_install_command
 from features.store.library import Library
 from features.store.linked import StorePaths
 
@@ -40,6 +42,9 @@ class Windows(Dataset[Window]):
 
     Videos shorter than `length` contribute no windows. The dataset is safe to use in `DataLoader` workers: each process
     opens the files itself.
+
+    If `frames` are requested but not stored, each window is decoded from its video, starting at the nearest keyframe.
+    The pixels are those that the features were computed from. A damaged video is decoded from its start every time.
 
     Each item is a dict with these keys:
 
@@ -62,9 +67,11 @@ class Windows(Dataset[Window]):
         unpacked: Cache folder for uncompressed copies of the arrays, which makes reading several times faster. Use a
             large, fast disk. Each array is unpacked on first read, and training runs can share the folder.
         raw: Return flow and cells as the stored integers, which halves their size. See `scale`.
+        root: The dataset's folder, if frames are decoded and the videos are not where the store's run found them.
+        reader: Library that decodes the frames: "pyav" or "decord". The pixels are the same with either.
 
     Raises:
-        StoreError: A video lacks one of the features.
+        StoreError: A video lacks one of the features, or cannot be found for decoding.
     """
 
     def __init__(
@@ -79,17 +86,23 @@ class Windows(Dataset[Window]):
         recipes: Mapping[str, Any] | None = None,
         unpacked: Path | str | None = None,
         raw: bool = False,
+        root: Path | str | None = None,
+        reader: Literal["pyav", "decord"] = "pyav",
     ) -> None:
         library = store if isinstance(store, Library) else Library(store)
         info = library.dataset(dataset)
         self.videos = info.videos if split is None else info.split(split)
         self.kinds, self.length, self.stride = tuple(kinds), length, stride or length
         self.unpacked, self.raw = None if unpacked is None else Path(unpacked).absolute(), raw
-        chosen = recipes or {}
+        chosen, names = recipes or {}, [video.id for video in self.videos]
+        self._sources = []
+        if "frames" in self.kinds and "frames" not in chosen and "frames" not in library.kinds(dataset):
+            self._sources = _open_sources(library, dataset, names, root, reader, self.unpacked)
         self._files = [
             {
                 kind: artifact_locations(library, library.read(dataset, video.id, kind, chosen.get(kind)))
                 for kind in self.kinds
+                if kind != "frames" or not self._sources
             }
             for video in self.videos
         ]
@@ -123,6 +136,8 @@ class Windows(Dataset[Window]):
         for kind, files in self._files[row].items():
             artifact, table = (open_cached(address, self.unpacked) for address in files)
             window[kind] = _tensors(read_frame_range(artifact, table, start, stop, video.frames, self.raw))
+        if self._sources:
+            window["frames"] = torch.from_numpy(self._sources[row].read(start, stop))
         return window
 
     def scale(self, kind: str) -> float:
@@ -133,6 +148,19 @@ class Windows(Dataset[Window]):
         """
         address, _ = self._files[0][kind]
         return raw_scale(open_cached(address, None), kind)
+
+
+def _open_sources(
+    library: Library, dataset: str, names: Sequence[str], root: Path | str | None, reader: Any, cache: Path | None
+) -> list[Any]:
+    """Open videos for decoding. The pipeline's packages are imported only now, since stored features need none."""
+    if reader not in ("pyav", "decord"):
+        raise ConfigError(f"unknown reader {reader!r}; available: pyav, decord")
+    try:
+        from features.pipeline.source_windows import open_source_windows
+    except ImportError as error:
+        raise PackageMissing(f"decoding frames needs the package {error.name}; {pipeline_install_command()}") from None
+    return open_source_windows(library, dataset, names, None if root is None else Path(root).absolute(), reader, cache)
 
 
 def _tensors(rows: Rows) -> Tensor | dict[str, Tensor]:

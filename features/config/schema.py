@@ -65,6 +65,11 @@ class Config(BaseModel):
     reader: Literal["pyav", "decord"] = Field(
         "pyav", description="video decoding library: `pyav` or `decord`; pixels and keys are the same with either"
     )
+    index: Literal["auto", "packets", "decode"] = Field(
+        "auto",
+        description="how frames are counted: `decode` in a pass of its own, `packets` from the container and confirmed "
+        "while the first feature is computed, or `auto`, which uses packets for large videos; results are the same",
+    )
     batch: int | None = Field(None, ge=1, description="videos per job; by default, jobs take about ten minutes")
     segment_frames: int | None = Field(
         None,

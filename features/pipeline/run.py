@@ -16,6 +16,7 @@ from features.pipeline.sources import index_video, scan_cache_for
 from features.pipeline.videos import RunVideos, complete_rows
 from features.store.digest import artifact_key, digest
 from features.store.store import Failure, Store
+from features.video.confirmation import has_same_frames
 from features.video.index import VideoIndex
 from features.video.sampling import exact_seconds, frame_size, sampled_frames
 from features.video.scan import ScanCache
@@ -266,7 +267,9 @@ class Run:
     def index(self, row: int) -> VideoIndex:
         """Return a video's index: from this run, from a cached scan of the same content, or built now."""
         if row in self.videos.indexes:
-            return VideoIndex.from_json(dict(self.videos.indexes[row]))
+            planned = VideoIndex.from_json(dict(self.videos.indexes[row]))
+            final = self.scans.index_by_digest(planned.digest) if planned.provisional else None
+            return final if final and has_same_frames(planned, final) else planned
         video, content = self.videos[row], self.videos.digests[row]
         index = self.scans.index_by_digest(content) if video.recording is None else None
         index = index or index_video(self.scans, video)

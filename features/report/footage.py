@@ -59,6 +59,13 @@ class Footage:
         """The timestamps with recording gaps removed, as played in a preview."""
         return close_gaps(self.times)
 
+    @cached_property
+    def key_frames(self) -> np.ndarray:
+        """The indices of the first sampled frame at or after each seek point, int64. They are the cheapest to read."""
+        points = [point.frame for point in self.index.seek.points] if self.index.seek else []
+        indices = np.unique(np.searchsorted(self.sampled, points))
+        return indices[indices < self.count]
+
     def size(self, width: int | None = None) -> tuple[int, int]:
         """Return the frames' height and width, scaled down to fit `width` and the maximum aspect ratio."""
         height, full_width, _ = frame_size(self.index, self.sampling)
@@ -75,4 +82,7 @@ class Footage:
             return (np.full((*size, 3), BLANK_COLOUR, np.uint8) for _ in numbers)
         limits = replace(DEFAULT_LIMITS, threads=self.threads)
         chosen = self.sampled[list(numbers)]
-        return read_frames_at(self.path, self.index, chosen, size, quick=width is not None, limits=limits)
+        scaler = self.sampling.scaler if width is None else "swscale"
+        return read_frames_at(
+            self.path, self.index, chosen, size, quick=width is not None, limits=limits, scaler=scaler
+        )

@@ -2,6 +2,7 @@
 
 import logging
 from contextlib import suppress
+from functools import lru_cache
 from importlib.metadata import version
 from pathlib import Path
 
@@ -21,7 +22,7 @@ def frame_checksums(path: Path, index: VideoIndex, limits: DecoderLimits, cache:
 
     Raises the same errors as `features.video.reading.read_blocks`.
     """
-    file = cache / f"{index.digest}-av{version('av')}.crc32" if cache else None
+    file = checksum_file(index, cache) if cache else None
     with suppress(OSError):
         if file and len(stored := file.read_bytes()) == 4 * index.frames:
             return np.frombuffer(stored, "<u4")
@@ -30,6 +31,16 @@ def frame_checksums(path: Path, index: VideoIndex, limits: DecoderLimits, cache:
     if file:
         _save(file, checksums)
     return checksums
+
+
+def checksum_file(index: VideoIndex, cache: Path) -> Path:
+    """Return the file that caches a source's checksums."""
+    return cache / f"{index.digest}-av{_pyav_version()}.crc32"
+
+
+@lru_cache(1)
+def _pyav_version() -> str:
+    return version("av")
 
 
 def _save(file: Path, checksums: np.ndarray) -> None:

@@ -3,6 +3,7 @@
 from typing import Any
 
 import numpy as np
+from av import VideoFrame
 from av.video.reformatter import ColorRange, Colorspace, VideoReformatter
 
 # Code points of ITU-T H.273, as in FFmpeg's AVColorSpace and AVColorPrimaries.
@@ -19,6 +20,13 @@ def to_rgb24(frame: Any, converter: VideoReformatter) -> np.ndarray:
     if frame.colorspace == YCGCO:
         return _from_ycgco(frame, converter)
     return _convert(frame, converter, "rgb24")
+
+
+def to_scaled_rgb24(frame: Any, converter: VideoReformatter, height: int, width: int) -> np.ndarray:
+    """Like `to_rgb24`, but scale by area averaging in the same step, which is two to four times as fast."""
+    if frame.colorspace not in SUPPORTED_MATRICES and _is_yuv(frame.format):
+        frame = VideoFrame.from_ndarray(np.ascontiguousarray(to_rgb24(frame, converter)), format="rgb24")
+    return np.asarray(converter.reformat(frame, width, height, "rgb24", interpolation="AREA", threads=1).to_ndarray())
 
 
 def is_high_bit_depth(pixel_format: Any) -> bool:

@@ -3,7 +3,6 @@
 import atexit
 import json
 import logging
-import mmap
 import os
 import selectors
 import signal
@@ -23,7 +22,9 @@ from features.errors import FeaturesError, PackageMissing, SourceError, Transien
 from features.installation import pipeline_install_command
 from features.utils.system import anonymous_file, died_of_memory, memory_advice, single_threaded_environment
 from features.utils.timeout import ProcessTimeout
+from features.video.buffers import SharedMemory
 from features.video.header import VideoHeader
+from features.video.index import IndexMismatch
 
 LOGGER = logging.getLogger("features")
 GIB = 1 << 30
@@ -59,6 +60,7 @@ class Decoder:
     def __init__(self, limits: DecoderLimits) -> None:
         self._limits = limits
         self._shared = anonymous_file()
+        self._memory = SharedMemory(self._shared.fileno())
         self._stderr = tempfile.TemporaryFile()  # noqa: SIM115 - lives as long as the process
         self._received = b""
         self._size = 0
@@ -103,6 +105,12 @@ class Decoder:
         self._send_request({"ask": "index", "path": path})
         return dict(self._receive(path)["index"])
 
+    def packet_index(self, path: str, min_pixels: int) -> dict[str, Any] | None:
+        """Return a provisional index as JSON, or None; see `probe_packets`. Raises the same errors as `index`."""
+        self._send_request({"ask": "packets", "path": path, "min_pixels": min_pixels})
+        index: dict[str, Any] | None = self._receive(path)["index"]
+        return index
+
     def stated(self, path: str) -> tuple[int, int, int]:
         """Return (frames, height, width) from a source's header, without decoding.
 
@@ -137,7 +145,7 @@ class Decoder:
         if size != self._size:
             self._shared.truncate(size)
             self._size = size
-        memory = np.frombuffer(mmap.mmap(self._shared.fileno(), size), np.uint8).reshape(ring)
+        memory = self._memory.view(ring)
         remaining = len(request["numbers"] if "numbers" in request else range(*request["range"]))
         self._send_request({"ask": "frames", "path": path, "ring": ring, **request})
         slot = 0
@@ -182,6 +190,8 @@ class Decoder:
             raise SourceError(message["refused"])
         if "transient" in message:
             raise Transient(message["transient"])
+        if "mismatch" in message:
+            raise IndexMismatch(message["mismatch"])
         if "missing" in message:
             raise PackageMissing(f"decoding needs the package {message['missing']}; {pipeline_install_command()}")
         return message

@@ -7,7 +7,7 @@ from av.sidedata.sidedata import Type
 from av.video.reformatter import VideoReformatter
 
 from features.errors import SourceError
-from features.video.colour import to_rgb24, to_uint16
+from features.video.colour import to_rgb24, to_scaled_rgb24, to_uint16
 from features.video.display import Orientation, pixel_aspect
 from features.video.levels import apply_levels
 
@@ -48,11 +48,15 @@ class FrameConverter:
         # Reusing one converter is three times as fast as creating one per frame.
         self._converter = VideoReformatter()
 
-    def rgb(self, frame: Any, levels: tuple[int, int] | None = None) -> np.ndarray:
+    def rgb(self, frame: Any, levels: tuple[int, int] | None = None, size: tuple[int, int] | None = None) -> np.ndarray:
         """Convert a frame to uint8 (height, width, 3) RGB, applying its colour tags and orientation.
 
-        `levels` are the 16-bit values that map to 0 and 255.
+        `levels` are the 16-bit values that map to 0 and 255. Without them, libswscale can scale the frame to the
+        upright `size` (height, width) in the same step.
         """
+        if size:
+            height, width = size[::-1] if self.position.swapped else size
+            return self.position.orient(to_scaled_rgb24(frame, self._converter, height, width))
         pixels = apply_levels(self.deep(frame), levels) if levels else to_rgb24(frame, self._converter)
         return self.position.orient(pixels)
 

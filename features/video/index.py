@@ -6,6 +6,7 @@ from typing import Any, Literal, NamedTuple
 
 import numpy as np
 
+from features.errors import Transient
 from features.store.digest import digest
 from features.utils.formatting import format_count, format_duration, format_timestamp
 from features.utils.run_lengths import decode_runs, encode_runs
@@ -24,6 +25,23 @@ class UnadjustedSource(NamedTuple):
     digest: str
     height: int
     width: int
+
+
+class ProvisionalIndex(NamedTuple):
+    """What is needed to confirm an index that was built from packets; see `features.video.confirmation`.
+
+    geometry   size and rotation of the first decoded frame, which all frames must share
+    folder     where reads leave the checksums of the frames that they decode
+    signature  the file's signature in hex, or "" if the file was too new for it to be trusted
+    """
+
+    geometry: str
+    folder: str = ""
+    signature: str = ""
+
+
+class IndexMismatch(Transient):
+    """Decoding contradicts a provisional index, usually because the video is damaged."""
 
 
 @dataclass(frozen=True)
@@ -48,6 +66,7 @@ class VideoIndex:
     display     EXIF orientation, pixel aspect ratio and 16-bit range to apply, if any
     stored      digest and size without `display`; None if there are no adjustments
     seek        verified keyframes for random access; None if the source must be read from its start
+    provisional  set if the index was built from packets and decoding has not confirmed it yet
     """
 
     digest: str
@@ -68,6 +87,7 @@ class VideoIndex:
     display: DisplayAdjustments = DisplayAdjustments()  # noqa: RUF009 - it is frozen
     stored: UnadjustedSource | None = None
     seek: SeekTable | None = field(default=None, compare=False, repr=False)
+    provisional: ProvisionalIndex | None = None
 
     @property
     def seekable(self) -> bool:
@@ -166,6 +186,7 @@ class VideoIndex:
             "missing": encode_runs(self.missing),
             "correction": self.correction,
         }
+        optional["provisional"] = self.provisional and list(self.provisional)
         # The scan cache keeps these three outside the index; see `features.video.scan_lines`.
         optional["seek"] = self.seek and self.seek.to_json()
         optional |= {"display": self.display and self.display.to_json(), "stored": self.stored and list(self.stored)}
@@ -191,8 +212,11 @@ class VideoIndex:
             "display": DisplayAdjustments.from_json(value.get("display", {})),
             "stored": UnadjustedSource(*value["stored"]) if "stored" in value else None,
         }
-        seek = SeekTable.from_json(value["seek"]) if value.get("seek") else None
-        return from_record(cls, {**value, **frames, **display, "seconds": seconds, "time_base": base, "seek": seek})
+        access = {
+            "seek": SeekTable.from_json(value["seek"]) if value.get("seek") else None,
+            "provisional": ProvisionalIndex(*value["provisional"]) if "provisional" in value else None,
+        }
+        return from_record(cls, {**value, **frames, **display, **access, "seconds": seconds, "time_base": base})
 
 
 def corrected_digest(content: str) -> str:

@@ -233,7 +233,7 @@ def _probe_video(path: Path, digest: str, beat: Heartbeat) -> VideoIndex:
             rotation=orientation.clockwise,
             seconds=tuple(ticks_to_seconds(tick, times.base) for tick in times.ticks),
             key_frames=tuple(collected.keys),
-            problem=decoding.problem or _describe_truncation(path),
+            problem=decoding.problem or describe_truncation(path),
             clock=times.clock,
             time_base=times.base,
             damaged=tuple(collected.damaged),
@@ -250,7 +250,7 @@ def _probe_video(path: Path, digest: str, beat: Heartbeat) -> VideoIndex:
     return index.with_display(display, *stretched_size(height, width, display.aspect))
 
 
-def _describe_truncation(path: Path) -> str:
+def describe_truncation(path: Path) -> str:
     """Describe the truncation of a file that is shorter than its header declares, or return "".
 
     The Matroska and AVI demuxers do not report this.

@@ -26,11 +26,12 @@ def read_pyav(
     beat: Heartbeat,
     threads: int = 1,
     display: DisplayAdjustments = NO_ADJUSTMENTS,
+    size: tuple[int, int] | None = None,
 ) -> Iterator[np.ndarray]:
     """Yield the RGB frames with the given non-decreasing numbers. A repeated number repeats its frame.
 
     To verify the frame count, decoding continues to frame `expected` or, with `whole`, to the end of the file. The
-    caller applies the pixel aspect ratio of `display`.
+    caller applies the pixel aspect ratio of `display`, unless the frames are scaled to `size` (height, width) here.
 
     Raises SourceError if the file does not have `expected` frames.
     """
@@ -41,13 +42,13 @@ def read_pyav(
         for frame in decoding.frames():
             beat()
             if count in repeats:
-                yield from repeat(decoding.screen.rgb(frame, display.levels), repeats[count])
+                yield from repeat(decoding.screen.rgb(frame, display.levels, size), repeats[count])
             count += 1
             if count > expected or (count == expected and not whole):
                 break
     if decoding.anew:
         remaining = [number for number in numbers if number >= count]
-        yield from read_pyav(path, remaining, expected, whole, beat, 1, display)
+        yield from read_pyav(path, remaining, expected, whole, beat, 1, display, size)
         return
     _check_count(path, count, expected)
 

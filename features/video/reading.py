@@ -11,11 +11,12 @@ import numpy as np
 
 from features.errors import PackageMissing, SourceError
 from features.utils.run_lengths import encode_runs
+from features.video.buffers import BlockPool
 from features.video.checksums import frame_checksums
 from features.video.decoder import Decoder, DecoderLimits, RingShape, borrow_decoder
 from features.video.header import VideoHeader
 from features.video.index import VideoIndex
-from features.video.sampling import Sampling, frame_size, sampled_frames
+from features.video.sampling import Sampling, Scaler, frame_size, sampled_frames
 
 # Maximum size in bytes of the ring buffer between decoder and caller, and of one slot.
 RING_BYTES = 256 << 20
@@ -109,7 +110,9 @@ def read_blocks(
         return
     end = index.frames if to_end else int(numbers[-1]) + 1
     options = {"block": rows, "whole": to_end and not index.problem}
-    read = _Read(path, index, frame_size(index, sampling)[:2], end, options, limits, len(numbers) < len(sampled))
+    read = _Read(
+        path, index, frame_size(index, sampling)[:2], end, options, limits, len(numbers) < len(sampled), sampling.scaler
+    )
     yield from read.blocks(numbers, reader, checksum_cache)
 
 
@@ -130,6 +133,13 @@ class _Read:
     options: dict[str, Any]
     limits: DecoderLimits
     seek: bool
+    scaler: Scaler
+
+    @property
+    def _uses_swscale(self) -> bool:
+        """Whether libswscale scales the frames. It never scales images, or video whose 16-bit range is stretched."""
+        is_video = self.index.reader != "images" and not self.index.display.levels
+        return self.scaler == "swscale" and is_video and self.size != (self.index.height, self.index.width)
 
     def blocks(self, numbers: np.ndarray, reader: ReaderName | None, cache: Path | None) -> Iterator[np.ndarray]:
         """Yield the frames with these numbers in blocks. PyAV reads whatever decord was not asked for or fails on."""
@@ -138,8 +148,8 @@ class _Read:
         if not len(numbers):
             return
         request = self._request(numbers)
-        if self._can_seek(numbers):
-            request["seek"] = seek_plan(self.index, numbers)
+        if self._can_seek(numbers) or self.index.provisional:
+            request["seek"] = seek_plan(self.index, numbers, self.end)
         with borrow_decoder(self.limits) as decoder:
             yield from _blocks(decoder, self.path, request, len(numbers), self.size)
 
@@ -149,6 +159,9 @@ class _Read:
     def _decord_blocks(self, numbers: np.ndarray, cache: Path | None) -> Generator[np.ndarray, None, int]:
         if self.index.display.levels:
             LOGGER.warning("%s: decord returns 8 bits only; PyAV reads the video instead", self.path)
+            return 0
+        if self._uses_swscale:
+            LOGGER.warning("%s: decord cannot scale with swscale; PyAV reads the video instead", self.path)
             return 0
         require_reader("decord")
         checksums = frame_checksums(self.path, self.index, self.limits, cache)[numbers].tolist()
@@ -168,20 +181,30 @@ class _Read:
             "source": [int(original(self.end - 1)) + 1, index.height, index.width],
             "display": index.display.to_json(),
             **_encode_numbers(original(numbers)),
+            "swscale": self._uses_swscale,
             **self.options,
         }
 
 
-def seek_plan(index: VideoIndex, numbers: np.ndarray) -> dict[str, Any]:
-    """Describe the spans to decode for some frames: each one's seek point, timestamps and checksums."""
+def seek_plan(index: VideoIndex, numbers: np.ndarray, stop: int) -> dict[str, Any]:
+    """Describe the spans to decode for some frames: each one's seek point, timestamps and checksums.
+
+    With a provisional index no frame is skipped, up to frame `stop`, since all have to be checked eventually.
+    """
     assert index.seek is not None
     numerator, denominator = index.time_base
     spans = []
-    for point, end in index.seek.spans(numbers.tolist()):
+    whole = [(index.seek.point_before(int(numbers[0])), stop)] if index.provisional else []
+    for point, end in whole or index.seek.spans(numbers.tolist()):
         ticks = [round(second * denominator / numerator) for second in index.seconds[point.frame : end]]
         times = encode_runs([index.seek.origin + tick for tick in ticks])
         spans.append([point, times, index.seek.checksums_of(point.frame, end).hex()])
-    return {"clock": index.seek.clock, "orientation": index.orientation, "spans": spans}
+    return {
+        "clock": index.seek.clock,
+        "orientation": index.orientation,
+        "spans": spans,
+        "provisional": index.provisional,
+    }
 
 
 def _decord_blocks(
@@ -213,6 +236,7 @@ def read_frames_at(
     limits: DecoderLimits = DEFAULT_LIMITS,
     reader: ReaderName | None = None,
     checksum_cache: Path | None = None,
+    scaler: Scaler = "opencv",
 ) -> Iterator[np.ndarray]:
     """Yield the frames with the given increasing numbers as uint8 (height, width, 3) RGB, resized to `size`.
 
@@ -223,7 +247,7 @@ def read_frames_at(
     """
     rows = max(1, min(SELECTED_BLOCK_ROWS, SLOT_BYTES // (3 * size[0] * size[1])))
     options = {"block": rows, "whole": False, "quick": quick}
-    read = _Read(path, index, size, int(numbers[-1]) + 1, options, limits, seek=True)
+    read = _Read(path, index, size, int(numbers[-1]) + 1, options, limits, True, scaler)
     for block in read.blocks(numbers, reader, checksum_cache):
         yield from block
 
@@ -237,9 +261,10 @@ def read_window(
     limits: DecoderLimits = DEFAULT_LIMITS,
     reader: ReaderName | None = None,
     checksum_cache: Path | None = None,
+    scaler: Scaler = "opencv",
 ) -> np.ndarray:
     """Like `read_frames_at`, but return all frames at once: uint8 (len(numbers), height, width, 3)."""
-    read = _Read(path, index, size, int(numbers[-1]) + 1, {"block": len(numbers), "whole": False}, limits, seek=True)
+    read = _Read(path, index, size, int(numbers[-1]) + 1, {"block": len(numbers), "whole": False}, limits, True, scaler)
     (block,) = read.blocks(numbers, reader, checksum_cache)
     return block
 
@@ -250,9 +275,10 @@ def _blocks(
     """Copy the `count` requested frames out of the ring buffer, and yield them in blocks."""
     rows = request["block"]
     filled = done = 0
+    pool = BlockPool()
     for part in decoder.frames(str(path.absolute()), request, ring_shape(min(rows, count), *size)):
         if not filled:
-            block = np.empty((min(rows, count - done), *size, 3), np.uint8)
+            block = pool.take((min(rows, count - done), *size, 3))
         block[filled : filled + len(part)] = part
         filled += len(part)
         if filled == len(block):

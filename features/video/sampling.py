@@ -1,9 +1,9 @@
 """Temporal sampling and downscaling of video frames."""
 
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import asdict, dataclass
 from math import ceil
-from typing import Literal
+from typing import Any, Literal
 
 import numpy as np
 
@@ -11,6 +11,8 @@ from features.video.index import VideoIndex
 
 # Containers round timestamps (Matroska to 1 ms). A frame that is late by this many seconds is still on time.
 TICK_TOLERANCE = 1e-6
+
+Scaler = Literal["opencv", "swscale"]
 
 
 @dataclass(frozen=True)
@@ -21,12 +23,23 @@ class Sampling:
     every     frame stride n for the policy `every`
     fps       frame rate for the policy `fps`
     max_side  downscale frames so that the longer side is at most this many pixels; None keeps their size
+    scaler    `opencv` downscales RGB frames; `swscale` downscales a video while converting it to RGB
     """
 
     policy: Literal["native", "every", "fps"] = "native"
     every: int = 1
     fps: float | None = None
     max_side: int | None = None
+    scaler: Scaler = "opencv"
+
+    @classmethod
+    def from_parameters(cls, parameters: Mapping[str, Any]) -> "Sampling":
+        """Build the sampling from the stored parameters of a `frames` recipe."""
+        return cls(**{name: parameters[name] for name in asdict(cls()) if name in parameters})
+
+    def to_json(self) -> dict[str, Any]:
+        """Return the fields for a cache key. The default scaler is omitted, so keys without it stay valid."""
+        return {name: value for name, value in asdict(self).items() if (name, value) != ("scaler", "opencv")}
 
     def __post_init__(self) -> None:
         """Raise ValueError for invalid parameters."""

@@ -79,9 +79,14 @@ class ScanCache:
     """
 
     def __init__(self, folder: Path, others: Sequence[Path] = (), as_stored: bool = False) -> None:
-        self._as_stored = as_stored
+        self.as_stored = as_stored
+        self._others = others
         self._log = ScanLog(folder, others)
         self._added: dict[bytes, dict[str, Any]] = {}
+
+    def reopened(self) -> "ScanCache":
+        """Return a new view that includes what other processes have added. This one is unchanged, for other threads."""
+        return ScanCache(self._log.folder, self._others, self.as_stored)
 
     def lookup(
         self, paths: Sequence[Path], recheck: float = 0.0, as_stored: Sequence[bool] | bool = False
@@ -100,7 +105,7 @@ class ScanCache:
         self._migrate_legacy(paths, signatures, rows, np.flatnonzero(exists & (rows < 0)))
         rows[~exists] = -1
         self._invalidate_changed(paths, rows, recheck)
-        stored = np.broadcast_to(np.asarray(as_stored, bool) | self._as_stored, len(rows))
+        stored = np.broadcast_to(np.asarray(as_stored, bool) | self.as_stored, len(rows))
         self._review_outdated(paths, signatures, rows, stored)
         known = rows >= 0
 
@@ -124,7 +129,7 @@ class ScanCache:
         line = self._line(path) or self._line_by_content(path)
         if not line.get("index"):
             return None
-        if self._as_stored:
+        if self.as_stored:
             return stored_index_from_line(line)
         if is_outdated(line) and (signature := signature_of(path)):
             return index_from_line(line) if self._confirm([path], [signature.value], [line])[0] else None
@@ -138,6 +143,10 @@ class ScanCache:
     def digest(self, path: Path) -> str:
         """Return the cached digest of a file or folder, or "" if it is unknown or has changed."""
         return str(self._line(path).get("digest", ""))
+
+    def has_seek_result(self, path: Path) -> bool:
+        """Return whether a source was indexed by a version that looks for seek points."""
+        return "seek" in self._line(path)
 
     def former(self, path: Path) -> bool:
         """Return whether an earlier version has scanned the source."""
@@ -182,7 +191,7 @@ class ScanCache:
         require_same_signature(path, before)
         if problem is None:
             self.add(path, index, started)
-            return index.as_stored() if self._as_stored else index
+            return index.as_stored() if self.as_stored else index
         if not isinstance(problem, Transient):
             self.add_problem(path, str(problem), started)
         raise problem

@@ -2,7 +2,7 @@
 
 `digest` and `index` describe the frames as stored, which is all that earlier versions understand. `display` holds the
 adjustments and the adjusted frame size, or `{}` if there are none. Earlier versions ignore this field and write lines
-without it. They also ignore `seek`, which holds the seek table if there is one.
+without it. They also ignore `seek`, which holds the seek table, or null if the source has none.
 """
 
 from collections.abc import Mapping, Sequence
@@ -23,9 +23,10 @@ PATHS_PER_PROCESS, MAX_PROCESSES = 200, 8
 def index_fields(index: VideoIndex) -> dict[str, Any]:
     """Return the fields of a line for a usable source, except `digest`."""
     display = {**index.display.to_json(), "height": index.height, "width": index.width} if index.display else {}
+    assert not index.provisional, "only confirmed indexes are cached"
     stored = index.as_stored().to_json()
-    seek = {"seek": stored.pop("seek")} if index.seek else {}
-    return {"index": stored, "rate": index.rate, "display": display, **seek}
+    seek = stored.pop("seek", None)
+    return {"index": stored, "rate": index.rate, "display": display, "seek": seek}
 
 
 def stored_index_from_line(line: Mapping[str, Any]) -> VideoIndex:

@@ -29,6 +29,11 @@ def pixel_checksum(frame: Any) -> bytes:
     return checksum.to_bytes(4)[:CHECKSUM_BYTES]
 
 
+def frame_geometry(frame: Any) -> str:
+    """Describe the size and rotation of a PyAV frame."""
+    return f"{frame.width}x{frame.height} at {frame.rotation}"
+
+
 def is_entry_point(frame: Any) -> bool:
     """Return whether both the container and the decoder regard a frame as a keyframe.
 

@@ -12,6 +12,7 @@ SeekClock = Literal["pts", "dts"]
 # Decoding this many unwanted frames is no slower than a seek.
 MAX_SKIPPED_FRAMES = 2
 CHECKSUM_BYTES = 2
+SPAN_SUFFIX = ".crc16"  # of a file with the checksums of a span of frames
 
 
 class SeekPoint(NamedTuple):
@@ -28,7 +29,8 @@ class SeekTable:
     clock      the timestamp of packets and decoded frames that `VideoIndex.seconds` is derived from
     origin     that timestamp of the first frame, in ticks
     points     seek points in increasing order
-    checksums  `CHECKSUM_BYTES` per frame, computed from the pixels of a sequential decoding pass
+    checksums  `CHECKSUM_BYTES` per frame, computed from the pixels of a sequential decoding pass; empty in a
+               provisional index
     """
 
     clock: SeekClock

@@ -6,13 +6,12 @@ slot, and the parent replies with an empty line once the slot is free again.
 """
 
 import json
-import mmap
 import os
 import signal
 import sys
 import time
 from collections.abc import Iterator, Sequence
-from math import prod
+from functools import cache
 from pathlib import Path
 from typing import Any, BinaryIO
 
@@ -26,14 +25,19 @@ from features.utils.system import (
     memory_advice,
     reports_out_of_memory,
 )
+from features.video.buffers import SharedMemory
 from features.video.decoding import MAX_THREADS, SPARE_BYTES
 from features.video.decord_reader import frame_checksum, read_decord
 from features.video.display import DisplayAdjustments, to_square_pixels
+from features.video.index import IndexMismatch
+from features.video.packet_index import probe_packets
 from features.video.probe import may_need_display, probe_header, probe_source
 from features.video.readers import READERS, read_pyav, resize_frame
-from features.video.seeking import SeekError, read_spans
+from features.video.seeking import LAST_VIDEO, SeekError, read_spans
 
 HEARTBEAT_SECONDS = 1.0
+
+_shared_memory = cache(SharedMemory)
 
 
 class ParentConnection:
@@ -83,9 +87,14 @@ def main(shared: int, memory: int, threads: int) -> None:
 def handle_request(request: dict[str, Any], shared: int, connection: ParentConnection) -> None:
     """Handle one request. Errors, which mostly indicate a damaged video, are sent to the parent."""
     path = Path(request["path"])
+    if "seek" not in request:
+        LAST_VIDEO.close()
     try:
         if request["ask"] == "index":
             connection.send(index=probe_source(path, connection.beat).to_json())
+        elif request["ask"] == "packets":
+            index = probe_packets(path, request["min_pixels"], connection.beat)
+            connection.send(index=index and index.to_json())
         elif request["ask"] == "stated":
             connection.send(stated=probe_header(path))
         elif request["ask"] == "display":
@@ -104,6 +113,8 @@ def handle_request(request: dict[str, Any], shared: int, connection: ParentConne
 def _error_message(path: Path, error: Exception) -> dict[str, str]:
     """Build the message for an error. `refused` is recorded permanently, so it must not cover a lack of memory."""
     text = " ".join(str(error).split())
+    if isinstance(error, IndexMismatch):
+        return {"mismatch": text}
     if isinstance(error, Transient):
         return {"transient": text}
     reported = not isinstance(error, SourceError) and reports_out_of_memory(text.replace(str(path), ""))
@@ -123,20 +134,33 @@ def _read_frames(path: Path, request: dict[str, Any], connection: ParentConnecti
     rows, columns = request["ring"][2:4]
     numbers: Sequence[int] = request["numbers"] if "numbers" in request else range(*request["range"])
     display = DisplayAdjustments.from_json(request.get("display", {}))
+    size = _converted_size(request)
     if "checksums" in request:
         starts = set(request["starts"])
         decoded_frames = read_decord(path, numbers, request["checksums"], connection.beat, request["threads"], starts)
     elif "seek" in request:
         decoded_frames = _read_by_seeking(path, numbers, request, display, connection)
+    elif size:
+        decoded_frames = read_pyav(
+            path, numbers, frames, request["whole"], connection.beat, request["threads"], display, size
+        )
     else:
         read = READERS[request["reader"]]
         decoded_frames = read(path, numbers, frames, request["whole"], connection.beat, request["threads"], display)
     for number, decoded in zip(numbers, decoded_frames, strict=True):
+        if size:
+            yield decoded
+            continue
         frame = to_square_pixels(decoded, display.aspect)
         if frame.shape != (height, width, 3):
-            size = f"{frame.shape[1]}x{frame.shape[0]}"
-            raise SourceError(f"{path}: frame {number} is {size} pixels, but the index has {width}x{height}")
+            actual = f"{frame.shape[1]}x{frame.shape[0]}"
+            raise SourceError(f"{path}: frame {number} is {actual} pixels, but the index has {width}x{height}")
         yield resize_frame(frame, rows, columns, request.get("quick", False))
+
+
+def _converted_size(request: dict[str, Any]) -> tuple[int, int] | None:
+    """Return the size to which libswscale scales the frames while converting them, or None if it does not."""
+    return (request["ring"][2], request["ring"][3]) if request.get("swscale") else None
 
 
 def _read_by_seeking(
@@ -147,36 +171,36 @@ def _read_by_seeking(
     connection: ParentConnection,
 ) -> Iterator[np.ndarray]:
     """Yield frames by seeking. If a seek cannot be verified, retry with one thread, and then read from the start."""
-    done = 0
+    done, size = 0, _converted_size(request)
     for threads in dict.fromkeys((request["threads"], 1)):
         try:
-            for frame in read_spans(path, numbers[done:], request["seek"], connection.beat, threads, display.levels):
+            for frame in read_spans(
+                path, numbers[done:], request["seek"], connection.beat, threads, display.levels, size
+            ):
                 done += 1
                 yield frame
             return
         except SeekError as error:
             reason = str(error)
+    if request["seek"]["provisional"]:
+        raise IndexMismatch(f"{path}: {reason}")
     connection.send(alive=True, log=f"{path}: cannot seek exactly ({reason}); reading from the start instead")
     expected, whole = request["source"][0], request["whole"]
-    yield from read_pyav(path, numbers[done:], expected, whole, connection.beat, request["threads"], display)
+    yield from read_pyav(path, numbers[done:], expected, whole, connection.beat, request["threads"], display, size)
 
 
 def fill_ring(frames: Iterator[np.ndarray], request: dict[str, Any], shared: int, connection: ParentConnection) -> None:
     """Write frames into the ring buffer, waiting whenever no slot is free."""
     slots, rows = request["ring"][:2]
-    with mmap.mmap(shared, prod(request["ring"])) as memory:
-        ring = np.frombuffer(memory, np.uint8).reshape(request["ring"])
-        try:
-            row = slot = 0
-            for number, frame in enumerate(frames, start=1):
-                if row == 0 and slot >= slots:
-                    connection.receive()
-                ring[slot % slots, row] = frame
-                row += 1
-                if row == rows or number % request["block"] == 0:
-                    connection.send(filled=row)
-                    row, slot = 0, slot + 1
-            if row:
-                connection.send(filled=row)
-        finally:
-            del ring
+    ring = _shared_memory(shared).view(tuple(request["ring"]))
+    row = slot = 0
+    for number, frame in enumerate(frames, start=1):
+        if row == 0 and slot >= slots:
+            connection.receive()
+        ring[slot % slots, row] = frame
+        row += 1
+        if row == rows or number % request["block"] == 0:
+            connection.send(filled=row)
+            row, slot = 0, slot + 1
+    if row:
+        connection.send(filled=row)

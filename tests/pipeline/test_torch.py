@@ -3,6 +3,7 @@
 import errno
 import subprocess
 import sys
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Any
 
@@ -12,12 +13,12 @@ import torch
 from torch.utils.data import DataLoader
 
 import features
-from features.errors import NoSpace, NotStored, StoreError
+from features.errors import NoSpace, NotStored, SourceError, StoreError
 from features.extract.frames.stored import StoredFrames
 from features.store import unpacked
 from features.store.commit import Disk
 from features.torch import Shuffled, Streamed, Windows, collate, persons
-from tests.support.lab import Lab
+from tests.support.lab import Lab, write_video
 
 KINDS = ["flow", "boxes", "cubes"]
 
@@ -210,3 +211,29 @@ def test_the_tutorial_trains_on_a_store_without_the_pipeline(store: str, project
     result = subprocess.run(command, capture_output=True, text=True, check=False)
     assert result.returncode == 0, result.stderr
     assert "epoch 2: loss" in result.stdout and "no labels, so the AUC is undefined" in result.stdout
+
+
+@pytest.mark.parametrize("reader", ["pyav", *(["decord"] if find_spec("decord") else [])])
+def test_frames_that_are_not_stored_are_decoded(finished: Lab, reader: Any) -> None:
+    sampled = {"fps": 20, "max_side": 48}
+    finished.run(features={"frames": sampled, "flow": "dis"}, models=[])
+    windows = Windows(finished.folder / "store", "videos", ["frames", "flow"], length=3, stride=2, reader=reader)
+    decoded = [window["frames"] for window in DataLoader(windows, None, num_workers=1)]
+    finished.run(features={"frames": {**sampled, "codec": "lossless"}}, models=[])
+    stored = Windows(finished.folder / "store", "videos", ["frames"], length=3, stride=2)
+    assert len(decoded) == len(stored) == 20 and decoded[0].shape == (3, 36, 48, 3)
+    assert all(torch.equal(frames, stored[number]["frames"]) for number, frames in enumerate(decoded))
+
+
+def test_moved_and_changed_videos_are_noticed(finished: Lab) -> None:
+    finished.run(models=[])
+    store, moved = finished.folder / "store", finished.videos.rename(finished.folder / "moved")
+    with pytest.raises(NotStored, match="pass root=FOLDER"):
+        Windows(store, "videos", ["frames"], length=4)
+    windows = Windows(store, "videos", ["frames"], length=4, split="train", root=moved)
+    assert windows[2]["frames"].shape == (4, 72, 96, 3)
+    write_video(moved / "train" / "walk 0.mp4", seed=99)
+    with pytest.raises(SourceError, match="has changed"):
+        windows[2]
+    with pytest.raises(StoreError, match="differs from the video stored as train/walk 0"):
+        Windows(store, "videos", ["frames"], length=4, root=moved)

@@ -3,6 +3,8 @@
 import os
 import time
 from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
 
 import av
 import cv2
@@ -10,6 +12,7 @@ import numpy as np
 import pytest
 
 from features.errors import SourceError
+from features.pipeline.steps.previews import overview_frames
 from features.report import previews
 from features.report.footage import Footage
 from features.report.overlays import boxes_overlay
@@ -130,3 +133,9 @@ def test_unused_previews_are_removed(tmp_path):
     stay = [f"{new}.jpg", f"{new}.mp4", f"{others}.mp4", "holidays.mp4", "mine"]
     assert sorted(path.name for path in tmp_path.iterdir()) == stay
     remove_unused_previews(Path(tmp_path / "missing"), [])
+
+
+def test_a_costly_overview_shows_keyframes_outside_its_events() -> None:
+    times, keys = np.arange(1000) / 10, np.arange(0, 1000, 20)
+    event: Any = SimpleNamespace(first=105, peak=109, last=112)
+    assert set(overview_frames(times, [event], keys).tolist()) == {*keys.tolist(), 106, 108, 109, 110, 112, 999}

@@ -3,10 +3,8 @@
 import json
 import logging
 import random
-from collections.abc import Callable
 from dataclasses import replace
 from importlib.util import find_spec
-from itertools import accumulate
 from pathlib import Path
 
 import numpy as np
@@ -18,65 +16,11 @@ from features.video.index import VideoIndex
 from features.video.reading import make_index, read_blocks, read_frames_at, read_window
 from features.video.sampling import Sampling
 from features.video.scan import ScanCache
-from tests.video.numbered import copy_stream, numbers_of, write_video
+from tests.support.seekable_videos import FRAMES, SEEKABLE, VIDEOS, damage, encoded
+from tests.video.numbered import numbers_of
 
-FRAMES = 50
 FALLBACK = "reading from the start"
 Log = pytest.LogCaptureFixture
-Writer = Callable[[Path], Path]
-
-
-def encoded(codec: str = "libx264", params: str = "", **settings: object) -> Writer:
-    options = {
-        "libx264": {"preset": "veryfast", "x264-params": f"scenecut=0:b-adapt=0:{params}"},
-        "libx265": {"preset": "ultrafast", "x265-params": f"log-level=none:pools=none:keyint=10:{params}"},
-        "libvpx-vp9": {"deadline": "realtime", "cpu-used": "8"},
-    }.get(codec)
-    return lambda path: write_video(path, FRAMES, codec, options=options, **settings)  # type: ignore[arg-type]
-
-
-def remuxed(write: Writer, **settings: float) -> Writer:
-    return lambda path: copy_stream(write(path.with_stem("whole")), path, **settings)  # type: ignore[arg-type]
-
-
-def joined(first: Writer, second: Writer) -> Writer:
-    def write(path: Path) -> Path:
-        path.write_bytes(first(path.with_stem("one")).read_bytes() + second(path.with_stem("two")).read_bytes())
-        return path
-
-    return write
-
-
-VARIABLE_RATE = list(accumulate(random.Random(0).choices([20, 40, 40, 130], k=FRAMES)))
-OPEN_GOP = encoded(params="open-gop=1", bframes=3)
-SEEKABLE = {
-    "h264.mp4": encoded(bframes=2),
-    "h264.mkv": encoded(bframes=2),
-    "h264.ts": encoded(bframes=2),
-    "h264.flv": encoded(),
-    "b_frames.avi": encoded(bframes=2),
-    "open_gop.mp4": OPEN_GOP,
-    "open_gop.ts": OPEN_GOP,
-    "variable_rate.mp4": encoded(bframes=2, stamps=VARIABLE_RATE),
-    "variable_rate.mkv": encoded(stamps=VARIABLE_RATE),
-    "rotated.mov": encoded(rotation=90),
-    "ten_bits.mp4": encoded(pixels="yuv420p10le"),
-    "intra_refresh.mp4": encoded(params="intra-refresh=1"),
-    "edit_list.mp4": remuxed(encoded(bframes=2), shift_seconds=-0.2),
-    "cut_start.ts": remuxed(encoded(), first_packet=4),
-    "h265_open_gop.mp4": encoded("libx265", "open-gop=1:bframes=3", bframes=3),
-    "h265.ts": encoded("libx265", "open-gop=0"),
-    "vp9.webm": encoded("libvpx-vp9"),
-    "mpeg4.avi": encoded("mpeg4", bframes=2),
-    "mjpeg.avi": encoded("mjpeg", pixels="yuvj420p"),
-    "wmv2.wmv": encoded("wmv2"),
-}
-OTHERS = {
-    "mpeg2.mpg": encoded("mpeg2video", bframes=2),
-    "raw.h264": encoded(bframes=2),
-    "restarted_clock.ts": joined(encoded(), encoded(params="cabac=0")),
-}
-VIDEOS = SEEKABLE | OTHERS
 
 
 def read_all(path: Path, index: VideoIndex, sampling: Sampling | None = None) -> np.ndarray:
@@ -93,20 +37,6 @@ def assert_random_reads_match(path: Path, index: VideoIndex, rng: random.Random,
     numbers = np.sort([*rng.choices(range(index.frames), k=4), index.frames - 1])
     frames = list(read_frames_at(path, index, numbers, expected.shape[1:3], quick=False, limits=limits))
     assert np.array_equal(frames, expected[numbers]), (path.name, numbers)
-
-
-def damage(data: bytes, rng: random.Random) -> bytes:
-    """Flip a bit, zero some bytes, drop some transport packets' worth of bytes, or truncate."""
-    at = rng.randrange(len(data) // 8, len(data) - 1)
-    aligned = at - at % 188
-    return rng.choice(
-        [
-            data[:at] + bytes([data[at] ^ 1 << rng.randrange(8)]) + data[at + 1 :],
-            data[:at] + bytes(40) + data[at + 40 :],
-            data[:aligned] + data[aligned + 376 :],
-            data[:at],
-        ]
-    )
 
 
 def assert_damaged_copies_match(path: Path, rng: random.Random, copies: int) -> None:
@@ -195,3 +125,9 @@ def test_decord_never_returns_a_wrong_window(name: str, tmp_path: Path, caplog: 
         window = read_window(path, index, numbers, (96, 320), reader="decord", checksum_cache=tmp_path)
         assert np.array_equal(window, expected[numbers])
     assert name != "h264.mp4" or "decord failed" not in caplog.text
+
+
+def test_a_block_is_not_overwritten_while_a_view_of_it_is_kept(video: Path) -> None:
+    blocks = read_blocks(video, make_index(video), Sampling(), 2)
+    kept = [block[1] for number, block in enumerate(blocks) if number % 3 == 0]
+    assert numbers_of([np.stack(kept)]) == list(range(1, FRAMES, 6))

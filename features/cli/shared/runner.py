@@ -49,9 +49,11 @@ def run_config(file: Path, values: Mapping[str, Any] | None, cores: int, get_wei
     except FeaturesError:
         # Only indexing reveals that a video is not a copy of a stored one. The survey then fails if weights are
         # missing.
-        if get_missing_weights(inspect_run(config), get_weights):
+        if _must_replan(folder) or get_missing_weights(inspect_run(config), get_weights):
             return run_config(file, values, cores, get_weights)
         raise
+    if _must_replan(folder):
+        return run_config(file, values, cores, get_weights)
     if not receipt_path(folder, "report", "report").exists():
         update_summary(planned)
     next_step = "".join(f"\n{line}" for line in getattr(planned.dataset, "next_step", ()))  # the demo ends with it
@@ -60,6 +62,15 @@ def run_config(file: Path, values: Mapping[str, Any] | None, cores: int, get_wei
     if next_step:
         print(next_step)
     return int(bool(failed_videos(folder) or failed_models(folder)))
+
+
+def _must_replan(folder: Path) -> bool:
+    """Return whether decoding contradicted a provisional index, with a notice. The next plan uses the final index."""
+    from features.pipeline.provisional_index import REPLAN_MARKER
+
+    if found := (folder / REPLAN_MARKER).exists():
+        print("some frames of a video cannot be decoded; planning again without them", file=sys.stderr)
+    return found
 
 
 def _check_name_unused(file: Path, values: Mapping[str, Any]) -> None:

@@ -159,7 +159,7 @@ def _read_source_poses(library: Library, dataset: str, video: str, config: Calla
 
 def to_source_coordinates(found: People, index: VideoIndex, sampled: dict[str, Any]) -> People:
     """Map poses from sampled frames to source frames and pixels. A frame sampled twice uses the first sample."""
-    sampling = Sampling(**{name: sampled[name] for name in ("policy", "every", "fps", "max_side")})
+    sampling = Sampling.from_parameters(sampled)
     numbers, first = np.unique(sampled_frames(index, sampling), return_index=True)
     kept = found.only(np.isin(found.frames, first))
     height, width, _ = frame_size(index, sampling)

@@ -150,7 +150,7 @@ def open_footage(
     frames = next((recipe["frames"]["parameters"] for recipe in recipes if "frames" in recipe), None)
     if frames is None:
         raise NotStored(f"the store has no features for {dataset}/{video}; run the pipeline again")
-    sampling = Sampling(**{name: frames[name] for name in ("policy", "every", "fps", "max_side")})
+    sampling = Sampling.from_parameters(frames)
     return Footage(source_video.path, index, sampling)
 
 

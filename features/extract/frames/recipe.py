@@ -41,6 +41,8 @@ class FramesRecipe(PlainRecipe, FeatureRecipe, Extractor):
     max_side  frames whose longer side exceeds this many pixels are downscaled; None disables resizing
     codec     `lossless`, `jpeg`, or `none` to store nothing and let later features decode the video
     quality   JPEG quality from 1 to 100; 95 by default
+    scaler    library that applies `max_side` to video files: `opencv`, or `swscale`, which is two to four times as fast
+              and gives slightly different pixels
     """
 
     kind: ClassVar[str] = "frames"
@@ -53,6 +55,7 @@ class FramesRecipe(PlainRecipe, FeatureRecipe, Extractor):
     max_side: int | None = Field(None, ge=16)
     codec: Literal["none", "lossless", "jpeg"] = "none"
     quality: int | None = Field(None, ge=1, le=100)
+    scaler: Literal["opencv", "swscale"] = Field("opencv", exclude_if=lambda scaler: scaler == "opencv")
 
     @model_validator(mode="after")
     def _check_consistency(self) -> Self:
@@ -63,6 +66,8 @@ class FramesRecipe(PlainRecipe, FeatureRecipe, Extractor):
             raise ValueError("'fps' and policy 'fps' must be used together")
         if (self.quality is not None) != (self.codec == "jpeg"):
             raise ValueError("'quality' and codec 'jpeg' must be used together")
+        if self.scaler != "opencv" and self.max_side is None:
+            raise ValueError("'scaler' needs 'max_side'")
         return self
 
     @classmethod
@@ -125,7 +130,7 @@ class FramesRecipe(PlainRecipe, FeatureRecipe, Extractor):
     @property
     def sampling(self) -> Sampling:
         """The sampling and resizing policy for the decoder."""
-        return Sampling(self.policy, self.every, self.fps, self.max_side)
+        return Sampling(self.policy, self.every, self.fps, self.max_side, self.scaler)
 
     def mistimed(self, rate: float) -> bool:
         """Return whether earlier releases sampled different frames because they ignored timestamp rounding."""

@@ -5,7 +5,7 @@ Its detections are cached in a small file next to the report, so a rebuilt repor
 
 import json
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import asdict, dataclass, field, replace
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from itertools import islice
 from pathlib import Path
@@ -217,7 +217,7 @@ class DetectionCache:
     def _detect(self, row: int, frames: Sequence[int]) -> dict[int, list[NamedDetection]]:
         """Return frame -> its detections."""
         footage, source = self._footage(row), self.run.videos.digests[row]
-        key_parts = [CACHE_VERSION, self.recipe.digest, source, asdict(footage.sampling)]
+        key_parts = [CACHE_VERSION, self.recipe.digest, source, footage.sampling.to_json()]
         keys = {frame: digest("sight", [*key_parts, frame])[:32] for frame in frames}
         missing = [frame for frame in frames if keys[frame] not in self.known]
         entries = {keys[frame]: self.known[keys[frame]] for frame in frames if frame not in missing}

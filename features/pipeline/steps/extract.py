@@ -23,6 +23,7 @@ from features.pipeline.job import Job, raise_if_cancelled
 from features.pipeline.job_logging import LOGGER
 from features.pipeline.out_of_memory import is_gpu_error, is_out_of_memory, out_of_memory_message
 from features.pipeline.progress import BatchProgress
+from features.pipeline.provisional_index import with_final_index
 from features.pipeline.receipts import Receipt
 from features.pipeline.run_loader import open_batch_run
 from features.pipeline.segment_jobs import affordable_segments, finished_parts, segment_count
@@ -118,7 +119,8 @@ class ExtractionJob:
             raise_if_cancelled()
             self.progress.count(video.id, index.frames, frames)
 
-        write = partial(self._write, video, index, progress)
+        compute = partial(self._write, video, progress=progress)
+        write = partial(with_final_index, compute, self._job.plan, self.work.scans, video, index)
         frames = self._retry_on_oom(
             lambda: with_repairs(write, lambda: self.run, self._job.threads, self.receipt.repaired)
         )

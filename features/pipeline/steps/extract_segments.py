@@ -101,7 +101,8 @@ class SegmentedExtraction:
     def _file(self, segment: Segment, *variant: State) -> Path:
         """Return a segment's file. Its key covers the device and batch size, which change a network's last bits."""
         machine = [self._machine.device.partition(":")[0], self._machine.batch]
-        key = digest("segment", [self._video.key, segment.start, segment.stop, machine, *map(list, variant)])
+        frames = self._video.source.index.frames  # a provisional index may have had another count
+        key = digest("segment", [self._video.key, frames, segment.start, segment.stop, machine, *map(list, variant)])
         return self._folder.file(key)
 
     def _compute_missing(self, numbers: range) -> None:

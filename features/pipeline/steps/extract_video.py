@@ -15,11 +15,13 @@ from features.extract.feature import Extractor, VideoInput
 from features.extract.runtime.devices import configure_machine
 from features.pipeline.job import raise_if_cancelled
 from features.pipeline.job_logging import LOGGER
+from features.pipeline.provisional_index import confirm_and_cache
 from features.pipeline.sources import file_digests, has_digest, scan_cache_for
 from features.store.artifact import ArtifactWriter
 from features.store.digest import artifact_key
 from features.store.store import Store
 from features.utils.telemetry import disable_telemetry
+from features.video.confirmation import is_unchanged
 from features.video.index import VideoIndex
 from features.video.scan import ScanCache
 from features.video.signature import FileWatch, file_changed_error
@@ -97,7 +99,7 @@ class Extraction:
     def open(self, video: Video, index: VideoIndex) -> Iterator[OpenVideo]:
         """Open a video's stored inputs. Raises Transient if its files differ from the index."""
         watch = FileWatch([video.path, *(path for role in self.recipe.roles for path in files_of(video.files, role))])
-        if not has_digest(self.scans, video, index.digest):
+        if not (is_unchanged(video.path, index) or has_digest(self.scans, video, index.digest)):
             raise file_changed_error(video.path)
         files = video_input_digests(video, file_digests(self.scans, video, self.stages.roles))
         keys = self.stages.keys(index.digest, files, index.rate, bool(index.gaps))
@@ -124,6 +126,7 @@ class Extraction:
         ) as out:
             yield out
             video.watch.require_unchanged()
+            confirm_and_cache(self.scans, video.source.video, video.source.index, self.decoding)
         self.count_storing(out.spent)
 
     def loaded_extractor(self) -> Extractor:

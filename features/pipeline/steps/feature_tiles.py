@@ -7,7 +7,7 @@ import json
 import os
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack, suppress
-from dataclasses import asdict, dataclass, replace
+from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
 
@@ -356,7 +356,7 @@ def _arrays(sample: TileSource, name: str) -> list[tuple[str, tuple[int, ...], s
 def _cached_image(sample: TileSource, nodes: list[FeatureNode], draw: Callable[[], np.ndarray], folder: Path) -> str:
     """Return an image's path relative to the report. It is named by a digest of its inputs, so it is drawn once."""
     keys = [sample.opened[node.name].key if node.name in sample.opened else node.name for node in nodes]
-    key_parts = [IMAGE_VERSION, sample.footage.index.digest, asdict(sample.footage.sampling), keys, sample.frame]
+    key_parts = [IMAGE_VERSION, sample.footage.index.digest, sample.footage.sampling.to_json(), keys, sample.frame]
     path = folder / f"{digest('feature image', key_parts)[:32]}.jpg"
     if path.exists():
         with suppress(OSError):  # a fresh mtime protects it from another run's cleanup; the file may be another user's

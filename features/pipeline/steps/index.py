@@ -8,6 +8,7 @@ from features.errors import SourceError
 from features.pipeline.job import Job
 from features.pipeline.job_logging import LOGGER
 from features.pipeline.progress import BatchProgress
+from features.pipeline.provisional_index import try_provisional_index
 from features.pipeline.receipts import Receipt
 from features.pipeline.sources import cached_index, file_digests, index_video, scan_cache_for
 from features.pipeline.steps.worker_pool import process_videos
@@ -16,12 +17,13 @@ from features.video.index import describe_defects, describe_gaps
 
 
 class IndexJob:
-    """One `index` job: a single pass over each video of a batch and over its precomputed files."""
+    """One `index` job: at most one pass over each video of a batch and over its precomputed files."""
 
     def __init__(self, job: Job) -> None:
         members = job.plan.members(job.rule, job.batch)
         self.rows, self.videos = list(members), list(members.values())
-        self.scans = scan_cache_for(job.plan.config, open_store(job.plan.config))
+        self.plan, self.store = job.plan, open_store(job.plan.config)
+        self.scans = scan_cache_for(job.plan.config, self.store)
         self.receipt = job.receipt()
         self.progress = BatchProgress(dict.fromkeys([video.id for video in self.videos], 0), file=job.progress)
         self.found: dict[int, IndexResult] = {}
@@ -30,7 +32,9 @@ class IndexJob:
         """Index one video."""
         video, start = self.videos[number], time.perf_counter()
         cached = cached_index(self.scans, video)
-        index = cached or index_video(self.scans, video)
+        index = (
+            cached or try_provisional_index(self.plan, self.store, self.scans, video) or index_video(self.scans, video)
+        )
         files = file_digests(self.scans, video, _roles(video))
         for remark in filter(None, (describe_defects(index), describe_gaps(index))):
             LOGGER.warning("%s: %s", video.id, remark)
@@ -38,9 +42,10 @@ class IndexJob:
             LOGGER.info("%s: in an earlier version %s; recomputing its features", video.id, index.correction)
         self.found[self.rows[number]] = IndexResult(index.digest, index, files=files)
         (self.receipt.reused if cached else self.receipt.computed).append(video.id)
-        if not cached:
+        if not cached and not index.provisional:  # later runs estimate the time of a decoding pass from this
             self.receipt.frames += index.frames
             self.receipt.seconds = round(self.receipt.seconds + time.perf_counter() - start, 3)
+        if not cached:
             self.progress.count(video.id, index.frames, index.frames)
         self.progress.end(video.id)
         return True

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
-from dataclasses import asdict, dataclass, replace
+from dataclasses import dataclass, replace
 from functools import cached_property, partial
 from pathlib import Path
 
@@ -33,6 +33,9 @@ MARGIN_SECONDS = 1.0  # before and after an event
 MAX_PEAK_DISTANCE_SECONDS = 4.0  # on each side of the peak of a long event
 # The highest-scoring videos get previews up to this total duration. The rest get only their first frame.
 MAX_PREVIEW_SECONDS = 2 * 3600.0
+# Outside its events, the overview of a video shows only keyframes if the video has at least this many of them and this
+# many pixels in all frames together (one minute of 1080p). Other frames would need a second pass over the whole video.
+MIN_OVERVIEW_KEYFRAMES, MIN_KEYFRAME_OVERVIEW_PIXELS = 30, 3 * 10**9
 
 
 def render_previews(
@@ -89,7 +92,7 @@ class PreviewBuilder:
         """Specify the overview of a video with the first model's overlays; only its first frame if `short`."""
         scorer = next((each for each in scorers if self._source in each.sources), None)
         events = [event.moment for event in video.moments.get(scorer.name, ())] if scorer else []
-        numbers = np.zeros(1, np.int64) if short else overview_frames(self.footage.played, events)
+        numbers = np.zeros(1, np.int64) if short else overview_frames(self.footage.played, events, self._key_frames)
         poster = events[0].peak if events and not short else 0
         return self._build_spec("whole", scorer, numbers, poster, partial(self._overlay, scorer, numbers.tolist()))
 
@@ -107,6 +110,13 @@ class PreviewBuilder:
         return self._build_spec("moment", scorer, np.array(numbers), poster, drawing)
 
     @property
+    def _key_frames(self) -> np.ndarray | None:
+        """The frames that the overview is limited to outside events, or None for any."""
+        index, keys = self.footage.index, self.footage.key_frames
+        is_costly = index.frames * index.height * index.width >= MIN_KEYFRAME_OVERVIEW_PIXELS
+        return keys if is_costly and len(keys) >= MIN_OVERVIEW_KEYFRAMES else None
+
+    @property
     def _source(self) -> str:
         return self.run.videos.digests[self.row]
 
@@ -119,7 +129,7 @@ class PreviewBuilder:
         drawing: Callable[[], overlays.Overlay],
     ) -> PreviewSpec:
         listed, key = numbers.tolist(), scorer.key if scorer else ""
-        key_parts = [PREVIEW_VERSION, kind, self._source, asdict(self.footage.sampling), key, listed, poster]
+        key_parts = [PREVIEW_VERSION, kind, self._source, self.footage.sampling.to_json(), key, listed, poster]
         has_attention = scorer is not None and scorer.scores.has_attention
         return PreviewSpec(digest("film", key_parts)[:32], listed, poster, drawing, panels=1 + has_attention)
 
@@ -140,17 +150,19 @@ class PreviewBuilder:
         return {number: mask for number, mask in enumerate(masks() if masks else ()) if number in wanted}
 
 
-def overview_frames(times: np.ndarray, moments: Sequence[AnomalyEvent]) -> np.ndarray:
+def overview_frames(
+    times: np.ndarray, moments: Sequence[AnomalyEvent], key_frames: np.ndarray | None = None
+) -> np.ndarray:
     """Select int64 overview frames: up to `OVERVIEW_FPS` per second, fewer in a long video except in its events.
 
-    `times` (frames,) are in seconds.
+    `times` (frames,) are in seconds. With `key_frames`, the frames outside events are chosen among those.
     """
     dense = _subsample(times, 1 / OVERVIEW_FPS)
     near = [dense[(dense >= event.first) & (dense <= event.last)] for event in moments]
     peaks = np.array([event.peak for event in moments], np.int64)
-    return np.unique(
-        np.concatenate([_subsample(times, max(1 / OVERVIEW_FPS, float(times[-1]) / MAX_OVERVIEW_FRAMES)), *near, peaks])
-    )
+    candidates = np.arange(len(times)) if key_frames is None else np.union1d(key_frames, [0, len(times) - 1])
+    sparse = candidates[_subsample(times[candidates], max(1 / OVERVIEW_FPS, float(times[-1]) / MAX_OVERVIEW_FRAMES))]
+    return np.unique(np.concatenate([sparse, *near, peaks]))
 
 
 def _subsample(times: np.ndarray, seconds: float) -> np.ndarray:

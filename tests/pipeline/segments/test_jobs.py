@@ -121,7 +121,8 @@ def test_an_interrupted_video_resumes_from_its_intact_segments(lab: Lab, damaged
     file, _ = segment_files(store.path)
     assert not list(store.artifacts()) and not list(unknown_files(store.path))
     if damaged:
-        file.write_bytes(bytes(1000) + file.read_bytes()[1000:])
+        half = file.stat().st_size // 2  # the first chunk alone may be overlap, which the join does not read
+        file.write_bytes(bytes(half) + file.read_bytes()[half:])
     assert frames_computed(run_jobs(lab.plan(**FLOW))) == frames
     assert contents(store) == whole(lab)
 

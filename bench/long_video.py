@@ -1,0 +1,218 @@
+"""CPU time and memory for long videos: whole runs, seeking, random windows and reading RGB frames.
+
+    python -m bench.long_video [ROW ...] [--footage DIR] [--seconds-1080p 300] [--seconds-4k 60]
+
+Every figure is a ratio of CPU times, child processes included, from one run of this script on one core. "Plain" is PyAV
+decoding every frame without converting it. It is measured on the first 20 seconds, with which the footage repeats, and
+scaled. Rows other than `runs` exclude start-up on both sides. Needs the external test data and 2.5 GB of disk space.
+Updates bench/results/long_video.json.
+"""
+
+import argparse
+import json
+import os
+import subprocess
+import sys
+import tempfile
+from collections.abc import Callable, Iterator
+from functools import partial
+from importlib.util import find_spec
+from itertools import islice
+from pathlib import Path
+from resource import struct_rusage
+from statistics import median
+from time import process_time
+from typing import Any
+
+import av
+import numpy as np
+import psutil
+from av.video.reformatter import VideoReformatter
+
+from bench.long_footage import BUSY_EVERY, FPS, PIECE_FRAMES, long_video
+from bench.machine import RESULTS, restart_with_huge_pages, save, shared
+from features.video.confirmation import make_provisional_index
+from features.video.decoder import stop_idle_decoders
+from features.video.reading import make_index, read_blocks, read_window
+from features.video.sampling import Sampling
+
+PROJECT = Path(__file__).resolve().parent.parent
+COMMAND = "import sys; sys.argv[0] = 'features'; from features.cli import main; sys.exit(main())"
+FAST_FRAMES = "features={frames: {fps: 10, max_side: 640, scaler: swscale}, motion: dis}"
+WINDOWS, WINDOW_FRAMES, ROUNDS = 30, 16, 3
+HOUR = 3600
+
+Row = dict[str, Any]
+Footage = Callable[[str, int], Path]
+
+
+def main() -> None:
+    """Measure, print and save."""
+    names = ["runs", "seeking", "windows", "rgb", "memory"]
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("rows", nargs="*", metavar="ROW", help=f"any of {', '.join(names)} (default: all)")
+    parser.add_argument("--footage", type=Path, help="folder in which to keep the generated videos for later runs")
+    parser.add_argument("--seconds-1080p", type=int, default=300, help="length of the 1080p run; 0 skips it")
+    parser.add_argument("--seconds-4k", type=int, default=60, help="length of the 4K run; 0 skips it")
+    args = parser.parse_args()
+    if unknown := set(args.rows) - set(names):
+        parser.error(f"unknown row {min(unknown)!r}")
+    clip = shared("data", "shanghaitech_clip", "01_0014.mp4")
+    restart_with_huge_pages()
+    lengths = {"1080p": args.seconds_1080p, "4K": args.seconds_4k}
+    measures = dict(zip(names, (partial(runs, lengths), seeking, windows, rgb, memory), strict=True))
+    with tempfile.TemporaryDirectory() as folder:
+        for name in args.rows or names:
+            for title, row in measures[name](partial(long_video, (args.footage or Path(folder)).absolute(), clip)):
+                record(title, {key: float(f"{value:.4g}") for key, value in row.items()})
+
+
+def record(title: str, row: Row) -> None:
+    """Print a row, and replace it in the results file."""
+    print(title, row, flush=True)
+    file = RESULTS / "long_video.json"
+    save("long_video", {"rows": (json.loads(file.read_text())["rows"] if file.exists() else {}) | {title: row}})
+
+
+def runs(lengths: dict[str, int], footage: Footage) -> Iterator[tuple[str, Row]]:
+    """Compare `features run` on one video, from an empty store to the report, with plain decoding.
+
+    Start-up is the time of the same command for six seconds of tiny frames.
+    """
+    for camera, seconds in ((camera, seconds) for camera, seconds in lengths.items() if seconds):
+        video = footage(camera, seconds)
+        start_up, plains = total(run_command(footage("180p", 6))), [plain_seconds(video, seconds)]
+        for recipe, options in (("default", ()), ("swscale", ("--config", FAST_FRAMES))):
+            spent = total(run_command(video, *options))
+            plains.append(plain_seconds(video, seconds))
+            plain = sum(plains[-2:]) / 2
+            row = {"video_seconds": seconds, "run": spent, "start_up": start_up, "plain": plain}
+            ratios = {"ratio": spent / plain, "ratio_without_start_up": (spent - start_up) / plain}
+            yield f"features run, {camera}, {recipe}", row | ratios
+
+
+def seeking(footage: Footage) -> Iterator[tuple[str, Row]]:
+    """Compare reading the last frame of an hour, in a new decoder process, with plain decoding.
+
+    The index comes from packets. Reading through it does the same work as through a confirmed one.
+    """
+    video = footage("1080p", HOUR)
+    plain = plain_seconds(video, HOUR)
+    with tempfile.TemporaryDirectory() as folder:
+        start = cpu_seconds()
+        index = make_provisional_index(video, Path(folder))
+        indexing = cpu_seconds() - start
+        assert index
+        stop_idle_decoders()
+        spent = timed(lambda: read_window(video, index, np.array([index.frames - 1]), (index.height, index.width)))
+    yield "index of an hour from packets, 1080p", {"index": indexing, "plain": plain, "ratio": indexing / plain}
+    yield "last frame of an hour, 1080p", {"read": spent, "plain": plain, "ratio": spent / plain}
+
+
+def windows(footage: Footage) -> Iterator[tuple[str, Row]]:
+    """Compare reading random windows with decord, which either opens the file for each window or keeps it open."""
+    if not find_spec("decord"):
+        raise SystemExit("the row `windows` needs decord; pip install decord")
+    for camera, seconds in (("180p", 360), ("480p", 60)):
+        yield f"window of {WINDOW_FRAMES} frames, {camera}, {seconds} s", _windows_of(footage(camera, seconds))
+
+
+def _windows_of(video: Path) -> Row:
+    import decord
+
+    index, kept = make_index(video), decord.VideoReader(str(video), num_threads=1)
+    starts = np.random.default_rng(0).integers(index.frames - WINDOW_FRAMES, size=WINDOWS)
+    ways: dict[str, Callable[[np.ndarray], np.ndarray]] = {
+        "ours": lambda numbers: read_window(video, index, numbers, (index.height, index.width)),
+        "decord": lambda numbers: decord.VideoReader(str(video), num_threads=1).get_batch(numbers).asnumpy(),
+        "decord_kept_open": lambda numbers: kept.get_batch(numbers).asnumpy(),
+    }
+
+    def read_all(way: Callable[[np.ndarray], np.ndarray]) -> None:
+        for start in starts:
+            way(np.arange(start, start + WINDOW_FRAMES))
+
+    spent = in_turns({name: partial(read_all, way) for name, way in ways.items()})
+    ratios = {"ratio": spent["ours"] / spent["decord"], "ratio_kept_open": spent["ours"] / spent["decord_kept_open"]}
+    return {name: seconds / WINDOWS for name, seconds in spent.items()} | ratios
+
+
+def rgb(footage: Footage) -> Iterator[tuple[str, Row]]:
+    """Compare reading all frames as RGB with PyAV's shortest code, and with PyAV reusing its converter as we do."""
+    video = footage("720p", 20)
+    index = make_index(video)
+
+    def ours() -> None:
+        for _ in read_blocks(video, index, Sampling(), 16):
+            pass
+
+    def pyav(converter: VideoReformatter | None) -> None:
+        for frame in decoded(video):
+            (converter or VideoReformatter()).reformat(frame, format="rgb24", threads=1).to_ndarray()
+
+    spent = in_turns({"ours": ours, "pyav": partial(pyav, None), "pyav_tuned": partial(pyav, VideoReformatter())})
+    ratios = {"ratio": spent["ours"] / spent["pyav"], "ratio_tuned": spent["ours"] / spent["pyav_tuned"]}
+    yield "reading RGB, 720p", spent | ratios
+
+
+def memory(footage: Footage) -> Iterator[tuple[str, Row]]:
+    """Compare the largest process of `features run` for an hour and for six minutes of video."""
+    unit = 1 if sys.platform == "darwin" else 1024
+    hour, short = (run_command(footage("180p", seconds)).ru_maxrss * unit / 1e6 for seconds in (HOUR, HOUR // 10))
+    yield "peak memory, 180p", {"hour_mb": hour, "six_minutes_mb": short, "ratio": hour / short}
+
+
+def decoded(video: Path) -> Iterator[av.VideoFrame]:
+    """Yield a video's frames from PyAV, on one thread."""
+    with av.open(str(video)) as container:
+        container.streams.video[0].thread_count = 1
+        yield from container.decode(video=0)
+
+
+def plain_seconds(video: Path, seconds: int) -> float:
+    """Return the CPU time of plain decoding, scaled from one period of the footage."""
+    frames = min(BUSY_EVERY * PIECE_FRAMES, seconds * FPS)
+    return timed(lambda: sum(1 for _ in islice(decoded(video), frames))) * seconds * FPS / frames
+
+
+def in_turns(ways: dict[str, Callable[[], object]]) -> dict[str, float]:
+    """Return the median CPU time of each function. They take turns, so that a busy machine slows all alike."""
+    rounds = [{name: timed(way) for name, way in ways.items()} for _ in range(ROUNDS)]
+    return {name: median(spent[name] for spent in rounds) for name in ways}
+
+
+def timed(work: Callable[[], object]) -> float:
+    """Return the CPU time of a call."""
+    start = cpu_seconds()
+    work()
+    return cpu_seconds() - start
+
+
+def cpu_seconds() -> float:
+    """Return the CPU time of this process and its children, whether they are running or have ended."""
+    ended = os.times()
+    running = sum(sum(child.cpu_times()[:2]) for child in psutil.Process().children())
+    return process_time() + ended.children_user + ended.children_system + running
+
+
+def total(usage: struct_rusage) -> float:
+    """Return the CPU time in a resource usage."""
+    return usage.ru_utime + usage.ru_stime
+
+
+def run_command(video: Path, *options: str) -> struct_rusage:
+    """Run `features run` on a video in an empty folder, and return its resource usage. Exits if it fails."""
+    environment = {**os.environ, "PYTHONPATH": str(PROJECT)}
+    environment.pop("PYTHONDONTWRITEBYTECODE", None)
+    with tempfile.TemporaryDirectory() as folder, tempfile.TemporaryFile() as log:
+        command = [sys.executable, "-c", COMMAND, "run", str(video), "--cores", "1", *options]
+        process = subprocess.Popen(command, cwd=folder, env=environment, stdout=log, stderr=log)
+        _, status, usage = os.wait4(process.pid, 0)
+        if status:
+            log.seek(0)
+            raise SystemExit(f"features run failed:\n{log.read().decode()[-2000:]}")
+    return usage
+
+
+if __name__ == "__main__":
+    main()

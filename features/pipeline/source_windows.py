@@ -1,0 +1,142 @@
+"""Windows of frames decoded straight from a dataset's videos, aligned with the features in a store."""
+
+import logging
+import time
+from array import array
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from features.config.schema import Config, load_config
+from features.datasets.base import Video
+from features.errors import FeaturesError, NotStored, SourceError, StoreError
+from features.pipeline.run_loader import open_dataset
+from features.store.library import Library
+from features.store.manifest import Manifest
+from features.store.store import Store
+from features.video.checksums import checksum_file, frame_checksums
+from features.video.index import VideoIndex
+from features.video.reading import DEFAULT_LIMITS, ReaderName, make_index, read_window, require_reader
+from features.video.sampling import Sampling, frame_size, sampled_frames
+from features.video.scan import ScanCache, open_scan_cache
+from features.video.signature import signature_of
+
+LOGGER = logging.getLogger("features")
+
+
+@dataclass(frozen=True)
+class SourceWindows:
+    """One video, ready for random access. `numbers` are the source numbers of its sampled frames."""
+
+    path: Path
+    signature: bytes
+    index: VideoIndex
+    sampling: Sampling
+    numbers: np.ndarray
+    reader: ReaderName
+    checksum_cache: Path | None
+
+    def read(self, start: int, stop: int) -> np.ndarray:
+        """Decode a range of sampled frames: uint8 (stop - start, height, width, 3).
+
+        Raises SourceError if the file has changed or cannot be decoded.
+        """
+        if self.index.reader != "images" and _signature(self.path) != self.signature:
+            raise SourceError(f"{self.path} has changed since the dataset was created; create the dataset again")
+        size, numbers = frame_size(self.index, self.sampling)[:2], self.numbers[start:stop]
+        return read_window(
+            self.path,
+            self.index,
+            numbers,
+            size,
+            reader=self.reader,
+            checksum_cache=self.checksum_cache,
+            scaler=self.sampling.scaler,
+        )
+
+
+def open_source_windows(
+    library: Library, dataset: str, names: Sequence[str], root: Path | None, reader: ReaderName, cache: Path | None
+) -> list[SourceWindows]:
+    """Locate and verify the named videos of a stored dataset. `root` overrides the folder in which they were found.
+
+    decord's frames are verified against checksums, which are computed now and kept in `cache`, or else in the store.
+
+    Raises NotStored if a video cannot be found, and StoreError if it differs from the one behind the stored features.
+    """
+    require_reader(reader)
+    dataset = library.called(dataset)
+    manifest = next(each for each in library.roots_of(dataset) if each.facts.get(dataset))
+    recipes = (recipe["parameters"] for recipe in manifest.frozen.get("features", ()) if recipe["kind"] == "frames")
+    sampling = Sampling.from_parameters(next(recipes, {}))
+    is_local = isinstance(library.store, Store)
+    if reader == "decord" and not (cache or is_local):
+        raise StoreError("decord needs a local folder for frame checksums; pass unpacked=FOLDER")
+    cache = (cache or Path(library.store.path)).absolute() / "frame-checksums" if reader == "decord" else None
+    scans = open_scan_cache(library.store) if is_local else None
+    opened = []
+    for video in _find_videos(manifest, dataset, names, root):
+        index = _matching_index(scans, video, library.source(dataset, video.id))
+        if cache and index.reader != "images":
+            _cache_checksums(video.path, index, cache)
+        numbers = sampled_frames(index, sampling).astype(np.int32)
+        seconds: Any = array("d", index.seconds)  # a quarter of a tuple's memory, in every loader worker
+        compact = replace(index, seconds=seconds)
+        opened.append(SourceWindows(video.path, _signature(video.path), compact, sampling, numbers, reader, cache))
+    return opened
+
+
+def _cache_checksums(path: Path, index: VideoIndex, cache: Path) -> None:
+    frame_checksums(path, index, DEFAULT_LIMITS, cache)
+    if not checksum_file(index, cache).exists():
+        raise StoreError(f"decord needs to keep frame checksums, but {cache} cannot be written; pass unpacked=FOLDER")
+
+
+def _signature(path: Path) -> bytes:
+    signature = signature_of(path)
+    return signature.value if signature else b""
+
+
+def _find_videos(manifest: Manifest, dataset: str, names: Sequence[str], root: Path | None) -> list[Video]:
+    reason = "its config is unknown"
+    for config in _configs(manifest):
+        folder = root or (config.root and Path(manifest.path, config.root))
+        located = config.model_copy(update={"root": folder, "work": Path(manifest.path, config.work)})
+        try:
+            listed = {video.id: video for video in open_dataset(located).videos()}
+            return [replace(listed[name], path=listed[name].path.absolute()) for name in names]
+        except (FeaturesError, KeyError) as error:
+            reason = f"no video {error} in {folder}" if isinstance(error, KeyError) else str(error).partition("; ")[0]
+    raise NotStored(
+        f"the frames of {dataset} are not stored, and its videos cannot be found ({reason}); pass root=FOLDER"
+    )
+
+
+def _configs(manifest: Manifest) -> Iterator[Config]:
+    """Yield the configs that may list a manifest's videos: its config file, then the settings that it recorded."""
+    file = Path(manifest.path, manifest.config or "")
+    with suppress(FeaturesError, OSError):
+        if file.is_file():
+            yield load_config(file)
+    if "dataset" in manifest.asked:
+        yield Config.model_validate({"dataset": manifest.asked["dataset"], "root": manifest.place or None})
+
+
+def _matching_index(scans: ScanCache | None, video: Video, digest: str | None) -> VideoIndex:
+    if video.recording is not None:
+        raise NotStored(f"{video.id} was published without frames; request only imported features")
+    index = scans.index(video.path) if scans else None
+    if not (scans and index and (index.seekable or scans.has_seek_result(video.path))):
+        LOGGER.warning("%s: decoding it once to build an index for random access", video.path)
+        started, index = time.time_ns(), make_index(video.path)
+        if scans:
+            with suppress(StoreError):  # a read-only store only means repeating this next time
+                scans.add(video.path, index, started)
+    for candidate in (index, index.as_stored()):
+        if candidate.digest == digest:
+            return candidate
+    raise StoreError(f"{video.path} differs from the video stored as {video.id}; pass root=FOLDER with the original")

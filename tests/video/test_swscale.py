@@ -1,0 +1,29 @@
+"""`scaler: swscale` gives nearly the pixels of OpenCV, under a different key."""
+
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from features.errors import ConfigError
+from features.extract.frames.recipe import FramesRecipe
+from features.video.reading import make_index, read_blocks
+from features.video.sampling import Sampling
+from tests.support.seekable_videos import VIDEOS
+
+
+@pytest.mark.parametrize("name", ["h264.mp4", "rotated.mov", "ten_bits.mp4", "mjpeg.avi"])
+def test_the_pixels_are_close_and_seeking_keeps_them(name: str, tmp_path: Path) -> None:
+    path = VIDEOS[name](tmp_path / name)
+    index, fast = make_index(path), Sampling(max_side=160, scaler="swscale")
+    exact, scaled = (next(read_blocks(path, index, each, 99)) for each in (Sampling(max_side=160), fast))
+    assert exact.shape == scaled.shape and 0 < np.abs(exact.astype(int) - scaled).mean() < 6
+    assert np.array_equal(next(read_blocks(path, index, fast, 99, start=33)), scaled[33:])
+
+
+def test_only_the_new_scaler_enters_the_key() -> None:
+    default, fast = (FramesRecipe.resolve({"max_side": 640, "scaler": scaler}) for scaler in ("opencv", "swscale"))
+    assert "scaler" not in default.frozen()["parameters"] and default.digest != fast.digest
+    assert Sampling.from_parameters(fast.frozen()["parameters"]) == fast.sampling
+    with pytest.raises(ConfigError, match="'scaler' needs 'max_side'"):
+        FramesRecipe.resolve({"scaler": "swscale"})
