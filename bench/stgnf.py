@@ -151,7 +151,7 @@ class MatrixFlow(NormalisingFlow):
 def normalise(step: FlowStep, x: Tensor) -> tuple[Tensor, Tensor]:
     norm = step.actnorm
     if not norm.initialised:
-        norm._initialise((x[:, :1], x[:, 1:]))
+        norm._init_from_batch((x[:, :1], x[:, 1:]))
     logdet = norm.logs.sum() * (x.shape[2] * x.shape[3])
     return ((x + norm.bias) * torch.exp(norm.logs)).flip(1), logdet.expand(len(x))
 

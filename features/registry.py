@@ -171,13 +171,13 @@ def find(group: str, name: str) -> Any:
     except (ImportError, AttributeError) as error:
         if isinstance(error, ImportError) and not (error.name or "").startswith("features"):
             raise  # one of the plug-in's own dependencies is missing
-        raise _incompatible(group, name, module, str(error)) from error
+        raise _incompatible_plugin_error(group, name, module, str(error)) from error
     if group not in WITHOUT_RECIPE and not hasattr(entry, "digest"):
-        raise _incompatible(group, name, module, f"{attribute} is not a recipe")
+        raise _incompatible_plugin_error(group, name, module, f"{attribute} is not a recipe")
     return entry
 
 
-def _incompatible(group: str, name: str, module: str, reason: str) -> ConfigError:
+def _incompatible_plugin_error(group: str, name: str, module: str, reason: str) -> ConfigError:
     package = module.partition(".")[0]
     return ConfigError(
         f"{group} {name!r} from package {package!r} is incompatible with this version ({reason}); "

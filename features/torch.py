@@ -135,7 +135,7 @@ class Windows(Dataset[Window]):
         window["seconds"] = torch.from_numpy(video.seconds[start:stop].copy())
         for kind, files in self._files[row].items():
             artifact, table = (open_cached(address, self.unpacked) for address in files)
-            window[kind] = _tensors(read_frame_range(artifact, table, start, stop, video.frames, self.raw))
+            window[kind] = _to_tensors(read_frame_range(artifact, table, start, stop, video.frames, self.raw))
         if self._sources:
             window["frames"] = torch.from_numpy(self._sources[row].read(start, stop))
         return window
@@ -163,7 +163,7 @@ def _open_sources(
     return open_source_windows(library, dataset, names, None if root is None else Path(root).absolute(), reader, cache)
 
 
-def _tensors(rows: Rows) -> Tensor | dict[str, Tensor]:
+def _to_tensors(rows: Rows) -> Tensor | dict[str, Tensor]:
     if isinstance(rows, dict):
         return {name: torch.from_numpy(np.ascontiguousarray(values)) for name, values in rows.items()}
     return torch.from_numpy(np.ascontiguousarray(rows))

@@ -85,23 +85,23 @@ def describe_errors(error: ValidationError, kind: type[BaseModel]) -> list[Valid
 
 def _describe_first(errors: list[ErrorDetails], kind: type[BaseModel]) -> ValidationProblem:
     first = next((each for each in errors if each["type"] == "extra_forbidden"), _innermost(errors))
-    path = _path(first)
+    path = _error_location(first)
     where = ".".join(map(str, path))
     if first["type"] == "extra_forbidden":
         known = _fields(kind, path[:-1])
         return ValidationProblem(where, f"unknown name{nearest(str(path[-1]), known)}; available: {', '.join(known)}")
     if first["type"] == "missing":
         return _missing_value_problem(path, first["input"])
-    return ValidationProblem(where, _describe_value([each for each in errors if _path(each) == path]))
+    return ValidationProblem(where, _describe_value([each for each in errors if _error_location(each) == path]))
 
 
 def _innermost(errors: list[ErrorDetails]) -> ErrorDetails:
     """Return the first error, or a deeper one in the same value: for a union, that is the type the user meant."""
-    outer = _path(errors[0])
-    return next((each for each in errors if _path(each)[:-1] == outer), errors[0])
+    outer = _error_location(errors[0])
+    return next((each for each in errors if _error_location(each)[:-1] == outer), errors[0])
 
 
-def _path(error: ErrorDetails) -> list[int | str]:
+def _error_location(error: ErrorDetails) -> list[int | str]:
     return [part for part in error["loc"] if isinstance(part, int) or not _TYPE_TAG.fullmatch(part)]
 
 

@@ -86,7 +86,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     disable_telemetry()
     arguments = list(sys.argv[1:] if argv is None else argv)
     if not arguments or arguments[0] in ("-h", "--help", "help"):
-        print(_overview())
+        print(_format_overview())
         return 0
     if arguments[0] == "--version":
         from features import __version__
@@ -99,17 +99,17 @@ def main(argv: Sequence[str] | None = None) -> int:
         hint = f"; did you mean {matches[0]!r}?" if matches else ""
         print(f"features: unknown command {redact(name)!r}{hint} (see features --help)", file=sys.stderr)
         return EXIT_USER_ERROR
-    return _run(name, arguments[1:])
+    return _run_command(name, arguments[1:])
 
 
-def _run(name: str, arguments: Sequence[str]) -> int:
+def _run_command(name: str, arguments: Sequence[str]) -> int:
     try:
         return _parse_and_run(name, arguments)
     except ModuleNotFoundError as error:
         package = (error.name or "").partition(".")[0]
         if package in ("", "features") or "--debug" in arguments:
             raise
-        return _fail(name, PackageMissing(f"{package} is not installed; {pipeline_install_command()}"))
+        return _report_error(name, PackageMissing(f"{package} is not installed; {pipeline_install_command()}"))
 
 
 def _parse_and_run(name: str, arguments: Sequence[str]) -> int:
@@ -136,7 +136,7 @@ def _parse_and_run(name: str, arguments: Sequence[str]) -> int:
     except (FeaturesError, OSError) as error:
         if args.debug:
             raise
-        return _fail(name, error)
+        return _report_error(name, error)
 
 
 class OneLineErrorParser(argparse.ArgumentParser):
@@ -152,7 +152,7 @@ class OneLineErrorParser(argparse.ArgumentParser):
         self.exit(EXIT_USER_ERROR, f"{self.prog}: {redact(message)} (see --help)\n")
 
 
-def _fail(name: str, error: Exception) -> int:
+def _report_error(name: str, error: Exception) -> int:
     from features.utils.formatting import printable
 
     message = str(error)
@@ -164,7 +164,7 @@ def _fail(name: str, error: Exception) -> int:
     return EXIT_USER_ERROR
 
 
-def _overview() -> str:
+def _format_overview() -> str:
     width = max(map(len, COMMANDS)) + 2
     sections = [
         "\n".join([f"{title}:", *(f"  {name:{width}}{line}" for name, line in commands.items())])

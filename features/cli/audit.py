@@ -80,17 +80,17 @@ def run(args: argparse.Namespace) -> int:
     """Audit the scores and print the result. Return 1 if a check fails."""
     from features.forensics import audit_page
 
-    result = _audit(args)
+    result = _run_audit(args)
     if args.html:
         audit_page.write_audit(args.html, result)
     if args.latex:
         print(audit_page.latex_row(result))
     else:
-        output.print_result(args, result.to_json(), lambda: _text(result))
+        output.print_result(args, result.to_json(), lambda: _format_audit(result))
     return 0 if result.passed else 1
 
 
-def _audit(args: argparse.Namespace) -> "Audit":
+def _run_audit(args: argparse.Namespace) -> "Audit":
     from features.forensics.audit import AlarmOptions, audit
     from features.forensics.audit_files import (
         ground_truth_from_dataset,
@@ -107,7 +107,7 @@ def _audit(args: argparse.Namespace) -> "Audit":
     else:
         from features.pipeline.run_loader import open_dataset
 
-        config = _config(args)
+        config = _load_dataset_config(args)
         dataset = open_dataset(config)
         truth = ground_truth_from_dataset(dataset, config.called(dataset.name), video_list)
     name = args.name or args.scores.stem
@@ -123,7 +123,7 @@ def _audit(args: argparse.Namespace) -> "Audit":
     )
 
 
-def _config(args: argparse.Namespace) -> "Config":
+def _load_dataset_config(args: argparse.Namespace) -> "Config":
     from features.config.schema import load_config, read_config
 
     if args.config_file:
@@ -131,7 +131,7 @@ def _config(args: argparse.Namespace) -> "Config":
     return read_config({"dataset": args.dataset, "root": args.root})
 
 
-def _text(result: "Audit") -> str:
+def _format_audit(result: "Audit") -> str:
     from features.forensics.audit_page import (
         COLUMNS,
         PUBLISHED_COLUMNS,

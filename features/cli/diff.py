@@ -55,7 +55,7 @@ def run(args: argparse.Namespace) -> int:
 
     diffs = dict(diff_sides(_side(args, args.a), _side(args, args.b), args.n))
     result = {name: asdict(diff) for name, diff in diffs.items()}
-    output.print_result(args, result, lambda: _text(diffs))
+    output.print_result(args, result, lambda: _format_diffs(diffs))
     return 0 if all(diff.equal for diff in diffs.values()) else 1
 
 
@@ -79,17 +79,17 @@ def _side(args: argparse.Namespace, name: str) -> "DiffSide":
     return side_from_videos(name, library, videos)
 
 
-def _text(diffs: Mapping[str, "DiffResult"]) -> str:
+def _format_diffs(diffs: Mapping[str, "DiffResult"]) -> str:
     from features.forensics.diff import ONLY_IN
 
     if len(diffs) == 1:
         return "\n".join(output.format_findings(next(iter(diffs.values())).findings))
     both = {name: diff for name, diff in diffs.items() if diff.findings[0].topic != ONLY_IN}
-    rows = [(name, *(_metric(diff, metric) for metric in METRICS), _time(diff)) for name, diff in both.items()]
+    rows = [(name, *(_format_metric(diff, metric) for metric in METRICS), _time(diff)) for name, diff in both.items()]
     verdicts = Counter(diff.verdict for diff in both.values())
     lines = [output.format_table(("video", *(metric.replace("_", " ") for metric in METRICS), "time"), rows), ""]
     lines += [f"{format_count(videos, 'video')}: {verdict}" for verdict, videos in verdicts.most_common()]
-    lines += [*_topics(both), *_same_videos([diff.figures for diff in both.values()])]
+    lines += [*_format_differences_by_topic(both), *_same_videos([diff.figures for diff in both.values()])]
     only: dict[str, list[str]] = {}
     for name, diff in diffs.items():
         if name not in both:
@@ -104,7 +104,7 @@ def _text(diffs: Mapping[str, "DiffResult"]) -> str:
     return "\n".join(lines)
 
 
-def _topics(diffs: Mapping[str, "DiffResult"]) -> Iterator[str]:
+def _format_differences_by_topic(diffs: Mapping[str, "DiffResult"]) -> Iterator[str]:
     """Yield one line per aspect in which videos differ: their number, and the finding for the first."""
     by_topic: dict[str, dict[str, str]] = {}
     for video, diff in diffs.items():
@@ -131,7 +131,7 @@ def _same_videos(metrics: Sequence[Mapping[str, Any]]) -> Iterator[str]:
         )
 
 
-def _metric(diff: "DiffResult", name: str) -> str:
+def _format_metric(diff: "DiffResult", name: str) -> str:
     value = diff.figures.get(name)
     return "-" if value is None else f"{value:.4f}"
 

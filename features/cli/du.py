@@ -37,11 +37,11 @@ def run(args: argparse.Namespace) -> int:
         "free": shutil.disk_usage(store.path).free,
         "not counted": [str(other.path) for other in store.others],
     }
-    output.print_result(args, result, lambda: _text(result))
+    output.print_result(args, result, lambda: _format_disk_usage(result))
     return 0
 
 
-def _text(result: dict[str, Any]) -> str:
+def _format_disk_usage(result: dict[str, Any]) -> str:
     rows = [
         (row["dataset"], row["kind"], row["artifacts"], format_size(row["bytes"]), row["project"])
         for row in result["rows"]

@@ -67,7 +67,7 @@ def run(args: argparse.Namespace) -> int:
         from features.utils.atomic import write_text
 
         write_text(args.html, _page(args.sentence, results, sources))
-    output.print_result(args, _json(results, sources), lambda: _text(results, sources, args.html))
+    output.print_result(args, _results_to_json(results, sources), lambda: _format_results(results, sources, args.html))
     return 0
 
 
@@ -82,15 +82,15 @@ def _page(sentence: str, results: "SearchResult", sources: "Sources") -> str:
     return render_template("found.html", sentence=sentence, found=results, pictures=pictures, position=position)
 
 
-def _json(results: "SearchResult", sources: "Sources") -> dict[str, object]:
+def _results_to_json(results: "SearchResult", sources: "Sources") -> dict[str, object]:
     moments = [{name: value for name, value in asdict(each).items() if name != "picture"} for each in results.moments]
     for entry, moment in zip(moments, results.moments, strict=True):
         entry["source_frame"] = sources[moment.dataset, moment.video].frame_at(moment.seconds)
     return {**asdict(results), "moments": moments}
 
 
-def _text(results: "SearchResult", sources: "Sources", page: Path | None) -> str:
-    rows = [(number, *_row(moment, sources)) for number, moment in enumerate(results.moments, start=1)]
+def _format_results(results: "SearchResult", sources: "Sources", page: Path | None) -> str:
+    rows = [(number, *_format_match_row(moment, sources)) for number, moment in enumerate(results.moments, start=1)]
     lines = [output.format_table(("", "video", "at", "from", "to", "similarity"), rows)]
     if results.left_out:
         lines += [f"not searched (no stored embeddings): {printable(', '.join(results.left_out))}"]
@@ -101,6 +101,6 @@ def _text(results: "SearchResult", sources: "Sources", page: Path | None) -> str
     return "\n".join(lines)
 
 
-def _row(moment: "SearchMatch", sources: "Sources") -> tuple[str, ...]:
+def _format_match_row(moment: "SearchMatch", sources: "Sources") -> tuple[str, ...]:
     times = map(sources[moment.dataset, moment.video].describe, (moment.seconds, moment.first, moment.last))
     return f"{moment.dataset}/{moment.video}", *times, f"{moment.value:.3f}"

@@ -45,7 +45,7 @@ def run(args: argparse.Namespace) -> int:
     result = {"store": str(store), "deleted": args.delete, "kinds": _kinds(unused), "young": unused.young}
     if args.delete:
         unused.delete()
-    output.print_result(args, result, lambda: _text(result, args.days))
+    output.print_result(args, result, lambda: _format_gc_summary(result, args.days))
     return 0
 
 
@@ -61,7 +61,7 @@ def _kinds(unused: UnusedFiles) -> list[dict[str, Any]]:
     return [{"kind": kind, "artifacts": counts[kind], "bytes": sizes[kind]} for kind in sorted(counts)]
 
 
-def _text(result: dict[str, Any], days: int) -> str:
+def _format_gc_summary(result: dict[str, Any], days: int) -> str:
     rows = [(row["kind"], row["artifacts"], format_size(row["bytes"])) for row in result["kinds"]]
     totals = sum(row["artifacts"] for row in result["kinds"]), format_size(sum(row["bytes"] for row in result["kinds"]))
     lines = [output.format_table(("kind", "artifacts", "size"), [*rows, ("total", *totals)]), ""] if rows else []

@@ -111,7 +111,7 @@ def run(args: argparse.Namespace) -> int:
     with RemarkCollector() as remarks:
         imported = import_all(config, kinds, name)
     result = {"imported": [asdict(each) for each in imported], "remarks": remarks.lines}
-    output.print_result(args, result, lambda: _text(imported, remarks.lines))
+    output.print_result(args, result, lambda: _format_import_summary(imported, remarks.lines))
     return 1 if any(each.failed for each in imported) else 0
 
 
@@ -124,7 +124,7 @@ def _parameters(args: argparse.Namespace) -> dict[str, Any]:
     return parameters
 
 
-def _text(imported: Sequence["ImportResult"], remarks: Sequence[str]) -> str:
+def _format_import_summary(imported: Sequence["ImportResult"], remarks: Sequence[str]) -> str:
     head = ("kind", "videos", "imported", "existing", "failed")
     rows = [(each.kind, each.videos, each.imported, each.there, len(each.failed)) for each in imported]
     # Tracks fail for the same reason as their poses; print it once.

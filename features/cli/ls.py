@@ -118,7 +118,7 @@ def _untrained(store: Store, kind: str, keys: Sequence[str]) -> bool:
 def _store_text(result: dict[str, Any]) -> str:
     if not result["datasets"]:
         return f"{result['store']}: no datasets yet; run the pipeline first"
-    rows = [(row["dataset"], row["videos"], ", ".join(_counts(row))) for row in result["datasets"]]
+    rows = [(row["dataset"], row["videos"], ", ".join(_format_feature_counts(row))) for row in result["datasets"]]
     text = _table(("dataset", "videos", "stored features"), rows, result["datasets"])
     named = [(row["kind"], row["name"], "yes" if row["there"] else "-") for row in result["named"]]
     return text + ("\n\n" + _table(("kind", "name", "stored"), named, result["named"]) if named else "")
@@ -131,7 +131,7 @@ def _table(head: tuple[str, ...], rows: list[tuple[Any, ...]], owners: list[dict
     return output.format_table((*head, *shown), extended)
 
 
-def _counts(row: dict[str, Any]) -> Iterator[str]:
+def _format_feature_counts(row: dict[str, Any]) -> Iterator[str]:
     for kind, stored in row["features"].items():
         yield f"{kind} {stored}{' untrained' if kind in row['untrained'] else ''}"
 

@@ -92,7 +92,9 @@ def _run_on_set(args: argparse.Namespace) -> int:
         for feature, differing in zip(published, compared, strict=True)
     ]
     lines = [
-        line for pair in zip(published, compared, strict=True) for line in _set_lines(*pair, str(args.config_file))
+        line
+        for pair in zip(published, compared, strict=True)
+        for line in _format_published_feature(*pair, str(args.config_file))
     ]
     lines += [f"not compared with {args.config_file}: {printable(problem)}"] if problem else []
     result = {"published": redact(args.published), "features": features, "not_compared": problem}
@@ -123,7 +125,9 @@ def _compare(theirs: PublishedRecipe, mine: Mapping[str, Any]) -> tuple[RecipeDi
     )
 
 
-def _set_lines(feature: PublishedRecipe, compared: tuple[RecipeDifference, ...] | None, config: str) -> Iterator[str]:
+def _format_published_feature(
+    feature: PublishedRecipe, compared: tuple[RecipeDifference, ...] | None, config: str
+) -> Iterator[str]:
     yield f"{printable(feature.name)}, {format_count(feature.videos, 'video')}: {format_recipe_line(feature.recipe)}"
     if feature.asked is not None:
         yield f"  in a config: {feature.recipe['kind']}: {printable(format_value(feature.asked))}"
@@ -168,7 +172,9 @@ def _run_on_files(args: argparse.Namespace, path: Path) -> int:
         "command": _command(args, description.segments, matched),
     }
     output.print_result(
-        args, result, lambda: "\n".join(_lines(result, output.format_findings(description.findings), matched))
+        args,
+        result,
+        lambda: "\n".join(_format_result_lines(result, output.format_findings(description.findings), matched)),
     )
     return 0
 
@@ -189,24 +195,28 @@ def _inline(entry: Mapping[str, Any]) -> str:
     return "{" + ", ".join(f"{name}: {value}" for name, value in entry.items()) + "}"
 
 
-def _lines(result: Mapping[str, Any], findings: Sequence[str], matched: "MatchResult | None") -> Iterator[str]:
+def _format_result_lines(
+    result: Mapping[str, Any], findings: Sequence[str], matched: "MatchResult | None"
+) -> Iterator[str]:
     if matched is not None:
         near = [f"{each.name} {each.cosine:.3f}" for each in matched.ranking]
         impossible = [f"{name}: {why}" for name, why in matched.impossible.items() if "not possible" in why]
         yield from (" | ".join([*near, *impossible]), "")
     yield from findings
     if matched is not None:
-        yield from _ranking("recomputed", matched.ranking)
-        yield from _ranking("closer with a modified recipe (one video)", matched.changed)
+        yield from _format_ranking("recomputed", matched.ranking)
+        yield from _format_ranking("closer with a modified recipe (one video)", matched.changed)
         reasons: dict[str, list[str]] = {}
         for name, why in matched.impossible.items():
             reasons.setdefault(why, []).append(name)
-        yield from _section("not computed", [f"{', '.join(names)}: {why}" for why, names in reasons.items()])
-    yield from _section("videos", [f"{name}: {text}" for name, texts in result["videos"].items() for text in texts])
+        yield from _format_section("not computed", [f"{', '.join(names)}: {why}" for why, names in reasons.items()])
+    yield from _format_section(
+        "videos", [f"{name}: {text}" for name, texts in result["videos"].items() for text in texts]
+    )
     yield from ("", f"for all videos: {result['command']}")
 
 
-def _ranking(title: str, ranking: Sequence["RankedCandidate"]) -> Iterator[str]:
+def _format_ranking(title: str, ranking: Sequence["RankedCandidate"]) -> Iterator[str]:
     if ranking:
         head = ("recipe", "distance", "cosine", "centred", "norm ratio")
         rows = [
@@ -216,7 +226,7 @@ def _ranking(title: str, ranking: Sequence["RankedCandidate"]) -> Iterator[str]:
         yield from ("", title, output.format_table(head, rows))
 
 
-def _section(title: str, lines: Sequence[str]) -> Iterator[str]:
+def _format_section(title: str, lines: Sequence[str]) -> Iterator[str]:
     if lines:
         yield from ("", title, *(f"  {printable(line)}" for line in lines))
 

@@ -60,7 +60,7 @@ def run(args: argparse.Namespace) -> int:
     elif args.moment:
         _add_mark(args, library)
     else:
-        _list(args, library)
+        _list_marks(args, library)
     return 0
 
 
@@ -101,7 +101,7 @@ def _undo(args: argparse.Namespace, library: Library) -> None:
     print(printable(f"{describe_mark(library, learned, last)}  no longer marked as normal"))
 
 
-def _list(args: argparse.Namespace, library: Library) -> None:
+def _list_marks(args: argparse.Namespace, library: Library) -> None:
     from features.models.unusual.marks import summarise_mark
     from features.pipeline.feedback import feedback_models
     from features.pipeline.feedback_marks import describe_mark

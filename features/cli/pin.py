@@ -33,19 +33,19 @@ def run(args: argparse.Namespace) -> int:
     store = stores.open_writable_store(args)
     library = stores.open_library(args, store)
     for name in args.names:
-        _remove(store, library, name) if args.remove else _pin(store, library, name)
-    rows = [_row(root) for root in stores.open_library(args, store).pins().values()]
+        _unpin_dataset(store, library, name) if args.remove else _pin_dataset(store, library, name)
+    rows = [_describe_pin(root) for root in stores.open_library(args, store).pins().values()]
     head = ("dataset", "config", "project", "results from")
     output.print_result(args, rows, lambda: output.format_table(head, [tuple(row.values()) for row in rows]))
     return 0
 
 
-def _pin(store: Store, library: Library, name: str) -> None:
+def _pin_dataset(store: Store, library: Library, name: str) -> None:
     for root in library.roots_of(name):
         store.write_root(root.pin_name, root)
 
 
-def _remove(store: Store, library: Library, name: str) -> None:
+def _unpin_dataset(store: Store, library: Library, name: str) -> None:
     pins = [file for file, root in library.pins().items() if name in root.datasets]
     if not pins:
         raise NotStored(f"{name!r} is not pinned in {store}; `features pin` lists all pins")
@@ -53,7 +53,7 @@ def _remove(store: Store, library: Library, name: str) -> None:
         delete_file(store.path / manifest_path(file))
 
 
-def _row(root: Manifest) -> dict[str, str]:
+def _describe_pin(root: Manifest) -> dict[str, str]:
     return {
         "dataset": ", ".join(root.datasets),
         "config": root.config or "",

@@ -51,10 +51,10 @@ def plan_rows(run: Run) -> Iterator[dict[str, Any]]:
 
     `cores` is the number of cores needed to keep a GPU busy, or 0 if no GPU run has measured it.
     """
-    return _rows(Forecast(run, measured_rates(run.config.work, update_cache=False)))
+    return _forecast_rows(Forecast(run, measured_rates(run.config.work, update_cache=False)))
 
 
-def _rows(forecast: Forecast) -> Iterator[dict[str, Any]]:
+def _forecast_rows(forecast: Forecast) -> Iterator[dict[str, Any]]:
     run = forecast.run
     for name, recipe in run.stages.features.items():
         yield {
@@ -81,7 +81,7 @@ def _remaining_work(forecast: Forecast, rule: str) -> dict[str, Any]:
 def format_plan(run: Run) -> str:
     """Format the table of stored and remaining work, with notes below it."""
     forecast = Forecast(run, measured_rates(run.config.work, update_cache=False))
-    rows = list(_rows(forecast))
+    rows = list(_forecast_rows(forecast))
     counts = ("feature", "videos", "there", "failed", "to_do", "frames")
     cells = [(*(row[name] for name in counts), _format_time(row), format_size(row["bytes"])) for row in rows]
     head = ("feature", "videos", "stored", "failed", "to do", "frames", "time", "size")
@@ -100,20 +100,22 @@ def format_plan(run: Run) -> str:
     ]
     if run.stages.models:
         lines.append(f"models: {', '.join(stage.label for stage in run.stages.models)}")
-    return "\n".join([*lines, *_warnings(run)])
+    return "\n".join([*lines, *_collect_warnings(run)])
 
 
 def brief_plan(run: Run) -> str:
     """Summarize the plan in one line, for the start of a run. Skipped models and missing weights add lines."""
     forecast = Forecast(run, measured_rates(run.config.work, update_cache=False))
-    rows = [row for row in _rows(forecast) if row["to_do"]]
+    rows = [row for row in _forecast_rows(forecast) if row["to_do"]]
     seconds, needed = (sum(row[name] for row in rows) for name in ("seconds", "bytes"))
     cost = f"about {format_rough_duration(seconds)} of work, {format_size(needed)}"
     work = f"computing {', '.join(row['feature'] for row in rows)} ({cost})" if rows else "no features to compute"
-    return "\n".join([printable(f"{run.called}: {format_count(len(run.videos), 'video')}, {work}"), *_warnings(run)])
+    return "\n".join(
+        [printable(f"{run.called}: {format_count(len(run.videos), 'video')}, {work}"), *_collect_warnings(run)]
+    )
 
 
-def _warnings(run: Run) -> list[str]:
+def _collect_warnings(run: Run) -> list[str]:
     lines = [f"skipping model {label}: {reason}" for label, reason in run.stages.skipped.items()]
     if missing := required_weights(run):
         lines.append(f"before a run, {describe_missing_weights(missing, run.config)}")

@@ -56,11 +56,13 @@ def run(args: argparse.Namespace) -> int:
     names = [library.called(name) for name in args.names]
     copied = publish(library, names, args.place, description, show_copy_progress, args.portable)
     destination = redact(args.place)
-    output.print_result(args, {"place": destination, **asdict(copied)}, lambda: _text(copied, destination))
+    output.print_result(
+        args, {"place": destination, **asdict(copied)}, lambda: _format_publish_summary(copied, destination)
+    )
     return 1 if copied.damaged else 0
 
 
-def _text(copied: CopyResult, destination: str) -> str:
+def _format_publish_summary(copied: CopyResult, destination: str) -> str:
     totals = (
         f"{format_count(copied.copied + copied.there, 'artifact')} in {destination}, {format_size(copied.bytes)} copied"
     )

@@ -31,9 +31,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Copy from the config's stores. Return 1 if a file is damaged."""
-    return copy_selection(args, stores.open_library(args), _target(args.target), only_named=True)
+    return copy_selection(args, stores.open_library(args), _open_target_store(args.target), only_named=True)
 
 
-def _target(address: str) -> Store | RemoteStore:
+def _open_target_store(address: str) -> Store | RemoteStore:
     # A missing folder may be an unmounted disk, so it is not created.
     return open_or_create_store(address) if is_remote(address) or Path(address).is_dir() else Store(address)

@@ -61,13 +61,13 @@ def day(word: str) -> datetime:
 def run(args: argparse.Namespace) -> int:
     """Print a row for each run, or compare two runs."""
     if args.compare:
-        _compare(args)
+        _compare_runs(args)
     else:
-        _list(args)
+        _print_runs(args)
     return 0
 
 
-def _list(args: argparse.Namespace) -> None:
+def _print_runs(args: argparse.Namespace) -> None:
     from features.evaluate.protocols import PROTOCOLS
     from features.report.columns import find_metric
     from features.report.runs import list_runs, run_entries
@@ -79,7 +79,7 @@ def _list(args: argparse.Namespace) -> None:
     selected = [
         entry for entry in run_entries(list_runs(library, args.earlier), args.protocol) if _matches_filters(args, entry)
     ]
-    selected = _sorted(selected, args.sort, metric)
+    selected = _sort_runs(selected, args.sort, metric)
     if args.html:
         from features.report.runs_page import write_table  # imports matplotlib
 
@@ -96,7 +96,7 @@ def _matches_filters(args: argparse.Namespace, entry: "RunEntry") -> bool:
     )
 
 
-def _sorted(entries: Sequence["RunEntry"], order: str, metric: "MetricColumn") -> list["RunEntry"]:
+def _sort_runs(entries: Sequence["RunEntry"], order: str, metric: "MetricColumn") -> list["RunEntry"]:
     from features.report.runs import sort_entries
 
     if order == "best":
@@ -140,7 +140,7 @@ def _format_metric(entry: "RunEntry", metric: "MetricColumn") -> str:
     )
 
 
-def _compare(args: argparse.Namespace) -> None:
+def _compare_runs(args: argparse.Namespace) -> None:
     from features.report.compare import RunComparison
     from features.report.runs import find_run, list_runs
 
@@ -161,7 +161,7 @@ def _comparison_lines(comparison: "RunComparison") -> Iterator[str]:
     yield from comparison.notes
     for protocol in comparison.protocols:
         yield "\n" + output.format_table(
-            (protocol, "before", "after", "change", "best baseline"), _rows(comparison, protocol)
+            (protocol, "before", "after", "change", "best baseline"), _format_comparison_rows(comparison, protocol)
         )
     yield "\nrecipe" + ("" if comparison.recipes else ": nothing changed")
     for part, changes in comparison.recipes.items():
@@ -171,7 +171,7 @@ def _comparison_lines(comparison: "RunComparison") -> Iterator[str]:
         yield from (f"  {_signed(step.change)}  {step.video}" for step in changed[:MAX_CHANGED_VIDEOS])
 
 
-def _rows(comparison: "RunComparison", protocol: str) -> list[Any]:
+def _format_comparison_rows(comparison: "RunComparison", protocol: str) -> list[Any]:
     before, after = comparison.entries(protocol)
 
     def row(step: "MetricChange") -> tuple[str, ...]:

@@ -27,26 +27,26 @@ def run(args: argparse.Namespace) -> int:
     """Print the artifact's metadata."""
     store, (kind, key) = stores.open_stores(args), stores.open_library(args).locate(args.artifact)
     with store.open(kind, key) as artifact:
-        arrays = {name: _array(artifact, name) for name in artifact.names}
+        arrays = {name: _describe_array(artifact, name) for name in artifact.names}
         path = store.find(kind, key)
         result = {**artifact.meta, "file": str(path), "bytes": path.stat().st_size if path else 0, "arrays": arrays}
-    output.print_result(args, result, lambda: _text(result))
+    output.print_result(args, result, lambda: _format_artifact(result))
     return 0
 
 
-def _array(artifact: Artifact, name: str) -> dict[str, Any]:
+def _describe_array(artifact: Artifact, name: str) -> dict[str, Any]:
     raw = artifact.raw(name)
     return {"shape": list(raw.shape), "dtype": str(raw.dtype), "columns": list(raw.columns), **raw.attrs}
 
 
-def _text(result: dict[str, Any]) -> str:
+def _format_artifact(result: dict[str, Any]) -> str:
     arrays = result.pop("arrays")
     lines = [f"{result['kind']} {result['key']}", f"file      {result.pop('file')}, {format_size(result['bytes'])}"]
     sections = {
         "recipe": output.format_nested(result["recipe"]),
         "inputs": output.format_nested(result["inputs"]),
         "arrays": [
-            f"  {name}: {array['dtype']} {tuple(array['shape'])} {_notes(array)}".rstrip()
+            f"  {name}: {array['dtype']} {tuple(array['shape'])} {_format_array_notes(array)}".rstrip()
             for name, array in arrays.items()
         ],
         "statistics": output.format_nested(result["statistics"]),
@@ -57,7 +57,7 @@ def _text(result: dict[str, Any]) -> str:
     return "\n".join(lines)
 
 
-def _notes(array: dict[str, Any]) -> str:
+def _format_array_notes(array: dict[str, Any]) -> str:
     notes = [f"x {array['scale_factor']}"] if array.get("scale_factor") is not None else []
     notes += [str(array["units"])] if array.get("units") else []
     notes += ["resized to {} x {} on reading".format(*array["read_size"])] if "read_size" in array else []

@@ -86,7 +86,7 @@ def run(args: argparse.Namespace) -> int:
         "not checked": [] if chosen else [str(other.path) for other in store.others],
         "unknown recipes": invariants.unknown,
     }
-    output.print_result(args, result, lambda: _text(result))
+    output.print_result(args, result, lambda: _format_findings(result))
     if invariants.unknown:
         unchecked = formatting.format_count(invariants.unknown, "artifact")
         print(f"values not checked for plausibility: {unchecked} with unknown recipes", file=sys.stderr)
@@ -149,7 +149,7 @@ def verify_store(
         except FileNotFoundError:  # removed since it was listed
             continue
         artifacts += 1
-        _progress(artifacts, size, len(findings))
+        _print_progress(artifacts, size, len(findings))
     return artifacts, size, findings
 
 
@@ -169,13 +169,13 @@ def _recompute(args: argparse.Namespace) -> int:
     return 0
 
 
-def _progress(artifacts: int, size: int, findings: int) -> None:
+def _print_progress(artifacts: int, size: int, findings: int) -> None:
     if sys.stderr.isatty():
         line = f"\r{artifacts:,} artifacts, {formatting.format_size(size)}, {findings} findings"
         print(line, end="", file=sys.stderr, flush=True)
 
 
-def _text(result: dict[str, Any]) -> str:
+def _format_findings(result: dict[str, Any]) -> str:
     checked = f"{result['artifacts']:,} artifacts, {formatting.format_size(result['bytes'])}, depth {result['depth']}"
     others = [f"not checked: {other}; pass --store {quote_shell(other)}" for other in result["not checked"]]
     if not result["findings"]:

@@ -82,10 +82,15 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Run the action. Return 1 if a file or its features are wrong."""
-    return {"ls": _list, "get": _get, "check": _check, "verify": _verify}[args.action](args)
+    return {
+        "ls": _list_catalog,
+        "get": _download_weights,
+        "check": _check_integrity,
+        "verify": _compare_with_reference,
+    }[args.action](args)
 
 
-def _list(args: argparse.Namespace) -> int:
+def _list_catalog(args: argparse.Namespace) -> int:
     from features.extract.pretrained.catalog import load_catalog
 
     matches = {name: entry for name, entry in load_catalog().items() if args.part.lower() in name.lower()}
@@ -98,7 +103,7 @@ def _list(args: argparse.Namespace) -> int:
     return 0
 
 
-def _get(args: argparse.Namespace) -> int:
+def _download_weights(args: argparse.Namespace) -> int:
     folder = SHARED_WEIGHTS_DIR if args.everywhere else args.weights
     if args.config_file:
         from features.config.schema import load_config
@@ -153,14 +158,14 @@ def download_one(name: str, folder: Path) -> Path:
     return download_weights(name, folder)
 
 
-def _check(args: argparse.Namespace) -> int:
+def _check_integrity(args: argparse.Namespace) -> int:
     from features.extract.pretrained.downloads import verify_weights
     from features.extract.pretrained.integrity import Integrity
     from features.utils.safe_read import error_text
 
     folder = args.weights or DEFAULT_WEIGHTS_DIR
     if not folder.is_dir():
-        raise ConfigError(f"no folder {folder}; pass --weights DIR")
+        raise ConfigError(f"weights folder {folder} does not exist; pass --weights DIR")
     results = {}
     for path in _weights_files(folder):
         try:
@@ -191,16 +196,16 @@ def _weights_files(folder: Path, ancestors: tuple[Path, ...] = ()) -> Iterator[P
             yield path
 
 
-def _verify(args: argparse.Namespace) -> int:
+def _compare_with_reference(args: argparse.Namespace) -> int:
     from features.extract.clips.references import verify_weights
     from features.extract.runtime.devices import configure_machine
 
     verdict = verify_weights(args.name, args.weights, args.reference, configure_machine(args.device, args.threads))
-    output.print_result(args, {**asdict(verdict), "same": verdict.same}, lambda: _text(verdict))
+    output.print_result(args, {**asdict(verdict), "same": verdict.same}, lambda: _format_comparison(verdict))
     return 0 if verdict.same else 1
 
 
-def _text(verdict: "ReferenceComparison") -> str:
+def _format_comparison(verdict: "ReferenceComparison") -> str:
     computed, reference = verdict.clips
     if computed != reference:
         return f"{verdict.name}: {computed} clips, but the reference has {reference}: different recipe or video"

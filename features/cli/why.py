@@ -35,11 +35,11 @@ def run(args: argparse.Namespace) -> int:
         "compared": comparison.compared,
         "others": comparison.others,
     }
-    output.print_result(args, result, lambda: _text(comparison))
+    output.print_result(args, result, lambda: _format_comparison(comparison))
     return 0
 
 
-def _text(comparison: RecipeComparison) -> str:
+def _format_comparison(comparison: RecipeComparison) -> str:
     lines = [
         f"{comparison.meta['kind']} {comparison.meta['key'][:12]}{output.format_source_names(comparison.meta)}",
         *_difference_lines(comparison),

@@ -65,7 +65,7 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
             self._handle_finished_job(job, status)
         first = self.workflow.executor_settings.init_seconds_before_status_checks
         self._pause = first if ended or not active_jobs else min(self._pause + 10, max(first, MAX_POLL_SECONDS))
-        await asyncio.to_thread(self._resubmit)
+        await asyncio.to_thread(self._resubmit_deferred_jobs)
         self._watched = ()
 
     async def sleep(self) -> None:
@@ -122,7 +122,7 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
                 job.resources.gpu_model = ""
         super().run_jobs(jobs)
 
-    def _resubmit(self) -> None:
+    def _resubmit_deferred_jobs(self) -> None:
         for _ in range(len(self._deferred)):
             job = self._deferred.popleft()
             self.run_job(job)

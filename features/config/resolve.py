@@ -57,7 +57,7 @@ def resolve(config: Config, dataset: str) -> Stages:
             with collect_errors(errors):
                 for entry in expand_seeds({**choice, "label": label}):
                     builder.add_model(
-                        number, ModelStage(str(entry["label"]), _model(entry, context), variants=variants)
+                        number, ModelStage(str(entry["label"]), _resolve_model(entry, context), variants=variants)
                     )
     if errors:
         raise ConfigErrors.of(errors)
@@ -82,12 +82,14 @@ class StagesBuilder:
         for kind, recipe in recipes.items():
             identity = (recipe.digest, *(variants.get(read, read) for read in recipe.reads))
             if identity not in self._names:
-                self._add(identity, "-".join([kind, *labels]), recipe, variants)
+                self._register_recipe(identity, "-".join([kind, *labels]), recipe, variants)
             if (name := self._names[identity]) != kind:
                 variants[kind] = name
         return variants
 
-    def _add(self, identity: tuple[str, ...], name: str, recipe: FeatureRecipe, variants: Mapping[str, str]) -> None:
+    def _register_recipe(
+        self, identity: tuple[str, ...], name: str, recipe: FeatureRecipe, variants: Mapping[str, str]
+    ) -> None:
         if name in self._recipes:  # labels may contain hyphens too
             raise ConfigError(f"two variants are named {name!r}; give one a different 'label'")
         self._names[identity], self._recipes[name] = name, recipe
@@ -158,23 +160,23 @@ def _features(wanted: Mapping[str, Choice], context: Context, errors: list[Featu
         with collect_errors(errors):
             recipes[kind] = find("feature", kind).resolve(wanted[kind], upstream)
             if recipes[kind].stored:
-                _require(kind, recipes[kind].reads, upstream)
+                _require_features(kind, recipes[kind].reads, upstream)
         if kind not in recipes and kind in SUBSTITUTES:
             with allow_missing_weights(), suppress(ConfigError):  # the entry's own error is already recorded
                 recipes[kind] = find("feature", kind).resolve(SUBSTITUTES[kind], upstream)
     return recipes
 
 
-def _model(choice: Mapping[str, Any], context: Context) -> ModelRecipe:
+def _resolve_model(choice: Mapping[str, Any], context: Context) -> ModelRecipe:
     own = {name: value for name, value in choice.items() if name != "folds"}
     recipe: ModelRecipe = find("model", choice["name"]).resolve(own, context)
     if "folds" in choice:
         recipe = FoldsRecipe.around(recipe, choice["folds"])
-    _require(f"model {choice['name']}", recipe.reads, context)
+    _require_features(f"model {choice['name']}", recipe.reads, context)
     return recipe
 
 
-def _require(what: str, reads: Sequence[str], context: Context) -> None:
+def _require_features(what: str, reads: Sequence[str], context: Context) -> None:
     missing = [kind for kind in reads if kind not in context.recipes]
     if missing:
         raise ConfigError(f"{what} needs {', '.join(missing)}; add it under 'features' in the config")

@@ -157,7 +157,7 @@ class Config(BaseModel):
 
     @field_validator("device")
     @classmethod
-    def _device(cls, value: str) -> str:
+    def _validate_device(cls, value: str) -> str:
         if not re.fullmatch("auto|cpu|cuda(:[0-9]+)?", value):
             raise ValueError("expected auto, cpu, cuda or cuda:N")
         return value

@@ -143,7 +143,7 @@ def _duplicate_keys(node: yaml.Node | None) -> Iterator[tuple[str, int, int]]:
             if name in seen:
                 yield name[1], seen[name], line
             seen[name] = line
-    for inside in _children(node):
+    for inside in _child_nodes(node):
         yield from _duplicate_keys(inside)
 
 
@@ -156,7 +156,7 @@ def _misread(node: yaml.Node, read: Callable[[yaml.Node], Any], key: str) -> Ite
         for name, value in node.value:
             yield from _misread(value, read, str(name.value))
     elif not _is_plain(node):
-        for inside in _children(node) if isinstance(node, yaml.SequenceNode) else ():
+        for inside in _child_nodes(node) if isinstance(node, yaml.SequenceNode) else ():
             yield from _misread(inside, read, key)
     elif node.tag == _STR_TAG:
         begin = node.start_mark
@@ -219,7 +219,7 @@ def _keep_names(node: yaml.Node, key: str = "") -> None:
         if _is_plain(node) and node.tag == _STR_TAG and key in (*PATH_KEYS, "dataset"):
             node.value = _restore_hash_suffix(node)
     elif key in PATH_KEYS or key == "dataset":
-        for inside in _children(node):
+        for inside in _child_nodes(node):
             _keep_names(inside, key)
 
 
@@ -255,7 +255,7 @@ def check_expansion_limits(value: Any) -> None:
     # Aliases can nest values more deeply than the text does.
     level = [value]
     for _ in range(MAX_DEPTH + 1):
-        level = [*{id(entry): entry for parent in level for entry in _children(parent)}.values()]
+        level = [*{id(entry): entry for parent in level for entry in _child_nodes(parent)}.values()]
     if level:
         raise ConfigError(_TOO_DEEP)
 
@@ -266,11 +266,11 @@ def _count_entries(value: Any, counts: dict[int, float], depth: int = 0) -> floa
         raise ConfigError(_TOO_DEEP)
     if id(value) not in counts:
         counts[id(value)] = math.inf
-        counts[id(value)] = 1 + sum(_count_entries(entry, counts, depth + 1) for entry in _children(value))
+        counts[id(value)] = 1 + sum(_count_entries(entry, counts, depth + 1) for entry in _child_nodes(value))
     return counts[id(value)]
 
 
-def _children(value: Any) -> Any:
+def _child_nodes(value: Any) -> Any:
     if isinstance(value, yaml.MappingNode):
         return [node for pair in value.value for node in pair]
     if isinstance(value, yaml.Node):

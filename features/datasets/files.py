@@ -33,7 +33,7 @@ def cached_array(folder: Path, sources: Sequence[Path], read: Callable[[], np.nd
     Reading all masks of a benchmark takes up to a minute, which is too slow for planning. The cache may be deleted at
     any time. If it is not writable, the files are read on every call.
     """
-    cache_file = folder / f"{_signature(sources)}.npy"
+    cache_file = folder / f"{_hash_file_stats(sources)}.npy"
     with suppress(OSError, ValueError, EOFError):
         cached: np.ndarray = np.load(cache_file, allow_pickle=False)
         return cached
@@ -54,7 +54,7 @@ def cached_count(folder: Path | None, sources: Iterable[Path], count: Callable[[
         return 1
 
 
-def _signature(sources: Sequence[Path]) -> str:
+def _hash_file_stats(sources: Sequence[Path]) -> str:
     hasher = hashlib.sha256()
     for path in sources:
         status = path.stat()

@@ -121,7 +121,7 @@ class Folder(Dataset):
     @cached_property
     def _annotated(self) -> list[Video]:
         """The videos, with the annotations that training and evaluation use."""
-        videos = self._videos
+        videos = self._discovered_videos
         if not self._video_labels and not self._labels:
             return videos
         labelled = self._video_labels.keys() | (self._labels or {}).keys()
@@ -145,7 +145,9 @@ class Folder(Dataset):
 
         Annotations are part of the evaluation's key, so they are left out if they do not.
         """
-        labels = ((video.id, self._video_labels.get(video.id)) for video in self._videos if video.split == "test")
+        labels = (
+            (video.id, self._video_labels.get(video.id)) for video in self._discovered_videos if video.split == "test"
+        )
         return self._unsplit or any(
             label.category not in (NORMAL, ABNORMAL) or video not in (self._labels or {})
             for video, label in labels
@@ -163,7 +165,7 @@ class Folder(Dataset):
     @cached_property
     def _video_labels(self) -> dict[str, VideoLabel]:
         """Video ID -> its video-level label. Raises DatasetError if two sources contradict each other."""
-        videos = self._videos
+        videos = self._discovered_videos
         if self.options.labels == "none":
             return {}
         labels = labels_from_folders(self._paths)
@@ -185,7 +187,7 @@ class Folder(Dataset):
         return self._without_normal(_require_videos(self.folder, self._split_notes))
 
     @cached_property
-    def _videos(self) -> list[Video]:
+    def _discovered_videos(self) -> list[Video]:
         paths = self._paths
         splits = self._splits(paths)
         if self.options.normal is not None:
@@ -272,7 +274,7 @@ class Folder(Dataset):
             return None
         if len(folders) > 1:
             raise DatasetError(f"{folders[0]} and {folders[1].name} both exist; put all labels in one of them")
-        ids = _ids_by_name({video.id: video.path for video in self._videos})
+        ids = _ids_by_name({video.id: video.path for video in self._discovered_videos})
         files, intervals = find_label_files(folders[0], ids), read_intervals(folders[0] / INTERVALS_FILE)
         for name in files.keys() & intervals.keys():
             raise DatasetError(f"{files[name]} and {INTERVALS_FILE} both have labels of {name}; remove one")
@@ -281,7 +283,9 @@ class Folder(Dataset):
         all_labels: dict[str, Path | FrameLabels] = {**files, **intervals}
         listed = {name: labels for name, labels in all_labels.items() if name not in left_out}
         unmatched = [name for name in listed if name not in ids]
-        for name in [name for name in unmatched if not self._holds_labels(listed[name])]:  # such as classes.txt
+        for name in [
+            name for name in unmatched if not self._is_valid_label_source(listed[name])
+        ]:  # such as classes.txt
             self._split_notes.append(f"{listed.pop(name)} contains no labels and is ignored")
             unmatched.remove(name)
         if unmatched:
@@ -297,7 +301,7 @@ class Folder(Dataset):
             )
         return by_video
 
-    def _holds_labels(self, labels: Path | FrameLabels) -> bool:
+    def _is_valid_label_source(self, labels: Path | FrameLabels) -> bool:
         try:
             return not isinstance(labels, Path) or bool(open_labels(labels, self.work / "mask_labels"))
         except DatasetError:
@@ -329,7 +333,7 @@ class Folder(Dataset):
         """
         framed = self._labels or {}
         normal = {video for video, label in self._video_labels.items() if not label.abnormal} - framed.keys()
-        test = {video.id for video in self._videos if video.split == "test"} if normal else set()
+        test = {video.id for video in self._discovered_videos if video.split == "test"} if normal else set()
         return normal - test if test.isdisjoint(framed) else normal
 
     def labels_digest(self, video_ids: Sequence[str]) -> str:

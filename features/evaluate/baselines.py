@@ -302,7 +302,10 @@ def baseline_scores(
 def _check_frames(artifact: Any, kind: str, video: str, frames: int) -> None:
     stored = _frame_count(artifact, kind)
     if stored != frames and (kind != "flow" or stored != frames - 1):
-        raise DatasetError(f"video {video!r} has {frames} frames, but {kind} for {stored}; recompute its {kind}")
+        raise DatasetError(
+            f"video {video!r} has {frames} frames, but the stored feature {kind!r} covers {stored}; "
+            f"recompute its {kind}"
+        )
 
 
 def _frame_count(artifact: Any, kind: str) -> int:

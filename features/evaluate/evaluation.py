@@ -215,7 +215,7 @@ def evaluate(
         return Evaluation(protocols=infos, notes=tuple(notes))
     labels = {video: check_labels(video, values) for video, values in labels.items()}
     groups = VideoGroups(classes, cameras or {})
-    rows = tuple(row for system in systems for row in _rows(system, labels, protocols, groups))
+    rows = tuple(row for system in systems for row in _evaluate_system(system, labels, protocols, groups))
     return Evaluation(
         rows,
         infos,
@@ -243,20 +243,20 @@ def evaluate_threshold(
     return ThresholdResult(system, threshold, *rates_above(frames, threshold.value), event_metrics)
 
 
-def _rows(
+def _evaluate_system(
     system: System, labels: LabelsByVideo, protocols: Sequence[Protocol], groups: VideoGroups
 ) -> Iterator[ResultRow]:
     scores = check_scores(system.scores, labels)
     notes = [system.training] if system.training else []
     for protocol in protocols:
         if not protocol.picks:
-            yield _row(system, protocol, scores, labels, groups, notes)
+            yield _evaluate_with_protocol(system, protocol, scores, labels, groups, notes)
         elif picked := best_snapshot(system.snapshots, labels):
             best, note = picked
-            yield _row(system, protocol, best, labels, groups, [*notes, note])
+            yield _evaluate_with_protocol(system, protocol, best, labels, groups, [*notes, note])
 
 
-def _row(
+def _evaluate_with_protocol(
     system: System,
     protocol: Protocol,
     scores: ScoresByVideo,

@@ -308,7 +308,9 @@ def _system_metrics(
     if predictions.system.objects is None:
         metrics = {name: MetricValue(None, "no predicted regions") for name in metrics}
     elif len(truth):
-        criteria = rbdc_tbdc(_regions(truth), tracks, _regions(objects), objects[:, 6], len(abnormal_fraction))
+        criteria = rbdc_tbdc(
+            _rows_to_regions(truth), tracks, _rows_to_regions(objects), objects[:, 6], len(abnormal_fraction)
+        )
         metrics = dict(zip(metrics, map(MetricValue, criteria), strict=True))
     frames = LabelledFrames((abnormal_fraction > 0).astype(np.int8), _fill_unscored(np.array(predictions.pixels)))
     metrics |= {"pixel_auc": auc(frames), "pixel_eer": equal_error_rate(frames)}
@@ -343,7 +345,7 @@ def _chance_level(abnormal_fraction: np.ndarray, labels: Mapping[str, np.ndarray
     return LocalisationResult(CONSTANT_BASELINE, "baseline", {**undefined, **cell_level, "attention": attention})
 
 
-def _regions(rows: np.ndarray) -> RegionBoxes:
+def _rows_to_regions(rows: np.ndarray) -> RegionBoxes:
     return RegionBoxes(rows[:, 0].astype(np.int64), rows[:, 1].astype(np.int64), rows[:, 2:6])
 
 

@@ -102,7 +102,11 @@ def import_all(config: Config, kinds: Sequence[str], named: str) -> list[ImportR
     The manifest is written last, so an interrupted import leaves none.
     """
     plan = make_plan(config, cores=1, named=named)
-    work: dict[str, Callable[[Job], Receipt]] = {"prepare": prepare, "index": index_batch, "survey": _survey}
+    work: dict[str, Callable[[Job], Receipt]] = {
+        "prepare": prepare,
+        "index": index_batch,
+        "survey": _validation_receipt,
+    }
     work |= {kind: partial(extract_batch, feature=kind) for kind in plan.stages.features}
     computed = {
         rule: sum(len(receipt.computed) for receipt in _run_batches(plan, rule, job)) for rule, job in work.items()
@@ -121,7 +125,7 @@ def import_all(config: Config, kinds: Sequence[str], named: str) -> list[ImportR
     ]
 
 
-def _survey(job: Job) -> Receipt:
+def _validation_receipt(job: Job) -> Receipt:
     return validate_videos(job)[1]
 
 

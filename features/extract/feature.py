@@ -315,11 +315,11 @@ class VideoInput:
         if self.video.recording is not None:
             raise SourceError(f"{self.video.path} was published without frames; request only imported features")
         if self.segment is None:
-            return self._read(rows, 0, None)
-        runs = [self._read(rows, run.start, run.stop) for run in self.segment.runs]
+            return self._read_frame_blocks(rows, 0, None)
+        runs = [self._read_frame_blocks(rows, run.start, run.stop) for run in self.segment.runs]
         return runs[0] if len(runs) == 1 else _regroup(runs, rows)
 
-    def _read(self, rows: int, start: int, stop: int | None) -> Iterator[np.ndarray]:
+    def _read_frame_blocks(self, rows: int, start: int, stop: int | None) -> Iterator[np.ndarray]:
         if self.stored is not None:
             return StoredFrames(self.stored).blocks(rows, start, stop)
         return read_blocks(

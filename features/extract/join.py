@@ -41,12 +41,14 @@ class SegmentWriter(ArtifactWriter):
     def append(self, name: str, rows: Array) -> None:
         """Append rows to an array."""
         scaled = name in self._specs and self._specs[name].scale_factor is not None
-        before = scaled and _lost(self._writer.statistics(name))
+        before = scaled and _lost_value_counts(self._writer.statistics(name))
         self._writer.append(name, rows)
-        if scaled and _lost(self._writer.statistics(name)) != before:
+        if scaled and _lost_value_counts(self._writer.statistics(name)) != before:
             for number, row in enumerate(np.asarray(rows), self._rows[name]):
                 to_stored(self._specs[name], row[None], counted := ValueStatistics())
-                self._losses[name] += [[number, *_lost(counted)]] if any(_lost(counted)) else []
+                self._losses[name] += (
+                    [[number, *_lost_value_counts(counted)]] if any(_lost_value_counts(counted)) else []
+                )
         self._rows[name] += len(rows)
 
     def note(self, **facts: Any) -> None:
@@ -58,7 +60,7 @@ class SegmentWriter(ArtifactWriter):
         self.note(**{LOSSES: self._losses, ORIGIN: segment.start - len(segment.lead)})
 
 
-def _lost(statistics: ValueStatistics) -> tuple[int, int]:
+def _lost_value_counts(statistics: ValueStatistics) -> tuple[int, int]:
     return statistics.clipped, statistics.non_finite
 
 

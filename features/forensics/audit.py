@@ -342,12 +342,12 @@ def _in_frames(figures: AlarmMetrics) -> AlarmMetrics:
     """Convert alarm metrics to false alarms per 1,000 frames and delays in frames."""
     return replace(
         figures,
-        false_alarms=_scale(figures.false_alarms, FALSE_ALARM_FRAMES / (3600 * ASSUMED_FPS)),
-        delay=_scale(figures.delay, ASSUMED_FPS),
+        false_alarms=_scale_metric(figures.false_alarms, FALSE_ALARM_FRAMES / (3600 * ASSUMED_FPS)),
+        delay=_scale_metric(figures.delay, ASSUMED_FPS),
     )
 
 
-def _scale(figure: MetricValue, factor: float) -> MetricValue:
+def _scale_metric(figure: MetricValue, factor: float) -> MetricValue:
     return figure if figure.value is None else replace(figure, value=figure.value * factor)
 
 

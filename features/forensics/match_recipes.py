@@ -154,7 +154,7 @@ class CandidateRecipe:
 
     def recipe(self) -> ClipsRecipe:
         """Resolve the recipe. Raises ConfigError or WeightsError."""
-        return ClipsRecipe.resolve(self.choice, self._context)
+        return ClipsRecipe.resolve(self.choice, self._recipe_context)
 
     @property
     def backend(self) -> str:
@@ -170,7 +170,7 @@ class CandidateRecipe:
     @property
     def flow(self) -> FlowRecipe | None:
         """The flow recipe that the network needs, if any. Raises ConfigError or WeightsError."""
-        recipe = self._context.recipes.get("flow")
+        recipe = self._recipe_context.recipes.get("flow")
         assert recipe is None or isinstance(recipe, FlowRecipe)
         return recipe
 
@@ -200,7 +200,7 @@ class CandidateRecipe:
         return self.choice.get("fps", own) if self._flow_config else None
 
     @cached_property
-    def _context(self) -> Context:
+    def _recipe_context(self) -> Context:
         frames = FramesRecipe.resolve("native" if self._fps is None else {"fps": self._fps})
         context = Context("match", (self.folder,), {"frames": frames})
         if not self._flow_config:

@@ -45,17 +45,17 @@ class AlarmFolder:
             with atomic_write(path) as partial:
                 Image.fromarray(picture).save(partial, "JPEG")
 
-        return self._write(name, ".jpg", write)
+        return self._try_write_file(name, ".jpg", write)
 
     def clip(self, name: str, pictures: Iterable[np.ndarray], fps: float) -> str | None:
         """Write frames, each uint8 (h, w, 3) RGB, as a video. Return its path, or None on failure."""
-        return self._write(name, ".mp4", lambda path: write_clip(path, pictures, fps))
+        return self._try_write_file(name, ".mp4", lambda path: write_clip(path, pictures, fps))
 
     def note(self, name: str, found: Mapping[str, Any]) -> str | None:
         """Write or replace the JSON sidecar that `features normal` reads. Return its path, or None on failure."""
-        return self._write(name, ".json", lambda path: write_text(path, json.dumps(found)))
+        return self._try_write_file(name, ".json", lambda path: write_text(path, json.dumps(found)))
 
-    def _write(self, name: str, suffix: str, write: Callable[[Path], None]) -> str | None:
+    def _try_write_file(self, name: str, suffix: str, write: Callable[[Path], None]) -> str | None:
         path = self.path / f"{name}{suffix}"
         try:
             write(path)

@@ -40,7 +40,7 @@ class AlarmCommand:
         self._waiting: queue.Queue[HookCall | None] = queue.Queue(MAX_QUEUED_CALLS)
         self._process: subprocess.Popen[bytes] | None = None
         self._ended = False
-        self._worker = threading.Thread(target=self._work, daemon=True)
+        self._worker = threading.Thread(target=self._run_queued_calls, daemon=True)
 
     def __enter__(self) -> "AlarmCommand":
         if self._command is not None:
@@ -58,7 +58,7 @@ class AlarmCommand:
         finally:
             self._ended = True
             if process := self._process:
-                _stop(process)
+                _kill_process_group(process)
 
     def add(self, call: HookCall) -> None:
         """Queue a call without blocking. It is dropped, with a message, if the queue is full."""
@@ -72,7 +72,7 @@ class AlarmCommand:
                 f"skipping the command for alarm {call.alarm}"
             )
 
-    def _work(self) -> None:
+    def _run_queued_calls(self) -> None:
         while (call := self._waiting.get()) and not self._ended:
             try:
                 problem = self._run(call)
@@ -95,14 +95,14 @@ class AlarmCommand:
         try:
             process.communicate(f"{call.line}\n".encode(), timeout=TIMEOUT_SECONDS)
         except subprocess.TimeoutExpired:
-            _stop(process)
+            _kill_process_group(process)
             return f"was stopped after {TIMEOUT_SECONDS:.0f} s"
         finally:
             self._process = None
         return f"failed with status {process.returncode}" if process.returncode else ""
 
 
-def _stop(process: "subprocess.Popen[bytes]") -> None:
+def _kill_process_group(process: "subprocess.Popen[bytes]") -> None:
     with suppress(ProcessLookupError, PermissionError):
         os.killpg(process.pid, signal.SIGKILL)
     process.wait()

@@ -46,7 +46,7 @@ class AlarmLog:
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
         """Finish the log, also if the user interrupts the run. After an error, report nothing more."""
         if kind is None or not issubclass(kind, Exception):
-            self._finish()
+            self._flush_alarms()
             end = "the source has ended" if kind is None else "stopped"
             print_status(f"{end}: {self.speed()}, {format_count(self._count, 'alarm')}")
 
@@ -66,12 +66,12 @@ class AlarmLog:
 
     def pause(self, found: ConnectionEvent) -> None:
         """End the alarm in progress when the source is interrupted, since later frames do not continue it."""
-        self._finish()
+        self._flush_alarms()
         self._recorder.clear()
         self._normal = []
         self._start += found.seconds or 0.0  # exclude downtime from the throughput
 
-    def _finish(self) -> None:
+    def _flush_alarms(self) -> None:
         self._handle_events(self._alarms.add(np.empty(0), last=True))
 
     def speed(self) -> str:

@@ -47,7 +47,7 @@ def read_chunks(
     waiting: queue.Queue[Chunk | ConnectionEvent | BaseException | None] = queue.Queue(MAX_QUEUED_CHUNKS)
     frames = reconnecting_frames(source, sampling, paced)
     threading.Thread(
-        target=_read, args=(split_into_chunks(frames, sampling.fps, seconds), live, waiting), daemon=True
+        target=_read_into_queue, args=(split_into_chunks(frames, sampling.fps, seconds), live, waiting), daemon=True
     ).start()
     while (part := waiting.get()) is not None:
         if isinstance(part, BaseException):
@@ -55,7 +55,7 @@ def read_chunks(
         yield part
 
 
-def _read(
+def _read_into_queue(
     parts: Iterable[Chunk | ConnectionEvent],
     live: bool,
     waiting: "queue.Queue[Chunk | ConnectionEvent | BaseException | None]",

@@ -107,28 +107,34 @@ class LiveScorer:
             prefix="features-watch-", dir=RAM_DISK if RAM_DISK.is_dir() else None
         ) as folder:
             store = Store(Path(folder) / "store", create=True)
-            self._extract(piece, store)
+            self._extract_features(piece, store)
             height, width = piece.pictures.shape[1:3]
             video = Features(
-                _key(0), len(piece.pictures), height, width, "test", partial(_open, store), clock=lambda: piece.times
+                _placeholder_key(0),
+                len(piece.pictures),
+                height,
+                width,
+                "test",
+                partial(_open_chunk_artifact, store),
+                clock=lambda: piece.times,
             )
             if self._model.recipe.by_hour:
                 video = replace(video, began=piece.began)
-            with store.create("scores", _key(0), recipe=self._model.recipe, inputs={}) as out:
+            with store.create("scores", _placeholder_key(0), recipe=self._model.recipe, inputs={}) as out:
                 self._model.score(self._learned, [video], out, _silent)
-            scores = Scores(store.open("scores", _key(0)))
+            scores = Scores(store.open("scores", _placeholder_key(0)))
             result = _trim_context(scores, len(piece.pictures) - 2)
             if not (result.frames > alarm).any():
                 return result
             everything = slice(0, len(piece.pictures))
             return replace(result, normal=self._model.mark(self._learned, video, everything, alarm))
 
-    def _extract(self, piece: Chunk, store: Store) -> None:
+    def _extract_features(self, piece: Chunk, store: Store) -> None:
         count, height, width, _ = piece.pictures.shape
         seconds = tuple((piece.times - piece.times[0]).tolist())
         # Some cameras give timestamps only in milliseconds.
         index = VideoIndex(
-            _key(0), "none", count, height, width, 0, seconds, (), clock="frame rate", time_base=(1, 1000)
+            _placeholder_key(0), "none", count, height, width, 0, seconds, (), clock="frame rate", time_base=(1, 1000)
         )
         upstream: dict[str, Artifact] = {}
         for kind, recipe in self._features.items():
@@ -136,17 +142,17 @@ class LiveScorer:
             frames = upstream.get("frames")
             video = ChunkInput(Video("live", Path(), "test"), index, Sampling(), read, frames, pictures=piece.pictures)
             inputs = {"source": index.digest, **{name: artifact.key for name, artifact in read.items()}}
-            with store.create(kind, _key(0), recipe=recipe, inputs=inputs) as out:
+            with store.create(kind, _placeholder_key(0), recipe=recipe, inputs=inputs) as out:
                 self._extractors[kind].extract(video, out, _silent)
-            upstream[kind] = store.open(kind, _key(0))
+            upstream[kind] = store.open(kind, _placeholder_key(0))
 
 
-def _key(number: int) -> str:
+def _placeholder_key(number: int) -> str:
     return f"{number:064x}"
 
 
-def _open(store: Store, kind: str) -> Artifact:
-    return store.open(kind, _key(0))
+def _open_chunk_artifact(store: Store, kind: str) -> Artifact:
+    return store.open(kind, _placeholder_key(0))
 
 
 def _silent(_: Any) -> None:
@@ -155,12 +161,12 @@ def _silent(_: Any) -> None:
 
 def _trim_context(scores: Scores, count: int) -> ChunkScores:
     """Return the scores without the context frames at both ends of the chunk."""
-    objects = scores.objects(_key(0))
+    objects = scores.objects(_placeholder_key(0))
     inner = (objects[:, 0] >= 1) & (objects[:, 0] <= count)
-    reasons = scores.object_reasons(_key(0)) if scores.reasons else objects[:, 5:]
-    measures = scores.measures(_key(0))
+    reasons = scores.object_reasons(_placeholder_key(0)) if scores.reasons else objects[:, 5:]
+    measures = scores.measures(_placeholder_key(0))
     return ChunkScores(
-        scores.frames(_key(0))[1:-1],
+        scores.frames(_placeholder_key(0))[1:-1],
         objects[inner] - np.array([1, 0, 0, 0, 0, 0]),
         reasons[inner],
         scores.reasons,

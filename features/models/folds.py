@@ -101,7 +101,7 @@ class CrossValidation(Model[FoldsRecipe]):
         for number, fold in enumerate(folds):
             train_videos = [video for video in videos if video.source not in fold or self.recipe.folds == SAME_VIDEOS]
             progress(f"fold {number + 1} of {len(folds)}: training on {format_count(len(train_videos), 'video')}")
-            writer = _FoldWriter(out, _prefix(number))
+            writer = _FoldWriter(out, _fold_prefix(number))
             folder = resume / f"fold-{number}"
             folder.mkdir(exist_ok=True)
             self.model.train(train_videos, writer, folder, progress)
@@ -118,7 +118,9 @@ class CrossValidation(Model[FoldsRecipe]):
         for number, fold_statistics in enumerate(statistics["facts"]):
             held_out = [video for video in videos if fold_of.get(video.source, 0) == number]
             if held_out:
-                self.model.score(_FoldArtifact(model, _prefix(number), fold_statistics), held_out, joined, progress)
+                self.model.score(
+                    _FoldArtifact(model, _fold_prefix(number), fold_statistics), held_out, joined, progress
+                )
         joined.close()
 
 
@@ -136,7 +138,7 @@ def split_into_folds(sources: Sequence[str], folds: int | str) -> list[list[str]
     return [ordered[number::count] for number in range(count)]
 
 
-def _prefix(number: int) -> str:
+def _fold_prefix(number: int) -> str:
     return f"fold-{number}."
 
 

@@ -112,7 +112,9 @@ class SentencesRecipe(ModelRecipe):
             entry = _imported_clips_entry(entry, source, context)
         elif isinstance(source, NetworkRecipe) and source.reads_text:
             if redundant := [name for name in ("network", "weights") if name in entry]:
-                raise ConfigError(f"model sentences uses the network that embedded the clips; remove {redundant[0]}")
+                raise ConfigError(
+                    f"model 'sentences' uses the network that embedded the clips; remove its option {redundant[0]!r}"
+                )
             if isinstance(source, ImageTextRecipe):  # only these two fields, to keep existing keys
                 entry |= {"network": source.model, "weights": source.weights}
             else:

@@ -171,7 +171,7 @@ class _Trainer:
         until, early = min(self._schedule.steps, self.steps + REPORT_STEPS), self._schedule.early
         losses: list[Tensor] = []
         while self.steps < until:
-            losses.append(self._step())
+            losses.append(self._train_step())
             if self.steps in early:
                 write_state(self._state.snapshot(early[self.steps]), self._state.identity, self._network.state_dict())
         self.losses.append(torch.stack(losses).double().mean(dim=0).tolist())
@@ -191,7 +191,7 @@ class _Trainer:
             restore_adam_state(self._network, self._optimiser, saved.moments)
             self.steps, self.losses = saved.facts["steps"], saved.facts["losses"]
 
-    def _step(self) -> Tensor:
+    def _train_step(self) -> Tensor:
         with torch.random.fork_rng(devices=[self.device] if self.device.type == "cuda" else []):
             torch.manual_seed(int(np.random.SeedSequence([self._schedule.seed, self.steps]).generate_state(1)[0]))
             losses = self._losses_of(self.steps)

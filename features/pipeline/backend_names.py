@@ -28,10 +28,10 @@ def weight_files(recipe: BaseModel) -> list[str]:
 
 def backend_label(recipe: FeatureRecipe) -> str:
     """Return a label for a feature's backends, such as `raft` or `yolox_s + gradient`."""
-    return " + ".join(dict.fromkeys(map(_name, own_backends(recipe))))
+    return " + ".join(dict.fromkeys(map(_backend_display_name, own_backends(recipe))))
 
 
-def _name(recipe: BackendRecipe) -> str:
+def _backend_display_name(recipe: BackendRecipe) -> str:
     files = weight_files(recipe)
     if not files or recipe.backend not in RUNTIMES:
         return recipe.backend

@@ -104,7 +104,9 @@ def _open_run(config: Config, stages: Stages, path: Path) -> Run:
     dataset = Folder(path, config.work / "datasets", labels="none")
     listed = list_videos(config, dataset, stages)
     if len(listed) != 1:
-        raise ConfigError(f"{path} holds {len(listed):,} videos; call compute for each, or use features run")
+        raise ConfigError(
+            f"{path} contains {len(listed):,} videos; call compute() once per video, or use `features run`"
+        )
     store = open_store(config)
     if not store.others:
         store = with_linked_stores(store)
@@ -149,13 +151,13 @@ def _open_or_compute(run: Run, name: str, threads: int) -> Artifact:
         store.forget_failure(kind, key)
     with artifact_lock(store, kind, key) as must_compute:
         if must_compute:
-            _extract(run, name, threads)
+            _extract_feature(run, name, threads)
     if not store.has(kind, key) and (failure := store.failure(kind, key)):
         raise SourceError(f'{name} failed in an earlier run: {failure.reason}; pass retry="failed" to try again')
     return store.open(kind, key)
 
 
-def _extract(run: Run, name: str, threads: int) -> None:
+def _extract_feature(run: Run, name: str, threads: int) -> None:
     video, extraction = run.videos[0], Extraction(run.config, run.stages, name, threads)
     try:
         extraction.write(video, run.index(0), run.store)

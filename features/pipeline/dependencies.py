@@ -32,7 +32,7 @@ class Dependencies:
         if not batch.part and (parts := self._parts.get((rule, batch.group))):
             return parts  # they wait for the same inputs
         # Every later job reads the survey's video table. A job with other inputs depends on it through them.
-        return self._inputs(rule, batch) or self._batch_jobs("survey")
+        return self._upstream_jobs(rule, batch) or self._batch_jobs("survey")
 
     @cached_property
     def final(self) -> list[JobId]:
@@ -41,7 +41,7 @@ class Dependencies:
         awaited = {dependency for job in jobs for dependency in self.of(*job)}
         return [(rule, batch.id) for rule, batch in jobs if (rule, batch.id) not in awaited]
 
-    def _inputs(self, rule: str, batch: Batch) -> list[JobId]:
+    def _upstream_jobs(self, rule: str, batch: Batch) -> list[JobId]:
         if rule == "evaluate":
             return [*self._batch_jobs("score"), *self._features(self._evaluated_features(), batch.input_groups)]
         if rule not in ("train", "score"):

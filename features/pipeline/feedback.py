@@ -124,13 +124,13 @@ def apply_marks(store: Store, learned: FeedbackModel, marks: Sequence[Mark]) -> 
 
 def _updated_key(model: Artifact, learned: FeedbackModel, recipe: UnusualRecipe) -> str:
     """Compute the model's key under another recipe. Raises ConfigError if key derivation has changed since."""
-    inputs = list(_flatten(model.meta["inputs"].values()))
+    inputs = list(_flatten_input_keys(model.meta["inputs"].values()))
     if artifact_key(learned.recipe.digest, inputs) != learned.key:
         raise ConfigError(f"{learned.name} was trained by another version of this program; run it again")
     return artifact_key(recipe.digest, inputs)
 
 
-def _flatten(inputs: Any) -> Iterator[str]:
+def _flatten_input_keys(inputs: Any) -> Iterator[str]:
     for entry in inputs:
         yield from [entry] if isinstance(entry, str) else entry
 

@@ -34,10 +34,12 @@ def label_nodes(dag: Any, plan: Plan) -> None:
     """
     for name, escape in (("_dot", _for_dot), ("_mermaid_js", _for_mermaid)):
         if render := getattr(dag, name, None):
-            setattr(dag, name, partial(_render, render, escape, plan))
+            setattr(dag, name, partial(_render_with_labels, render, escape, plan))
 
 
-def _render(render: Callable[..., str], escape: Callable[[str], str], plan: Plan, graph: Any, **options: Any) -> str:
+def _render_with_labels(
+    render: Callable[..., str], escape: Callable[[str], str], plan: Plan, graph: Any, **options: Any
+) -> str:
     default = options.get("node2label")
     if default is None:  # --rulegraph: its nodes are rules, and their names are what profiles refer to
         return render(graph, **options)

@@ -34,7 +34,7 @@ def replace_manifest(store: Store, former: Manifest | None, root: Manifest) -> N
 
 def build_manifest(run: Run, evaluation: str) -> Manifest:
     """Build the manifest of a run's config with its current recipes."""
-    datasets, features = {run.called: _sources(run)}, {run.called: _feature_keys(run)}
+    datasets, features = {run.called: _source_digests(run)}, {run.called: _feature_keys(run)}
     named, recipes = _named_keys(run, evaluation), (recipes_digest(run.stages), run.stages.frozen())
     manifest = new_manifest(Path.cwd(), datasets, features, named, run.named, run.config.own_folder, *recipes)
     return replace(manifest, asked=run.config.asked)
@@ -86,7 +86,7 @@ def check_name_available(run: Run, former: Manifest | None) -> None:
         )
 
 
-def _sources(run: Run) -> dict[str, str]:
+def _source_digests(run: Run) -> dict[str, str]:
     return {video.id: source for video, source in zip(run.videos, run.videos.digests, strict=True) if source}
 
 

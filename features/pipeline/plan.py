@@ -110,14 +110,14 @@ class Plan:
 
     def members(self, rule: str, batch: str) -> dict[int, Video]:
         """Read one batch as dataset row -> video. Raises ConfigError if the plan folder was deleted."""
-        with _open_archive(self.folder) as file:
+        with _open_plan_zip(self.folder) as file:
             rows = json.loads(file.read(f"batches/{rule}/{batch}.json"))
             parts = {part: _read_shard(file, part) for part in dict.fromkeys(row // SHARD_SIZE for row in rows)}
         return {row: parts[row // SHARD_SIZE][row % SHARD_SIZE] for row in rows}
 
     def videos(self) -> list[Video]:
         """Read all videos of the dataset, in order. Raises ConfigError if the plan folder was deleted."""
-        with _open_archive(self.folder) as file:
+        with _open_plan_zip(self.folder) as file:
             parts = sum(name.startswith("videos/") for name in file.namelist())
             return [video for part in range(parts) for video in _read_shard(file, part)]
 
@@ -197,9 +197,11 @@ def write_plan(
         zipfile.ZipFile(partial, "w", zipfile.ZIP_DEFLATED, compresslevel=1) as file,
     ):
         # Python's json module preserves file names that are not valid Unicode.
-        file.writestr("plan.json", json.dumps(_header(plan), default=os.fspath))
+        file.writestr("plan.json", json.dumps(_serialise_header(plan), default=os.fspath))
         for part in range(0, len(videos), SHARD_SIZE):
-            file.writestr(f"videos/{part // SHARD_SIZE}.json", json.dumps(_rows(videos[part : part + SHARD_SIZE])))
+            file.writestr(
+                f"videos/{part // SHARD_SIZE}.json", json.dumps(_serialise_videos(videos[part : part + SHARD_SIZE]))
+            )
         for (rule, batch), rows in members.items():
             file.writestr(f"batches/{rule}/{batch}.json", json.dumps(rows, default=np.ndarray.tolist))
 
@@ -209,7 +211,7 @@ def load_plan(folder: Path) -> Plan:
 
     Raises ConfigError if there is none, as when the folder was deleted while a run still needed it.
     """
-    with _open_archive(folder) as file:
+    with _open_plan_zip(folder) as file:
         header = json.loads(file.read("plan.json"))
     return Plan(
         folder=folder,
@@ -225,14 +227,14 @@ def load_plan(folder: Path) -> Plan:
     )
 
 
-def _open_archive(folder: Path) -> zipfile.ZipFile:
+def _open_plan_zip(folder: Path) -> zipfile.ZipFile:
     try:
         return zipfile.ZipFile(folder / "plan.zip")
     except (FileNotFoundError, zipfile.BadZipFile):
         raise ConfigError(f"no plan in {folder}; run snakemake again to create a new one") from None
 
 
-def _header(plan: Plan) -> dict[str, Any]:
+def _serialise_header(plan: Plan) -> dict[str, Any]:
     rows = {rule: [astuple(batch) for batch in batches] for rule, batches in plan.batches.items()}
     return {
         "config": plan.config.model_dump(),
@@ -247,11 +249,11 @@ def _header(plan: Plan) -> dict[str, Any]:
     }
 
 
-def _rows(videos: Sequence[Video]) -> list[list[Any]]:
-    return [_row(video) for video in videos]
+def _serialise_videos(videos: Sequence[Video]) -> list[list[Any]]:
+    return [_serialise_video(video) for video in videos]
 
 
-def _row(video: Video) -> list[Any]:
+def _serialise_video(video: Video) -> list[Any]:
     """Serialise a video as a list. Most videos have only an ID, a path and a split."""
     row: list[Any] = [video.id, str(video.path), video.split]
     if video.files or video.recording or video.annotation or video.truth or video.camera or video.began:
@@ -263,10 +265,10 @@ def _row(video: Video) -> list[Any]:
 
 
 def _read_shard(file: zipfile.ZipFile, part: int) -> list[Video]:
-    return [_video(*row) for row in json.loads(file.read(f"videos/{part}.json"))]
+    return [_deserialise_video(*row) for row in json.loads(file.read(f"videos/{part}.json"))]
 
 
-def _video(
+def _deserialise_video(
     video_id: str,
     path: str,
     split: Split,
@@ -279,9 +281,9 @@ def _video(
 ) -> Video:
     sidecars = {role: Path(name) for role, name in (files or {}).items()}
     recorded = Recording(*recording) if recording else None
-    annotated = _annotation(*annotation) if annotation else None
+    annotated = _deserialise_annotation(*annotation) if annotation else None
     return Video(video_id, Path(path), split, sidecars, recorded, annotated, truth=truth, camera=camera, began=began)
 
 
-def _annotation(category: str, runs: Sequence[Sequence[int]] | None) -> Annotation:
+def _deserialise_annotation(category: str, runs: Sequence[Sequence[int]] | None) -> Annotation:
     return Annotation(category, None if runs is None else tuple((first, after) for first, after in runs))

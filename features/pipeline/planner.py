@@ -251,26 +251,26 @@ def step_batches(
     everything = run.config.plan == "all"
     steps: dict[str, list[Batch]] = {"prepare": [], "survey": [], "train": [], "score": [], "evaluate": []}
     if everything or not run.dataset.ready():
-        steps["prepare"] = [_step("prepare", run.dataset.name)]
+        steps["prepare"] = [_dataset_wide_batch("prepare", run.dataset.name)]
     for stage in run.stages.models:
         scored = settled and run.store.has("scores", run.scores_key(stage))
         trained = settled and run.store.has("model", run.model_key(stage))  # the report reads it, too
         if not stage.learned and (everything or not trained):
             steps["train"].append(
-                _step("train", stage.label, _estimate_step_seconds(run, rates, "train", stage, devices))
+                _dataset_wide_batch("train", stage.label, _estimate_step_seconds(run, rates, "train", stage, devices))
             )
         if everything or not scored:
             steps["score"].append(
-                _step("score", stage.label, _estimate_step_seconds(run, rates, "score", stage, devices))
+                _dataset_wide_batch("score", stage.label, _estimate_step_seconds(run, rates, "score", stage, devices))
             )
     evaluation = evaluation_key(run) if settled and not steps["score"] else ""
     if everything or not (evaluation and run.store.has("evaluation", evaluation)):
-        steps["evaluate"] = [_step("evaluate", run.dataset.name)]
+        steps["evaluate"] = [_dataset_wide_batch("evaluate", run.dataset.name)]
     previous = stored_manifest(run)
     check_name_available(run, previous)
     has_work = computing or any(steps.values())
     if has_work or not is_manifest_current(previous, build_manifest(run, evaluation)):
-        steps["survey"] = [_step("survey", run.dataset.name)]
+        steps["survey"] = [_dataset_wide_batch("survey", run.dataset.name)]
     return steps
 
 
@@ -289,7 +289,7 @@ def _reads(run: Run) -> dict[str, list[str]]:
     return {"frames": [], "train": models, "score": models, "evaluate": evaluated, **reads}
 
 
-def _step(rule: str, name: str, seconds: float = 0.0) -> Batch:
+def _dataset_wide_batch(rule: str, name: str, seconds: float = 0.0) -> Batch:
     return Batch(batch_id(rule, [name]), name, 0, 0, 0, seconds)
 
 

@@ -29,9 +29,9 @@ class BatchProgress:
     def count(self, video: str, frames: int, done: int) -> None:
         """Record how many frames of a video are done, and report progress if it is due. A retry restarts at 0."""
         with self._lock:
-            self._count(video, frames, done)
+            self._record_progress(video, frames, done)
 
-    def _count(self, video: str, frames: int, done: int) -> None:
+    def _record_progress(self, video: str, frames: int, done: int) -> None:
         self._done[video] = min(done, frames)
         self._left[video] = frames - self._done[video]
         if not self._left[video]:

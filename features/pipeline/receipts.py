@@ -62,7 +62,7 @@ def failed_videos(folder: Path) -> dict[str, str]:
 def failed_models(folder: Path) -> dict[str, str]:
     """Return label -> error, for the models whose training or scoring failed in the run of a plan folder."""
     paths = [path for rule in ("train", "score") for path in sorted((folder / "receipts" / rule).glob("[!.]*.json"))]
-    return {label: error for receipt in read_each(paths, _read) for label, error in receipt.errors.items()}
+    return {label: error for receipt in read_each(paths, _read_receipt_file) for label, error in receipt.errors.items()}
 
 
 def receipt_files(folder: Path) -> list[Path]:
@@ -72,14 +72,14 @@ def receipt_files(folder: Path) -> list[Path]:
 
 def read_receipts(folder: Path) -> Iterator[Receipt]:
     """Read all receipts of a plan folder by rule. Damaged ones are logged and skipped."""
-    return read_each(receipt_files(folder), _read)
+    return read_each(receipt_files(folder), _read_receipt_file)
 
 
 def read_batch_receipts(plan: Plan, rule: str, batches: Iterable[Batch]) -> Iterator[Receipt]:
     """Read the receipts of those batches of a rule that have finished."""
-    return read_each([path for batch in batches if (path := plan.receipt(rule, batch.id)).exists()], _read)
+    return read_each([path for batch in batches if (path := plan.receipt(rule, batch.id)).exists()], _read_receipt_file)
 
 
-def _read(path: Path) -> Receipt:
+def _read_receipt_file(path: Path) -> Receipt:
     with reading(path, "receipt", StoreError, "delete it"):
         return from_record(Receipt, json.loads(path.read_text(encoding="utf-8")))

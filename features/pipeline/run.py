@@ -86,16 +86,16 @@ class Run:
 
     def select(self, names: Iterable[str], splits: Sequence[str], taught: Supervision | None = None) -> VideoSelection:
         """Select the videos of these splits that have all these features and suit the supervision `taught`."""
-        return self._select(names, self._rows(splits, taught))
+        return self._select_usable_videos(names, self._rows_in_splits(splits, taught))
 
-    def _rows(self, splits: Sequence[str], taught: Supervision | None) -> list[int]:
+    def _rows_in_splits(self, splits: Sequence[str], taught: Supervision | None) -> list[int]:
         return [
             row
             for row, video in enumerate(self.videos)
             if video.split in splits and (taught is None or _suits_supervision(video, taught))
         ]
 
-    def _select(self, names: Iterable[str], wanted: Sequence[int]) -> VideoSelection:
+    def _select_usable_videos(self, names: Iterable[str], wanted: Sequence[int]) -> VideoSelection:
         listed = list(names)
         reasons = {row: problem for row, problem in enumerate(self.videos.problems) if problem}
         for name in reversed(listed):
@@ -109,7 +109,7 @@ class Run:
 
     def trained_on(self, stage: ModelStage) -> VideoSelection:
         """Select a model's training videos: the usable and the failed ones among `training_rows`."""
-        return self._select(stage.reads.values(), self.training_rows(stage))
+        return self._select_usable_videos(stage.reads.values(), self.training_rows(stage))
 
     def training_rows(self, stage: ModelStage) -> list[int]:
         """Return the rows of a model's training videos, whether or not they are indexed.
@@ -119,7 +119,9 @@ class Run:
         recipe = stage.recipe
         if self.trains_on_labelled_test(stage):
             return [row for row, video in enumerate(self.videos) if _is_training_example(video, recipe.one_class)]
-        return self._rows(self.trained_splits(stage), recipe.taught if recipe.taught or recipe.one_class else None)
+        return self._rows_in_splits(
+            self.trained_splits(stage), recipe.taught if recipe.taught or recipe.one_class else None
+        )
 
     def trains_on_labelled_test(self, stage: ModelStage) -> bool:
         """Return whether a model trains on labelled test videos because the dataset has no training split."""

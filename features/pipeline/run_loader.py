@@ -56,7 +56,7 @@ def open_job_run(job: Job) -> Run:
     videos = read_videos(plan)
     # One file may hold the boxes of many videos. A video's offset in it depends on the lengths of the others.
     videos = replace(videos, listed=with_frame_offsets(videos.listed, videos.frames.tolist()))
-    return _run(plan, videos, None)
+    return _run_from_plan(plan, videos, None)
 
 
 def open_batch_run(job: Job) -> Run:
@@ -67,10 +67,10 @@ def open_batch_run(job: Job) -> Run:
         all_videos = read_videos(plan)
         listed = with_frame_offsets(all_videos.listed, all_videos.frames.tolist())
         members = {row: listed[row] for row in members}
-    return _run(plan, read_videos(plan, members), plan.batch(job.rule, job.batch).group)
+    return _run_from_plan(plan, read_videos(plan, members), plan.batch(job.rule, job.batch).group)
 
 
-def _run(plan: Plan, videos: RunVideos, group: int | None) -> Run:
+def _run_from_plan(plan: Plan, videos: RunVideos, group: int | None) -> Run:
     config, stages = plan.config, plan.stages
     failures = transient_failures(plan, list(stages.features), group)
     return build_run(config, plan.named, open_dataset(config), stages, open_store(config), videos, failures)

@@ -119,7 +119,7 @@ class IndexResult:
 
 def write_planned_videos(plan: Plan, videos: RunVideos) -> None:
     """Write the table as it is at planning time."""
-    _write(plan.folder / "known.zip", videos)
+    _write_video_shards(plan.folder / "known.zip", videos)
 
 
 def write_index_results(plan: Plan, batch: str, found: Mapping[int, IndexResult]) -> None:
@@ -145,7 +145,7 @@ def merge_index_results(plan: Plan) -> None:
     if len(unindexed):
         others = f" and {len(unindexed) - 1} more" if len(unindexed) > 1 else ""
         raise StoreError(f"indexing did not finish for {videos[unindexed[0]].id}{others}; run snakemake again")
-    _write(plan.folder / "videos.zip", videos)
+    _write_video_shards(plan.folder / "videos.zip", videos)
 
 
 def _set_result(
@@ -173,7 +173,7 @@ def _results_path(plan: Plan, batch: str) -> Path:
     return plan.folder / "found" / f"{batch}.json"
 
 
-def _write(path: Path, videos: RunVideos) -> None:
+def _write_video_shards(path: Path, videos: RunVideos) -> None:
     # Compressing digests would dominate the run time and only halve their size. Indexes compress well.
     method = zipfile.ZIP_DEFLATED if videos.indexes else zipfile.ZIP_STORED
     with atomic_write(path) as partial, zipfile.ZipFile(partial, "w", method, compresslevel=1) as out:

@@ -104,7 +104,7 @@ class Workflow(JobResources):
                     f"features: nothing to do for {name}: it is not listed under 'features' in the config",
                     file=sys.stderr,
                 )
-            return self._receipts(*rules)
+            return self._receipts_of_rules(*rules)
 
         return receipts
 
@@ -134,7 +134,7 @@ class Workflow(JobResources):
             sys.exit(f"features: {problem}")
         try:
             if draft and self._unsaved:
-                self._inspect(draft, everything=settings.forceall)
+                self._prepare_dry_run(draft, everything=settings.forceall)
             elif draft:
                 save_plan(draft)
         except FeaturesError as error:
@@ -142,7 +142,7 @@ class Workflow(JobResources):
         if not self._unsaved:
             configure_slurm_executor(self._run, self.plan.folder / "logs" / "slurm")
 
-    def _inspect(self, draft: PlanDraft, everything: bool) -> None:
+    def _prepare_dry_run(self, draft: PlanDraft, everything: bool) -> None:
         if everything:
             config = self.plan.config.model_copy(update={"plan": "all"})
             plan = self.plan
@@ -154,23 +154,23 @@ class Workflow(JobResources):
             )
         label_nodes(self._run.dag, self.plan)
 
-    def _receipts(self, *rules: str) -> list[str]:
+    def _receipts_of_rules(self, *rules: str) -> list[str]:
         return [str(self.plan.receipt(rule, b.id)) for rule in rules for b in self.plan.batches.get(rule, ())]
 
     def before(self, rule: str) -> InputFunction:
         """Return an input function for the receipts of the jobs that one job of this rule depends on."""
 
         def receipts(wildcards: Wildcards) -> list[str]:
-            return self._paths(self._dependencies.of(rule, self.plan.batch(rule, wildcards.batch)))
+            return self._receipts_of_jobs(self._dependencies.of(rule, self.plan.batch(rule, wildcards.batch)))
 
         return receipts
 
-    def _paths(self, jobs: Sequence[JobId]) -> list[str]:
+    def _receipts_of_jobs(self, jobs: Sequence[JobId]) -> list[str]:
         return [str(self.plan.receipt(*job)) for job in jobs]
 
     def after_features(self, rule: str) -> list[str]:
         """Return the receipts of the survey and of all feature batches that a dataset-wide step reads."""
-        return self._receipts("survey", *self.plan.reads.get(rule, ()))
+        return self._receipts_of_rules("survey", *self.plan.reads.get(rule, ()))
 
     def results(self, wildcards: Wildcards = None) -> list[str]:
         """Return the inputs of the report rule.
@@ -181,7 +181,7 @@ class Workflow(JobResources):
         if self._untrainable:
             sys.exit(f"features: {self._untrainable}")
         self._apply_options()
-        receipts = self._paths(self._dependencies.final)
+        receipts = self._receipts_of_jobs(self._dependencies.final)
         current = self.plan.report and read_report_digest(Path(self.report)) == self.plan.report
         if current and not receipts:
             return []

@@ -166,7 +166,7 @@ class PlazaClip:
             self._add_walkers(cast, rng)
         return tuple(cast)
 
-    def _actor(
+    def _create_actor(
         self, cast: list[Actor], role: Role, path: StraightPath, rng: np.random.Generator, onset: int | None
     ) -> Actor:
         track = len(cast) + 1
@@ -188,7 +188,7 @@ class PlazaClip:
             path = self._anomalous_path(role, onset, rng)
             if not _hits_furniture(path.at(path.speed * np.arange(-1.0, self.frames / FPS, 0.1))):
                 break
-        return self._actor([], role, path, rng, onset)
+        return self._create_actor([], role, path, rng, onset)
 
     def _anomalous_path(self, role: Role, onset: int, rng: np.random.Generator) -> StraightPath:
         y = float(9.5 + 4.5 * rng.random())
@@ -207,11 +207,11 @@ class PlazaClip:
         for _ in range(MAX_PATH_ATTEMPTS):
             path = self._sample_path(rng)
             if self._is_free(path, cast):
-                cast.append(self._actor(cast, "walker", path, rng, None))
+                cast.append(self._create_actor(cast, "walker", path, rng, None))
                 aside, ahead = 0.7 * np.sin(path.heading), 0.7 * np.cos(path.heading)
                 companion = replace(path, x=float(path.x - aside), y=float(path.y + ahead))
                 if rng.random() < 0.3 and self._is_free(companion, cast[:-1]):
-                    cast.append(self._actor(cast, "walker", companion, rng, None))
+                    cast.append(self._create_actor(cast, "walker", companion, rng, None))
                 return
 
     def _sample_path(self, rng: np.random.Generator) -> StraightPath:

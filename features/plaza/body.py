@@ -87,7 +87,7 @@ class BodyBuilder:
         if look.bag is not None:
             parts.append(self.limb("bag", ("back", "neck"), 0.13, (0.13, 0.1), look.bag, 0.0, "yoke"))
         for side in SIDES:
-            parts += self._side(side)
+            parts += self._limbs_of_side(side)
         tall = HEAD * self.stature
         face = head_patch(tall * 1.12 * self.fine, look, aside, ahead, self.rng)
         parts.append(
@@ -95,7 +95,7 @@ class BodyBuilder:
         )
         return parts
 
-    def _side(self, side: str) -> list[BodyPart]:
+    def _limbs_of_side(self, side: str) -> list[BodyPart]:
         look = self.look
         lower_sleeve = look.top if look.sleeves else look.skin
         return [

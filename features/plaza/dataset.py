@@ -38,7 +38,7 @@ class PlazaOptions(DatasetOptions):
 
     @field_validator("size")
     @classmethod
-    def _even(cls, value: tuple[int, int]) -> tuple[int, int]:
+    def _validate_size(cls, value: tuple[int, int]) -> tuple[int, int]:
         if min(value) < 64 or max(value) > 4096 or value[0] % 2 or value[1] % 2:
             raise ValueError("expected even numbers from 64 to 4096")
         return value
@@ -90,9 +90,9 @@ class Plaza(Dataset):
                 f"found your own file {other}, but dataset 'plaza' renders synthetic videos; set dataset: folder"
             )
         self._truths = {
-            f"{split}/{number}": Truth(self._clip(split, number))
+            f"{split}/{number}": Truth(self._build_clip(split, number))
             for split in ("train", "test")
-            for number in range(1, self._count(split) + 1)
+            for number in range(1, self._clip_count(split) + 1)
         }
 
     @property
@@ -100,10 +100,10 @@ class Plaza(Dataset):
         """The folder of the rendered videos. It may not exist yet."""
         return (self.root or self.work) / self.options.folder
 
-    def _count(self, split: Split) -> int:
+    def _clip_count(self, split: Split) -> int:
         return self.options.clips + (self.options.abnormal if split == "train" else 0)
 
-    def _clip(self, split: Split, number: int) -> PlazaClip:
+    def _build_clip(self, split: Split, number: int) -> PlazaClip:
         frames, seed, size = self.options.frames, self.options.seed, self.options.size
         is_drone = self.options.camera == "drone"
         camera = drone_camera(*size) if is_drone else Camera(*size)
@@ -188,5 +188,5 @@ class Plaza(Dataset):
 
     def notes(self) -> list[str]:
         """Return a line with the number of clips and frames."""
-        train, test = self._count("train"), self._count("test")
+        train, test = self._clip_count("train"), self._clip_count("test")
         return [f"plaza is synthetic: {train} training and {test} test clips of {self.options.frames} frames"]

@@ -74,13 +74,13 @@ def gait_angles(gait: Gait, phase: float) -> JointAngles:
     """Return the joint angles at a phase of the gait cycle, in radians. Phase 0 is the left heel strike."""
     phases = (phase, phase + np.pi)
     thigh = [gait.swing * np.cos(p) + 0.08 for p in phases]
-    knee = [0.12 + 0.2 * _bump(p, 0.9, 0.5) + gait.knee * _bump(p, 4.5, 0.75) for p in phases]
+    knee = [0.12 + 0.2 * _periodic_gaussian(p, 0.9, 0.5) + gait.knee * _periodic_gaussian(p, 4.5, 0.75) for p in phases]
     arm = [-gait.arms * np.cos(p) for p in phases]
     elbow = [gait.elbow + 0.3 * max(0.0, -np.cos(p)) for p in phases]
     return JointAngles(thigh, knee, arm, elbow, gait.lean)
 
 
-def _bump(phase: float, centre: float, width: float) -> float:
+def _periodic_gaussian(phase: float, centre: float, width: float) -> float:
     apart = np.angle(np.exp(1j * (phase - centre)))
     return float(np.exp(-0.5 * (apart / width) ** 2))
 
@@ -108,11 +108,11 @@ def pose_from_angles(stature: float, angles: JointAngles) -> np.ndarray:
         hip = np.array([0.0, left * HIPS * stature, 0.0])
         knee = hip + THIGH * stature * _limb_direction(angles.thigh[side])
         ankle = knee + SHIN * stature * _limb_direction(angles.thigh[side] - angles.knee[side])
-        _leg(joints, name, hip, knee, ankle, FOOT * stature, angles.thigh[side] - angles.knee[side])
+        _set_leg_joints(joints, name, hip, knee, ankle, FOOT * stature, angles.thigh[side] - angles.knee[side])
         shoulder = joints[JOINT_INDEX[f"{name}_shoulder"]]
         elbow = shoulder + UPPER_ARM * stature * (_limb_direction(angles.arm[side]) + np.array([0.0, left * 0.12, 0.0]))
         bent = _limb_direction(angles.arm[side] + angles.elbow[side])
-        _arm(joints, name, elbow, elbow + FOREARM * stature * bent, bent, stature)
+        _set_arm_joints(joints, name, elbow, elbow + FOREARM * stature * bent, bent, stature)
     return joints
 
 
@@ -139,7 +139,7 @@ def _upper_body(joints: np.ndarray, stature: float, lean: float) -> None:
         joints[JOINT_INDEX[name]] = point
 
 
-def _leg(
+def _set_leg_joints(
     joints: np.ndarray, name: str, hip: np.ndarray, knee: np.ndarray, ankle: np.ndarray, foot: float, tilt: float
 ) -> None:
     for joint, point in (("hip", hip), ("knee", knee), ("ankle", ankle)):
@@ -149,7 +149,7 @@ def _leg(
     joints[JOINT_INDEX[f"{name}_toe"]] = ankle + foot * np.array([np.cos(down), 0.0, -0.25 - np.sin(down)])
 
 
-def _arm(
+def _set_arm_joints(
     joints: np.ndarray, name: str, elbow: np.ndarray, wrist: np.ndarray, along: np.ndarray, stature: float
 ) -> None:
     joints[JOINT_INDEX[f"{name}_elbow"]] = elbow
@@ -197,11 +197,11 @@ def cycling_pose(stature: float, metres: float) -> np.ndarray:
         pedal = joints[JOINT_INDEX["bracket"]] + [0.17 * np.cos(turn), left * 0.10, 0.17 * np.sin(turn) + 0.06]
         hip = joints[JOINT_INDEX[f"{name}_hip"]]
         knee = _solve_middle_joint(hip, pedal, THIGH * stature, SHIN * stature, np.array([1.0, 0.0, 0.3]))
-        _leg(joints, name, hip, knee, pedal, FOOT * stature, 0.0)
+        _set_leg_joints(joints, name, hip, knee, pedal, FOOT * stature, 0.0)
         grip = joints[JOINT_INDEX["bars"]] + [0.04, left * 0.22, 0.02]
         shoulder = joints[JOINT_INDEX[f"{name}_shoulder"]]
         elbow = _solve_middle_joint(shoulder, grip, UPPER_ARM * stature, FOREARM * stature, np.array([0, 0, -1.0]))
-        _arm(joints, name, elbow, grip, np.array([0.6, 0.0, -0.2]), stature)
+        _set_arm_joints(joints, name, elbow, grip, np.array([0.6, 0.0, -0.2]), stature)
     return joints
 
 

@@ -113,7 +113,7 @@ class FurnitureCanvas:
         return Occluder(self.piece.y, int(columns[0]), int(rows[0]), sprite)
 
 
-def _box(canvas: FurnitureCanvas, half: float, low: float, high: float, colour: tuple[int, int, int]) -> None:
+def _draw_box(canvas: FurnitureCanvas, half: float, low: float, high: float, colour: tuple[int, int, int]) -> None:
     """Draw a box: the visible side, the front and the top."""
     front, back = -half, half
     side_x = half if canvas.piece.x < 0 else -half
@@ -126,8 +126,8 @@ def _box(canvas: FurnitureCanvas, half: float, low: float, high: float, colour: 
     canvas.polygon([(-half, front, high), (half, front, high), (half, back, high), (-half, back, high)], top)
 
 
-def _kiosk(canvas: FurnitureCanvas, rng: np.random.Generator) -> None:
-    _box(canvas, 0.9, 0.0, 2.15, (70, 108, 92))
+def _draw_kiosk(canvas: FurnitureCanvas, rng: np.random.Generator) -> None:
+    _draw_box(canvas, 0.9, 0.0, 2.15, (70, 108, 92))
     for left, right, colour in ((-0.78, -0.02, (60, 72, 74)), (0.06, 0.78, (74, 86, 86))):
         canvas.polygon([(left, -0.91, 1.0), (right, -0.91, 1.0), (right, -0.91, 1.75), (left, -0.91, 1.75)], colour)
     for number in range(16):
@@ -143,7 +143,7 @@ def _kiosk(canvas: FurnitureCanvas, rng: np.random.Generator) -> None:
     canvas.polygon(roof, (150, 66, 56))
 
 
-def _lamp(canvas: FurnitureCanvas, rng: np.random.Generator) -> None:
+def _draw_lamp(canvas: FurnitureCanvas, rng: np.random.Generator) -> None:
     iron = (48, 54, 56)
     canvas.polygon([(-0.13, 0, 0), (0.13, 0, 0), (0.09, 0, 0.5), (-0.09, 0, 0.5)], iron)
     canvas.polygon([(-0.055, 0, 0.4), (0.055, 0, 0.4), (0.04, 0, 3.1), (-0.04, 0, 3.1)], iron)
@@ -152,21 +152,21 @@ def _lamp(canvas: FurnitureCanvas, rng: np.random.Generator) -> None:
     canvas.polygon([(-0.2, 0, 3.5), (0.2, 0, 3.5), (0, 0, 3.75)], iron)
 
 
-def _tree(canvas: FurnitureCanvas, rng: np.random.Generator) -> None:
-    _box(canvas, 0.55, 0.0, 0.45, (150, 128, 106))
+def _draw_tree(canvas: FurnitureCanvas, rng: np.random.Generator) -> None:
+    _draw_box(canvas, 0.55, 0.0, 0.45, (150, 128, 106))
     canvas.polygon([(-0.1, 0, 0.4), (0.1, 0, 0.4), (0.07, 0, 2.0), (-0.07, 0, 2.0)], (92, 72, 56))
-    _leaves(canvas, rng, count=260, low=1.5, high=3.3, spread=1.05, size=0.15)
+    _draw_leaves(canvas, rng, count=260, low=1.5, high=3.3, spread=1.05, size=0.15)
 
 
-def _planter(canvas: FurnitureCanvas, rng: np.random.Generator) -> None:
-    _box(canvas, 0.42, 0.0, 0.55, (158, 96, 70))
-    _leaves(canvas, rng, count=110, low=0.55, high=1.1, spread=0.5, size=0.09)
+def _draw_planter(canvas: FurnitureCanvas, rng: np.random.Generator) -> None:
+    _draw_box(canvas, 0.42, 0.0, 0.55, (158, 96, 70))
+    _draw_leaves(canvas, rng, count=110, low=0.55, high=1.1, spread=0.5, size=0.09)
     for _ in range(14):
         x, z = 0.8 * (rng.random() - 0.5), 0.65 + 0.4 * rng.random()
         canvas.blob((x, -0.45, z), 0.045, (226, 84, 104) if rng.random() < 0.6 else (244, 212, 90))
 
 
-def _leaves(
+def _draw_leaves(
     canvas: FurnitureCanvas, rng: np.random.Generator, count: int, low: float, high: float, spread: float, size: float
 ) -> None:
     """Draw foliage as a ball of blobs, dark ones first and brighter toward the sun at the upper left."""
@@ -205,7 +205,9 @@ def render_scene(camera: Camera, seed: int) -> Scene:
     occluders = []
     for piece in sorted(FURNITURE, key=lambda piece: -piece.y):
         canvas = FurnitureCanvas(camera, piece)
-        {"kiosk": _kiosk, "lamp": _lamp, "tree": _tree, "planter": _planter}[piece.kind](canvas, rng)
+        {"kiosk": _draw_kiosk, "lamp": _draw_lamp, "tree": _draw_tree, "planter": _draw_planter}[piece.kind](
+            canvas, rng
+        )
         occluders.append(canvas.occluder(rng))
     shade = np.zeros((camera.height, camera.width), np.uint8)
     for piece in FURNITURE:

@@ -50,13 +50,13 @@ def paving_texture(x: np.ndarray, y: np.ndarray, rng: np.random.Generator) -> np
     joint = (inside > 0.465) | (np.abs(y / 0.55 - row - 0.5) > 0.45)
     band = (np.abs((y - 8.2) % 6.0) < 0.34) | (np.abs((x + 3.3) % 6.6) < 0.34)
     stone = np.where(band[:, None], as_colour((148, 106, 86)), stone) * tone[:, None]
-    stone = _mosaic(stone, x + 0.6, y - 13.0, rng)
+    stone = _paint_mosaic(stone, x + 0.6, y - 13.0, rng)
     grain = 1 + 0.05 * (cell_noise(rng, np.floor(x * 14), np.floor(y * 14))[:, None] * 2 - 1)
     near_wall = np.clip((HOUSES_METRES - y) / 1.4, 0.55, 1)[:, None]
     return np.where(joint[:, None], stone * 0.72, stone) * grain * near_wall
 
 
-def _mosaic(stone: np.ndarray, x: np.ndarray, y: np.ndarray, rng: np.random.Generator) -> np.ndarray:
+def _paint_mosaic(stone: np.ndarray, x: np.ndarray, y: np.ndarray, rng: np.random.Generator) -> np.ndarray:
     radius, angle = np.hypot(x, y), np.arctan2(y, x)
     cell = cell_noise(rng, np.floor(radius / 0.16), np.floor(angle * np.maximum(radius, 0.2) / 0.16))[:, None]
     rays = (np.cos(angle * 8) > np.abs(radius - 1.5) / 1.5 * 2 - 1) & (radius < 2.5)

@@ -119,11 +119,11 @@ def _render_cached(clip: PlazaClip, frame: int) -> RenderedFrame:
 
 def people_in_frame(found: RenderedFrame, frame: int) -> tuple[Person, ...]:
     """Return everyone who is at least partly inside a rendered frame, ordered by track ID."""
-    people = (_person(actor, parts, found, frame) for actor, parts in found.people)
+    people = (_annotate_person(actor, parts, found, frame) for actor, parts in found.people)
     return tuple(person for person in people if person is not None)
 
 
-def _person(actor: Actor, parts: list[ProjectedPart], rendered: RenderedFrame, frame: int) -> Person | None:
+def _annotate_person(actor: Actor, parts: list[ProjectedPart], rendered: RenderedFrame, frame: int) -> Person | None:
     amodal_mask = rendered.whole.get(actor.track)
     if amodal_mask is None:
         return None
@@ -133,12 +133,12 @@ def _person(actor: Actor, parts: list[ProjectedPart], rendered: RenderedFrame, f
         role=actor.role,
         box=np.array([columns[0], rows[0], columns[-1] + 1, rows[-1] + 1], np.float64),
         visible=float(np.count_nonzero(person_mask(rendered.identity, actor.track))) / np.count_nonzero(amodal_mask),
-        keypoints=_keypoints(actor, parts, rendered, frame),
+        keypoints=_project_keypoints(actor, parts, rendered, frame),
         abnormal=actor.abnormal(frame),
     )
 
 
-def _keypoints(actor: Actor, parts: list[ProjectedPart], rendered: RenderedFrame, frame: int) -> np.ndarray:
+def _project_keypoints(actor: Actor, parts: list[ProjectedPart], rendered: RenderedFrame, frame: int) -> np.ndarray:
     joints, identity = actor.pose(frame), rendered.identity
     points, depth = actor.camera.project(joints[: len(COCO17)])
     points = points - [rendered.window.left, rendered.window.top]
@@ -174,13 +174,15 @@ def _compute_flow(current: RenderedFrame, following: RenderedFrame) -> np.ndarra
         for number, part in enumerate(parts):
             rows, columns = np.nonzero(current.identity == PARTS * actor.track + number)
             if rows.size:
-                transform = _affine(next_parts[actor.track][number].matrix) @ np.linalg.inv(_affine(part.matrix))
+                transform = _to_homogeneous(next_parts[actor.track][number].matrix) @ np.linalg.inv(
+                    _to_homogeneous(part.matrix)
+                )
                 points = np.stack([columns + window.left, rows + window.top, np.ones_like(rows)]).astype(np.float64)
                 flow[:, rows, columns] = (transform @ points - points)[:2] + drift
     return flow
 
 
-def _affine(matrix: np.ndarray) -> np.ndarray:
+def _to_homogeneous(matrix: np.ndarray) -> np.ndarray:
     return np.vstack([matrix, [0.0, 0.0, 1.0]])
 
 

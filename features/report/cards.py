@@ -128,7 +128,7 @@ class CardBuilder:
 
     def cards(self) -> list[VideoCard]:
         """Return the video cards, sorted by descending top event score."""
-        return [self._card(video) for video in videos_with_cards(self._data.videos, self._lead)]
+        return [self._build_card(video) for video in videos_with_cards(self._data.videos, self._lead)]
 
     def legend(self) -> list[tuple[Markup, str]]:
         """Return a swatch and a name for each line in the score charts."""
@@ -171,7 +171,7 @@ class CardBuilder:
         when = _format_interval(video, interval.first, interval.last)
         return EventView(video.id, when, float(at), score, event.reason, alarm, preview, event.amount, event.rarity)
 
-    def _card(self, video: ReportVideo) -> VideoCard:
+    def _build_card(self, video: ReportVideo) -> VideoCard:
         lead, events = self._lead, video.moments.get(self._lead, ())
         persons, subset = top_people(video.persons)
         return VideoCard(
@@ -184,7 +184,7 @@ class CardBuilder:
             self._chart(video),
             time_ticks(video) if video.frames else [],
             format_auc(video),
-            self._timelines(video, persons) if persons else None,
+            self._render_timelines(video, persons) if persons else None,
             [str(person.person) for person in persons],
             subset,
         )
@@ -207,7 +207,7 @@ class CardBuilder:
         label = f"Scores of video {video.id} over {formatting.format_count(video.frames, 'frame')}; {format_auc(video)}"
         return plot_score_curves(video, curves, marked, levels, formatting.printable(label))
 
-    def _timelines(self, video: ReportVideo, persons: Sequence[PersonTimeline]) -> Markup:
+    def _render_timelines(self, video: ReportVideo, persons: Sequence[PersonTimeline]) -> Markup:
         lanes = []
         for person in persons:
             steps = np.full(video.frames, -1, np.int64)

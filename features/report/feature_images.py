@@ -34,7 +34,7 @@ def resize_image(image: np.ndarray, size: Size) -> np.ndarray:
     return np.asarray(cv2.resize(image, size[::-1], interpolation=method))
 
 
-def _dimmed(frame: np.ndarray) -> np.ndarray:
+def _dim_frame(frame: np.ndarray) -> np.ndarray:
     return np.asarray(cv2.convertScaleAbs(frame, alpha=BACKGROUND_BRIGHTNESS))
 
 
@@ -58,7 +58,7 @@ def boxes_image(frame: np.ndarray, boxes: np.ndarray, scale: float, labels: Sequ
     """Draw rows of a boxes table on a frame that was resized by `scale`. Overlapping labels are omitted."""
     scaled = np.array(boxes, np.float64)
     scaled[:, :4] *= scale
-    return draw_boxes(_dimmed(frame), scaled, _without_overlaps(labels, scaled, frame.shape[1]), PEN)
+    return draw_boxes(_dim_frame(frame), scaled, _without_overlaps(labels, scaled, frame.shape[1]), PEN)
 
 
 def _without_overlaps(labels: Sequence[str], boxes: np.ndarray, width: int) -> list[str]:
@@ -76,7 +76,7 @@ def _without_overlaps(labels: Sequence[str], boxes: np.ndarray, width: int) -> l
 
 def tracked_boxes_image(frame: np.ndarray, boxes: np.ndarray, scale: float, ids: Sequence[int]) -> np.ndarray:
     """Draw boxes coloured by track ID; grey if untracked."""
-    image = _dimmed(frame)
+    image = _dim_frame(frame)
     for (x1, y1, x2, y2), track in zip(np.rint(boxes[:, :4] * scale).astype(int).tolist(), ids, strict=True):
         cv2.rectangle(image, (x1, y1), (x2, y2), id_colour(track), PEN.line)
         if tag := id_tag(track):
@@ -87,7 +87,7 @@ def tracked_boxes_image(frame: np.ndarray, boxes: np.ndarray, scale: float, ids:
 def skeletons_image(frame: np.ndarray, keypoints: np.ndarray, scale: float, ids: Sequence[int]) -> np.ndarray:
     """Draw keypoints (k, 17, 3) with track IDs on a frame that was resized by `scale`; grey if untracked."""
     colours, tags = [id_colour(track) for track in ids], [id_tag(track) for track in ids]
-    return draw_people(_dimmed(frame), keypoints * (scale, scale, 1), colours, tags, pen=PEN)
+    return draw_people(_dim_frame(frame), keypoints * (scale, scale, 1), colours, tags, pen=PEN)
 
 
 def cubes_per_image(size: Size, length: int, with_flow: bool) -> int:

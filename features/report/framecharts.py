@@ -77,9 +77,9 @@ def plot_score_curves(
         parts.append(_bar("alarm" if alarm else "moment", at[event.first], at[event.last + 1], FLOOR))
     for level, style in levels:
         y = _score_to_y(min(max(level, 0.0), 1.0))
-        parts.append(_line(f"M0 {y}H{CHART_WIDTH}", style))
-    parts += [_line(_path(at[curve.x], curve.y), curve.look) for curve in reversed(curves)]
-    return _chart("curves", CHART_HEIGHT, parts, label)
+        parts.append(_render_line(f"M0 {y}H{CHART_WIDTH}", style))
+    parts += [_render_line(_path(at[curve.x], curve.y), curve.look) for curve in reversed(curves)]
+    return _render_svg("curves", CHART_HEIGHT, parts, label)
 
 
 def plot_timelines(video: ReportVideo, lanes: Sequence[np.ndarray], label: str) -> Markup:
@@ -97,10 +97,10 @@ def plot_timelines(video: ReportVideo, lanes: Sequence[np.ndarray], label: str) 
         ]
         if bars:
             parts.append(Markup('<path style="fill: {}" d="{}"/>').format(to_hex(colour), "".join(bars)))
-    return _chart("lanes", 10 * len(lanes), parts, label)
+    return _render_svg("lanes", 10 * len(lanes), parts, label)
 
 
-def _chart(kind: str, height: int, parts: Sequence[Markup], label: str) -> Markup:
+def _render_svg(kind: str, height: int, parts: Sequence[Markup], label: str) -> Markup:
     return Markup(
         '<svg class="{}" role="img" aria-label="{}" viewBox="0 0 {} {}" preserveAspectRatio="none">{}</svg>'
     ).format(kind, label, CHART_WIDTH, height, Markup("").join(parts))
@@ -112,7 +112,7 @@ def _bar(kind: str, start: float, stop: float, top: int = 0) -> Markup:
     return Markup('<rect class="{}" x="{:.0f}" y="{}" width="{:.0f}" height="100%"/>').format(kind, start, top, width)
 
 
-def _line(path: str, look: LineStyle) -> Markup:
+def _render_line(path: str, look: LineStyle) -> Markup:
     dashes = f"; stroke-dasharray: {','.join(map(str, look.dashes))}" if look.dashes else ""
     style = f"stroke: var(--{look.colour}); stroke-width: {look.width}{dashes}"
     return Markup('<path class="line" style="{}" d="{}"/>').format(style, path)
@@ -155,12 +155,12 @@ def downsample_min_max(values: np.ndarray, points: int = MAX_CURVE_POINTS) -> tu
     if len(values) <= points:
         return np.arange(len(values)), values
     borders = np.linspace(0, len(values), points // 2 + 1).astype(int)
-    kept = [start + offset for start, stop in pairwise(borders) for offset in _extremes(values[start:stop])]
+    kept = [start + offset for start, stop in pairwise(borders) for offset in _argmin_and_argmax(values[start:stop])]
     x = np.unique(kept)
     return x, values[x]
 
 
-def _extremes(block: np.ndarray) -> tuple[int, ...]:
+def _argmin_and_argmax(block: np.ndarray) -> tuple[int, ...]:
     finite = np.flatnonzero(np.isfinite(block))
     if len(finite) == 0:
         return (0,)

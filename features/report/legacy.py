@@ -32,12 +32,12 @@ class LegacyResult:
 def evaluation_from_legacy(protocols: Sequence[LegacyProtocol], results: Sequence[LegacyResult]) -> Evaluation:
     """Convert legacy protocols and results to an `Evaluation`."""
     return Evaluation(
-        tuple(_row(result) for result in results),
+        tuple(_to_result_row(result) for result in results),
         tuple(ProtocolInfo(each.name, 1, each.text, each.published, each.defect) for each in protocols),
     )
 
 
-def _row(result: LegacyResult) -> ResultRow:
+def _to_result_row(result: LegacyResult) -> ResultRow:
     role: Role = "oracle" if result.uses_labels else "baseline" if result.is_baseline else "model"
     metrics = {name: MetricValue(value) for name, value in result.metrics.items()}
     return ResultRow(result.name, role, result.protocol, metrics, notes=result.notes)

@@ -113,11 +113,11 @@ class VideoPredictions:
                 box=self.objects[row, 1:5].tolist(),
                 track=NO_TRACK_ID if self.tracks is None else int(self.tracks[row]),
                 score=float("nan") if self.measures else float(self.objects[row, 5]),
-                reason=self._reason(row),
+                reason=self._anomaly_reason(row),
                 unusual=bool(highlighted[row - first]),
             )
 
-    def _reason(self, row: int) -> str:
+    def _anomaly_reason(self, row: int) -> str:
         if self.reasons is None or not self.reasons[row].max(initial=0) > 0:
             return ""
         # The status bar already shows the measurement. A reason such as "too fast" is only justified by an alarm.
@@ -165,7 +165,7 @@ class VideoInfo:
         scored = self.verdict.things(frame) if self.verdict else ()
         merged: list[FrameDetection] = []
         indices: dict[MatchKey, int] = {}
-        for detection in (*self._boxes(frame), *self._people(frame), *scored):
+        for detection in (*self._box_detections(frame), *self._pose_detections(frame), *scored):
             keys = _match_keys(detection)
             index = next((indices[key] for key in keys if key in indices), len(merged))
             if index == len(merged):
@@ -175,7 +175,7 @@ class VideoInfo:
             indices |= dict.fromkeys(keys, index)
         return merged
 
-    def _boxes(self, frame: int) -> Iterator[FrameDetection]:
+    def _box_detections(self, frame: int) -> Iterator[FrameDetection]:
         if self.boxes is None:
             return
         first = int(self.boxes.frame_offsets[frame])
@@ -183,7 +183,7 @@ class VideoInfo:
             track = NO_TRACK_ID if self.tracks is None else int(self.tracks[row])
             yield FrameDetection(box[:4].tolist(), name=class_name(box[5], self.classes), track=track)
 
-    def _people(self, frame: int) -> Iterator[FrameDetection]:
+    def _pose_detections(self, frame: int) -> Iterator[FrameDetection]:
         for row in range(*np.searchsorted(self.people.frames, (frame, frame + 1)).tolist()):
             box = self.people.boxes[row, :4]
             corners = box.tolist() if np.isfinite(box).all() else None

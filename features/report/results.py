@@ -73,9 +73,9 @@ class SeedFamily:
         A metric is undefined if any member lacks it.
         """
         keys = dict.fromkeys(key for member in self.members for key in member.metrics)
-        return replace(self.members[0], metrics={key: self._mean(key) for key in keys}, notes=())
+        return replace(self.members[0], metrics={key: self._mean_metric(key) for key in keys}, notes=())
 
-    def _mean(self, key: str) -> MetricValue:
+    def _mean_metric(self, key: str) -> MetricValue:
         if values := self.values(key):
             return MetricValue(fmean(values))
         reasons = [member.metrics[key].reason for member in self.members if key in member.metrics]
@@ -149,7 +149,9 @@ def seed_tables(data: ReportData) -> list[ResultTable[ResultRow]]:
 
 def localisation_table(evaluation: Evaluation) -> ResultTable[LocalisationResult]:
     """Build the table of localisation metrics, with models before baselines."""
-    ordered = sorted(evaluation.places, key=lambda row: (row.role != "model", _rank(row, LOCALISATION_METRICS[0])))
+    ordered = sorted(
+        evaluation.places, key=lambda row: (row.role != "model", _ranking_key(row, LOCALISATION_METRICS[0]))
+    )
     return ResultTable(ordered, evaluation.places)
 
 
@@ -172,10 +174,10 @@ def _first_protocol_rows(rows: Sequence[ResultRow]) -> list[ResultRow]:
 
 def sort_by_auc(rows: Sequence[ResultRow]) -> list[ResultRow]:
     """Sort rows by descending micro AUC, with undefined values last."""
-    return sorted(rows, key=_rank)
+    return sorted(rows, key=_ranking_key)
 
 
-def _rank(row: ResultRow | LocalisationResult, metric: MetricColumn = HEADLINE_METRIC) -> float:
+def _ranking_key(row: ResultRow | LocalisationResult, metric: MetricColumn = HEADLINE_METRIC) -> float:
     value = metric_value(row, metric)
     return 1.0 if value is None else -value
 
@@ -224,7 +226,7 @@ def no_model_beats_baseline(data: ReportData) -> bool:
 
 def ranked_families(evaluation: Evaluation, models: Sequence[ModelInfo]) -> list[SeedFamily]:
     """Return the seed families under the first protocol, by descending mean micro AUC."""
-    return sorted(group_by_seed(headline_rows(evaluation), models), key=lambda family: _rank(family.mean))
+    return sorted(group_by_seed(headline_rows(evaluation), models), key=lambda family: _ranking_key(family.mean))
 
 
 def curves_to_show(evaluation: Evaluation, models: Sequence[ModelInfo]) -> list[str]:

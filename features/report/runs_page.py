@@ -75,7 +75,7 @@ def format_change(protocol: str, step: MetricChange) -> str:
 
 def _videos(library: Library, comparison: RunComparison, video_changes: Sequence[VideoChange]) -> Iterator[ReportVideo]:
     """Yield the changed videos with the scores of both runs, using the first seed of each."""
-    before, after = (_curves(library, run) for run in (comparison.before, comparison.after))
+    before, after = (_load_score_curves(library, run) for run in (comparison.before, comparison.after))
     for change in video_changes:
         curves, earlier = after[change.video], before[change.video].scores[comparison.before.models[0]]
         aligned = np.arange(curves.frames) * len(earlier) // curves.frames  # the runs may sample different frames
@@ -83,6 +83,6 @@ def _videos(library: Library, comparison: RunComparison, video_changes: Sequence
         yield ReportVideo(change.video, curves.frames, labels=curves.labels, curves=scores)
 
 
-def _curves(library: Library, run: StoredRun) -> dict[str, ScoreCurves]:
+def _load_score_curves(library: Library, run: StoredRun) -> dict[str, ScoreCurves]:
     with library.store.open("evaluation", run.evaluation) as artifact:
         return read_curves(artifact, run.models[:1])

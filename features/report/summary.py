@@ -41,7 +41,7 @@ def format_summary(
 def work_table(work: Sequence[WorkStats]) -> list[str]:
     """Format the lines of a table of what each feature and step computed and reused."""
     totals = [total_work(work)] if len(work) > 1 else []
-    return _align([COLUMNS, *(_cells(row) for row in (*work, *totals))])
+    return _align([COLUMNS, *(_format_stats_row(row) for row in (*work, *totals))])
 
 
 def _model_lines(outcome: str, reasons: Mapping[str, str]) -> list[str]:
@@ -111,7 +111,7 @@ def total_work(work: Sequence[WorkStats]) -> WorkStats:
     )
 
 
-def _cells(row: WorkStats) -> tuple[str, ...]:
+def _format_stats_row(row: WorkStats) -> tuple[str, ...]:
     counts = (f"{number:,}" for number in (row.computed, row.reused, row.failed))
     videos = f"{row.used:,} of {row.total:,}" if row.total else ""
     return (printable(row.feature), videos, *counts, format_duration(row.seconds), format_size(row.bytes))

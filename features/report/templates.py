@@ -17,20 +17,20 @@ def render_template(name: str, **values: Any) -> str:
 
     Templates may include `script`. The content security policy allows it by its digest and blocks all other scripts.
     """
-    css, script = (Markup(_resource(name)) for name in ("style.css", "page.js"))  # noqa: S704 (packaged files)
+    css, script = (Markup(_read_resource(name)) for name in ("style.css", "page.js"))  # noqa: S704 (packaged files)
     digest = "sha256-" + base64.b64encode(hashlib.sha256(script.encode()).digest()).decode("ascii")
-    return _environment().get_template(name).render(css=css, script=script, script_digest=digest, **values)
+    return _jinja_environment().get_template(name).render(css=css, script=script, script_digest=digest, **values)
 
 
 @cache
-def _environment() -> jinja2.Environment:
+def _jinja_environment() -> jinja2.Environment:
     environment = jinja2.Environment(
-        loader=jinja2.FunctionLoader(_resource),
+        loader=jinja2.FunctionLoader(_read_resource),
         autoescape=True,
         undefined=jinja2.StrictUndefined,
         trim_blocks=True,
         lstrip_blocks=True,
-        finalize=_finalize,
+        finalize=_make_printable,
     )
     environment.filters |= {
         "percent": formatting.format_percent,
@@ -41,9 +41,9 @@ def _environment() -> jinja2.Environment:
     return environment
 
 
-def _finalize(value: Any) -> Any:
+def _make_printable(value: Any) -> Any:
     return formatting.printable(value, keep="\n") if isinstance(value, str) and not isinstance(value, Markup) else value
 
 
-def _resource(name: str) -> str:
+def _read_resource(name: str) -> str:
     return (files("features.report") / name).read_text(encoding="utf-8")

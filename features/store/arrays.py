@@ -192,7 +192,7 @@ def to_stored(spec: ArraySpec, rows: Array, statistics: ValueStatistics) -> Arra
     elif spec.scale_factor is not None and rows.dtype.kind == "f":
         stored = _quantise(spec, rows, statistics)
     else:
-        stored = _cast(spec, rows, dtype)
+        stored = _cast_checked(spec, rows, dtype)
     statistics.update(spec, stored)
     return np.ascontiguousarray(stored, dtype.newbyteorder("<"))
 
@@ -227,7 +227,7 @@ def _quantise(spec: ArraySpec, rows: Array, statistics: ValueStatistics) -> Arra
     return stored
 
 
-def _cast(spec: ArraySpec, rows: Array, dtype: np.dtype[Any]) -> Array:
+def _cast_checked(spec: ArraySpec, rows: Array, dtype: np.dtype[Any]) -> Array:
     if dtype.kind in "iu" and rows.dtype.kind in "iu":
         limits = np.iinfo(dtype)
         if rows.size and (int(rows.min()) < limits.min or int(rows.max()) > limits.max):

@@ -161,7 +161,7 @@ class ArtifactWriter:
                 array.append(rows[start : start + step], self._out)
 
     def credit(self, meta: Mapping[str, Any]) -> None:
-        """Account for a part of this artifact that was computed separately.
+        """Add the compute time and software versions of a separately computed part to this artifact's metadata.
 
         Args:
             meta: The part's metadata. Its `software` and `seconds` are added to this artifact's.

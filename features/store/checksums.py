@@ -91,7 +91,7 @@ def leaf_digest(rows: Array) -> str:
 
 def array_digest(spec: ArraySpec, entry: Mapping[str, Any]) -> str:
     """Compute an array's digest from its spec and its entry in `leaves`."""
-    return _digest(
+    return _hash_json(
         "array",
         {
             "add_offset": float(spec.add_offset).hex() if spec.scale_factor is not None else None,
@@ -111,7 +111,7 @@ def array_digest(spec: ArraySpec, entry: Mapping[str, Any]) -> str:
 
 def artifact_digest(leaves: Mapping[str, Mapping[str, Any]]) -> str:
     """Compute an artifact's content digest from the `leaves` in its metadata."""
-    return _digest("artifact", {name: entry["digest"] for name, entry in leaves.items()})
+    return _hash_json("artifact", {name: entry["digest"] for name, entry in leaves.items()})
 
 
 def leaf_blocks(entry: Mapping[str, Any]) -> list[tuple[int, int, str]]:
@@ -121,7 +121,7 @@ def leaf_blocks(entry: Mapping[str, Any]) -> list[tuple[int, int, str]]:
     return [(start, min(start + rows, total), sha) for start, sha in zip(starts, entry["sha256"], strict=True)]
 
 
-def _digest(domain: str, value: Any) -> str:
+def _hash_json(domain: str, value: Any) -> str:
     text = json.dumps(value, sort_keys=True, separators=(",", ":"), ensure_ascii=True, allow_nan=False)
     return hashlib.sha256(domain.encode() + b"\0" + text.encode()).hexdigest()
 

@@ -35,12 +35,12 @@ def make_encoder(codecs: Codecs) -> Encode:
     last = codecs[-1]
     settings = last.get("configuration", {})
     if last["name"] == PCODEC:
-        pcodec = _numcodecs("pcodec").PCodec(level=settings["level"])
+        pcodec = _import_numcodecs("pcodec").PCodec(level=settings["level"])
         return lambda chunk: bytes(pcodec.encode(chunk.reshape(-1)))
     if last["name"] == "zstd":
-        zstd = _numcodecs("zstd").Zstd(level=settings["level"], checksum=settings["checksum"])
+        zstd = _import_numcodecs("zstd").Zstd(level=settings["level"], checksum=settings["checksum"])
         return lambda chunk: bytes(zstd.encode(chunk))
-    blosc = _blosc()
+    blosc = _import_blosc()
     compressor = blosc.Blosc(cname=settings["cname"], clevel=settings["clevel"], shuffle=blosc.SHUFFLE)
     return lambda chunk: bytes(compressor.encode(chunk))
 
@@ -51,7 +51,7 @@ def make_decoder(codecs: Codecs, array: str, dtype: str, shape: tuple[int, ...])
     Raises StoreError for unsupported codecs, and PackageMissing if pcodec is not installed. The returned function
     raises Damaged if the bytes are not a valid chunk.
     """
-    unpack = _decompressor(codecs, array, np.dtype(dtype).newbyteorder("<"))
+    unpack = _make_decompressor(codecs, array, np.dtype(dtype).newbyteorder("<"))
 
     def decode(data: bytes) -> Array:
         try:
@@ -65,10 +65,10 @@ def make_decoder(codecs: Codecs, array: str, dtype: str, shape: tuple[int, ...])
     return decode
 
 
-def _decompressor(codecs: Codecs, array: str, dtype: np.dtype[Any]) -> Decode:
+def _make_decompressor(codecs: Codecs, array: str, dtype: np.dtype[Any]) -> Decode:
     names = [codec["name"] for codec in codecs]
     if names == [PCODEC]:
-        pcodec = _numcodecs("pcodec").PCodec()
+        pcodec = _import_numcodecs("pcodec").PCodec()
         return lambda data: np.asarray(pcodec.decode(data))
     if names[:1] == ["bytes"] and codecs[0].get("configuration", {}).get("endian", "little") == "little":
         steps = [_bytes_decoder(codec, array) for codec in reversed(codecs[1:])]
@@ -79,11 +79,11 @@ def _decompressor(codecs: Codecs, array: str, dtype: np.dtype[Any]) -> Decode:
 def _bytes_decoder(codec: Mapping[str, Any], array: str) -> _BytesToBytes:
     """Return the decode function of a bytes-to-bytes codec."""
     if codec["name"] == "blosc":
-        return _blosc().Blosc().decode  # type: ignore[no-any-return]
+        return _import_blosc().Blosc().decode  # type: ignore[no-any-return]
     if codec["name"] == "zstd":
-        return _numcodecs("zstd").Zstd().decode  # type: ignore[no-any-return]
+        return _import_numcodecs("zstd").Zstd().decode  # type: ignore[no-any-return]
     if codec["name"] == "gzip":
-        return _numcodecs("gzip").GZip().decode  # type: ignore[no-any-return]
+        return _import_numcodecs("gzip").GZip().decode  # type: ignore[no-any-return]
     raise _unsupported_codec(codec["name"], array)
 
 
@@ -96,7 +96,7 @@ def _unsupported_codec(codec: str, array: str) -> StoreError:
 
 
 @cache
-def _numcodecs(module: str) -> Any:
+def _import_numcodecs(module: str) -> Any:
     try:
         return __import__(f"numcodecs.{module}", fromlist=[module])
     except ImportError as error:
@@ -104,8 +104,8 @@ def _numcodecs(module: str) -> Any:
 
 
 @cache
-def _blosc() -> Any:
-    blosc = _numcodecs("blosc")
+def _import_blosc() -> Any:
+    blosc = _import_numcodecs("blosc")
     # Blosc's threads write blocks in completion order, which makes the output non-deterministic. They are also not
     # fork-safe.
     blosc.use_threads = False

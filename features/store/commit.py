@@ -76,21 +76,21 @@ class DiskFile(io.FileIO):
     def write(self, data: Any, /) -> int:
         """Write all of `data` and return its size in bytes."""
         view = memoryview(data).cast("B")
-        self._attempt(lambda: self._write_all(view))
+        self._call_recording_failure(lambda: self._write_all(view))
         return len(view)
 
     def truncate(self, size: int | None = None, /) -> int:
         """Cut or extend the file to `size` bytes, by default to the current position."""
         length = self.tell() if size is None else size
-        self._attempt(lambda: self._disk.truncate(self.fileno(), length))
+        self._call_recording_failure(lambda: self._disk.truncate(self.fileno(), length))
         return length
 
     def finish(self) -> None:
         """Sync and close the file, or raise the first error that occurred."""
         if self.failure is not None:
             raise self.failure
-        self._attempt(lambda: self._disk.sync(self.fileno()))
-        self._attempt(self.close)
+        self._call_recording_failure(lambda: self._disk.sync(self.fileno()))
+        self._call_recording_failure(self.close)
 
     def close(self) -> None:
         """Close the file, if it is open."""
@@ -105,7 +105,7 @@ class DiskFile(io.FileIO):
             self.written += count
             view = view[count:]
 
-    def _attempt(self, call: Callable[[], None]) -> None:
+    def _call_recording_failure(self, call: Callable[[], None]) -> None:
         if self.failure is not None:
             return
         try:
@@ -138,7 +138,7 @@ def new_file(disk: Disk, final: Path) -> Iterator[DiskFile]:
 
     The file is deleted if the block raises. Disk errors are raised as NoSpace or StoreError.
     """
-    with _temporary(disk, final) as (file, temporary):
+    with _open_temporary_file(disk, final) as (file, temporary):
         yield file
         file.finish()
         _publish(disk, temporary, final)
@@ -147,7 +147,7 @@ def new_file(disk: Disk, final: Path) -> Iterator[DiskFile]:
 @contextmanager
 def replacing_file(disk: Disk, final: Path) -> Iterator[DiskFile]:
     """Like `new_file`, but replace an existing `final`. For small files such as manifests and failure records."""
-    with _temporary(disk, final) as (file, temporary):
+    with _open_temporary_file(disk, final) as (file, temporary):
         yield file
         file.finish()
         with as_store_error(final):
@@ -155,7 +155,7 @@ def replacing_file(disk: Disk, final: Path) -> Iterator[DiskFile]:
 
 
 @contextmanager
-def _temporary(disk: Disk, final: Path) -> Iterator[tuple[DiskFile, Path]]:
+def _open_temporary_file(disk: Disk, final: Path) -> Iterator[tuple[DiskFile, Path]]:
     temporary = final.parent / temporary_name(final.name)
     with as_store_error(final):
         disk.make_folder(final.parent)

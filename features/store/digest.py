@@ -11,16 +11,16 @@ import rfc8785
 
 def canonical_json(value: Any) -> bytes:
     """Serialise a value as canonical JSON (RFC 8785). Unlike the RFC, first normalise strings to NFC."""
-    return rfc8785.dumps(_normalise(value))
+    return rfc8785.dumps(_normalise_unicode(value))
 
 
-def _normalise(value: Any) -> Any:
+def _normalise_unicode(value: Any) -> Any:
     if isinstance(value, str):
         return unicodedata.normalize("NFC", value)
     if isinstance(value, dict):
-        return {_normalise(name): _normalise(entry) for name, entry in value.items()}
+        return {_normalise_unicode(name): _normalise_unicode(entry) for name, entry in value.items()}
     if isinstance(value, list | tuple):
-        return [_normalise(entry) for entry in value]
+        return [_normalise_unicode(entry) for entry in value]
     return value
 
 

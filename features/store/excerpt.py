@@ -33,7 +33,7 @@ class ArtifactExcerpt(Artifact):
     @property
     def reader(self) -> Any:
         """A reader that addresses only the excerpt's rows."""
-        return _ExcerptReader(super().reader, self.rows, self._offsets)
+        return _ExcerptReader(super().reader, self.rows, self._offset_origins)
 
     @property
     def meta(self) -> dict[str, Any]:
@@ -54,7 +54,7 @@ class ArtifactExcerpt(Artifact):
         return rows
 
     @cached_property
-    def _offsets(self) -> dict[str, int]:
+    def _offset_origins(self) -> dict[str, int]:
         offsets, ragged = ragged_arrays(self)
         return {offsets: self.rows[ragged[0]].start} if offsets else {}
 

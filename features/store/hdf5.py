@@ -86,7 +86,7 @@ class _SafeFile(io.RawIOBase):
     def readinto(self, buffer: Any, /) -> int:
         """Fill the whole buffer, padding with zeros beyond the end of the file."""
         view = memoryview(buffer).cast("B")
-        data = self._attempt(lambda: self._read(len(view)))
+        data = self._call_recording_failure(lambda: self._read(len(view)))
         view[:] = bytes(data or b"").ljust(len(view), b"\0")
         self._position += len(view)
         return len(view)
@@ -94,7 +94,7 @@ class _SafeFile(io.RawIOBase):
     def write(self, data: Any, /) -> int:
         """Write all of `data`."""
         view = memoryview(data).cast("B")
-        self._attempt(lambda: self._write(view))
+        self._call_recording_failure(lambda: self._write(view))
         self._position += len(view)
         self._end = max(self._end, self._position)
         return len(view)
@@ -102,7 +102,7 @@ class _SafeFile(io.RawIOBase):
     def truncate(self, size: int | None = None, /) -> int:
         """Resize the file."""
         self._end = self._position if size is None else size
-        self._attempt(lambda: self._file.truncate(self._end))
+        self._call_recording_failure(lambda: self._file.truncate(self._end))
         return self._end
 
     def _read(self, size: int) -> bytes:
@@ -118,7 +118,7 @@ class _SafeFile(io.RawIOBase):
         while view:
             view = view[self._file.write(view) :]
 
-    def _attempt(self, call: Any) -> Any:
+    def _call_recording_failure(self, call: Any) -> Any:
         if self.failure is not None:
             return None
         try:
@@ -153,7 +153,7 @@ class Hdf5Writer:
             if len(pending) >= _TRIAL_CHUNKS or sum(block.nbytes for _, block in pending) >= _TRIAL_BYTES:
                 self._create_array(name)
         else:
-            _append(self._h5[name], first, rows)
+            _append_rows(self._h5[name], first, rows)
         self._safe.check()
 
     def close(self, metadata: Mapping[str, Any]) -> None:
@@ -226,11 +226,11 @@ def _create_dataset(file: Any, spec: ArraySpec, filters: Mapping[str, Any], bloc
     if spec.dims:
         array.attrs["dimension_names"] = list(spec.dims)
     for first, rows in blocks:
-        _append(array, first, rows)
+        _append_rows(array, first, rows)
     return array
 
 
-def _append(array: Any, first: int, rows: Array) -> None:
+def _append_rows(array: Any, first: int, rows: Array) -> None:
     array.resize(first + len(rows), axis=0)
     array[first:] = rows
 
@@ -247,9 +247,9 @@ class Hdf5Reader:
         if not is_seal(_first_bytes(address)):
             raise Damaged(f"{address}: the file is incomplete (no seal); delete it and run again")
         try:
-            self._h5 = _open(address)
+            self._h5 = _open_local_or_remote(address)
         except (OSError, RuntimeError) as error:
-            raise self._damaged(f"cannot open the HDF5 file ({error})") from error
+            raise self._damage_error(f"cannot open the HDF5 file ({error})") from error
         # Otherwise HDF5 closes it at exit, calling into a Python file object that has been destroyed.
         weakref.finalize(self, self._h5.close)
         try:
@@ -319,13 +319,13 @@ class Hdf5Reader:
         except Exception as error:
             if match := _SYSTEM_ERROR.search(str(error)):
                 raise OSError(int(match[1]), match[2], self._address) from error
-            raise self._damaged(f"cannot read {part} ({error})") from error
+            raise self._damage_error(f"cannot read {part} ({error})") from error
 
-    def _damaged(self, problem: str) -> Damaged:
+    def _damage_error(self, problem: str) -> Damaged:
         return Damaged(f"{self._address}: {problem}; delete it and run again, or check it with features verify")
 
 
-def _open(address: str | Path) -> Any:
+def _open_local_or_remote(address: str | Path) -> Any:
     if not is_remote(address):
         return open_hdf5(address)
     return import_h5py().File(io.BufferedReader(RangesFile(open_ranges(address)), _READ_AHEAD), "r")

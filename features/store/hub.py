@@ -51,13 +51,13 @@ class HubStore(RemoteStore):
 
     def put(self, name: str, path: Path) -> None:
         """Queue a local file for the next commit."""
-        self._add(name, path)
+        self._queue_upload(name, path)
 
     def write(self, name: str, content: bytes) -> None:
         """Queue a small file for the next commit."""
-        self._add(name, content)
+        self._queue_upload(name, content)
 
-    def _add(self, name: str, content: Path | bytes) -> None:
+    def _queue_upload(self, name: str, content: Path | bytes) -> None:
         self._pending[name] = content
         if len(self._pending) >= MAX_FILES_PER_COMMIT:
             self.finish()
@@ -66,12 +66,12 @@ class HubStore(RemoteStore):
         """Upload the queued files as one commit. The Hub client skips unchanged files."""
         if self._pending:
             try:
-                call_with_retries(self.path, self._commit)
+                call_with_retries(self.path, self._commit_pending)
             except FileNotFoundError as error:
                 raise StoreError(f"{self.path} cannot be written; check its name, and run hf auth login") from error
         self._pending = {}
 
-    def _commit(self) -> None:
+    def _commit_pending(self) -> None:
         from huggingface_hub import CommitOperationAdd, HfApi
         from huggingface_hub.utils import disable_progress_bars  # type: ignore[attr-defined]
 

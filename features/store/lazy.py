@@ -117,16 +117,16 @@ class LazyArray:
         """Read a superset of the requested rows. Returns it with the index that selects the requested ones."""
         if isinstance(index, int | slice):
             dense, rest = _split_index(index, self.shape[0])
-            return self._read((dense, *others)), rest
+            return self._read_region((dense, *others)), rest
         rows = _row_numbers(index, self.shape[0])
         runs = _covering_slices(rows, self.spec.chunk_rows)
-        parts = [self._read((run, *others)) for run in runs]
+        parts = [self._read_region((run, *others)) for run in runs]
         starts = np.array([run.start for run in runs], np.int64)
         offsets = np.cumsum([0] + [run.stop - run.start for run in runs[:-1]])
         run_index = np.searchsorted(starts, rows, side="right") - 1
         return np.concatenate(parts), rows - starts[run_index] + offsets[run_index]
 
-    def _read(self, region: tuple[slice, ...]) -> Array:
+    def _read_region(self, region: tuple[slice, ...]) -> Array:
         with self._artifact.naming_damage():
             return self._artifact.reader.read(self.name, region)
 

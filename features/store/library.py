@@ -336,9 +336,11 @@ class Library:
             for name, keys in ((name, keys) for each in root.features.values() for name, keys in each.items()):
                 if kind_of(name) == kind and (key := keys.get(source or "")) and self.store.has(kind, key):
                     configs.setdefault(key, []).append(root.config or "")
-        return [Variant(key, tuple(dict.fromkeys(named)), self._recipe(kind, key)) for key, named in configs.items()]
+        return [
+            Variant(key, tuple(dict.fromkeys(named)), self._read_recipe(kind, key)) for key, named in configs.items()
+        ]
 
-    def _recipe(self, kind: str, key: str) -> Mapping[str, Any]:
+    def _read_recipe(self, kind: str, key: str) -> Mapping[str, Any]:
         with self.store.open(kind, key) as artifact:
             recipe: Mapping[str, Any] = artifact.meta["recipe"]
             return recipe
@@ -365,7 +367,7 @@ class Library:
         key = self.key(dataset, video, kind) if recipe is None else self._by_recipe(dataset, video, kind, recipe)
         if key is None:
             raise NotStored(self._explain_unknown(dataset, video, kind))
-        return self._open(kind, key, f"{dataset}/{video}/{kind}")
+        return self._open_artifact(kind, key, f"{dataset}/{video}/{kind}")
 
     def _by_recipe(self, dataset: str, video: str, kind: str, wanted: str | Mapping[str, Any]) -> str | None:
         """Return the key of the one variant that matches a recipe, or the planned key if none is stored yet.
@@ -401,7 +403,7 @@ class Library:
         key = self.named_key(name, kind)
         if key is None:
             raise NotStored(f"no {kind} {name!r} in {self.store}{_suggestions(name, self.names(kind))}")
-        return self._open(kind, key, f"{name}/{kind}")
+        return self._open_artifact(kind, key, f"{name}/{kind}")
 
     def named_key(self, name: str, kind: str) -> str | None:
         """Look up the key of a dataset-level artifact. The artifact need not have been computed.
@@ -445,7 +447,7 @@ class Library:
         with artifact:
             return artifact.kind, artifact.key
 
-    def _open(self, kind: str, key: str, name: str) -> Artifact:
+    def _open_artifact(self, kind: str, key: str, name: str) -> Artifact:
         kind = kind_of(kind)
         if self.store.has(kind, key):
             return self.store.open(kind, key)

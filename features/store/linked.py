@@ -61,7 +61,7 @@ def with_linked_stores(
     listed = [
         path
         for folder in _project_folders(store, project)
-        for file in _configs(folder, config)
+        for file in _candidate_configs(folder, config)
         for path in _listed_after(store, file, folder)
     ]
     paths = _openable_stores(store, [*own, *listed, *store.recorded_others()])
@@ -77,7 +77,7 @@ def _project_folders(store: Store, project: Path | str | None) -> list[Path]:
     return list(dict.fromkeys([*chosen, cwd, *enclosing, store.path.resolve().parent]))
 
 
-def _configs(folder: Path, config: Path | str | None) -> Iterator[Path]:
+def _candidate_configs(folder: Path, config: Path | str | None) -> Iterator[Path]:
     yield from (folder / name for name in (config, CONFIG) if name)
     for pattern in GENERATED_CONFIGS:
         yield from sorted(folder.glob(pattern))

@@ -76,21 +76,21 @@ class DigestColumn(Mapping[str, str]):
             raise ValueError(f"{len(names)} names but {len(values)} digests")
         self._names, self._values = names, values
 
-    def _rows(self) -> Iterator[tuple[str, str]]:
+    def _iter_entries(self) -> Iterator[tuple[str, str]]:
         return ((name, value) for name, value in zip(self._names, self._values, strict=True) if value != _NO_DIGEST)
 
     @cached_property
-    def _index(self) -> dict[str, str]:
-        return dict(self._rows())
+    def _digest_by_name(self) -> dict[str, str]:
+        return dict(self._iter_entries())
 
     def __getitem__(self, name: str) -> str:
-        return self._index[name]
+        return self._digest_by_name[name]
 
     def __iter__(self) -> Iterator[str]:
-        return iter(self._index)
+        return iter(self._digest_by_name)
 
     def __len__(self) -> int:
-        return len(self._index)
+        return len(self._digest_by_name)
 
     def __eq__(self, other: object) -> bool:
         """Compare the packed strings, then row by row. Builds no index, as planning may compare a million videos."""
@@ -99,7 +99,7 @@ class DigestColumn(Mapping[str, str]):
         if self._values.text == "".join(other.values()) and list(self._names) == list(other):
             return True
         names = set()
-        for name, value in self._rows():
+        for name, value in self._iter_entries():
             if other.get(name) != value:
                 return False
             names.add(name)

@@ -81,13 +81,13 @@ class RemoteRanges:
         first, buffer = self._buffer
         if not first <= start <= stop <= first + len(buffer):
             if not sequential:
-                return self._request(start, stop)
+                return self._fetch_with_retries(start, stop)
             buffered = buffer[start - first :] if first <= start else b""
-            buffer = buffered + self._request(start + len(buffered), min(stop + _READ_AHEAD, self.size))
+            buffer = buffered + self._fetch_with_retries(start + len(buffered), min(stop + _READ_AHEAD, self.size))
             first, self._buffer = start, (start, buffer)
         return buffer[start - first : stop - first]
 
-    def _request(self, start: int, stop: int) -> bytes:
+    def _fetch_with_retries(self, start: int, stop: int) -> bytes:
         return call_with_retries(self._address, lambda: self._fetch_range(start, stop)) if start < stop else b""
 
     def _fetch_range(self, start: int, stop: int) -> bytes:

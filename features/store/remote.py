@@ -63,11 +63,11 @@ class RemoteStore:
 
     def has(self, kind: str, key: str) -> bool:
         """Return whether an artifact exists."""
-        return self._find(kind, key) is not None
+        return self._find_artifact_path(kind, key) is not None
 
     def open(self, kind: str, key: str) -> Artifact:
         """Open an artifact for reading. Raises NotStored if it does not exist, and Damaged if it is corrupt."""
-        if address := self._find(kind, key):
+        if address := self._find_artifact_path(kind, key):
             with suppress(FileNotFoundError):  # listed in SHA256SUMS but never uploaded
                 return read_artifact(address)
         raise NotStored(f"no {kind} {key[:12]} in {self.path}; check the URL, or compute it in a local store")
@@ -119,7 +119,7 @@ class RemoteStore:
     def finish(self) -> None:
         """Flush pending uploads. The base class has none."""
 
-    def _find(self, kind: str, key: str) -> str | None:
+    def _find_artifact_path(self, kind: str, key: str) -> str | None:
         names = (str(object_path(kind, key, suffix)) for suffix in SUFFIXES.values())
         return next((f"{self.path}/{name}" for name in names if self._has(name)), None)
 

@@ -46,7 +46,7 @@ class RenamingStore(Store):
     def open(self, kind: str, key: str) -> Artifact:
         """Open an artifact, or its renamed copy. Raises the same errors as `Store.open`."""
         artifact = self._store.open(kind, key)
-        names = self._names(artifact)
+        names = self._current_names(artifact)
         if names == artifact.meta["names"]:
             return artifact
         copy = self._folder.joinpath(*Path(artifact.address).parts[-3:])
@@ -57,7 +57,7 @@ class RenamingStore(Store):
                 _write_copy(artifact, {**artifact.meta, "names": names}, copy)
         return read_artifact(copy)
 
-    def _names(self, artifact: Artifact) -> list[str]:
+    def _current_names(self, artifact: Artifact) -> list[str]:
         names: list[str] = artifact.meta["names"]
         if source := self._sources.get((artifact.kind, artifact.key)):
             return names if set(names) <= set(self._ids[source]) else self._ids[source][:1]

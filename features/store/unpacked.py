@@ -61,10 +61,10 @@ class _MappedArray(LazyArray):
         return self._packed.shape
 
     def __getitem__(self, index: Any) -> Array:
-        return np.array(self._map[index])
+        return np.array(self._memory_map[index])
 
     @cached_property
-    def _map(self) -> Array:
+    def _memory_map(self) -> Array:
         if not self._path.exists():
             unpack_array(self._packed, self._path)
         return np.asarray(np.load(self._path, "r"))

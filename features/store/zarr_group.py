@@ -58,10 +58,10 @@ class DecodedFiles(Mapping[str, "Buffer"]):
         elif file == ZARR_JSON:
             content = json.dumps(_array_documents(self.artifact)[name]).encode()
         else:
-            content = self._chunk(name, key)
+            content = self._read_chunk(name, key)
         return cpu.Buffer.from_bytes(content)
 
-    def _chunk(self, name: str, key: str) -> bytes:
+    def _read_chunk(self, name: str, key: str) -> bytes:
         array = self.artifact[name]
         index = [int(number) for number in key.split("/")[2:] if number.isdecimal()]
         if chunk_name(name, index) != key or len(index) != array.ndim:

@@ -55,8 +55,8 @@ class ZarrWriter:
         shape = chunk_shape(spec)
         for index in chunk_indices(spec.row_shape, shape[1:]):
             region = tuple(slice(i * size, (i + 1) * size) for i, size in zip(index, shape[1:], strict=True))
-            chunk = pad_chunk(rows[(slice(None), *region)], shape, _fill(spec))
-            self._add(chunk_name(name, (first // shape[0], *index)), self._encoders[name], chunk)
+            chunk = pad_chunk(rows[(slice(None), *region)], shape, _fill_value_of(spec))
+            self._add_chunk(chunk_name(name, (first // shape[0], *index)), self._encoders[name], chunk)
 
     def write_encoded(self, name: str, row: int, chunks: Sequence[bytes]) -> None:
         """Write one row from `ZarrReader.encoded_row`, for an array with the same spec and one row per chunk."""
@@ -65,7 +65,7 @@ class ZarrWriter:
         for file, chunk in zip(_row_chunks(self._specs[name], row), chunks, strict=True):
             self._zip.add(file, chunk)
 
-    def _add(self, name: str, encode: Encode, chunk: Array) -> None:
+    def _add_chunk(self, name: str, encode: Encode, chunk: Array) -> None:
         if self._pool is None:
             self._zip.add(name, encode(chunk))
             return
@@ -85,12 +85,12 @@ class ZarrWriter:
         if self._pool is not None:
             self._pool.shutdown()
         for name, spec in self._specs.items():
-            self._zip.add(f"{name}/zarr.json", _json(_array_document(spec, self._rows[name])))
-        self._zip.add(ZARR_JSON, _json({"zarr_format": 3, "node_type": "group", "attributes": metadata}))
+            self._zip.add(f"{name}/zarr.json", _encode_json(_array_document(spec, self._rows[name])))
+        self._zip.add(ZARR_JSON, _encode_json({"zarr_format": 3, "node_type": "group", "attributes": metadata}))
         self._zip.close()
 
 
-def _json(value: Any) -> bytes:
+def _encode_json(value: Any) -> bytes:
     return json.dumps(value, ensure_ascii=False, allow_nan=False, indent=1).encode()
 
 
@@ -102,14 +102,14 @@ def _array_document(spec: ArraySpec, rows: int) -> dict[str, Any]:
         "data_type": spec.dtype,
         "chunk_grid": {"name": "regular", "configuration": {"chunk_shape": list(chunk_shape(spec))}},
         "chunk_key_encoding": {"name": "default", "configuration": {"separator": "/"}},
-        "fill_value": _fill(spec),
+        "fill_value": _fill_value_of(spec),
         "codecs": codecs_for(spec),
         "attributes": spec.attributes(),
     }
     return document | ({"dimension_names": list(spec.dims)} if spec.dims else {})
 
 
-def _fill(spec: ArraySpec) -> int | float:
+def _fill_value_of(spec: ArraySpec) -> int | float:
     if np.dtype(spec.dtype).kind == "f":
         return 0.0
     return 0 if spec.fill_value is None else int(spec.fill_value)
@@ -153,7 +153,7 @@ class ZarrReader:
         self._ranges = open_ranges(address)
         try:
             self._zip = ZipReader(self._ranges, self._address)
-            self.metadata: dict[str, Any] = self._document(ZARR_JSON)["attributes"]
+            self.metadata: dict[str, Any] = self._read_json(ZARR_JSON)["attributes"]
         except BaseException:
             self._ranges.close()
             raise
@@ -169,15 +169,15 @@ class ZarrReader:
 
     def spec(self, name: str) -> ArraySpec:
         """Return the spec of an array."""
-        return self._array(name).spec
+        return self._array_metadata(name).spec
 
     def shape(self, name: str) -> tuple[int, ...]:
         """Return the shape of an array."""
-        return self._array(name).shape
+        return self._array_metadata(name).shape
 
     def missing(self, name: str) -> list[str]:
         """Return the names of an array's missing chunks."""
-        array = self._array(name)
+        array = self._array_metadata(name)
         chunks = (chunk_name(name, index) for index in chunk_indices(array.shape, array.chunk))
         return [chunk for chunk in chunks if chunk not in self._zip.entries]
 
@@ -188,7 +188,7 @@ class ZarrReader:
 
     def read(self, name: str, region: Region) -> Array:
         """Read the stored values of a region, given as one slice per axis. Only overlapping chunks are read."""
-        array = self._array(name)
+        array = self._array_metadata(name)
         values = np.empty(tuple(cut.stop - cut.start for cut in region), array.spec.dtype)
         ranges = (range(cut.start // size, -(-cut.stop // size)) for cut, size in zip(region, array.chunk, strict=True))
         indices = {chunk_name(name, index): index for index in product(*ranges)} if values.size else {}
@@ -212,16 +212,16 @@ class ZarrReader:
                 piece = next(begin for begin, end in pieces if begin <= start and stop <= end)
                 yield name, self._zip.content(name, read[piece][start - piece : stop - piece])
 
-    def _array(self, name: str) -> _StoredArray:
+    def _array_metadata(self, name: str) -> _StoredArray:
         if name not in self._arrays:
-            document = self._document(f"{name}/zarr.json")
+            document = self._read_json(f"{name}/zarr.json")
             shape, chunk = tuple(document["shape"]), tuple(document["chunk_grid"]["configuration"]["chunk_shape"])
             dtype, dims = document["data_type"], tuple(document.get("dimension_names", ()))
             spec = spec_from_file(name, dtype, shape, chunk[0], dims, document["attributes"])
             self._arrays[name] = _StoredArray(spec, shape, chunk, make_decoder(document["codecs"], name, dtype, chunk))
         return self._arrays[name]
 
-    def _document(self, name: str) -> dict[str, Any]:
+    def _read_json(self, name: str) -> dict[str, Any]:
         try:
             document: dict[str, Any] = json.loads(self._zip.read(name))
         except ValueError as error:

@@ -59,18 +59,18 @@ class ZipWriter:
             *(_LOCAL_MARK, _VERSION, _UTF8, 0, _TIME, _DATE, entry.crc, entry.size, entry.size),
             *(len(encoded), 0),
         )
-        self._write(header + encoded + data)
+        self._write_and_hash(header + encoded + data)
         self._entries.append(entry)
 
     def close(self) -> None:
         """Write the directory, the end records, and the seal as the archive's comment."""
         start = self._position
         for entry in self._entries:
-            self._write(_central_header(entry))
-        self._write(_end_records(len(self._entries), start, self._position))
+            self._write_and_hash(_central_header(entry))
+        self._write_and_hash(_end_records(len(self._entries), start, self._position))
         self._file.write(format_seal(self._digest))
 
-    def _write(self, data: bytes) -> None:
+    def _write_and_hash(self, data: bytes) -> None:
         self._file.write(data)
         self._digest.update(data)
         self._position += len(data)
@@ -116,10 +116,10 @@ class ZipReader:
         try:
             entries = _parse_directory(self.bytes_between(start, start + size), count)
         except (struct.error, UnicodeDecodeError, ValueError) as error:
-            raise self._damaged(f"cannot read the zip directory ({error})") from error
+            raise self._damage_error(f"cannot read the zip directory ({error})") from error
         self.entries = {entry.name: entry for entry in entries}
         if len(self.entries) != len(entries):
-            raise self._damaged("duplicate entry name")
+            raise self._damage_error("duplicate entry name")
         order = sorted(entries, key=lambda entry: entry.offset)
         stops = [*(entry.offset for entry in order), start][1:]
         self._stops = {entry.name: stop for entry, stop in zip(order, stops, strict=True)}
@@ -127,7 +127,7 @@ class ZipReader:
     def span(self, name: str) -> tuple[int, int]:
         """Return the (start, stop) offsets of an entry and its header. Raises Damaged if it is missing."""
         if name not in self.entries:
-            raise self._damaged(f"{name} is missing")
+            raise self._damage_error(f"{name} is missing")
         return self.entries[name].offset, self._stops[name]
 
     def bytes_between(self, start: int, stop: int) -> bytes:
@@ -143,41 +143,41 @@ class ZipReader:
         """
         entry = self.entries[name]
         if len(data) < _LOCAL.size:
-            raise self._damaged(f"{name} has no header")
+            raise self._damage_error(f"{name} has no header")
         mark, *_, name_length, extra_length = _LOCAL.unpack(data[: _LOCAL.size])
         start = _LOCAL.size + name_length
         if mark != _LOCAL_MARK or bytes(data[_LOCAL.size : start]) != name.encode():
-            raise self._damaged(f"the header of {name} belongs to another entry")
+            raise self._damage_error(f"the header of {name} belongs to another entry")
         content = data[start + extra_length : start + extra_length + entry.size]
         if len(content) != entry.size or zlib.crc32(content) != entry.crc:
-            raise self._damaged(f"CRC-32 mismatch in {name}")
+            raise self._damage_error(f"CRC-32 mismatch in {name}")
         return content
 
     def read(self, name: str) -> bytes:
         """Read the content of one entry."""
         return bytes(self.content(name, self.bytes_between(*self.span(name))))
 
-    def _damaged(self, problem: str) -> Damaged:
+    def _damage_error(self, problem: str) -> Damaged:
         return Damaged(f"{self._address}: {problem}; delete it and run again, or check it with features verify")
 
     def _end_record(self) -> tuple[int, int, int]:
         """Return the number of entries, and the size and offset of the central directory."""
         position = len(self._tail) - SEAL_LENGTH - _END.size
         if position < 0 or self._tail[position : position + 4] != _END_MARK or not is_seal(self._tail[-SEAL_LENGTH:]):
-            raise self._damaged("the file is truncated or incomplete (no zip directory and seal at its end)")
+            raise self._damage_error("the file is truncated or incomplete (no zip directory and seal at its end)")
         *_, count, size, start, comment = _END.unpack(self._tail[position : position + _END.size])
         if comment != SEAL_LENGTH:
-            raise self._damaged("invalid zip end record")
+            raise self._damage_error("invalid zip end record")
         locator = self._tail[max(0, position - _LOCATOR64.size) : position]
         if locator[:4] == _LOCATOR64_MARK:
-            count, size, start = self._end64(position - _LOCATOR64.size - _END64.size)
+            count, size, start = self._read_zip64_end(position - _LOCATOR64.size - _END64.size)
         if start + size > self._ranges.size:
-            raise self._damaged("the zip directory extends past the end of the file")
+            raise self._damage_error("the zip directory extends past the end of the file")
         return count, size, start
 
-    def _end64(self, position: int) -> tuple[int, int, int]:
+    def _read_zip64_end(self, position: int) -> tuple[int, int, int]:
         if position < 0 or self._tail[position : position + 4] != _END64_MARK:
-            raise self._damaged("the zip64 end record is missing")
+            raise self._damage_error("the zip64 end record is missing")
         *_, count, size, start = _END64.unpack(self._tail[position : position + _END64.size])
         return count, size, start
 

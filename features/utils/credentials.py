@@ -27,8 +27,8 @@ def expand_camera_url(source: str) -> str:
     Raises ConfigError if a variable is not set.
     """
     if whole := _VARIABLE.fullmatch(source):
-        return _encode_password(_value(whole[1]))
-    return _encode_password(_expand(source)) if "://" in source else source
+        return _encode_password(_require_env_variable(whole[1]))
+    return _encode_password(_expand_variables(source)) if "://" in source else source
 
 
 def expand_login(url: str) -> str:
@@ -39,14 +39,14 @@ def expand_login(url: str) -> str:
     url = _encode_password(url) if not variable_names(url) else url
     scheme_end = re.match(r"(?:\w+::)*\w+://", url)
     login = _LOGIN.match(url, scheme_end.end()) if scheme_end else None
-    return url[: login.start()] + _expand(login[0]) + url[login.end() :] if login else url
+    return url[: login.start()] + _expand_variables(login[0]) + url[login.end() :] if login else url
 
 
-def _expand(text: str) -> str:
-    return _VARIABLE.sub(lambda variable: quote(os.fsencode(_value(variable[1])), safe=""), text)
+def _expand_variables(text: str) -> str:
+    return _VARIABLE.sub(lambda variable: quote(os.fsencode(_require_env_variable(variable[1])), safe=""), text)
 
 
-def _value(name: str) -> str:
+def _require_env_variable(name: str) -> str:
     if not os.environ.get(name):
         raise ConfigError(f"the URL refers to the environment variable {name}, which is not set; export it")
     return os.environ[name]

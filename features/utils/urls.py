@@ -54,7 +54,7 @@ def without_credentials(url: str) -> str:
 
 def _redact_match(match: re.Match[str]) -> str:
     body = match[2].rstrip(_CLOSING_PUNCTUATION)
-    return f"{match[1]}{_mask(body, _secret_spans(body))}{match[2][len(body) :]}"
+    return f"{match[1]}{_mask_spans(body, _secret_spans(body))}{match[2][len(body) :]}"
 
 
 def _secret_spans(body: str) -> Iterator[Span]:
@@ -81,7 +81,7 @@ def _query_spans(body: str, host: int) -> Iterator[Span]:
             yield name.end() if name else parameter.start(), parameter.end()
 
 
-def _mask(text: str, spans: Iterable[Span]) -> str:
+def _mask_spans(text: str, spans: Iterable[Span]) -> str:
     parts: list[str] = []
     position = 0
     for start, stop in sorted(span for span in spans if span[0] < span[1]):

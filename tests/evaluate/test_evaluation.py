@@ -155,7 +155,7 @@ def test_baseline_scores_including_empty_frames(name: str, artifact: Any, expect
 
 
 def test_an_artifact_of_another_length_is_named() -> None:
-    with pytest.raises(DatasetError, match="video 'v' has 4 frames, but boxes for 3"):
+    with pytest.raises(DatasetError, match="video 'v' has 4 frames, but the stored feature 'boxes' covers 3"):
         baseline_scores(BASELINES["widest box"], {"v": 4}, lambda video, kind: BOXES)
 
 

@@ -105,7 +105,9 @@ def test_baselines_are_available_if_all_their_features_are(kinds: list[str], the
 def test_an_artifact_of_another_length_is_named(short: str) -> None:
     full, other = artifacts(walk((0, 1, HERE)), 4), artifacts(walk((0, 1, HERE)), 3)
     read = SimpleNamespace(of=lambda video, kind: (other if kind == short else full)[kind])
-    with pytest.raises(DatasetError, match=f"video 'v' has 4 frames, but {short} for 3; recompute its {short}"):
+    with pytest.raises(
+        DatasetError, match=f"video 'v' has 4 frames, but the stored feature '{short}' covers 3; recompute its {short}"
+    ):
         baseline_scores(SPEED, {"v": 4}, read.of)
 
 

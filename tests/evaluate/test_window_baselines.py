@@ -70,5 +70,5 @@ def test_baselines_are_available_only_with_motion() -> None:
 
 def test_motion_of_another_length_is_named() -> None:
     artifact = {"motion": passing((NEAR, 1))}
-    with pytest.raises(DatasetError, match="video 'v' has 2 frames, but motion for 1"):
+    with pytest.raises(DatasetError, match="video 'v' has 2 frames, but the stored feature 'motion' covers 1"):
         baseline_scores(SPEED, {"v": 2}, lambda video, kind: artifact)

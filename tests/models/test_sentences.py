@@ -115,7 +115,7 @@ class TestSupportedClips:
     def test_text_is_encoded_by_the_network_that_embedded_the_clips(self) -> None:
         resolved = SentencesRecipe.resolve({"name": "sentences"}, context({"preset": "clip", "weights": "random"}))
         assert (resolved.network, resolved.untrained) == ("ViT-B-32-quickgelu", True)
-        with pytest.raises(ConfigError, match="uses the network that embedded the clips; remove network"):
+        with pytest.raises(ConfigError, match="uses the network that embedded the clips; remove its option 'network'"):
             SentencesRecipe.resolve({"network": "ViT-B-16"}, context({"preset": "clip", "weights": "random"}))
 
     def test_clips_of_other_networks_are_rejected(self) -> None:

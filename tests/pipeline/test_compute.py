@@ -92,7 +92,7 @@ def test_all_missing_weights_are_listed_before_computing(clip: Path) -> None:
     ("videos/clip.mp4", {"cubes": "lbrspr"}, ConfigError, "boxes"),
     ("videos/clip.mp4", {"flow": "dis", "threads": 0}, ConfigError, "threads is 0"),
     (["videos/clip.mp4"], {"flow": "dis"}, ConfigError, "video is a list"),
-    ("videos", {"flow": "dis"}, ConfigError, "holds 2 videos"),
+    ("videos", {"flow": "dis"}, ConfigError, "contains 2 videos"),
     ("gone.mp4", {"flow": "dis"}, SourceError, "gone.mp4 does not exist"),
     ("videos/broken.mp4", {"flow": "dis"}, SourceError, "broken.mp4"),
 ])  # fmt: skip

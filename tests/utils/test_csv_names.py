@@ -51,7 +51,7 @@ def test_names_are_escaped_in_a_published_set(tmp_path: Path, monkeypatch: pytes
 
 
 def test_find_prints_no_control_characters() -> None:
-    text = find._text(
+    text = find._format_results(
         SearchResult(moments=[], pictures=1, usual=0.0, left_out=["a\x1b[2Jb"]), {}, Path("page\x07.html")
     )
     assert "a\\x1b[2Jb" in text and text.replace("\n", "").isprintable()

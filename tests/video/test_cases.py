@@ -147,7 +147,7 @@ def test_poses_numbered_at_a_constant_rate_align_with_their_persons(
     def offsets(counted: str) -> set[float]:
         """Return the offsets in pixels between the persons and their boxes."""
         backend = ImportedPoses(PoseImportRecipe(counted=counted), Machine())  # type: ignore[arg-type]
-        people = backend._read(cases / "clip_alphapose-results.json", video)  # type: ignore[arg-type]
+        people = backend._read_pose_file(cases / "clip_alphapose-results.json", video)  # type: ignore[arg-type]
         left = [int(np.flatnonzero(frames[frame][60, :, 0] > 128)[0]) for frame in people.frames]
         return set((left - people.boxes[:, 0]).tolist())
 

@@ -26,7 +26,7 @@ def copy_selection(
     """Copy the selected artifacts and print the counts. Return 1 if a file is damaged."""
     copied = copy_named(library, args.names, target, show_copy_progress, only_named)
     result = {"source": str(library.store), "target": str(target), **asdict(copied)}
-    output.print_result(args, result, lambda: _text(copied, library, target))
+    output.print_result(args, result, lambda: _format_copy_summary(copied, library, target))
     return 1 if copied.damaged else 0
 
 
@@ -36,7 +36,7 @@ def show_copy_progress(copied: CopyResult) -> None:
         print(f"\r{copied.copied:,} artifacts, {format_size(copied.bytes)}", end="", file=sys.stderr, flush=True)
 
 
-def _text(copied: CopyResult, library: Library, target: Store | RemoteStore) -> str:
+def _format_copy_summary(copied: CopyResult, library: Library, target: Store | RemoteStore) -> str:
     lines = [f"{format_count(copied.copied, 'artifact')} copied to {target}, {format_size(copied.bytes)}"]
     lines += [format_count(copied.there, "was already present", "were already present")] if copied.there else []
     lines += [f"{copied.absent:,} not found in {library.store}"] if copied.absent else []

@@ -40,10 +40,10 @@ class LabelFile(FrameLabels):
 
     def read(self) -> np.ndarray:
         """Return int8 (frames,). Raises DatasetError for an invalid or missing label."""
-        return self._values
+        return self._label_values
 
     @cached_property
-    def _values(self) -> np.ndarray:
+    def _label_values(self) -> np.ndarray:
         values = map_255_to_1(_read_values(self.path))
         invalid = np.flatnonzero(~np.isin(values, (1, 0, -1)))
         if invalid.size:

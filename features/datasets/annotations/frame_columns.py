@@ -201,7 +201,7 @@ def reject_ambiguous_columns(
     for column in rest if video is None and not alone else ():
         if not (FRAMES | FRAME | TIME).fits(sheet.head[column]) and _may_identify_videos(sheet, column, frame):
             raise DatasetError(
-                f"{sheet.path}: {_describe(sheet, column)} may identify the videos; rename it to 'video', or "
+                f"{sheet.path}: {_describe_column(sheet, column)} may identify the videos; rename it to 'video', or "
                 "remove it if all rows belong to one video"
             )
     if frame is not None:
@@ -211,17 +211,19 @@ def reject_ambiguous_columns(
     for column in rest:
         if _is_out_of_order(sheet, column, videos, by_value):
             raise DatasetError(
-                f"{sheet.path}: its rows are not in the order of {_describe(sheet, column)}; if that is the frame "
+                f"{sheet.path}: its rows are not in the order of {_describe_column(sheet, column)}; "
+                f"if that is the frame "
                 "number, rename it to 'frame', otherwise sort the rows by frame and remove it"
             )
     if by_value and max(len(np.unique(values[rows])) for rows in videos) >= MIN_SORTED_SCORES:
         raise DatasetError(
-            f"{sheet.path}: its rows are in the order of {_describe(sheet, value)}; add a column 'frame' with the "
+            f"{sheet.path}: its rows are in the order of {_describe_column(sheet, value)}; "
+            f"add a column 'frame' with the "
             "frame number"
         )
 
 
-def _describe(sheet: Sheet, column: int) -> str:
+def _describe_column(sheet: Sheet, column: int) -> str:
     return f"the column {sheet.head[column]!r}" if sheet.head[column] else f"column {column + 1} (unnamed)"
 
 

@@ -53,7 +53,11 @@ def interval_values(
         DatasetError: Intervals overlap, are in seconds, or leave frames without a label.
     """
     start, end = sheet.column(START | START_TIME), sheet.column(END | END_TIME)
-    if start is None or end is None or any(_varies(sheet, column, videos) for column in sheet.columns(FRAME)):
+    if (
+        start is None
+        or end is None
+        or any(_varies_within_video(sheet, column, videos) for column in sheet.columns(FRAME))
+    ):
         return None
     starts, ends = _positions(sheet, start), _positions(sheet, end)
     ordered = {video: rows[np.argsort(starts[rows], kind="stable")] for video, rows in videos.items()}
@@ -74,7 +78,7 @@ def interval_values(
     return _expand(intervals, values, _includes_end(intervals, sheet.head[end]), kind)
 
 
-def _varies(sheet: Sheet, column: int, videos: Mapping[str, np.ndarray]) -> bool:
+def _varies_within_video(sheet: Sheet, column: int, videos: Mapping[str, np.ndarray]) -> bool:
     return any(len({sheet.rows[row][column] for row in rows}) > 1 for rows in videos.values())
 
 
@@ -132,7 +136,7 @@ def _lengths(intervals: _Intervals) -> dict[str, int]:
         for column, name in enumerate(sheet.head)
         if FRAMES.fits(name) and name.casefold() not in ("length", "len")  # usually that of the interval
     ]
-    if len(columns) != 1 or _varies(sheet, columns[0], intervals.videos):
+    if len(columns) != 1 or _varies_within_video(sheet, columns[0], intervals.videos):
         return {}
     counts = sheet.whole(columns[0])
     if np.isin(counts - (intervals.ends - intervals.starts), (0, 1)).all() and intervals.starts.max() > 1:

@@ -89,19 +89,19 @@ class EventLabels(FrameLabels):
 
     def read(self) -> np.ndarray:
         """Return the frame labels, int8 (frames,). The header gives the number of frames."""
-        root = self._root()
+        root = self._parse_xml()
         needed = "action/frame/start and end" if self.rule == "actions" else "event/starttime and duration"
         advice = f"expected header/frames, header/duration and {needed}"
         with reading(self.path, "XML file of events", DatasetError, advice):
-            frames = check_frame_count(int(_text(root, "header/frames")), str(self.path))
-            fps = frames / parse_seconds(_text(root, "header/duration"))
-            runs = list(_actions(root) if self.rule == "actions" else _events(root, fps, self.lead))
+            frames = check_frame_count(int(_required_text(root, "header/frames")), str(self.path))
+            fps = frames / parse_seconds(_required_text(root, "header/duration"))
+            runs = list(_action_intervals(root) if self.rule == "actions" else _events(root, fps, self.lead))
         for first, end in runs:
             if not first < end <= frames:
                 raise DatasetError(f"{self.path}: abnormal from frame {first} to {end - 1}, but it has {frames} frames")
         return IntervalLabels(frames, runs).read()
 
-    def _root(self) -> ElementTree.Element:
+    def _parse_xml(self) -> ElementTree.Element:
         with reading(self.path, "XML file", DatasetError):
             content = self.path.read_bytes()
             if b"<!DOCTYPE" in content or b"<!ENTITY" in content:
@@ -137,7 +137,7 @@ class Aihub(PoseDataset):
     def find(self, root: Path) -> Mapping[str, PoseClip]:
         """Find the videos, and poses that have no video. Training clips come first, each split in natural order."""
         videos = videos_by_id(root, self._split_notes)
-        poses = {name: (split, path) for split in SPLITS for name, path in _poses(root, split).items()}
+        poses = {name: (split, path) for split in SPLITS for name, path in _find_pose_files(root, split).items()}
         clips = {}
         for name, split in self._splits(videos, poses).items():
             _, path = poses.get(_basename(name), (split, None))
@@ -228,7 +228,7 @@ def _basename(video_id: str) -> str:
     return video_id.rsplit("/", 1)[-1]
 
 
-def _poses(root: Path, split: Split) -> dict[str, Path]:
+def _find_pose_files(root: Path, split: Split) -> dict[str, Path]:
     files = next(
         filter(None, (find_clip_files([root / base / "pose" / split], ".+", TRACKED_PERSON_SUFFIX) for base in BASES)),
         {},
@@ -247,18 +247,18 @@ def parse_seconds(text: str) -> float:
 def _events(root: ElementTree.Element, fps: float, lead: float) -> Iterator[tuple[int, int]]:
     """Yield the half-open frame interval of each event, clipped to the video."""
     for event in root.iter("event"):
-        start = parse_seconds(_text(event, "starttime"))
-        end = start + parse_seconds(_text(event, "duration"))
-        yield max(0, round((start - lead) * fps)), min(round(end * fps), int(_text(root, "header/frames")))
+        start = parse_seconds(_required_text(event, "starttime"))
+        end = start + parse_seconds(_required_text(event, "duration"))
+        yield max(0, round((start - lead) * fps)), min(round(end * fps), int(_required_text(root, "header/frames")))
 
 
-def _actions(root: ElementTree.Element) -> Iterator[tuple[int, int]]:
+def _action_intervals(root: ElementTree.Element) -> Iterator[tuple[int, int]]:
     for action in root.iter("action"):
         for span in action.iter("frame"):
-            yield int(_text(span, "start")), int(_text(span, "end")) + 1
+            yield int(_required_text(span, "start")), int(_required_text(span, "end")) + 1
 
 
-def _text(element: ElementTree.Element, path: str) -> str:
+def _required_text(element: ElementTree.Element, path: str) -> str:
     text = element.findtext(path)
     if text is None:
         raise ValueError(f"{path} is missing")

@@ -160,10 +160,12 @@ class NumberedBenchmark(Dataset):
         """List training clips, then test clips, by number. Also checks for labels, so that mistakes show early."""
         _ = self.label_set
         paths = {"train": self.clips.train, "test": self.clips.test}
-        return [Video(name, paths[split][number], split) for name, (split, number) in self._numbers.items()]
+        return [
+            Video(name, paths[split][number], split) for name, (split, number) in self._split_and_number_by_id.items()
+        ]
 
     @cached_property
-    def _numbers(self) -> dict[str, tuple[Split, int]]:
+    def _split_and_number_by_id(self) -> dict[str, tuple[Split, int]]:
         train: dict[str, tuple[Split, int]] = {self.video_id("train", n): ("train", n) for n in self.clips.train}
         return train | {self.video_id("test", n): ("test", n) for n in self.clips.test}
 
@@ -195,7 +197,7 @@ class NumberedBenchmark(Dataset):
 
     def published_labels(self, video_id: str) -> FrameLabels | None:
         """Return a clip's labels. Training clips are normal, or None if their lengths are unknown."""
-        split, number = self.entry(video_id, self._numbers)
+        split, number = self.entry(video_id, self._split_and_number_by_id)
         if split == "train":
             lengths = () if self.options.labels == "none" else self.published.train_lengths
             return IntervalLabels(lengths[number - 1]) if lengths else None

@@ -131,10 +131,10 @@ class PoseDataset(Dataset):
                 f"dataset {self.name!r}: expected labels for {len(test)} test clips under {self.root}, found "
                 f"{len(test) - len(missing)} (missing: {_first_few(missing)}); add them, or set labels: none"
             )
-        return list(self._videos.values())
+        return list(self._videos_by_id.values())
 
     @cached_property
-    def _videos(self) -> dict[str, Video]:
+    def _videos_by_id(self) -> dict[str, Video]:
         listed = {}
         for name, clip in self.clips.items():
             camera = self.camera(name)
@@ -171,7 +171,7 @@ class PoseDataset(Dataset):
         clip = self.entry(video_id, self.clips)
         if clip.labels is not None and self.options.labels != "none":
             return clip.labels
-        recording = self._videos[video_id].recording if video_id in self._videos else None
+        recording = self._videos_by_id[video_id].recording if video_id in self._videos_by_id else None
         return IntervalLabels(recording.frames) if recording is not None and clip.split == "train" else None
 
     def notes(self) -> list[str]:
@@ -184,7 +184,7 @@ class PoseDataset(Dataset):
                 f"{len(recorded)} of {len(videos)} clips are available as poses only, at {self.fps:g} frames per "
                 "second; a training clip then ends with its last pose"
             )
-        empty = [name for name in self.clips if name not in self._videos]
+        empty = [name for name in self.clips if name not in self._videos_by_id]
         if empty:
             notes.append(
                 f"skipped {format_count(len(empty), 'clip')} with neither frames nor poses: {_first_few(empty)}"

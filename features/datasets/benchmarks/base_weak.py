@@ -164,12 +164,12 @@ class WeakDataset(Dataset):
 
         Raises DatasetError if none of the listed videos exists.
         """
-        return list(self._videos.values())
+        return list(self._videos_by_id.values())
 
     @cached_property
-    def _videos(self) -> dict[str, Video]:
+    def _videos_by_id(self) -> dict[str, Video]:
         root = self.folder
-        pictures, features = self.pictures(root), self._features(root)
+        pictures, features = self.pictures(root), self._find_precomputed_clips(root)
         in_order = sorted(self.entries.values(), key=lambda entry: entry.split == "test")
         candidates = {entry.id: self._video(entry, pictures, features) for entry in in_order}
         available = {name: video for name, video in candidates.items() if video is not None}
@@ -182,7 +182,7 @@ class WeakDataset(Dataset):
             )
         return available
 
-    def _features(self, root: Path) -> PrecomputedFiles | None:
+    def _find_precomputed_clips(self, root: Path) -> PrecomputedFiles | None:
         chosen = self.option_folder("clips")
         folders = [chosen] if chosen else self.feature_folders(root)
         folder = next((folder for folder in folders if folder.is_dir()), None)
@@ -247,7 +247,7 @@ class WeakDataset(Dataset):
         return entry.frames if entry.exact and entry.annotation else None
 
     def _known_frames(self, entry: WeakEntry) -> int | None:
-        video = self._videos.get(entry.id)
+        video = self._videos_by_id.get(entry.id)
         return video.recording.frames if video and video.recording else entry.frames
 
     def labels_digest(self, video_ids: Sequence[str]) -> str:
@@ -266,7 +266,7 @@ class WeakDataset(Dataset):
         videos = self.videos()
         notes = []
         if len(videos) < len(self.entries):
-            missing = [name for name in self.entries if name not in self._videos]
+            missing = [name for name in self.entries if name not in self._videos_by_id]
             notes.append(
                 f"{self.title}: {len(missing)} of {len(self.entries)} listed videos are missing, the first is "
                 f"{missing[0]}; results are not comparable with published ones"

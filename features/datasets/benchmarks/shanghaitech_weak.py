@@ -64,10 +64,10 @@ class ShanghaiTechWeak(WeakDataset):
 
     def listed(self, places: Sequence[Path]) -> Sequence[WeakEntry]:
         """Read the videos from `weak_split.json`, or else from a pair of lists."""
-        masks = self._masks()
+        masks = self._find_frame_masks()
         return [self._build_entry(split, name, frames, masks) for split, name, frames in _read_lists(places)]
 
-    def _masks(self) -> Mapping[str, Path]:
+    def _find_frame_masks(self) -> Mapping[str, Path]:
         root, chosen = self.folder, self.option_folder("masks")
         folders = [chosen] if chosen else [root / base / inside for base in BASES for inside in FRAME_MASKS]
         return next(filter(None, (find_clip_files([folder], CLIP_NAME, ".npy") for folder in folders)), {})

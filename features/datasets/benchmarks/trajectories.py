@@ -59,8 +59,8 @@ class TrajectoryDataset(PoseDataset):
         """Find the videos in the first base folder that has any."""
         for base in (root, root / self.title):
             folders: dict[Split, dict[str, Path]] = {
-                "train": dict(_videos(base / "training" / "trajectories", self.options.union)),
-                "test": dict(_videos(base / "testing" / "trajectories")),
+                "train": dict(_find_trajectory_folders(base / "training" / "trajectories", self.options.union)),
+                "test": dict(_find_trajectory_folders(base / "testing" / "trajectories")),
             }
             if any(folders.values()):
                 masks = self._masks(base)
@@ -95,7 +95,7 @@ class TrajectoryDataset(PoseDataset):
         return notes
 
 
-def _videos(folder: Path, union: bool = False) -> Iterator[tuple[str, Path]]:
+def _find_trajectory_folders(folder: Path, union: bool = False) -> Iterator[tuple[str, Path]]:
     """Yield (name, trajectory folder): test folder `01/0014` is `01_0014`, training `01/01_001` is `01_001`."""
     for camera in sorted(folder.glob("[0-9][0-9]")):
         if (camera.name == UNION_FOLDER) == union:

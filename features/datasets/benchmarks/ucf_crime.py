@@ -97,11 +97,11 @@ class UcfCrime(WeakDataset):
         read = read_annotation_json if path.suffix == ".json" else read_annotation
         labelled = self.options.labels != "none"
         return [
-            WeakEntry(name, "test", self._annotation(name, intervals, path) if labelled else None, frames)
+            WeakEntry(name, "test", self._build_annotation(name, intervals, path) if labelled else None, frames)
             for name, (intervals, frames) in read(path).items()
         ]
 
-    def _annotation(self, name: str, intervals: Intervals, path: Path) -> Annotation:
+    def _build_annotation(self, name: str, intervals: Intervals, path: Path) -> Annotation:
         category = category_of(name, str(path))
         if (category == NORMAL) == bool(intervals):
             raise DatasetError(

@@ -161,7 +161,7 @@ def read_matlab_script(path: Path) -> list[list[Interval]]:
     """
     with reading(path, "MATLAB script", DatasetError):
         text = re.sub(r"%.*", "", path.read_text(encoding="utf-8", errors="replace"))
-        intervals = [_intervals(listed, path) for listed in re.findall(r"gt_frame\s*=\s*\[([^\]]*)\]", text)]
+        intervals = [_parse_intervals(listed, path) for listed in re.findall(r"gt_frame\s*=\s*\[([^\]]*)\]", text)]
     if not intervals:
         raise DatasetError(
             f"{path} has no line 'TestVideoFile{{end+1}}.gt_frame = [first:last];'; is it the right file?"
@@ -169,7 +169,7 @@ def read_matlab_script(path: Path) -> list[list[Interval]]:
     return intervals
 
 
-def _intervals(listed: str, path: Path) -> list[Interval]:
+def _parse_intervals(listed: str, path: Path) -> list[Interval]:
     intervals = []
     for token in re.sub(r"\s*:\s*", ":", re.sub("[,;]", " ", listed)).split():
         match = re.fullmatch(r"(\d+)(?::(\d+))?", token)

@@ -35,7 +35,7 @@ class MistFormat(ClipFormat):
     @staticmethod
     def videos(path: Path) -> list[str]:
         """List the videos in a file. Raises SourceError if it is not an HDF5 file."""
-        return _read(_videos, path)
+        return _read(_list_videos, path)
 
     def parse(self, paths: Sequence[Path], video: str, crop_axis: CropAxis) -> ClipFile:
         """Open one video's features. The file is reopened for each block.
@@ -51,7 +51,7 @@ class MistFormat(ClipFormat):
         crops, channels = (1, *shape[1:])[-2:]
 
         def block(first: int, after: int) -> np.ndarray:
-            return _read(_rows, path, video, first, after).reshape(-1, crops, channels)
+            return _read(_read_rows, path, video, first, after).reshape(-1, crops, channels)
 
         return ClipFile(f"{path.name}: {entry}", shape[0], crops, channels, block)
 
@@ -74,7 +74,7 @@ def _read(read: Callable[..., T], path: Path, *more: Any) -> T:
         return read_in_subprocess(read, path, *more)
 
 
-def _videos(path: Path) -> list[str]:
+def _list_videos(path: Path) -> list[str]:
     with open_hdf5(path) as file:
         return [entry.removesuffix(".npy") for entry in file]
 
@@ -86,7 +86,7 @@ def _describe(path: Path, video: str) -> tuple[str, tuple[int, ...], str]:
         return dataset.name.removeprefix("/"), dataset.shape, dataset.dtype.kind
 
 
-def _rows(path: Path, video: str, first: int, after: int) -> np.ndarray:
+def _read_rows(path: Path, video: str, first: int, after: int) -> np.ndarray:
     with open_hdf5(path) as file:
         rows: np.ndarray = _open_dataset(file, path, video)[first:after]
         return rows

@@ -152,7 +152,7 @@ class TwoStreamFormat(FilesPerVideo):
         return len(paths) == 2 and len(_streams(paths)) == 2
 
     def parse(self, paths: Sequence[Path], video: str, crop_axis: CropAxis) -> ClipFile:
-        """Open both streams.
+        """Open a video's RGB and flow feature files.
 
         Raises SourceError for other files, or if the streams differ in their number of clips.
         """

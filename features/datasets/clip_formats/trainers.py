@@ -35,7 +35,7 @@ def write_arnet_labels(export: ClipExport) -> list[str]:
 
 def write_lad2000_labels(export: ClipExport) -> list[str]:
     """Write LAD2000's splits, frame labels (1, frames) and class indices: official, then others, then normal."""
-    classes = [*export.classes, *sorted(_classes(export).difference(export.classes))]
+    classes = [*export.classes, *sorted(_anomaly_categories(export).difference(export.classes))]
     numbers = {name: number for number, name in enumerate(classes)}
     video_labels = {video.name: numbers.get(video.annotation.category, len(classes)) for video in export.videos}
     folder = export.folder / "GT"
@@ -50,10 +50,10 @@ def write_mist_labels(export: ClipExport) -> list[str]:
     """Write MIST's lists `name,label` (with lengths of normal test videos), masks and annotation file."""
     train, test = export.of_split("train"), export.of_split("test")
     abnormal = [video for video in test if video.annotation.abnormal]
-    frames = {video.name: len(_floats(video)) for video in test}
+    frames = {video.name: len(_labels_as_float32(video)) for video in test}
     tested = [f"{v.name},1" if v.annotation.abnormal else f"{v.name},0,{frames[v.name]}" for v in test]
     for video in abnormal:
-        write_array(export.folder / "test_frame_mask" / f"{video.name}.npy", _floats(video).astype(np.uint8))
+        write_array(export.folder / "test_frame_mask" / f"{video.name}.npy", _labels_as_float32(video).astype(np.uint8))
     return [
         export.write("SH_Train_new.txt", [f"{video.name},{int(video.annotation.abnormal)}" for video in train]),
         export.write("SH_Test_NEW.txt", tested),
@@ -69,7 +69,7 @@ def write_sultani_labels(export: ClipExport) -> list[str]:
 
 def write_anomalyclip_labels(export: ClipExport) -> list[str]:
     """Write AnomalyCLIP's lists `path first last class` (1-based), class indices and annotation file."""
-    names = sorted({NORMAL_CLASS, *(_capitalize(name) for name in export.classes or _classes(export))})
+    names = sorted({NORMAL_CLASS, *(_capitalize(name) for name in export.classes or _anomaly_categories(export))})
     kinds = {"Anomaly_Train_Abnormal": ("train", True), "Anomaly_Train_Normal": ("train", False)}
     summaries = []
     for name, (split, abnormal) in kinds.items():
@@ -92,7 +92,7 @@ def _capitalize(name: str) -> str:
     return f"{name[:1].upper()}{name[1:]}".replace(" ", "_")
 
 
-def _classes(export: ClipExport) -> set[str]:
+def _anomaly_categories(export: ClipExport) -> set[str]:
     return {video.annotation.category for video in export.videos if video.annotation.abnormal}
 
 
@@ -115,14 +115,14 @@ def require_per_frame_features(videos: Sequence[ClipVideo]) -> None:
             )
 
 
-def _floats(video: ClipVideo) -> np.ndarray:
+def _labels_as_float32(video: ClipVideo) -> np.ndarray:
     assert video.labels is not None
     return video.labels.astype(np.float32)
 
 
 def _padded_labels(video: ClipVideo) -> np.ndarray:
     """Return a video's labels, padded to cover a last clip that extends past its end, as its scores do."""
-    labels = _floats(video)
+    labels = _labels_as_float32(video)
     missing = CLIP_FRAMES * video.rows - len(labels) if video.aligned else 0
     return np.pad(labels, (0, max(0, missing)), "edge")
 

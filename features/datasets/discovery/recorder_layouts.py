@@ -78,11 +78,11 @@ def is_counter(path: Path, name: str, dated: bool) -> bool:
         series = _numbered_series(path.parent, path.parent.stat().st_mtime_ns)
     except OSError:
         series = {}
-    counts, early = series.get(_pattern(path.name, match)) or _classify_series([int(match[0])])
+    counts, early = series.get(_split_around_number(path.name, match)) or _classify_series([int(match[0])])
     return counts or (early and not dated)
 
 
-def _pattern(name: str, number: re.Match[str]) -> tuple[str, str]:
+def _split_around_number(name: str, number: re.Match[str]) -> tuple[str, str]:
     return name[: number.start()], name[number.end() :]
 
 
@@ -92,7 +92,7 @@ def _numbered_series(folder: Path, modified: int) -> dict[tuple[str, str], tuple
     numbers = defaultdict[tuple[str, str], list[int]](list)
     for entry in folder.iterdir():
         if match := _SIX_DIGITS.search(entry.name):
-            numbers[_pattern(entry.name, match)].append(int(match[0]))
+            numbers[_split_around_number(entry.name, match)].append(int(match[0]))
     return {pattern: _classify_series(sorted(series)) for pattern, series in numbers.items()}
 
 

@@ -35,12 +35,12 @@ def find_sidecars(root: Path, folder: Path, inside: Iterable[str], found: Sequen
         return set()  # fast path for most folders
     prefix_length = len(str(folder / "_")) - 1
     texts = _snake_case("\0".join(str(path)[prefix_length:] for path, _ in found)).split("\0")
-    components = [(text if found[row][1] else _stem(text)).split("/") for row, text in enumerate(texts)]
+    components = [(text if found[row][1] else _strip_extension(text)).split("/") for row, text in enumerate(texts)]
     above = _snake_case(str(folder)[len(str(root)) :]).split("/")
     names = {way[0] for way in components}
-    names |= {*map(_stem, names)}  # frames may be in a folder named `01_001.avi`
+    names |= {*map(_strip_extension, names)}  # frames may be in a folder named `01_001.avi`
     videos = {way[-1] or above[-1] for way in components if not any(map(is_sidecar_name, (*above, *way)))}
-    videos |= {*map(_stem, videos)}
+    videos |= {*map(_strip_extension, videos)}
     inspected: dict[str, bool] = {}  # entries that share a keyword are alike, so one is inspected
 
     def is_sidecar(path: Path, is_folder: bool, name: str, rest: Sequence[str], word: str) -> bool:
@@ -74,18 +74,20 @@ def are_derived_from_frames(folder: Path, images: Sequence[str], found: Sequence
 
     This is the case if they are named like results, or if all their images are named after the frames.
     """
-    frames = {_stem(name.lower()) for name in images}
+    frames = {_strip_extension(name.lower()) for name in images}
 
     def is_derived(path: Path, is_folder: bool) -> bool:
         top = path.relative_to(folder).parts[0].lower()
-        if _stem(top) in frames or FRAME_PATTERN.search(top):  # `clip1.jpg` is a poster of `clip1`
+        if _strip_extension(top) in frames or FRAME_PATTERN.search(top):  # `clip1.jpg` is a poster of `clip1`
             return False
         other = top.replace(folder.name.lower(), "")
         if is_sidecar_name(other) or (
-            OUTPUT_PATTERN.search(other) and FILLERS.fullmatch(OUTPUT_PATTERN.sub(" ", _stem(other)))
+            OUTPUT_PATTERN.search(other) and FILLERS.fullmatch(OUTPUT_PATTERN.sub(" ", _strip_extension(other)))
         ):
             return is_folder or len(frames) >= MIN_SOURCE_FRAMES
-        return is_folder and all(_is_named_after(_stem(image.name.lower()), frames) for image in image_files(path))
+        return is_folder and all(
+            _is_named_after(_strip_extension(image.name.lower()), frames) for image in image_files(path)
+        )
 
     return are_numbered(images) and all(is_derived(path, is_folder) for path, is_folder in found)
 
@@ -102,7 +104,7 @@ def _is_named_after(name: str, frames: Collection[str]) -> bool:
     return any("".join(parts[: index + 1]) in frames or "".join(parts[index:]) in frames for index in indices)
 
 
-def _stem(name: str) -> str:
+def _strip_extension(name: str) -> str:
     return re.sub(r"\.\w+$", "", name)
 
 

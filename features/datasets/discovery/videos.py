@@ -80,7 +80,7 @@ def find_clip_files(folders: Iterable[Path], name: str, ending: str) -> dict[str
 
     Raises DatasetError for a duplicate clip.
     """
-    entries = _entries(folders, name + re.escape(ending))
+    entries = _find_matching_entries(folders, name + re.escape(ending))
     return _by_clip((entry.name.removesuffix(ending), entry) for entry in entries)
 
 
@@ -89,14 +89,16 @@ def find_clip_videos(folders: Iterable[Path], name: str) -> dict[str, Path]:
 
     Raises DatasetError for a duplicate clip, or a folder without images.
     """
-    entries = [entry for entry in _entries(folders, name + r"(\.\w+)?") if entry.is_dir() or is_video(entry)]
+    entries = [
+        entry for entry in _find_matching_entries(folders, name + r"(\.\w+)?") if entry.is_dir() or is_video(entry)
+    ]
     for entry in entries:
         if entry.is_dir() and not is_image_folder(entry):
             raise DatasetError(f"{entry}: the clip has no frames; unpack it again, or remove the folder")
     return _by_clip((_name_of(entry, entry.is_dir()), entry) for entry in entries)
 
 
-def _entries(folders: Iterable[Path], name: str) -> list[Path]:
+def _find_matching_entries(folders: Iterable[Path], name: str) -> list[Path]:
     inside = (entry for folder in folders if folder.is_dir() for entry in folder.iterdir())
     return sorted((entry for entry in inside if re.fullmatch(name, entry.name)), key=lambda entry: entry.name)
 
@@ -244,11 +246,11 @@ def _best_matches(paths: Sequence[Path], folder: str) -> Sequence[Path]:
     """Return the paths whose folders share the most words with `folder`."""
     if len(paths) < 2 or not folder:
         return paths
-    words = [len(_words(folder) & _words(str(path.parent))) for path in paths]
+    words = [len(_split_words(folder) & _split_words(str(path.parent))) for path in paths]
     return [path for path, number in zip(paths, words, strict=True) if number == max(words)]
 
 
-def _words(text: str) -> set[str]:
+def _split_words(text: str) -> set[str]:
     return set(re.split(r"[\W_]+", text.lower()))
 
 

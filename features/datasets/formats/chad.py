@@ -52,7 +52,7 @@ class Chad(PoseFormat):
 
         Raises SourceError if the pickle contains anything but plain dicts and arrays.
         """
-        return PoseFile(read_in_subprocess(_people, path))
+        return PoseFile(read_in_subprocess(_read_people, path))
 
     def put(self, found: People, path: Path, names: Sequence[str], remarks: list[str]) -> None:
         """Write all tracked poses. A missing box is fitted to the joints, with a warning."""
@@ -66,7 +66,7 @@ class Chad(PoseFormat):
             partial.write_bytes(pickle.dumps(content, PICKLE_PROTOCOL))
 
 
-def _people(path: Path) -> People:
+def _read_people(path: Path) -> People:
     rows = PersonRows(path)
     for frame, persons in _numbered(read_plain_pickle(path), str(path), "frame").items():
         for person, entry in _numbered(persons, f"{path}: frame {frame}", "person").items():

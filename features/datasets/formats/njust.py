@@ -48,7 +48,7 @@ class NjustFormat(PoseFormat):
             where = f"{path}: entry {number}"
             frame = parse_index(entry.get("image_id"), where, "image_id")
             person = parse_index(entry.get("track_id"), where, "track_id")
-            rows.add(frame, person, entry.get("keypoints"), entry.get("score"), _box(entry, where))
+            rows.add(frame, person, entry.get("keypoints"), entry.get("score"), _parse_box(entry, where))
         return PoseFile(rows.people(), rows.remarks)
 
     def put(self, found: People, path: Path, names: Sequence[str], remarks: list[str]) -> None:
@@ -59,7 +59,7 @@ class NjustFormat(PoseFormat):
         for row, score in enumerate(person_scores(found, remarks)):
             entry: dict[str, Any] = {"image_id": int(found.frames[row]), "track_id": int(found.ids[row])}
             entry |= {"category_id": 1, "keypoints": found.keypoints[row].ravel().tolist(), "score": score}
-            content.append(entry | _reference(boxes[row]))
+            content.append(entry | _box_to_reference_fields(boxes[row]))
         write_json(path, content)
 
 
@@ -68,14 +68,14 @@ def has_mpgcn_fields(entry: Mapping[str, Any]) -> bool:
     return any(field in entry for field in MPGCN_FIELDS)
 
 
-def _reference(box: np.ndarray) -> dict[str, Any]:
+def _box_to_reference_fields(box: np.ndarray) -> dict[str, Any]:
     x1, y1, x2, y2 = box.tolist()
     center, width, height = [(x1 + x2) / 2, (y1 + y2) / 2], x2 - x1, y2 - y1
     point = {"point_x": center[0], "point_y": center[1]}
     return {"center": center, "w": width, "h": height, "s_area": width * height, **point}
 
 
-def _box(entry: Mapping[str, Any], where: str) -> np.ndarray | None:
+def _parse_box(entry: Mapping[str, Any], where: str) -> np.ndarray | None:
     if not {"center", "w", "h"} <= entry.keys():
         return None
     x, y = parse_numbers(entry["center"], 2, where, "center").tolist()

@@ -60,7 +60,7 @@ class TrackedPerson(PoseFormat):
                         f"{path}: person {person}, frame {frame} has no keypoints; download the file again"
                     )
                 rows.add(frame, person, entry["keypoints"], entry.get("scores"))
-        return PoseFile(rows.people(), rows.remarks, permuted=_permutation(permuted, len(content)))
+        return PoseFile(rows.people(), rows.remarks, permuted=_describe_frame_misorder(permuted, len(content)))
 
     def put(self, found: People, path: Path, names: Sequence[str], remarks: list[str]) -> None:
         """Write all tracked poses, with zero-padded frame numbers."""
@@ -88,7 +88,7 @@ def _frames(track: Any, where: str) -> Mapping[str, Any]:
     return merged
 
 
-def _permutation(permuted: Sequence[Mapping[str, Any]], persons: int) -> str:
+def _describe_frame_misorder(permuted: Sequence[Mapping[str, Any]], persons: int) -> str:
     if not permuted:
         return ""
     keys = sorted(permuted[0])

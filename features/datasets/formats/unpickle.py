@@ -41,10 +41,10 @@ def read_plain_pickle(path: Path, start: int = 0) -> Any:
     Raises SourceError if the pickle is truncated or refers to anything else.
     """
     with reading(path, "pickle of plain data"):
-        return read_in_subprocess(_read, path, start)
+        return read_in_subprocess(_unpickle_file, path, start)
 
 
-def _read(path: Path, start: int) -> Any:
+def _unpickle_file(path: Path, start: int) -> Any:
     data = path.read_bytes()[start:]
     if not data:
         raise SourceError(f"{path} is empty; download it again")
@@ -102,7 +102,9 @@ class _Array:
     def __setstate__(self, state: Any) -> None:
         _, shape, dtype, fortran, data = state
         order = "F" if fortran else "C"
-        self.value = _array_of_arrays(data, shape) if _holds_objects(dtype) else _array(data, dtype, shape, order)
+        self.value = (
+            _array_of_arrays(data, shape) if _holds_objects(dtype) else _array_from_bytes(data, dtype, shape, order)
+        )
 
 
 def _holds_objects(dtype: Any) -> bool:
@@ -122,7 +124,7 @@ def _array_of_arrays(data: Any, shape: Any) -> np.ndarray:
     return array
 
 
-def _array(data: Any, dtype: Any, shape: Any, order: str) -> np.ndarray:
+def _array_from_bytes(data: Any, dtype: Any, shape: Any, order: str) -> np.ndarray:
     kind = _numpy_dtype(dtype)
     raw = data.encode("latin-1") if isinstance(data, str) else data
     if not isinstance(raw, bytes | bytearray):
@@ -153,13 +155,13 @@ class _RestrictedUnpickler(pickle.Unpickler):
         key = _canonical_module(module), name
         allowed: dict[tuple[str, str], Any] = {
             ("numpy", "ndarray"): _ARRAY,
-            ("numpy", "dtype"): self._dtype,
+            ("numpy", "dtype"): self._build_dtype,
             ("numpy.multiarray", "_reconstruct"): self._reconstruct,
-            ("numpy.multiarray", "scalar"): self._scalar,
+            ("numpy.multiarray", "scalar"): self._build_scalar,
             ("numpy.numeric", "_frombuffer"): self._frombuffer,
-            ("collections", "OrderedDict"): self._dict,
-            ("collections", "defaultdict"): self._dict,
-            ("_codecs", "encode"): self._encode,
+            ("collections", "OrderedDict"): self._build_dict,
+            ("collections", "defaultdict"): self._build_dict,
+            ("_codecs", "encode"): self._encode_latin1,
             ("builtins", "set"): set,
             ("builtins", "frozenset"): frozenset,
             ("builtins", "bytes"): self._no_bytes,
@@ -173,11 +175,11 @@ class _RestrictedUnpickler(pickle.Unpickler):
         """Reject references to objects outside the file."""
         raise _ForbiddenError("it refers to something outside the file")
 
-    def _dict(self, *arguments: Any) -> dict[Any, Any]:
+    def _build_dict(self, *arguments: Any) -> dict[Any, Any]:
         pairs = [argument for argument in arguments if not isinstance(argument, str)]
         return dict(*pairs)
 
-    def _dtype(self, code: Any, *_: Any) -> _Dtype:
+    def _build_dtype(self, code: Any, *_: Any) -> _Dtype:
         return _Dtype(str(code))
 
     def _reconstruct(self, kind: Any, *_: Any) -> _Array:
@@ -186,16 +188,16 @@ class _RestrictedUnpickler(pickle.Unpickler):
         return _Array()
 
     def _frombuffer(self, data: Any, dtype: Any, shape: Any, order: Any) -> np.ndarray:
-        return _array(data, dtype, shape, order)
+        return _array_from_bytes(data, dtype, shape, order)
 
-    def _scalar(self, dtype: Any, data: Any) -> Any:
-        return _array(data, dtype, (), "C").item()
+    def _build_scalar(self, dtype: Any, data: Any) -> Any:
+        return _array_from_bytes(data, dtype, (), "C").item()
 
     def _no_bytes(self) -> bytes:
         """Return `b""`, which protocols before 3 encode as a call."""
         return b""
 
-    def _encode(self, text: str, coding: str = "latin1") -> bytes:
+    def _encode_latin1(self, text: str, coding: str = "latin1") -> bytes:
         if coding not in ("latin1", "latin-1"):
             raise _ForbiddenError(f"it encodes text as {coding!r}")
         return text.encode("latin-1")

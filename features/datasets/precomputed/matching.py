@@ -113,8 +113,8 @@ class PrecomputedFiles:
         self._keyed: dict[tuple[str, int], list[Path]] = defaultdict(list)
         endings = _suffixes(role)
         for path in self._list_files():
-            for name in self._names(path, endings):
-                self._add(name, path)
+            for name in self._video_names_in(path, endings):
+                self._register_file(name, path)
 
     def _list_files(self) -> list[Path]:
         if self.folder.is_file() and self.holds_many(self.folder):
@@ -127,14 +127,14 @@ class PrecomputedFiles:
         """Return whether a file contains the data of many videos."""
         return any(path.name.lower().endswith(each.suffixes) for each in self._collections)
 
-    def _names(self, path: Path, endings: Sequence[str]) -> list[str]:
+    def _video_names_in(self, path: Path, endings: Sequence[str]) -> list[str]:
         for each in self._collections:
             if path.name.lower().endswith(each.suffixes):
                 return [normalize_nfc(name) for name in each.videos(path)]
         name = video_name_of(path, endings)
         return [] if name is None else [name]
 
-    def _add(self, name: str, path: Path) -> None:
+    def _register_file(self, name: str, path: Path) -> None:
         self.entries[name].append(path)
         # An exact name match is not a crop of another video: `01_2.npy` belongs to 01_2 if that video exists.
         if self.role != "clips" or name in self._videos:
@@ -155,13 +155,13 @@ class PrecomputedFiles:
         def nearest(paths: Sequence[Path]) -> list[Path]:
             """Pick the path that is in the video's own folders, or else one that is in no dataset folder."""
             fitting = [path for path in paths if self._folders(path).issubset(folders)]
-            return self._disambiguate(video_id, [path for path in fitting if self._folders(path)] or fitting)
+            return self._disambiguate_files(video_id, [path for path in fitting if self._folders(path)] or fitting)
 
         first, *others = (nearest(self._numbered.get((name, number), ())) for number in range(10))
-        files = [*self._disambiguate(video_id, [*nearest(self.entries.get(name, ())), *first]), *chain(*others)]
+        files = [*self._disambiguate_files(video_id, [*nearest(self.entries.get(name, ())), *first]), *chain(*others)]
         return files or [*chain(*(nearest(self._keyed.get((name, number), ())) for number in range(2)))]
 
-    def _disambiguate(self, video_id: str, paths: list[Path]) -> list[Path]:
+    def _disambiguate_files(self, video_id: str, paths: list[Path]) -> list[Path]:
         if len(paths) > 1:
             listed = [path for path in paths if _with_folder(path.parent.name, path.name) in self._listed]
             if len(listed) == 1:
@@ -208,16 +208,16 @@ def video_name_of(path: Path, endings: Sequence[str]) -> str | None:
 
 def _suffixes(role: str) -> list[str]:
     """Return the suffixes of a role's formats, longest first; empty if the role has no formats."""
-    suffixes = {suffix.lower() for each in _formats(role) for suffix in each.suffixes if suffix}
+    suffixes = {suffix.lower() for each in _formats_for_role(role) for suffix in each.suffixes if suffix}
     return sorted(suffixes, key=lambda suffix: (-len(suffix), suffix))
 
 
 def multi_video_formats(role: str) -> list[Any]:
     """Return the formats of a role that store many videos per file."""
-    return [each for each in _formats(role) if each.holds_many]
+    return [each for each in _formats_for_role(role) if each.holds_many]
 
 
-def _formats(role: str) -> list[Any]:
+def _formats_for_role(role: str) -> list[Any]:
     return [find(FORMAT_GROUPS[role], name) for name in names(FORMAT_GROUPS[role])] if role in FORMAT_GROUPS else []
 
 

@@ -182,7 +182,7 @@ def _find_clips(library: Library, videos: Iterable[tuple[str, str]]) -> tuple[li
     for dataset, video in videos:
         try:
             with library.read(dataset, video, "clips") as artifact:
-                stored.append(_describe(dataset, video, artifact))
+                stored.append(_describe_stored_clips(dataset, video, artifact))
         except NotStored as error:
             missing.append(f"  {error}")
     if not stored:
@@ -190,7 +190,7 @@ def _find_clips(library: Library, videos: Iterable[tuple[str, str]]) -> tuple[li
     return stored, missing
 
 
-def _describe(dataset: str, video: str, artifact: Artifact) -> StoredClips:
+def _describe_stored_clips(dataset: str, video: str, artifact: Artifact) -> StoredClips:
     clips, recipe = read_clips(artifact), artifact.meta["recipe"]["parameters"]
     segments = recipe["source"]["parameters"].get("layout") == "segments"
     native = recipe["frames"]["parameters"]["policy"] == "native"

@@ -92,7 +92,7 @@ def export_for_cube_trainer(
     job = CubeExport(library, out, out, layout, trainer, trainer.place(dataset.name), config.called(dataset.name))
     parts: list[tuple[Split, list[ExportVideo]]] = []
     missing: list[str] = []
-    for split in _splits(kind, trainer):
+    for split in _splits_to_export(kind, trainer):
         videos = [video for video in dataset.videos() if video.split == split]
         lacking = [] if kind == "labels" else _missing_artifacts(job, videos, "boxes" if kind == "frames" else kind)
         missing += lacking
@@ -120,7 +120,7 @@ def _missing_artifacts(job: CubeExport, videos: Sequence[Video], kind: str) -> l
     return lines
 
 
-def _splits(kind: str, trainer: CubeTrainer) -> Sequence[Split]:
+def _splits_to_export(kind: str, trainer: CubeTrainer) -> Sequence[Split]:
     if kind in ("frames", "flow"):
         return SPLITS
     return ("test",) if kind == "labels" else trainer.splits

@@ -46,7 +46,7 @@ def staged_export(out: Path, replace: bool, whole: Sequence[Path] = ()) -> Itera
             check_folder_unchanged(staging / folder.relative_to(out), folder)
         if not replace:
             check_no_overwrite(staging, out)
-        for path in _files(staging):
+        for path in _list_files(staging):
             target = out / path.relative_to(staging)
             make_folder(target.parent)
             path.replace(target)
@@ -59,7 +59,7 @@ def check_no_overwrite(made: Path, out: Path, files: Sequence[Path] = ()) -> Non
 
     `files` restricts the check to those staged files.
     """
-    targets = [(path, out / path.relative_to(made)) for path in files or _files(made)]
+    targets = [(path, out / path.relative_to(made)) for path in files or _list_files(made)]
     conflicts = [old for new, old in targets if old.exists() and not (old.is_file() and filecmp.cmp(new, old, False))]
     if conflicts:
         raise ConfigError(
@@ -71,12 +71,12 @@ def check_no_overwrite(made: Path, out: Path, files: Sequence[Path] = ()) -> Non
 def check_folder_unchanged(made: Path, there: Path) -> None:
     """Raise ConfigError if the folder `there` exists and its files differ from those staged in `made`."""
     if there.exists():
-        new, old = ({path.relative_to(folder): path for path in _files(folder)} for folder in (made, there))
+        new, old = ({path.relative_to(folder): path for path in _list_files(folder)} for folder in (made, there))
         if new.keys() != old.keys() or not all(filecmp.cmp(path, old[name], False) for name, path in new.items()):
             raise ConfigError(f"{there} already exists with different files; delete it, or choose another folder")
 
 
-def _files(folder: Path) -> list[Path]:
+def _list_files(folder: Path) -> list[Path]:
     return sorted(path for path in folder.rglob("*") if path.is_file())
 
 

@@ -60,7 +60,9 @@ def publish(
     files = {artifact: _artifact_path(library.store, *artifact) for artifact in wanted if library.store.has(*artifact)}
     roots = public_manifests(library, names, files, about.title)
     if not any(video_rows(library, files, roots)):
-        raise NotStored(f"{', '.join(names)}: no video features are stored under this name; features ls shows all")
+        raise NotStored(
+            f"{', '.join(names)}: no video features are stored under this name; `features ls` lists the stored datasets"
+        )
     target = open_or_create_store(address)
     if any(target.root(name).owner for name in target.root_names()):
         raise StoreError(f"{address} is a working store; publish to a separate folder")

@@ -77,12 +77,12 @@ def find_config(name: Any, package: str, folders: Sequence[Path]) -> Weights:
             raise ConfigError(
                 f"{package} has no config {name!r}{nearest(str(name), builtin)}; use a config name or a .py file"
             )
-    return Weights(name=str(name), sha256=_digest(path), path=path.absolute())
+    return Weights(name=str(name), sha256=_config_digest(path), path=path.absolute())
 
 
 def config_path(config: Weights) -> Path:
     """Return a config's path. Raises WeightsError if it has changed since planning."""
-    if config.path is None or not config.path.is_file() or _digest(config.path) != config.sha256:
+    if config.path is None or not config.path.is_file() or _config_digest(config.path) != config.sha256:
         raise WeightsError(f"config {config.path or config.name} has changed since the plan was made; start again")
     return config.path
 
@@ -98,5 +98,5 @@ def model_type(path: Path) -> str:
     raise ConfigError(f"config {path} does not specify a model type; add model = dict(type=...)")
 
 
-def _digest(path: Path) -> str:
+def _config_digest(path: Path) -> str:
     return digest("config", [file_digest(file) for file in config_dependencies(path)])

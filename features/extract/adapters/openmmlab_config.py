@@ -60,7 +60,7 @@ def declared_classes(path: Path) -> tuple[str, ...]:
         candidates = [variables.get("metainfo"), *_values_of_key(tree, "metainfo")]
         for metainfo in filter(None, candidates):
             for classes in _values_of_key(_resolve_variable(metainfo, variables), "classes"):
-                names = _literal(_resolve_variable(classes, variables))
+                names = _literal_or_none(_resolve_variable(classes, variables))
                 if isinstance(names, str | list | tuple):
                     return (names,) if isinstance(names, str) else tuple(map(str, names))
     return ()
@@ -102,7 +102,7 @@ def _base_paths(path: Path, bases: Any) -> Iterator[Path]:
 
 def _referenced_files(path: Path) -> Iterator[Path]:
     tree = syntax_tree(path)
-    for name in map(_literal, _values_of_key(tree, "from_file")):
+    for name in map(_literal_or_none, _values_of_key(tree, "from_file")):
         # mmpose looks in the working directory first, and then among its own files.
         if isinstance(name, str) and Path(name).is_file():
             yield Path(name).absolute()
@@ -110,7 +110,7 @@ def _referenced_files(path: Path) -> Iterator[Path]:
 
 
 def _imported_files(path: Path, tree: ast.Module) -> Iterator[Path]:
-    for names in map(_literal, _values_of_key(tree, "imports")):  # of `custom_imports`
+    for names in map(_literal_or_none, _values_of_key(tree, "imports")):  # of `custom_imports`
         for name in names if isinstance(names, list | tuple) else [names]:
             yield from _module_files(str(name))
     for node in ast.walk(tree):
@@ -156,7 +156,7 @@ def _resolve_variable(node: ast.expr, variables: dict[str, ast.expr]) -> ast.exp
     return variables.get(node.id, node) if isinstance(node, ast.Name) else node
 
 
-def _literal(node: ast.expr) -> Any:
+def _literal_or_none(node: ast.expr) -> Any:
     with suppress(ValueError, TypeError):
         return ast.literal_eval(node)
     return None

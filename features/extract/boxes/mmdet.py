@@ -58,10 +58,10 @@ class MmdetDetector(BoxBackend):
         for start in range(0, len(frames), self.batch):
             bgr = [np.ascontiguousarray(frame[..., ::-1]) for frame in frames[start : start + self.batch]]
             prepared = [self.prepare({"img": frame, "img_id": 0}) for frame in bgr]
-            detections += [self._table(instances) for instances in self.network.run(prepared)]
+            detections += [self._to_detection_table(instances) for instances in self.network.run(prepared)]
         return detections
 
-    def _table(self, instances: Mapping[str, np.ndarray]) -> np.ndarray:
+    def _to_detection_table(self, instances: Mapping[str, np.ndarray]) -> np.ndarray:
         table = np.column_stack([instances[name] for name in ("bboxes", "scores", "labels")]).astype(np.float32)
         table = table[table[:, 4] > self.floor]
         return table[np.argsort(-table[:, 4], kind="stable")]

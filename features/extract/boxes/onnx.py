@@ -102,7 +102,7 @@ class OnnxDetector(BoxBackend):
         )
         blank = np.zeros((1, 3, self.height, self.width), np.float32)
         outputs = run_padded(self.session, self.name, blank)
-        self.kind = self._layout(outputs)
+        self.kind = self._detect_output_layout(outputs)
         self._extra_channels = ultralytics.extra_channels(self.metadata, outputs)
         self.normalised = self.kind in ("nanodet", "boxes") if recipe.input == "auto" else recipe.input == "normalised"
         if self.kind in CENTRED_RGB:
@@ -116,7 +116,7 @@ class OnnxDetector(BoxBackend):
             raise WeightsError(f"{self.name} takes {actual}, expected one float image (batch, 3, height, width)")
         return shape
 
-    def _layout(self, outputs: Sequence[np.ndarray]) -> Layout:
+    def _detect_output_layout(self, outputs: Sequence[np.ndarray]) -> Layout:
         if (task := self.metadata.get("task", "detect")) not in SUPPORTED_TASKS:
             raise WeightsError(
                 f"{self.name} is a model for the task {task!r}; export one for {', '.join(SUPPORTED_TASKS)}"
@@ -150,13 +150,13 @@ class OnnxDetector(BoxBackend):
         for start in range(0, len(frames), self.batch):
             letterboxed = [self._letterbox(frame) for frame in frames[start : start + self.batch]]
             outputs = run_padded(
-                self.session, self.name, self._input(np.stack([canvas for canvas, _, _ in letterboxed]))
+                self.session, self.name, self._to_network_input(np.stack([canvas for canvas, _, _ in letterboxed]))
             )
             if np.isnan(outputs[0]).any():  # NaN fails every threshold, so it would look like an empty frame
                 raise WeightsError(f"{self.name} outputs NaN; export it again in float32")
             for row, (_, ratio, offset) in enumerate(letterboxed):
                 with np.errstate(over="ignore", invalid="ignore"):  # reported below
-                    table = self._boxes([output[row] for output in outputs])
+                    table = self._decode_boxes([output[row] for output in outputs])
                 self._require_valid(table)
                 table[:, :4] = (table[:, :4] - offset) / ratio
                 detections.append(table)
@@ -167,13 +167,13 @@ class OnnxDetector(BoxBackend):
             return ultralytics.centred_letterbox(frame, self.height, self.width)
         return *letterbox(frame, self.height, self.width), np.zeros(4, np.float32)
 
-    def _input(self, canvases: np.ndarray) -> np.ndarray:
+    def _to_network_input(self, canvases: np.ndarray) -> np.ndarray:
         if self.recipe.input == "unit" or (self.recipe.input == "auto" and self.kind in CENTRED_RGB):
             return ultralytics.unit_rgb_input(canvases)
         mean, std = (np.array(RTMDET_MEAN), np.array(RTMDET_STD)) if self.normalised else (None, None)
         return to_bgr_input(canvases, mean, std)
 
-    def _boxes(self, outputs: Sequence[np.ndarray]) -> np.ndarray:
+    def _decode_boxes(self, outputs: Sequence[np.ndarray]) -> np.ndarray:
         recipe = self.recipe
         if self.kind not in ("boxes", "end-to-end"):
             return non_max_suppression(self._candidates(outputs), recipe.nms, recipe.limit)

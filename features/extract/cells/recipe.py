@@ -104,5 +104,7 @@ def cell_statistics(flow: np.ndarray, foreground: np.ndarray, size: int, still: 
 
 def _background_subtractor() -> Any:
     if not hasattr(cv2, "bgsegm"):
-        raise PackageMissing("cells needs OpenCV's extra modules; install opencv-contrib-python-headless")
+        raise PackageMissing(
+            "the feature 'cells' needs OpenCV's contrib modules; install opencv-contrib-python-headless"
+        )
     return cv2.bgsegm.createBackgroundSubtractorMOG()

@@ -21,7 +21,7 @@ IMAGENET = ((0.485, 0.456, 0.406), (0.229, 0.224, 0.225))
 CLIP = ((0.48145466, 0.4578275, 0.40821073), (0.26862954, 0.26130258, 0.27577711))
 
 
-def _defaults(size: int | tuple[int, int], resample: int, values: Any, crop: int = 0) -> dict[str, Any]:
+def _processor_defaults(size: int | tuple[int, int], resample: int, values: Any, crop: int = 0) -> dict[str, Any]:
     sides = {"shortest_edge": size} if isinstance(size, int) else dict(zip(("height", "width"), size, strict=True))
     normalisation = dict(zip(("image_mean", "image_std"), values, strict=True))
     return {"size": sides, "resample": resample, **normalisation, "do_center_crop": crop > 0, "crop_size": crop}
@@ -29,16 +29,16 @@ def _defaults(size: int | tuple[int, int], resample: int, values: Any, crop: int
 
 # The image processors of transformers 5.27 that a view can express, with their defaults.
 PROCESSOR_DEFAULTS = {
-    "Beit": _defaults((224, 224), 3, HALF),
-    "Bit": _defaults(224, 3, CLIP, 224),  # also used by DINOv2
-    "CLIP": _defaults(224, 3, CLIP, 224),
-    "ConvNext": {**_defaults(384, 3, HALF), "crop_pct": 0.875},  # also used by ResNet
-    "DINOv3ViT": _defaults((224, 224), 2, IMAGENET),
-    "DeiT": _defaults((256, 256), 3, HALF, 224),
-    "Siglip": _defaults((224, 224), 3, HALF),
-    "VJEPA2": _defaults(292, 2, IMAGENET, 256),
-    "ViT": _defaults((224, 224), 2, HALF),
-    "VideoMAE": _defaults(224, 2, HALF, 224),
+    "Beit": _processor_defaults((224, 224), 3, HALF),
+    "Bit": _processor_defaults(224, 3, CLIP, 224),  # also used by DINOv2
+    "CLIP": _processor_defaults(224, 3, CLIP, 224),
+    "ConvNext": {**_processor_defaults(384, 3, HALF), "crop_pct": 0.875},  # also used by ResNet
+    "DINOv3ViT": _processor_defaults((224, 224), 2, IMAGENET),
+    "DeiT": _processor_defaults((256, 256), 3, HALF, 224),
+    "Siglip": _processor_defaults((224, 224), 3, HALF),
+    "VJEPA2": _processor_defaults(292, 2, IMAGENET, 256),
+    "ViT": _processor_defaults((224, 224), 2, HALF),
+    "VideoMAE": _processor_defaults(224, 2, HALF, 224),
 }
 # ConvNext's processor crops only below this size.
 CONVNEXT_UNCROPPED_SIZE = 384
@@ -60,7 +60,7 @@ def image_view_fields(stated: Mapping[str, Any], parameters: Mapping[str, Any]) 
     if not custom_resize and (
         not stated or kind not in PROCESSOR_DEFAULTS or not all(rule.get(step, True) for step in REQUIRED_STEPS)
     ):
-        raise _unsupported(str(processor) or "unnamed image processor")
+        raise _unsupported_error(str(processor) or "unnamed image processor")
     scale = 1 / rule.get("rescale_factor", 1 / 255)
     defaults = dict(zip(("image_mean", "image_std"), HALF, strict=True))
     values = {
@@ -75,7 +75,7 @@ def image_view_fields(stated: Mapping[str, Any], parameters: Mapping[str, Any]) 
     return values | size
 
 
-def _unsupported(details: str) -> ConfigError:
+def _unsupported_error(details: str) -> ConfigError:
     return ConfigError(
         f"{BACKEND_LABEL} cannot reproduce this model's preprocessing ({details}); set resize, crops and side"
     )
@@ -89,7 +89,7 @@ def _size_fields(rule: Mapping[str, Any], square: bool) -> dict[str, Any]:
         side = size[0]
         size, crop = ([int(side / crop_pct)], [side]) if side < CONVNEXT_UNCROPPED_SIZE else ([side, side], [])
     if resample is None or not size or (crop and crop[0] != crop[-1]) or (len(size) == 1 and not crop):
-        raise _unsupported(f"size {rule['size']}, crop {rule['crop_size']}, filter {rule['resample']}")
+        raise _unsupported_error(f"size {rule['size']}, crop {rule['crop_size']}, filter {rule['resample']}")
     resize = {"rule": "shorter", "size": size[0]} if len(size) == 1 else {"rule": "exact", "size": size}
     crops = {"crops": "centre", "side": crop[0]} if crop else {"crops": "whole", "side": None}
     return {"resize": resize | {"filter": resample}, **crops}

@@ -155,7 +155,7 @@ class ImportedClips(ClipBackend):
         paths = precomputed_files(video, "clips", ".npy")
         file_format = detect(paths) if self.recipe.format == AUTO else clip_format(self.recipe.format)
         file = file_format.load(paths, video.names[0].rsplit("/", 1)[-1], self.recipe.crop_axis)
-        spans = to_sampled_spans(self._spans(file, video.index), video.numbers)
+        spans = to_sampled_spans(self._frame_spans(file, video.index), video.numbers)
         self._rule = spans.rule
         for first, features in file.blocks():
             rows = slice(first, first + len(features))
@@ -166,7 +166,7 @@ class ImportedClips(ClipBackend):
         """Return the rule that mapped the most recent video's rows to frames."""
         return {"placed_by": self._rule}
 
-    def _spans(self, file: ClipFile, index: VideoIndex) -> FrameSpans:
+    def _frame_spans(self, file: ClipFile, index: VideoIndex) -> FrameSpans:
         recipe, frames = self.recipe, index.frames
         cut = ClipRule(recipe.length, recipe.stride, recipe.tail)
         if recipe.layout == "segments":

@@ -101,27 +101,33 @@ class ClipPacker:
         self._on_device: dict[ClipRegion, _DeviceRegion] = {}
 
     @cached_property
-    def _plans(self) -> list[CropPlan]:
+    def _crop_plans(self) -> list[CropPlan]:
         return plan_crops(self._stream.crops, self._stream.image_width, self._stream.flips_plainly)
 
     def pack(self, rows: Sequence[tuple[int, int]]) -> PackedBatch:
         """Pack the batch of these (clip, crop) rows, whose frames the stream must hold."""
-        cutouts = [(ClipRegion(clip, self._plans[crop].region), self._plans[crop].crop) for clip, crop in rows]
+        cutouts = [
+            (ClipRegion(clip, self._crop_plans[crop].region), self._crop_plans[crop].crop) for clip, crop in rows
+        ]
         regions = list(dict.fromkeys(region for region, _ in cutouts))
         new = [region for region in regions if region != self._last_packed]
         self._last_packed = cutouts[-1][0]
-        region, crop = self._plans[0]
+        region, crop = self._crop_plans[0]
         leading = (self._stream.channels, self._cuts.length(rows[0][0]))
         pixels = np.empty((len(new), *leading, region.height, region.width), self._stream.pixel_dtype)
         for (clip, region), out in zip(new, pixels, strict=True):
             self._stream.pixels(self._cuts.frames(clip), region, out)
-        return PackedBatch(pixels, partial(self._expand, new, cutouts), (len(rows), *leading, crop.height, crop.width))
+        return PackedBatch(
+            pixels, partial(self._expand_to_crops, new, cutouts), (len(rows), *leading, crop.height, crop.width)
+        )
 
-    def _expand(self, new: list[ClipRegion], cutouts: list[tuple[ClipRegion, Crop]], pixels: "Tensor") -> "Tensor":
+    def _expand_to_crops(
+        self, new: list[ClipRegion], cutouts: list[tuple[ClipRegion, Crop]], pixels: "Tensor"
+    ) -> "Tensor":
         import torch
 
         values = normalise(pixels, *self._stream.normalisation)
-        if len(self._plans) == 1:  # each region is its clip's only crop
+        if len(self._crop_plans) == 1:  # each region is its clip's only crop
             return values
         regions = self._on_device | {name: _DeviceRegion(region) for name, region in zip(new, values, strict=True)}
         last, _ = cutouts[-1]

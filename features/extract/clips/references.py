@@ -83,7 +83,7 @@ def verify_weights(name: str, weights: Path, reference: Path, machine: Machine) 
     """
     if name not in REFERENCES:
         available = ", ".join(REFERENCES)
-        raise ConfigError(f"no reference for weights {name!r}{nearest(name, REFERENCES)}; choose from: {available}")
+        raise ConfigError(f"no reference for weights {name!r}{nearest(name, REFERENCES)}; available: {available}")
     entry = REFERENCES[name]
     recipe = reference_recipe(entry, weights)
     for path in (reference / SAMPLE_VIDEO, reference / entry.file):

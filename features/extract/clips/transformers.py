@@ -79,8 +79,8 @@ class TransformersClipsRecipe(NetworkRecipe):
 
         config = huggingface.read_model_config(self.model)
         if config.get("model_type") in VIDEO_FAMILIES:
-            return {"rgb": NumpyRunner(_video_encoder(self._build(has_classifier(config)).to(device)), device)}
-        embed = NumpyRunner(mean_over_frames(_image_encoder(self._build().to(device))), device)
+            return {"rgb": NumpyRunner(_video_encoder(self._build_model(has_classifier(config)).to(device)), device)}
+        embed = NumpyRunner(mean_over_frames(_image_encoder(self._build_model().to(device))), device)
         return {"rgb": with_shape_advice(embed, "remove resize, crops and side")}
 
     @property
@@ -96,7 +96,7 @@ class TransformersClipsRecipe(NetworkRecipe):
             raise ConfigError(
                 f"{self.model.name} has no text encoder; use a model that has one, e.g. google/siglip-base-patch16-224"
             )
-        network = self._build()
+        network = self._build_model()
         tokenizer = huggingface.import_transformers().AutoTokenizer.from_pretrained(
             self.model.path, local_files_only=True, trust_remote_code=False
         )
@@ -108,7 +108,7 @@ class TransformersClipsRecipe(NetworkRecipe):
             output = network.to(device).get_text_features(**tokens)
         return to_numpy(output.pooler_output)
 
-    def _build(self, classifier: bool = False) -> Any:
+    def _build_model(self, classifier: bool = False) -> Any:
         task = "AutoModelForVideoClassification" if classifier else "AutoModel"
         return huggingface.build_hub_model(task, self.model, self.weights, self.seed)
 

@@ -38,18 +38,18 @@ class ClipStatistics:
         self._max_norm = max(self._max_norm, float(norms.max()))
 
     @property
-    def _count(self) -> int:
+    def _value_count(self) -> int:
         return self._clips * len(self._crops) * self._channels
 
     @property
     def mean(self) -> float:
         """The mean of all values."""
-        return self._sum / self._count
+        return self._sum / self._value_count
 
     @property
     def zeros(self) -> float:
         """The fraction of values that are exactly 0. A ReLU produces exact zeros; resampling does not."""
-        return self._zeros / self._count
+        return self._zeros / self._value_count
 
     @property
     def norms(self) -> tuple[float, float, float]:
@@ -58,7 +58,7 @@ class ClipStatistics:
 
     def notes(self) -> dict[str, Any]:
         """Return the statistics to store with the artifact. `crop_means` is the mean value of each crop."""
-        std = float(np.sqrt(max(self._squares / self._count - self.mean**2, 0.0)))
+        std = float(np.sqrt(max(self._squares / self._value_count - self.mean**2, 0.0)))
         return {
             "clips": self._clips,
             "values": {

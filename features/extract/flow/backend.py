@@ -98,11 +98,11 @@ class FlowGeometry:
 def flow_geometry(height: int, width: int, size: tuple[int, int] | None, min_side: int, multiple: int) -> FlowGeometry:
     """Compute the resizing and padding for frames of `height` x `width`. `size` is the recipe's (width, height)."""
     inner_width, inner_height = size or (width, height)
-    padding = _padding(inner_height, min_side, multiple), _padding(inner_width, min_side, multiple)
+    padding = _symmetric_padding(inner_height, min_side, multiple), _symmetric_padding(inner_width, min_side, multiple)
     return FlowGeometry(height, width, inner_height, inner_width, padding)
 
 
-def _padding(side: int, min_side: int, multiple: int) -> tuple[int, int]:
+def _symmetric_padding(side: int, min_side: int, multiple: int) -> tuple[int, int]:
     missing = max(-(-side // multiple) * multiple, min_side) - side
     return missing // 2, missing - missing // 2
 

@@ -263,7 +263,7 @@ class FlowNet2Backend(PairBackend):
         # A CPU gains nothing from batches, and they would change the last bits of its results.
         size = 1 if self.device.type == "cpu" else max(1, BATCH_PIXELS // (height * width))
         batches = (slice(start, start + size) for start in range(0, len(first), size))
-        return np.concatenate([self._flow(first[batch], second[batch]) for batch in batches])
+        return np.concatenate([self._compute_flow(first[batch], second[batch]) for batch in batches])
 
     def _upload(self, frames: Sequence[np.ndarray]) -> Tensor:
         """Copy uint8 frames to the device, and convert them there to float32 (n, 3, height, width)."""
@@ -271,7 +271,7 @@ class FlowNet2Backend(PairBackend):
         # The memory layout selects the convolution algorithm, so a single frame keeps its own.
         return (images[0][None] if len(images) == 1 else torch.stack(images)).float()
 
-    def _flow(self, first: Sequence[np.ndarray], second: Sequence[np.ndarray]) -> np.ndarray:
+    def _compute_flow(self, first: Sequence[np.ndarray], second: Sequence[np.ndarray]) -> np.ndarray:
         one, other = self._upload(first), self._upload(second)
         with inference(self.device.type, self.precision):
             flow = self.network(one, other)

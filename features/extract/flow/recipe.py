@@ -47,7 +47,7 @@ class FlowRecipe(FrameBasedRecipe):
         preset = entry.pop("preset", None)
         parameters = {**_preset_parameters(preset, context.dataset), **entry}
         if "backend" not in parameters:
-            raise ConfigError(f"flow: no backend specified; choose from: {', '.join(sorted(names('flow')))}")
+            raise ConfigError(f"flow: no backend specified; available: {', '.join(sorted(names('flow')))}")
         backend: type[FlowRecipe] = find("flow", str(parameters.pop("backend")))
         if preset in BGR_PRESETS and "colour" in backend.model_fields:
             parameters.setdefault("colour", "bgr")

@@ -218,14 +218,14 @@ class VelocityEstimator:
         if self._encoded is not None and 0 < seconds - self._last_time <= MAX_GAP_SECONDS:
             adjusted = self._match_lighting(frame, grey)
             current = encoded if adjusted is frame else self.backend.encode(adjusted[None])[0]
-            step = partial(self._velocities, self._encoded, current, elapsed)
+            step = partial(self._cell_velocities, self._encoded, current, elapsed)
         self.grey, self._encoded, self._distinct_time, self._last_time = grey, encoded, seconds, seconds
         return step
 
     def _zero_motion(self) -> np.ndarray:
         return np.zeros((2, *self.grid), np.float32)
 
-    def _velocities(self, previous: Any, current: Any, elapsed: float) -> np.ndarray:
+    def _cell_velocities(self, previous: Any, current: Any, elapsed: float) -> np.ndarray:
         flow = self.size.inner(self.backend.match([previous], [current]))[0]
         velocities = pool_to_cells(flow.transpose(1, 2, 0), self.grid).transpose(2, 0, 1)
         velocities /= min(flow.shape[1:]) * elapsed

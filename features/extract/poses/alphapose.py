@@ -133,7 +133,7 @@ class AlphaPose(PoseBackend):
             if not (results / RESULTS).is_file():
                 raise SourceError(f"AlphaPose reported success but wrote no {RESULTS}; check that it runs on its own")
             people = AlphaPoseResults().read(results / RESULTS)
-        return self._validate(people, video.index.frames)
+        return self._validate_people(people, video.index.frames)
 
     def command(self, source: Sequence[str], results: Path) -> list[str]:
         """Return the AlphaPose command line, with every path as a separate argument."""
@@ -147,7 +147,7 @@ class AlphaPose(PoseBackend):
             *source,
         ]
 
-    def _validate(self, people: People, frames: int) -> People:
+    def _validate_people(self, people: People, frames: int) -> People:
         if len(people) and not 0 <= people.frames[0] <= people.frames[-1] < frames:
             last = people.frames[-1]
             raise SourceError(f"AlphaPose found a person in frame {last}, but the video has {frames} frames (from 0)")

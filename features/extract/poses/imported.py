@@ -88,9 +88,9 @@ class ImportedPoses(PoseBackend):
     def poses(self, video: VideoInput) -> Iterator[FramePoses]:
         """Yield float64 (k, 57) rows and int64 (k,) IDs for each frame."""
         path = precomputed_files(video, "poses", "_alphapose_tracked_person.json")[0]
-        return sample_people(self._read(path, video), video)
+        return sample_people(self._read_pose_file(path, video), video)
 
-    def _read(self, path: Path, video: VideoInput) -> People:
+    def _read_pose_file(self, path: Path, video: VideoInput) -> People:
         file_format = detect(path) if self.recipe.format == AUTO else pose_format(self.recipe.format)
         file = file_format.load(path, _image_names(video))
         if file.permuted and self.recipe.unpadded == "refuse":

@@ -96,7 +96,7 @@ class MmposeTopDown(_Mmpose):
         """
         samples = [
             {"img": bgr, "bbox": np.float32(box[None, :4]), "bbox_score": np.ones(1, np.float32)}
-            for bgr, rows in zip(map(_bgr, frames), boxes, strict=True)
+            for bgr, rows in zip(map(_rgb_to_bgr, frames), boxes, strict=True)
             for box in rows
         ]
         keypoints = np.empty((len(samples), len(COCO17), 3), np.float32)
@@ -124,7 +124,8 @@ class MmposeOneStage(_Mmpose):
     def persons(self, frames: Sequence[np.ndarray]) -> list[tuple[np.ndarray, np.ndarray]]:
         """Return boxes (k, 5) and keypoints (k, 17, 3) in frame pixels for each RGB frame (h, w, 3)."""
         return [
-            self._filter_by_score(instances) for instances in self.instances([{"img": _bgr(frame)} for frame in frames])
+            self._filter_by_score(instances)
+            for instances in self.instances([{"img": _rgb_to_bgr(frame)} for frame in frames])
         ]
 
     def _filter_by_score(self, instances: Mapping[str, np.ndarray]) -> tuple[np.ndarray, np.ndarray]:
@@ -141,5 +142,5 @@ def _joints(instances: Mapping[str, np.ndarray]) -> np.ndarray:
     return np.concatenate([instances["keypoints"], instances["keypoint_scores"][..., None]], axis=2)
 
 
-def _bgr(frame: np.ndarray) -> np.ndarray:
+def _rgb_to_bgr(frame: np.ndarray) -> np.ndarray:
     return np.ascontiguousarray(frame[..., ::-1])

@@ -27,7 +27,7 @@ class PoseNetworkRecipe(OnnxFileRecipe, PoseBackendRecipe):
 
     @field_validator("std")
     @classmethod
-    def _positive(cls, value: Channels) -> Channels:
+    def _require_positive(cls, value: Channels) -> Channels:
         if min(value) <= 0:
             raise ValueError("expected numbers above 0")
         return value

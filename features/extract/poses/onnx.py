@@ -67,7 +67,7 @@ class OnnxPoseRecipe(PoseNetworkRecipe):
 
     @field_validator("blur")
     @classmethod
-    def _odd(cls, value: int) -> int:
+    def _require_odd(cls, value: int) -> int:
         if value % 2 == 0:
             raise ValueError("expected an odd number")
         return value

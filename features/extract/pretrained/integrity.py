@@ -32,16 +32,16 @@ def check_file(path: Path, entry: CatalogEntry, downloaded: str = "") -> Integri
     if reason := content_problem(path, entry):
         return Integrity("wrong", reason)
     if entry.git_blob and not entry.full_digest:
-        return _compare("git blob ID", git_blob_id(path), entry.git_blob)
+        return _compare_checksum("git blob ID", git_blob_id(path), entry.git_blob)
     if not entry.sha256 and not downloaded:
         return Integrity("unknown", "no digest is known")
     actual = file_digest(path)
     if not entry.sha256:
         unchanged = Integrity("unknown", "no digest is known; unchanged since its download")
-        return unchanged if actual == downloaded else _compare("sha256", actual, downloaded)
+        return unchanged if actual == downloaded else _compare_checksum("sha256", actual, downloaded)
     if entry.unconfirmed and actual == downloaded and not actual.startswith(entry.sha256):
         return Integrity("unknown", "unchanged since its download, but differs from the unconfirmed digest in its name")
-    return _compare("sha256", actual, entry.sha256)
+    return _compare_checksum("sha256", actual, entry.sha256)
 
 
 def content_problem(path: Path, entry: CatalogEntry) -> str:
@@ -67,7 +67,7 @@ def git_blob_id(path: Path) -> str:
         return hashlib.file_digest(file, lambda: hashlib.sha1(header, usedforsecurity=False)).hexdigest()
 
 
-def _compare(kind: str, actual: str, expected: str) -> Integrity:
+def _compare_checksum(kind: str, actual: str, expected: str) -> Integrity:
     if actual.startswith(expected):
         return Integrity("verified")
     return Integrity("wrong", f"its {kind} is {actual[:16]}..., expected {expected[:16]}...")

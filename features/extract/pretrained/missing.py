@@ -34,7 +34,7 @@ def missing_weights(recipe: Any) -> list[Weights]:
 
     Each `name` is a valid argument for `features weights get`. A Hub model is listed once, as `hf-hub:OWNER/NAME`.
     """
-    return _unique(weights for weights in _all_weights(recipe) if not is_present(weights))
+    return _deduplicate_weights(weights for weights in _all_weights(recipe) if not is_present(weights))
 
 
 def can_download(weights: Weights) -> bool:
@@ -44,7 +44,7 @@ def can_download(weights: Weights) -> bool:
 
 def weights_table(missing: Iterable[Weights]) -> str:
     """Format a table of the files with their size, licence and publisher, followed by the total size."""
-    entries = {weights.name: _describe(weights.name) for weights in _unique(missing)}
+    entries = {weights.name: _catalog_entry_for(weights.name) for weights in _deduplicate_weights(missing)}
     rows = [("file", "size", "licence", "publisher")]
     rows += [
         (printable(name), entry.size or UNKNOWN, entry.licence or UNKNOWN, entry.publisher or UNKNOWN)
@@ -52,21 +52,21 @@ def weights_table(missing: Iterable[Weights]) -> str:
     ]
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     lines = ["  ".join(map(str.ljust, row, widths)).rstrip() for row in rows]
-    return "\n".join([*lines, _total(list(entries.values()))])
+    return "\n".join([*lines, _format_total_size(list(entries.values()))])
 
 
 def download_command(missing: Iterable[Weights], folders: Sequence[Path]) -> str:
     """Return a shell command that downloads the files to the first folder; "" if none can be downloaded."""
-    names = [weights.name for weights in _unique(missing) if can_download(weights)]
+    names = [weights.name for weights in _deduplicate_weights(missing) if can_download(weights)]
     return weights_get_all_command(names, folders) if names else ""
 
 
 def offline_instructions(missing: Iterable[Weights], folders: Sequence[Path]) -> str:
     """Return manual installation instructions: the destination and the sources of each file."""
     lines = ["Put these files in place, then run the command again:"]
-    for weights in _unique(missing):
+    for weights in _deduplicate_weights(missing):
         lines.append(f"  {(_first_folder(folders) / _relative_path(weights.name)).absolute()}")
-        lines += [f"      {line}" for line in _sources(weights.name)]
+        lines += [f"      {line}" for line in _download_sources(weights.name)]
     return printable("\n".join(lines), keep="\n")
 
 
@@ -79,7 +79,7 @@ def download_all(missing: Iterable[Weights], folders: Sequence[Path]) -> list[Pa
     from features.extract.pretrained.downloads import download_weights
 
     paths, failed, reasons = [], [], []
-    for weights in _unique(missing):
+    for weights in _deduplicate_weights(missing):
         if not can_download(weights):
             failed.append(weights)
             continue
@@ -106,7 +106,7 @@ def _all_weights(value: Any) -> Iterator[Weights]:
             yield from _all_weights(entry)
 
 
-def _unique(missing: Iterable[Weights]) -> list[Weights]:
+def _deduplicate_weights(missing: Iterable[Weights]) -> list[Weights]:
     by_name: dict[str, Weights] = {}
     for weights in missing:
         name = _download_name(weights)
@@ -123,7 +123,7 @@ def _download_name(weights: Weights) -> str:
     return f"{HUB_PREFIX}{model[1]}{model[2] or ''}" if model else weights.name
 
 
-def _describe(name: str) -> CatalogEntry:
+def _catalog_entry_for(name: str) -> CatalogEntry:
     if entry := find_catalog_entry(name):
         return entry
     if name.startswith(HUB_PREFIX):
@@ -131,7 +131,7 @@ def _describe(name: str) -> CatalogEntry:
     return CatalogEntry()
 
 
-def _total(entries: Sequence[CatalogEntry]) -> str:
+def _format_total_size(entries: Sequence[CatalogEntry]) -> str:
     files, total = format_count(len(entries), "file"), sum(entry.size_bytes for entry in entries)
     exact = all(entry.size[:1].isdigit() for entry in entries)  # not "" or "over 110 MB"
     return (
@@ -139,7 +139,7 @@ def _total(entries: Sequence[CatalogEntry]) -> str:
     )
 
 
-def _sources(name: str) -> list[str]:
+def _download_sources(name: str) -> list[str]:
     if name.startswith(HUB_PREFIX):
         page = hub_url(_relative_path(name).as_posix())
         return [f"a folder with {HUB_WEIGHTS}, {HUB_CONFIG} and the other .json, .txt and .model files of {page}"]

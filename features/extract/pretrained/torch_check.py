@@ -33,17 +33,17 @@ def pickled_globals(path: Path) -> dict[str, GlobalUse]:
     uses: dict[str, GlobalUse] = {}
     if not zipfile.is_zipfile(path):
         with path.open("rb") as file:
-            _load(file, LEGACY_HEADER_PICKLES + 1, uses)
+            _scan_pickles(file, LEGACY_HEADER_PICKLES + 1, uses)
         return uses
     with zipfile.ZipFile(path) as archive:
         for name in archive.namelist():
             if name.endswith("data.pkl"):
                 with archive.open(name) as file:
-                    _load(file, 1, uses)
+                    _scan_pickles(file, 1, uses)
     return uses
 
 
-def _load(file: IO[bytes], count: int, uses: dict[str, GlobalUse]) -> None:
+def _scan_pickles(file: IO[bytes], count: int, uses: dict[str, GlobalUse]) -> None:
     try:
         for _ in range(count):
             _Unpickler(file, uses).load()

@@ -55,7 +55,7 @@ def _select_device(device: str) -> str:
         return device
     kind, _, number = device.partition(":")
     if device != "auto" and (kind != "cuda" or not (number.isdigit() or device == "cuda")):
-        raise ConfigError(f"unknown device {device!r}; choose from: auto, cpu, cuda, cuda:N")
+        raise ConfigError(f"unknown device {device!r}; available: auto, cpu, cuda, cuda:N")
     count = gpu_count()
     if device == "auto" and not count:
         return "cpu"

@@ -109,14 +109,14 @@ class _Message:
     def fields(self) -> Iterator[tuple[int, "int | _Message"]]:
         position = self.start
         while position < self.stop:
-            tag, position = self._varint(position)
+            tag, position = self._read_varint(position)
             number, wire_type = divmod(tag, 8)
             if number == 0 or wire_type not in (_VARINT, _LENGTH_DELIMITED, *_FIXED_BYTES):
                 raise ValueError("not a protobuf message")
             if wire_type in _FIXED_BYTES:
                 position += _FIXED_BYTES[wire_type]
                 continue
-            value, position = self._varint(position)
+            value, position = self._read_varint(position)
             if wire_type == _VARINT:
                 yield number, value
                 continue
@@ -133,7 +133,9 @@ class _Message:
     def integers(self, wanted: int) -> list[int]:
         """Return the values of an integer field, packed or not."""
         values = [value for number, value in self.fields() if number == wanted]
-        return [each for value in values for each in ([value] if isinstance(value, int) else value._packed())]
+        return [
+            each for value in values for each in ([value] if isinstance(value, int) else value._read_packed_varints())
+        ]
 
     def strings(self, number: int) -> tuple[str, ...]:
         return tuple(self.data[value.start : value.stop].decode(errors="replace") for value in self.messages(number))
@@ -144,13 +146,13 @@ class _Message:
     def pairs(self, number: int) -> dict[str, str]:
         return {entry.string(1): entry.string(2) for entry in self.messages(number)}
 
-    def _packed(self) -> Iterator[int]:
+    def _read_packed_varints(self) -> Iterator[int]:
         position = self.start
         while position < self.stop:
-            value, position = self._varint(position)
+            value, position = self._read_varint(position)
             yield value
 
-    def _varint(self, position: int) -> tuple[int, int]:
+    def _read_varint(self, position: int) -> tuple[int, int]:
         value = 0
         for shift in range(0, 70, 7):
             byte = self.data[position]

@@ -79,7 +79,7 @@ class FlowPairStats:
 
 def compare_flow(one: SlicedArray, other: SlicedArray) -> DiffResult:
     """Compare flows a and b, each (rows, 2, height, width) with x and y in pixels per frame, and NaN where invalid."""
-    shape = Finding("shape", _shapes(one, other), one.shape == other.shape)
+    shape = Finding("shape", _format_shapes(one, other), one.shape == other.shape)
     if one.shape[2:] != other.shape[2:]:
         message = "the frame sizes differ, so vectors cannot be compared per pixel; compute both at the same size"
         return DiffResult(False, (shape, Finding("verdict", message, False)))
@@ -101,7 +101,7 @@ def compare_flow(one: SlicedArray, other: SlicedArray) -> DiffResult:
     if unshifted.alone:
         total = unshifted.pixels + unshifted.alone
         message += f"; {format_count(unshifted.alone, 'pixel')} of {total:,} have a vector in only one flow"
-    findings = (shape, Finding("values", message, equal), *_diagnose(best_stats, best, same))
+    findings = (shape, Finding("values", message, equal), *_diagnose_difference(best_stats, best, same))
     return DiffResult(equal, findings, figures)
 
 
@@ -115,12 +115,12 @@ def accumulate_stats(one: SlicedArray, other: SlicedArray, shift: int) -> FlowPa
     return stats
 
 
-def _shapes(one: SlicedArray, other: SlicedArray) -> str:
+def _format_shapes(one: SlicedArray, other: SlicedArray) -> str:
     a, b = (f"{format_count(flow.shape[0], 'row')} of {flow.shape[3]}x{flow.shape[2]} px" for flow in (one, other))
     return f"{a} each" if a == b else f"{a} and {b}"
 
 
-def _diagnose(stats: FlowPairStats, shift: int, equal: bool) -> Iterator[Finding]:
+def _diagnose_difference(stats: FlowPairStats, shift: int, equal: bool) -> Iterator[Finding]:
     if equal:
         alone = ", where both have a vector" if stats.alone else ""
         yield Finding("verdict", f"equal within 1/64 px, the quantisation step{alone}", not stats.alone)

@@ -121,7 +121,7 @@ def _match_at(
     pairs: list[tuple[int, int, float]] = []
     rows = [0, 0]
     for frame in range(first, after if limit is None else min(after, first + limit)):
-        rows_a, rows_b = _rows(one, frame + shift), _rows(other, frame)
+        rows_a, rows_b = _rows_of_frame(one, frame + shift), _rows_of_frame(other, frame)
         rows[0], rows[1] = rows[0] + len(rows_a), rows[1] + len(rows_b)
         iou = box_iou(boxes[0][rows_a], boxes[1][rows_b])
         chosen = linear_sum_assignment(np.where(iou >= MIN_IOU, iou, 0), maximize=True)
@@ -132,7 +132,7 @@ def _match_at(
     return MatchedRows(ones.astype(np.int64), others.astype(np.int64), ious, (rows[0], rows[1]), shift, ratio)
 
 
-def _rows(table: Table, frame: int) -> range:
+def _rows_of_frame(table: Table, frame: int) -> range:
     return range(int(table.frame_offsets[frame]), int(table.frame_offsets[frame + 1]))
 
 

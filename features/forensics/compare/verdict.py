@@ -92,7 +92,7 @@ def final_findings(found: ClipComparison) -> Iterator[Finding]:
         yield from _half_findings(found)
     for name, description in found.norms.items():
         yield Finding("norm", f"{name} was divided by {description}", False)
-    yield Finding("verdict", _conclusion(found), equal)
+    yield Finding("verdict", _format_conclusion(found), equal)
 
 
 def _channel_finding(channels: ChannelCorrelation) -> Finding:
@@ -122,7 +122,7 @@ def _half_findings(comparison: ClipComparison) -> Iterator[Finding]:
         yield Finding("halves", f"{message}: if rgb and flow are concatenated, only one of them differs", False)
 
 
-def _conclusion(comparison: ClipComparison) -> str:
+def _format_conclusion(comparison: ClipComparison) -> str:
     values = comparison.values
     if values is not None:
         if values.apart <= EQUAL_TOLERANCE:

@@ -167,16 +167,16 @@ def _write_block(out: ArtifactWriter, block: tuple[int, int], trained: BlockResu
     """Write a block's parameters and training errors, and return its entry for the model's statistics."""
     prefix = block_name(block)
     for name, tensor in trained.parameters.items():
-        _write(out, f"{prefix}.{name}", np.atleast_1d(tensor.contiguous().numpy()))
+        _write_array(out, f"{prefix}.{name}", np.atleast_1d(tensor.contiguous().numpy()))
     entry: dict[str, Any] = {"row": block[0], "column": block[1], "cubes": len(trained.raw_scores)}
     for kind, scores in (("raw", trained.raw_scores), ("of", trained.of_scores)):
         if scores is not None:
-            _write(out, f"{prefix}.training_errors_{kind}", scores)
+            _write_array(out, f"{prefix}.training_errors_{kind}", scores)
             statistics = ErrorStatistics.of(scores)
             entry[kind] = {"mean": statistics.mean, "deviation": statistics.deviation}
     return {**entry, "losses": trained.losses}
 
 
-def _write(out: ArtifactWriter, name: str, values: np.ndarray) -> None:
+def _write_array(out: ArtifactWriter, name: str, values: np.ndarray) -> None:
     out.add(ArraySpec(name, values.dtype.name, values.shape[1:], max(1, min(len(values), 65536))))
     out.append(name, values)

@@ -88,7 +88,7 @@ def load_samples(
 ) -> CubeSamples:
     """Load all cubes of the videos into memory or, above `memory` bytes, into a temporary file in `folder`."""
     total = sum(video.open("cubes")["cubes"].shape[0] for video in videos)
-    samples = _allocate(total, recipe, folder, memory)
+    samples = _allocate_samples(total, recipe, folder, memory)
     start = 0
     for video in videos:
         with video.open("cubes") as cubes:
@@ -131,7 +131,7 @@ def _require_statistic(cubes: Artifact, name: str, source: str) -> Any:
     return cubes.meta["statistics"][name]
 
 
-def _allocate(n: int, recipe: LbrsprRecipe, folder: Path, memory: int) -> CubeSamples:
+def _allocate_samples(n: int, recipe: LbrsprRecipe, folder: Path, memory: int) -> CubeSamples:
     row = PATCH_SIZE * PATCH_SIZE * (RGB_CHANNELS + (2 * FLOW_CHANNELS if recipe.use_flow else 0))
     mapped = folder if n * row > memory else None
     frames = _allocate_array(n, RGB_CHANNELS, np.uint8, mapped)

@@ -36,7 +36,7 @@ class ActNorm(nn.Module):
         """Return (x + bias) * exp(logs), and the log-determinant per joint and time step."""
         if not self.initialised:
             assert self.training, "ActNorm is initialised by the first training batch"
-            self._initialise(x)
+            self._init_from_batch(x)
         logs = self.logs.flatten()
         scale, bias = logs.exp().unbind(), self.bias.flatten().unbind()
         return ((x[0] + bias[0]) * scale[0], (x[1] + bias[1]) * scale[1]), logs.sum()
@@ -47,7 +47,7 @@ class ActNorm(nn.Module):
         return z[0] * scale[0] - bias[0], z[1] * scale[1] - bias[1]
 
     @torch.no_grad()
-    def _initialise(self, x: ChannelPair) -> None:
+    def _init_from_batch(self, x: ChannelPair) -> None:
         for channel, field in enumerate(x):
             variance, mean = torch.var_mean(field, correction=0)
             self.bias[0, channel] = -mean
@@ -99,18 +99,18 @@ class FlowStep(nn.Module):
     def forward(self, x: ChannelPair) -> tuple[ChannelPair, Tensor]:
         """Transform two channels (n, t, joints), and return them with the log-determinant (n,)."""
         (second, first), logs = self.actnorm(x)
-        shift, scale = self._coupling(first)
+        shift, scale = self._coupling_shift_and_scale(first)
         entries = first.shape[1] * first.shape[2]
         logdet = scale.log().sum(dim=(1, 2)) * (first.shape[2] / scale.shape[2]) + entries * logs
         return (first, (second + shift) * scale), logdet
 
     def inverse(self, z: ChannelPair) -> ChannelPair:
         """Invert `forward`. Valid in eval mode only."""
-        shift, scale = self._coupling(z[0])
+        shift, scale = self._coupling_shift_and_scale(z[0])
         x: ChannelPair = self.actnorm.inverse((z[1] / scale - shift, z[0]))
         return x
 
-    def _coupling(self, field: Tensor) -> ChannelPair:
+    def _coupling_shift_and_scale(self, field: Tensor) -> ChannelPair:
         shift, raw = self.block[0](field)
         return shift, torch.sigmoid(raw + 2) + EPSILON
 
@@ -177,8 +177,8 @@ def _fold_conv_norm(conv: nn.Module, norm: nn.Module, field: Tensor, count: int)
     assert isinstance(conv, nn.Conv2d) and isinstance(norm, nn.BatchNorm2d) and conv.bias is not None
     weight = conv.weight.flatten()
     if not norm.training:
-        factor = norm.weight * torch.rsqrt(_require(norm.running_var) + norm.eps)
-        return weight * factor, norm.bias + (conv.bias - _require(norm.running_mean)) * factor
+        factor = norm.weight * torch.rsqrt(_require_buffer(norm.running_var) + norm.eps)
+        return weight * factor, norm.bias + (conv.bias - _require_buffer(norm.running_mean)) * factor
     mean = field.mean()
     centred = (field - mean).flatten()
     variance = centred.dot(centred) / centred.numel()  # five times as fast as torch.var
@@ -201,11 +201,11 @@ def _batch_norm(norm: nn.Module, series: Tensor, joints: int) -> Tensor:
 @torch.no_grad()
 def _update_running_stats(norm: nn.BatchNorm2d, mean: Tensor, variance: Tensor, count: int) -> None:
     assert norm.momentum is not None and norm.num_batches_tracked is not None
-    _require(norm.running_mean).lerp_(mean, norm.momentum)
-    _require(norm.running_var).lerp_(variance * (count / (count - 1)), norm.momentum)
+    _require_buffer(norm.running_mean).lerp_(mean, norm.momentum)
+    _require_buffer(norm.running_var).lerp_(variance * (count / (count - 1)), norm.momentum)
     norm.num_batches_tracked += 1
 
 
-def _require(buffer: Tensor | None) -> Tensor:
+def _require_buffer(buffer: Tensor | None) -> Tensor:
     assert buffer is not None
     return buffer

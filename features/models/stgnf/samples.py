@@ -99,7 +99,7 @@ def load_samples(videos: Sequence[Features], recipe: StgnfRecipe) -> PoseSamples
             for transform, parts in enumerate(windows):
                 parts.append(rule.normalised(rule.augmented(cut.joints, transform), video.height))
                 _check_windows(parts[-1], video)
-        labels.append(_labels(video, cut, recipe))
+        labels.append(_window_labels(video, cut, recipe))
     return PoseSamples(
         np.concatenate([part for parts in windows for part in parts]),
         np.tile(np.concatenate(labels), recipe.num_transform),
@@ -114,7 +114,7 @@ def _check_windows(windows: np.ndarray, video: Features) -> None:
         )
 
 
-def _labels(video: Features, windows: PoseWindows, recipe: StgnfRecipe) -> np.ndarray:
+def _window_labels(video: Features, windows: PoseWindows, recipe: StgnfRecipe) -> np.ndarray:
     if not recipe.supervised:
         return np.ones(len(windows), np.float32)
     return label_windows(windows, read_abnormal_joints(video), recipe.abnormal_joints)

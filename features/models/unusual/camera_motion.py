@@ -20,15 +20,15 @@ def remove_camera_motion(motion: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
     (xx, yx), (xy, yy) = (
         _differences(motion, step, axis) for axis in (3, 2)
     )  # differences of (vx, vy) along x, along y
-    zoom = _median(np.concatenate([xx, yy], axis=1)) / step
-    rotation = _median(np.concatenate([yx, -xy], axis=1)) / step
+    zoom = _median_over_last_axis(np.concatenate([xx, yy], axis=1)) / step
+    rotation = _median_over_last_axis(np.concatenate([yx, -xy], axis=1)) / step
     y, x = np.mgrid[:rows, :columns] - np.array([rows - 1, columns - 1])[:, None, None] / 2
     linear = np.stack(
         [_scale_plane(zoom, x) - _scale_plane(rotation, y), _scale_plane(rotation, x) + _scale_plane(zoom, y)], axis=1
     )
-    shift = _median((motion - linear).reshape(len(motion), 2, -1))
+    shift = _median_over_last_axis((motion - linear).reshape(len(motion), 2, -1))
     camera = (linear + shift[..., None, None]).astype(np.float32)
-    return motion - camera, _median(np.hypot(camera[:, 0], camera[:, 1]).reshape(len(camera), -1))
+    return motion - camera, _median_over_last_axis(np.hypot(camera[:, 0], camera[:, 1]).reshape(len(camera), -1))
 
 
 def _differences(motion: np.ndarray, step: int, axis: int) -> tuple[np.ndarray, np.ndarray]:
@@ -42,5 +42,5 @@ def _scale_plane(factor: np.ndarray, plane: np.ndarray) -> np.ndarray:
     return np.asarray(factor[:, None, None] * plane)
 
 
-def _median(values: np.ndarray) -> np.ndarray:
+def _median_over_last_axis(values: np.ndarray) -> np.ndarray:
     return np.asarray(np.median(values, axis=-1))

@@ -123,7 +123,7 @@ class TrackWindows:
         first, last = self._window(span)
         valid = ~np.isnan(values[self._order])
         total, count = (_range_sums(each, first, last) for each in (np.where(valid, values[self._order], 0), valid))
-        return self._unsort(np.divide(total, count, out=np.full(total.shape, np.nan), where=count > 0))
+        return self._restore_row_order(np.divide(total, count, out=np.full(total.shape, np.nan), where=count > 0))
 
     def speeds(self, points: np.ndarray, span: float) -> np.ndarray:
         """Compute the velocity of each point over `span` seconds, float64 (n, joints, 2), per second.
@@ -134,14 +134,14 @@ class TrackWindows:
         first, last = self._window(span)
         points = points[self._order]
         time = np.maximum(self._seconds[last] - self._seconds[first], VELOCITY_SECONDS)
-        return self._unsort((points[last] - points[first]) / time[:, None, None])
+        return self._restore_row_order((points[last] - points[first]) / time[:, None, None])
 
     def lasting(self, span: float) -> np.ndarray:
         """Return how much of the `span`-second window around each pose its track covers, in seconds, float64 (n,)."""
         first, last = self._window(span)
-        return self._unsort(self._seconds[last] - self._seconds[first])
+        return self._restore_row_order(self._seconds[last] - self._seconds[first])
 
-    def _unsort(self, values: np.ndarray) -> np.ndarray:
+    def _restore_row_order(self, values: np.ndarray) -> np.ndarray:
         restored = np.empty(values.shape)
         restored[self._order] = values
         return restored

@@ -113,15 +113,19 @@ class PersonBank:
             "trust": np.full(len(persons), trust, np.float32),
             "draws": np.random.default_rng(video).random(len(persons)),
         }
-        merged = {name: np.concatenate([column, new[name][valid]]) for name, column in self._columns().items()}
+        merged = {
+            name: np.concatenate([column, new[name][valid]]) for name, column in self._per_person_arrays().items()
+        }
         kept = np.sort(np.argsort(merged["draws"], kind="stable")[:MAX_BANK_SIZE])
         return PersonBank(**{name: column[kept] for name, column in merged.items()}, count=self.count + 1)
 
-    def _columns(self) -> dict[str, np.ndarray]:
+    def _per_person_arrays(self) -> dict[str, np.ndarray]:
         return {name: column for name, column in self.arrays().items() if name != "count"}
 
-    def _subset(self, rows: np.ndarray) -> "PersonBank":
-        return PersonBank(**{name: column[rows] for name, column in self._columns().items()}, count=self.count)
+    def _select_rows(self, rows: np.ndarray) -> "PersonBank":
+        return PersonBank(
+            **{name: column[rows] for name, column in self._per_person_arrays().items()}, count=self.count
+        )
 
     def _leave_one_out(self, persons: Kinematics, video: int | None) -> Iterator[tuple["PersonBank", np.ndarray]]:
         """Yield leave-one-out pairs: a reference bank, and the rows of `persons` to score against it."""
@@ -131,16 +135,16 @@ class PersonBank:
             return
         own = self.videos == video
         if not own.all():
-            yield self._subset(~own), all_rows
+            yield self._select_rows(~own), all_rows
             return
         first, last = float(self.seconds.min()), float(self.seconds.max())
         part = min(PART_SECONDS, (last - first) / MIN_PARTS + 1e-3)
         query_parts, bank_parts = ((seconds - first) // part for seconds in (persons.seconds, self.seconds))
         for number in np.unique(query_parts):
-            yield self._subset(bank_parts != number), np.flatnonzero(query_parts == number)
+            yield self._select_rows(bank_parts != number), np.flatnonzero(query_parts == number)
 
     @cached_property
-    def _tree(self) -> "KDTree":
+    def _location_tree(self) -> "KDTree":
         from scipy.spatial import KDTree  # slow to import, and only needed with poses
 
         return KDTree(self.places)
@@ -153,15 +157,15 @@ class PersonBank:
         return persons / (persons + PRIOR_TRACKS)
 
     @cached_property
-    def _measures(self) -> np.ndarray:
+    def _relative_sizes(self) -> np.ndarray:
         return np.asarray(self.sizes / self.heights[:, None], np.float64)
 
     @cached_property
     def _whole_frame(self) -> tuple[np.ndarray, np.ndarray]:
         """Whole-frame statistics: the mean squared speeds (2,) and the distribution summary (3, 3)."""
-        squares = (self._measures[:, :2] ** 2).mean(axis=0)
+        squares = (self._relative_sizes[:, :2] ** 2).mean(axis=0)
         return squares, _summarise(
-            _reason_values(self._measures, np.sqrt(self._blend(squares, squares, PRIOR_PACE**2)))
+            _reason_values(self._relative_sizes, np.sqrt(self._blend(squares, squares, PRIOR_PACE**2)))
         )
 
     def _blend(self, local: np.ndarray, whole_frame: np.ndarray, prior: np.ndarray) -> np.ndarray:
@@ -174,13 +178,13 @@ class PersonBank:
         heights, sizes = np.maximum(persons.heights[rows], 1), persons.sizes[rows]
         if not len(self.places):
             return _surprisal(_reason_values(sizes / heights[:, None], PRIOR_PACE), PRIOR_SUMMARY)
-        neighbours = self._tree.query(
+        neighbours = self._location_tree.query(
             _foot_positions(persons.boxes[rows]), range(1, min(NUM_NEIGHBOURS, len(self.places)) + 1)
         )[1]
         # A truncated body looks too small, and therefore too fast.
         full_heights = np.maximum(heights, np.median(self.heights[neighbours], axis=1))
         heights = np.where(persons.cut[rows], full_heights, heights)
-        local, (squares, spread) = self._measures[neighbours], self._whole_frame
+        local, (squares, spread) = self._relative_sizes[neighbours], self._whole_frame
         pace = np.sqrt(self._blend((local[..., :2] ** 2).mean(axis=1), squares, PRIOR_PACE**2))
         usual = self._blend(_summarise(_reason_values(local, pace[:, None])), spread[:, None], PRIOR_SUMMARY[:, None])
         return _surprisal(_reason_values(sizes / heights[:, None], pace), usual)

@@ -129,7 +129,7 @@ def find_visits(video: Features, there: np.ndarray, way: np.ndarray) -> list[tup
 
 def activity_by_date(video: Features, movement: np.ndarray) -> dict[str, HourlyActivity]:
     """Split a video's activity into one hourly profile per date, such as `2026-12-24`."""
-    seconds, midnight = _seconds_since_midnight(video), _midnight(datetime.fromisoformat(video.began))
+    seconds, midnight = _seconds_since_midnight(video), _start_of_day(datetime.fromisoformat(video.began))
     day = (seconds // DAY).astype(np.int64)
     return {
         f"{midnight + timedelta(days=number):%Y-%m-%d}": _hourly_activity(
@@ -142,10 +142,10 @@ def activity_by_date(video: Features, movement: np.ndarray) -> dict[str, HourlyA
 def _seconds_since_midnight(video: Features) -> np.ndarray:
     """Return each frame's time in seconds since midnight on the video's start date, float64 (frames,)."""
     start = datetime.fromisoformat(video.began)
-    return np.asarray(video.seconds + (start - _midnight(start)).total_seconds())
+    return np.asarray(video.seconds + (start - _start_of_day(start)).total_seconds())
 
 
-def _midnight(time: datetime) -> datetime:
+def _start_of_day(time: datetime) -> datetime:
     return time.replace(hour=0, minute=0, second=0, microsecond=0)
 
 

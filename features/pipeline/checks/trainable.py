@@ -38,7 +38,7 @@ def with_trainable_models(run: Run) -> Run:
     for stage in run.stages.models:
         rows = run.training_rows(stage)
         training = [run.videos[row] for row in rows]
-        reason = _missing_input(run, stage, training) or _too_short(run, stage, rows)
+        reason = _missing_input(run, stage, training) or _short_videos_reason(run, stage, rows)
         if reason := reason or (_missing_test_videos(run, stage) if skip else ""):
             skipped[stage.label] = reason
         elif reason := _impossible_setting(stage, training):
@@ -120,8 +120,11 @@ def _missing_class_or_frames(recipe: ModelRecipe, training: Sequence[Video], dat
     return ""
 
 
-def _too_short(run: Run, stage: ModelStage, rows: Sequence[int]) -> str:
-    """Return a phrase to follow the model's name if no training video of the user fills one window; else ""."""
+def _short_videos_reason(run: Run, stage: ModelStage, rows: Sequence[int]) -> str:
+    """Return the reason to skip a model if all of the user's training videos are shorter than its window, or "".
+
+    The reason is a phrase that follows the model's name.
+    """
     window, videos = stage.recipe.window, run.videos
     if window == 1 or not rows or not run.dataset.own or len(videos) > MAX_HEADERS:
         return ""

@@ -44,7 +44,7 @@ def computing_seconds(recipe: FeatureRecipe, height: int, width: int, on_gpu: bo
     return overhead + network / (GPU_SPEEDUP if on_gpu else 1)
 
 
-def _flow(recipe: Any, height: int, width: int) -> float:
+def _flow_cost(recipe: Any, height: int, width: int) -> float:
     columns, rows = recipe.seen(height, width)
     megapixels = columns * rows / 1e6
     if recipe.backend == "raft":
@@ -53,18 +53,20 @@ def _flow(recipe: Any, height: int, width: int) -> float:
     return float(megapixels * {"dis": 0.1, "tvl1": 8.0}.get(recipe.backend, 15.0))
 
 
-def _boxes(recipe: Any, height: int, width: int) -> float:
+def _boxes_cost(recipe: Any, height: int, width: int) -> float:
     return sum(
-        max(0.03, DETECTION * _megabytes(backend)) if backend.origin == DETECTOR else 0.03 * height * width / 1e6
+        max(0.03, DETECTION * _weights_megabytes(backend))
+        if backend.origin == DETECTOR
+        else 0.03 * height * width / 1e6
         for backend in recipe.backends
     )
 
 
-def _poses(recipe: Any, height: int, width: int) -> float:
-    return TYPICAL_PEOPLE_PER_FRAME * max(0.008, POSE * _megabytes(recipe.estimator))
+def _poses_cost(recipe: Any, height: int, width: int) -> float:
+    return TYPICAL_PEOPLE_PER_FRAME * max(0.008, POSE * _weights_megabytes(recipe.estimator))
 
 
-def _clips(recipe: Any, height: int, width: int) -> float:
+def _clips_cost(recipe: Any, height: int, width: int) -> float:
     view = getattr(recipe.source, "view", None)
     if view is None:
         return CLIP / 16
@@ -79,17 +81,17 @@ def _any_network(recipe: FeatureRecipe, height: int, width: int) -> float:
     return 0.1 if recipe.uses_gpu else 0.01
 
 
-def _megabytes(backend: Any) -> float:
+def _weights_megabytes(backend: Any) -> float:
     path = getattr(getattr(backend, "weights", None), "path", None)
     return float(path.stat().st_size) / 1e6 if path and path.is_file() else DEFAULT_MEGABYTES
 
 
 _NETWORKS: dict[str, Callable[[Any, int, int], float]] = {
     "frames": lambda *_: 0.0,
-    "flow": _flow,
-    "boxes": _boxes,
-    "poses": _poses,
-    "clips": _clips,
+    "flow": _flow_cost,
+    "boxes": _boxes_cost,
+    "poses": _poses_cost,
+    "clips": _clips_cost,
 }
 
 

@@ -47,7 +47,7 @@ def estimate_footage(videos: RunVideos, wanted: np.ndarray, dataset: Dataset | N
     rows = np.flatnonzero(wanted & videos.usable)
     sizes = {row: _size(videos[row].path) for row in rows.tolist()} if len(rows) <= MAX_SIZES else {}
     sample = dict.fromkeys([*rows[:: len(rows) // MAX_HEADERS + 1].tolist(), *_largest_file_rows(sizes)])
-    headers = {row: header for row in sample if (header := _header(videos, row, sizes.get(row, 0), dataset))}
+    headers = {row: header for row in sample if (header := _read_video_header(videos, row, sizes.get(row, 0), dataset))}
     typical = _mean(headers) if headers else DEFAULT_HEADER
     columns = np.tile(np.array([*typical[:4], decoding_seconds(typical.codec, 1.0)]), (len(videos), 1))
     for row, header in (_extrapolate_headers(videos, headers, sizes) | headers).items():
@@ -69,10 +69,11 @@ def _size(path: Path) -> int:
 
 
 def _largest_file_rows(sizes: Mapping[int, int]) -> list[int]:
+    """Return the rows of the `MAX_HEADERS` largest non-empty video files, given row -> file size."""
     return sorted(filter(sizes.get, sizes), key=sizes.__getitem__, reverse=True)[:MAX_HEADERS]
 
 
-def _header(videos: RunVideos, row: int, size: int, dataset: Dataset | None) -> VideoHeader | None:
+def _read_video_header(videos: RunVideos, row: int, size: int, dataset: Dataset | None) -> VideoHeader | None:
     video = videos[row]
     if recording := video.recording:
         return VideoHeader(recording.frames, recording.height, recording.width, recording.fps, "")

@@ -50,7 +50,7 @@ class Forecast:
         decoding = videos.frames * self.footage.decoding
         if rule == "index":
             return np.asarray(decoding)
-        recipe, (sizes, size_index) = stages.feature(rule), self._sizes
+        recipe, (sizes, size_index) = stages.feature(rule), self._sampled_frame_sizes
         on_gpu = self.on_gpu(rule)
         per_frame = np.array([costs.computing_seconds(recipe, h, w, on_gpu) for h, w in sizes.tolist()])[size_index]
         if not recipe.decodes:
@@ -63,14 +63,14 @@ class Forecast:
 
     def seconds(self, rule: str) -> np.ndarray:
         """Return float64 (videos,) seconds on one core or GPU, corrected by measurements of the same recipe."""
-        return self.rates.corrected(*self._measurement(rule), self.frames(rule), self.modelled(rule))
+        return self.rates.corrected(*self._measurement_key(rule), self.frames(rule), self.modelled(rule))
 
     def measured(self, rule: str) -> bool:
         """Return whether an earlier run has measured this recipe on this kind of device."""
-        name, device = self._measurement(rule)
+        name, device = self._measurement_key(rule)
         return self.rates.measured(rule, name, device)
 
-    def _measurement(self, rule: str) -> tuple[str, str]:
+    def _measurement_key(self, rule: str) -> tuple[str, str]:
         if rule == "index":
             return rule, "cpu"
         recipe = self.run.stages.feature(rule)
@@ -83,12 +83,12 @@ class Forecast:
 
     def extra_bytes(self, name: str) -> np.ndarray:
         """Return int64 (videos,) bytes of memory that each wanted video needs beyond the feature's usual request."""
-        sizes, size_index = self._sizes
+        sizes, size_index = self._sampled_frame_sizes
         needed = np.array(
             [costs.extra_bytes(self.run.stages.feature(name), *size) for size in sizes.tolist()], np.int64
         )
         return np.asarray(needed[size_index] * self.wanted[name])
 
     @cached_property
-    def _sizes(self) -> tuple[np.ndarray, np.ndarray]:
+    def _sampled_frame_sizes(self) -> tuple[np.ndarray, np.ndarray]:
         return sampled_sizes(self.footage.videos.heights, self.footage.videos.widths, self.run.stages.sampling)

@@ -109,14 +109,14 @@ def _read_cache(file: Path) -> dict[str, Any]:
     """Read the cached sums of each plan. Empty if the file is damaged or from another version, so it is rebuilt."""
     try:
         return {
-            plan: {"receipts": int(jobs["receipts"]), "jobs": [_row(*row) for row in jobs["jobs"]]}
+            plan: {"receipts": int(jobs["receipts"]), "jobs": [_measurement_row(*row) for row in jobs["jobs"]]}
             for plan, jobs in json.loads(file.read_bytes()).items()
         }
     except (FileNotFoundError, ValueError, TypeError, KeyError, AttributeError):
         return {}
 
 
-def _row(rule: str, recipe: str, device: str, threads: int, frames: int, *seconds: float) -> list[Any]:
+def _measurement_row(rule: str, recipe: str, device: str, threads: int, frames: int, *seconds: float) -> list[Any]:
     spent, computing, modelled = map(float, seconds)
     return [str(rule), str(recipe), str(device), int(threads), int(frames), spent, computing, modelled]
 

@@ -59,7 +59,7 @@ def evaluate_scores(job: Job) -> Receipt:
         if must_compute:
             names = [run.videos[row].id for row in videos.used]
             with run.store.create("evaluation", key, recipe=recipe, inputs=inputs, names=names) as out:
-                _evaluate(run, recipe, videos, out)
+                _write_evaluation(run, recipe, videos, out)
                 if evaluation_inputs(recipe, replace(run, dataset=open_dataset(run.config))) != inputs:
                     raise StoreError("the labels changed while being read; run snakemake again")
             receipt.seconds = round(time.perf_counter() - start, 3)
@@ -68,7 +68,7 @@ def evaluate_scores(job: Job) -> Receipt:
     return receipt
 
 
-def _evaluate(run: Run, recipe: EvaluationRecipe, videos: VideoSelection, out: ArtifactWriter) -> None:
+def _write_evaluation(run: Run, recipe: EvaluationRecipe, videos: VideoSelection, out: ArtifactWriter) -> None:
     rows = {run.videos[row].id: row for row in videos.used}
     frames = {video: run.frames(row) for video, row in rows.items()}
     labels = {video: frame_labels(run, row) for video, row in rows.items()}
@@ -83,7 +83,7 @@ def _evaluate(run: Run, recipe: EvaluationRecipe, videos: VideoSelection, out: A
     with ExitStack() as stack:
         systems = [
             *_models(run, rows, stack, snapshots=any(protocol.picks for protocol in protocols)),
-            *(_baseline(name, frames, read) for name in recipe.baselines),
+            *(_build_baseline_system(name, frames, read) for name in recipe.baselines),
             *(_oracle(name, frames, labels) for name in recipe.oracles),
         ]
         notes += [*_variant_notes(run), *_remarks(run)]
@@ -115,20 +115,20 @@ def _models(run: Run, rows: Mapping[str, int], stack: ExitStack, snapshots: bool
             training=run.training_note(stage),
             threshold=scores.threshold,
             snapshots=scores.snapshots_by_video(sources) if snapshots else {},
-            objects=_objects(scores, sources) if scores.objects_in_all else None,
-            maps=_maps(scores, sources) if scores.has_cells else None,
+            objects=_object_score_reader(scores, sources) if scores.objects_in_all else None,
+            maps=_score_map_reader(scores, sources) if scores.has_cells else None,
         )
 
 
-def _objects(scores: Scores, sources: Mapping[str, str]) -> Callable[[str], np.ndarray]:
+def _object_score_reader(scores: Scores, sources: Mapping[str, str]) -> Callable[[str], np.ndarray]:
     return lambda video: scores.objects(sources[video])
 
 
-def _maps(scores: Scores, sources: Mapping[str, str]) -> Callable[[str], ScoreMaps]:
+def _score_map_reader(scores: Scores, sources: Mapping[str, str]) -> Callable[[str], ScoreMaps]:
     return lambda video: scores.maps(sources[video])
 
 
-def _baseline(name: str, frames: Mapping[str, int], read: ArtifactOpener) -> System:
+def _build_baseline_system(name: str, frames: Mapping[str, int], read: ArtifactOpener) -> System:
     baseline = BASELINES[name]
     scores = baseline_scores(baseline, frames, read)
     if (objects := baseline.objects) is None:

@@ -177,7 +177,7 @@ class DetectionCache:
         index = self.run.index(row)
         if index.reader == "none":  # a pose-only recording has no frames
             return dict.fromkeys(map(event_location, moments), "")
-        scale = self._footage(row).size()[1] / self.run.size(row)[1]
+        scale = self._open_footage(row).size()[1] / self.run.size(row)[1]
         detections = self._detect(row, sorted({event.frame for event in moments}))
         labels = {
             event: name_object(_scale_box(event.box, scale), detections[event.frame]) for event in moments if event.box
@@ -210,13 +210,13 @@ class DetectionCache:
             self.looks += len(detections)
         return frozenset(kinds)
 
-    def _footage(self, row: int) -> Footage:
+    def _open_footage(self, row: int) -> Footage:
         sampling = replace(self.run.stages.sampling, max_side=DETECTOR_MAX_SIDE)
         return Footage(self.run.videos[row].path, self.run.index(row), sampling)
 
     def _detect(self, row: int, frames: Sequence[int]) -> dict[int, list[NamedDetection]]:
         """Return frame -> its detections."""
-        footage, source = self._footage(row), self.run.videos.digests[row]
+        footage, source = self._open_footage(row), self.run.videos.digests[row]
         key_parts = [CACHE_VERSION, self.recipe.digest, source, footage.sampling.to_json()]
         keys = {frame: digest("sight", [*key_parts, frame])[:32] for frame in frames}
         missing = [frame for frame in frames if keys[frame] not in self.known]

@@ -19,7 +19,7 @@ SHOWN_VIDEOS = 20
 
 def feature_section(run: Run, work: Sequence[WorkStats], receipts: Sequence[Receipt], folder: Path) -> FeatureSection:
     """Build the section and write its images to `folder`. `work` starts with one row per stored feature."""
-    status = {name: _status(row) for name, row in zip(run.stages.features, work, strict=False)}
+    status = {name: _format_status(row) for name, row in zip(run.stages.features, work, strict=False)}
     features = {name: feature_node(run, name, status.get(name, "not stored")) for name in _shown_features(run)}
     trained = {label for receipt in receipts if receipt.rule == "train" for label in receipt.computed}
     models = [model_node(run, stage, stage.label in trained) for stage in run.stages.models]
@@ -36,7 +36,7 @@ def _shown_features(run: Run) -> list[str]:
     return [name for name in run.stages.recipes if name in stored or decoded]
 
 
-def _status(row: WorkStats) -> str:
+def _format_status(row: WorkStats) -> str:
     counts = {"computed": row.computed, "reused": row.reused, "failed": row.failed}
     return ", ".join(f"{outcome} {number:,}" for outcome, number in counts.items() if number)
 
@@ -48,10 +48,12 @@ def feature_node(run: Run, name: str, status: str) -> FeatureNode:
         return FeatureNode(name, recipe.codec if recipe.stored else "decoded on demand", "weight-free", status)
     weights = tuple(dict.fromkeys(file for backend in own_backends(recipe) for file in weight_files(backend)))
     inputs = dict.fromkeys([*(["frames"] if recipe.decodes else []), *run.stages.reads(name).values()])
-    return FeatureNode(name, backend_label(recipe), _origin(run, name, bool(weights)), status, tuple(inputs), weights)
+    return FeatureNode(
+        name, backend_label(recipe), _feature_origin(run, name, bool(weights)), status, tuple(inputs), weights
+    )
 
 
-def _origin(run: Run, name: str, has_weights: bool) -> Origin:
+def _feature_origin(run: Run, name: str, has_weights: bool) -> Origin:
     recipe = run.stages.recipes[name]
     if untrained_features(run, [name]):
         return "untrained"

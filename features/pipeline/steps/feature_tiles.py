@@ -169,7 +169,7 @@ class TileSource:
 # One function per kind of feature.
 
 
-def _frames(sample: TileSource, name: str) -> FeaturePreview:
+def _preview_frames(sample: TileSource, name: str) -> FeaturePreview:
     health = f"{format_count(sample.footage.count, 'frame')} at {sample.footage.fps:.3g} fps"
     code = ""
     if name in sample.opened:
@@ -180,7 +180,7 @@ def _frames(sample: TileSource, name: str) -> FeaturePreview:
     return FeaturePreview(code, health, draw=lambda: sample.image)
 
 
-def _flow(sample: TileSource, name: str) -> FeaturePreview:
+def _preview_flow(sample: TileSource, name: str) -> FeaturePreview:
     kind = sample.opened[name].kind
     array = sample.opened[name][kind]
     if not len(array):
@@ -225,7 +225,7 @@ def _boxes(sample: TileSource, name: str, tracks: str = "") -> FeaturePreview:
     return FeaturePreview(code, _per_frame(total, sample.footage.count, artifact.kind), not total, draw)
 
 
-def _poses(sample: TileSource, name: str, tracks: str = "") -> FeaturePreview:
+def _preview_poses(sample: TileSource, name: str, tracks: str = "") -> FeaturePreview:
     poses, tracks = sample.opened[name], tracks or sample.tracks_for(name)
 
     def draw() -> np.ndarray:
@@ -240,18 +240,18 @@ def _poses(sample: TileSource, name: str, tracks: str = "") -> FeaturePreview:
     return FeaturePreview(code, _per_frame(total, sample.footage.count, POSES), not total, draw)
 
 
-def _tracks(sample: TileSource, name: str) -> FeaturePreview:
+def _preview_tracks(sample: TileSource, name: str) -> FeaturePreview:
     tracks, table = sample.opened[name], sample.tracked(name)
     statistics, total, rows = tracks.meta["statistics"], len(tracks[IDS]), sample.rows(tracks)
     kind, untracked = sample.run.stages.recipes[table].kind, statistics.get("rows_without_track", 0)
     health = f"{format_count(statistics.get('tracks', 0), 'track')}; {untracked:,} of {total:,} {kind} without a track"
-    draw = (_poses if kind == POSES else _boxes)(sample, table, name).draw if table in sample.opened else None
+    draw = (_preview_poses if kind == POSES else _boxes)(sample, table, name).draw if table in sample.opened else None
     return FeaturePreview(
         f'{{}}["{IDS}"][{rows.start}:{rows.stop}]', health, untracked >= MAX_UNTRACKED_FRACTION * total > 0, draw
     )
 
 
-def _cubes(sample: TileSource, name: str) -> FeaturePreview:
+def _preview_cubes(sample: TileSource, name: str) -> FeaturePreview:
     cubes = sample.opened[name]
     total, with_flow = len(cubes["cubes"]), "flow_cubes" in cubes.names
     health, rows = _per_frame(total, sample.footage.count, "cubes"), sample.rows(cubes)
@@ -269,7 +269,7 @@ def _cubes(sample: TileSource, name: str) -> FeaturePreview:
     return FeaturePreview(code, health, draw=draw)
 
 
-def _clips(sample: TileSource, name: str) -> FeaturePreview:
+def _preview_clips(sample: TileSource, name: str) -> FeaturePreview:
     clips = sample.opened[name]
     total, statistics = len(clips[FEATURES]), clips.meta["statistics"]
     current = max(0, int(np.searchsorted(clips[START][:], sample.frame, side="right")) - 1)
@@ -291,16 +291,16 @@ def _other(sample: TileSource, name: str) -> FeaturePreview:
 
 
 PREVIEWS: dict[str, Callable[[TileSource, str], FeaturePreview]] = {
-    "frames": _frames,
-    "flow": _flow,
-    "motion": _flow,
+    "frames": _preview_frames,
+    "flow": _preview_flow,
+    "motion": _preview_flow,
     "boxes": _boxes,
     "objects": _boxes,
     "things": _boxes,
-    "poses": _poses,
-    "tracks": _tracks,
-    "cubes": _cubes,
-    "clips": _clips,
+    "poses": _preview_poses,
+    "tracks": _preview_tracks,
+    "cubes": _preview_cubes,
+    "clips": _preview_clips,
 }
 
 
@@ -317,7 +317,9 @@ def _tile(sample: TileSource, name: str, nodes: Mapping[str, FeatureNode], folde
     facts = [ArtifactFacts(nodes[each]) for each in names]
     try:
         previews = [PREVIEWS.get(run.stages.recipes[each].kind, _other)(sample, each) for each in names]
-        facts = [_facts(sample, nodes[each], preview) for each, preview in zip(names, previews, strict=True)]
+        facts = [
+            _collect_artifact_facts(sample, nodes[each], preview) for each, preview in zip(names, previews, strict=True)
+        ]
         if previews[0].draw is None:
             return FeatureTile(facts, note=previews[0].note)
         return FeatureTile(facts, _cached_image(sample, [nodes[each] for each in names], previews[0].draw, folder))
@@ -330,7 +332,7 @@ def _tile(sample: TileSource, name: str, nodes: Mapping[str, FeatureNode], folde
         return FeatureTile(facts, note="Drawing failed; the report's log has the error.")
 
 
-def _facts(sample: TileSource, node: FeatureNode, preview: FeaturePreview) -> ArtifactFacts:
+def _collect_artifact_facts(sample: TileSource, node: FeatureNode, preview: FeaturePreview) -> ArtifactFacts:
     run, artifact = sample.run, sample.opened.get(node.name)
     facts = ArtifactFacts(node, _arrays(sample, node.name), health=preview.health, warning=preview.warning)
     if artifact is None:

@@ -90,7 +90,7 @@ class PreviewBuilder:
 
     def whole(self, video: ReportVideo, scorers: Sequence[ModelScores], short: bool) -> PreviewSpec:
         """Specify the overview of a video with the first model's overlays; only its first frame if `short`."""
-        scorer = next((each for each in scorers if self._source in each.sources), None)
+        scorer = next((each for each in scorers if self._source_digest in each.sources), None)
         events = [event.moment for event in video.moments.get(scorer.name, ())] if scorer else []
         numbers = np.zeros(1, np.int64) if short else overview_frames(self.footage.played, events, self._key_frames)
         poster = events[0].peak if events and not short else 0
@@ -104,7 +104,7 @@ class PreviewBuilder:
             if scorer.scores.has_cells:
                 return self._overlay(scorer, numbers)
             background = self._overlay(scorer, numbers) if scorer.persons else None
-            return overlays.event_overlay(scorer.scores.objects(self._source), found, background)
+            return overlays.event_overlay(scorer.scores.objects(self._source_digest), found, background)
 
         poster = found.frame if found.box else found.moment.peak
         return self._build_spec("moment", scorer, np.array(numbers), poster, drawing)
@@ -117,7 +117,7 @@ class PreviewBuilder:
         return keys if is_costly and len(keys) >= MIN_OVERVIEW_KEYFRAMES else None
 
     @property
-    def _source(self) -> str:
+    def _source_digest(self) -> str:
         return self.run.videos.digests[self.row]
 
     def _build_spec(
@@ -129,7 +129,7 @@ class PreviewBuilder:
         drawing: Callable[[], overlays.Overlay],
     ) -> PreviewSpec:
         listed, key = numbers.tolist(), scorer.key if scorer else ""
-        key_parts = [PREVIEW_VERSION, kind, self._source, self.footage.sampling.to_json(), key, listed, poster]
+        key_parts = [PREVIEW_VERSION, kind, self._source_digest, self.footage.sampling.to_json(), key, listed, poster]
         has_attention = scorer is not None and scorer.scores.has_attention
         return PreviewSpec(digest("film", key_parts)[:32], listed, poster, drawing, panels=1 + has_attention)
 
@@ -138,10 +138,10 @@ class PreviewBuilder:
         if scorer is None:
             return overlays.boxes_overlay(np.zeros((0, 6)))
         if scorer.scores.has_cells:
-            return overlays.anomaly_map_overlay(scorer.scores.maps(self._source), self._masks(numbers))
+            return overlays.anomaly_map_overlay(scorer.scores.maps(self._source_digest), self._masks(numbers))
         if scorer.persons:
-            return scorer.persons.drawing(self._source, read_model_people(self.run, self.row, scorer.stage))
-        return overlays.boxes_overlay(scorer.scores.objects(self._source))
+            return scorer.persons.drawing(self._source_digest, read_model_people(self.run, self.row, scorer.stage))
+        return overlays.boxes_overlay(scorer.scores.objects(self._source_digest))
 
     def _masks(self, numbers: Sequence[int]) -> dict[int, np.ndarray]:
         """Return the ground-truth masks of these frames; empty if the video has none."""

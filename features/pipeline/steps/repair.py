@@ -61,11 +61,11 @@ def repair_artifact(run: Run, damaged: Damaged, threads: int) -> str:
     LOGGER.warning("%s; recomputing %s", damaged, label)
     with artifact_lock(run.store, kind, key) as must_compute:
         if must_compute:
-            _recompute(run, name, row, threads)
+            _recompute_artifact(run, name, row, threads)
     return label
 
 
-def _recompute(run: Run, name: str, row: int, threads: int) -> None:
+def _recompute_artifact(run: Run, name: str, row: int, threads: int) -> None:
     work = Extraction(run.config, run.stages, name, threads)
     write = partial(work.write, run.videos[row], run.index(row), run.store)
     with_repairs(write, lambda: run, threads, [])

@@ -242,7 +242,7 @@ def _indexes(run: Run) -> dict[str, VideoIndex]:
 def collect_provenance(run: Run, evaluation: Artifact) -> list[ProvenanceEntry]:
     """Return the provenance of each feature, each model and the evaluation."""
     entries = [
-        ProvenanceEntry(name, recipe.content(), recipe.digest, _keys(run, name))
+        ProvenanceEntry(name, recipe.content(), recipe.digest, _keys_by_video(run, name))
         for name, recipe in run.stages.features.items()
     ]
     for stage in run.stages.models:
@@ -258,6 +258,6 @@ def collect_provenance(run: Run, evaluation: Artifact) -> list[ProvenanceEntry]:
     return entries
 
 
-def _keys(run: Run, feature: str) -> Mapping[str, str]:
+def _keys_by_video(run: Run, feature: str) -> Mapping[str, str]:
     pairs = zip(run.videos, run.keys[feature], strict=True)
     return {video.id: key for video, key in pairs if key}

@@ -115,7 +115,7 @@ def _compute_output(job: Job, run: Run, stage: ModelStage, output: StepOutput, w
                 output.kind,
                 output.key,
                 recipe=output.recipe,
-                inputs={**output.more, **_inputs(run, stage, output.videos.used)},
+                inputs={**output.more, **_input_keys(run, stage, output.videos.used)},
                 names=[run.videos[row].id for row in output.videos.used],
                 device=machine.device,
             ) as out:
@@ -128,7 +128,7 @@ def _compute_output(job: Job, run: Run, stage: ModelStage, output: StepOutput, w
     return receipt
 
 
-def _inputs(run: Run, stage: ModelStage, rows: Sequence[int]) -> dict[str, list[str]]:
+def _input_keys(run: Run, stage: ModelStage, rows: Sequence[int]) -> dict[str, list[str]]:
     return {kind: [run.keys[name][row] for row in rows] for kind, name in stage.reads.items()}
 
 

@@ -55,7 +55,7 @@ def process_videos(
     def done(last: bool, row: int) -> bool:
         """Return whether this video needs no further attempt."""
         try:
-            return _attempt(row, names[row], last, work, refuse)
+            return _try_video(row, names[row], last, work, refuse)
         except (Damaged, NotStored) as error:
             LOGGER.error("%s: %s", names[row], error)
         except FeaturesError:
@@ -74,7 +74,7 @@ def process_videos(
         raise FeaturesError(f"{faults[0]}{others}: failed, see the error above; the rest of this batch is done")
 
 
-def _attempt(row: int, name: str, last: bool, work: VideoWork, refuse: RejectCallback) -> bool:
+def _try_video(row: int, name: str, last: bool, work: VideoWork, refuse: RejectCallback) -> bool:
     try:
         return work(row, last)
     except Transient as error:

@@ -216,7 +216,7 @@ def test_hf2vad_uses_a_different_size_on_shanghaitech(weights):
     [
         ("disk", r"flow has no preset or backend 'disk' \(did you mean 'dis'\?\)"),
         ({"preset": "lbrsp", "backend": "dis"}, r"no preset 'lbrsp' \(did you mean 'lbrspr'\?\)"),
-        ({"pairing": "forward"}, "flow: no backend specified; choose from: .*dis, .*raft"),
+        ({"pairing": "forward"}, "flow: no backend specified; available: .*dis, .*raft"),
         ({"backend": "dis", "qualty": "fast"}, r"no parameter 'qualty' \(did you mean 'quality'\?\)"),
         ({"backend": "dis", "quality": "slow"}, "flow backend 'dis': quality: .*'medium'.*found 'slow'"),
         ({"backend": "dis", "size": [8, 8]}, "width and height must be 16 or more"),

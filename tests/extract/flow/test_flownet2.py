@@ -118,4 +118,4 @@ def test_a_batch_of_pairs_gives_the_flow_of_each_pair() -> None:
         np.random.default_rng(0).integers(0, 256, (3, 64, 64, 3), np.uint8) // np.uint8([[[[1]]], [[[2]]], [[[4]]]])
     )
     one_by_one = backend.match(frames[:2], frames[1:])
-    assert np.abs(backend._flow(frames[:2], frames[1:]) - one_by_one).max() < 1e-3 * np.abs(one_by_one).max()
+    assert np.abs(backend._compute_flow(frames[:2], frames[1:]) - one_by_one).max() < 1e-3 * np.abs(one_by_one).max()

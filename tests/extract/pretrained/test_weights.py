@@ -131,7 +131,7 @@ def test_job_respects_its_thread_limit(threads):
     assert (machine.device, torch.get_num_threads(), os.environ["OMP_NUM_THREADS"]) == ("cpu", 1, "1")
 
 
-@pytest.mark.parametrize(("device", "message"), [("tpu", "choose from: auto, cpu, cuda"), ("cuda:99", "finds .* GPUs")])
+@pytest.mark.parametrize(("device", "message"), [("tpu", "available: auto, cpu, cuda"), ("cuda:99", "finds .* GPUs")])
 def test_unavailable_device_is_an_error(device, message):
     with pytest.raises(ConfigError, match=message):
         configure_machine(device, 1)
