@@ -33,6 +33,7 @@ install()
 
 
 def _load_export(name: str) -> Any:
+    """Import a public name, or look up `__version__`, on first access."""
     from importlib import import_module
 
     if name == "__version__":

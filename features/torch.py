@@ -164,6 +164,7 @@ def _open_sources(
 
 
 def _to_tensors(rows: Rows) -> Tensor | dict[str, Tensor]:
+    """Convert an array, or a dict of arrays, to tensors."""
     if isinstance(rows, dict):
         return {name: torch.from_numpy(np.ascontiguousarray(values)) for name, values in rows.items()}
     return torch.from_numpy(np.ascontiguousarray(rows))

@@ -84,6 +84,7 @@ def describe_errors(error: ValidationError, kind: type[BaseModel]) -> list[Valid
 
 
 def _describe_first(errors: list[ErrorDetails], kind: type[BaseModel]) -> ValidationProblem:
+    """Describe the most relevant pydantic error, preferring an unknown name, as a location and a message."""
     first = next((each for each in errors if each["type"] == "extra_forbidden"), _innermost(errors))
     path = _error_location(first)
     where = ".".join(map(str, path))
@@ -102,6 +103,7 @@ def _innermost(errors: list[ErrorDetails]) -> ErrorDetails:
 
 
 def _error_location(error: ErrorDetails) -> list[int | str]:
+    """Return the key path of a pydantic error, without the tags of union members."""
     return [part for part in error["loc"] if isinstance(part, int) or not _TYPE_TAG.fullmatch(part)]
 
 
@@ -147,6 +149,7 @@ def _fields(kind: type[BaseModel], path: list[int | str]) -> Iterable[str]:
 
 
 def _nested_models(annotation: Any) -> Iterator[type[BaseModel]]:
+    """Yield the pydantic models that occur anywhere in a type annotation."""
     if isinstance(annotation, type) and issubclass(annotation, BaseModel):
         yield annotation
     for inner in get_args(annotation):

@@ -103,6 +103,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 def _run_command(name: str, arguments: Sequence[str]) -> int:
+    """Run a command and return its exit status. A missing dependency is reported with the install command."""
     try:
         return _parse_and_run(name, arguments)
     except ModuleNotFoundError as error:
@@ -153,6 +154,7 @@ class OneLineErrorParser(argparse.ArgumentParser):
 
 
 def _report_error(name: str, error: Exception) -> int:
+    """Print an error to stderr, with credentials redacted, and return the exit status for user errors."""
     from features.utils.formatting import printable
 
     message = str(error)
@@ -165,6 +167,7 @@ def _report_error(name: str, error: Exception) -> int:
 
 
 def _format_overview() -> str:
+    """Format the top-level help, which lists the commands by group."""
     width = max(map(len, COMMANDS)) + 2
     sections = [
         "\n".join([f"{title}:", *(f"  {name:{width}}{line}" for name, line in commands.items())])

@@ -91,6 +91,7 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _run_audit(args: argparse.Namespace) -> "Audit":
+    """Read the scores and ground truth that the arguments name, and audit the scores."""
     from features.forensics.audit import AlarmOptions, audit
     from features.forensics.audit_files import (
         ground_truth_from_dataset,

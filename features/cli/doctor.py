@@ -73,7 +73,7 @@ def run(args: argparse.Namespace) -> int:
 
 
 def run_checks(store: Path) -> Iterator[DoctorCheck]:
-    """Run all checks."""
+    """Check the installation and the store, and yield one result per check."""
     cores = usable_cores()
     yield DoctorCheck("python", "ok", f"{platform.python_version()} on {platform.platform()}, {cores} usable cores")
     for name in (*READER_PACKAGES, *PIPELINE_PACKAGES):

@@ -59,6 +59,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def _add_poses(parser: argparse._ArgumentGroup) -> None:
+    """Add the options for importing poses."""
     parser.add_argument(
         "--first-frame", type=int, choices=(0, 1), help="number of the first frame in the files (default: 0)"
     )
@@ -78,6 +79,7 @@ def _add_poses(parser: argparse._ArgumentGroup) -> None:
 
 
 def _add_clips(parser: argparse._ArgumentGroup) -> None:
+    """Add the options for importing clip features."""
     parser.add_argument(
         "--layout", choices=("clips", "segments"), help="whether each row is a clip or a segment (default: clips)"
     )

@@ -68,6 +68,7 @@ def named_rows(store: Store, root: Manifest) -> list[dict[str, Any]]:
 
 
 def _manifest_fields(root: Manifest) -> dict[str, Any]:
+    """Return the JSON fields that identify a manifest: its project, config and name."""
     return {"project": root.path, "config": root.config, "root": root.name}
 
 
@@ -95,6 +96,7 @@ def video_rows(library: Library, store: Store, dataset: str) -> list[dict[str, A
 
 
 def _artifact_states(library: Library, store: Store, dataset: str, videos: list[str], kind: str) -> list[str]:
+    """Return the state of a feature for each video: "there", "untrained", "failed", "missing" or "unplanned"."""
     keys = [library.key(dataset, video, kind) for video in videos]
     planned = [key for key in keys if key]
     stored = set(compress(planned, store.present(kind, planned)))
@@ -116,6 +118,7 @@ def _untrained(store: Store, kind: str, keys: Sequence[str]) -> bool:
 
 
 def _store_text(result: dict[str, Any]) -> str:
+    """Format the overview of a store: its datasets, their features, and the named artifacts."""
     if not result["datasets"]:
         return f"{result['store']}: no datasets yet; run the pipeline first"
     rows = [(row["dataset"], row["videos"], ", ".join(_format_feature_counts(row))) for row in result["datasets"]]
@@ -137,6 +140,7 @@ def _format_feature_counts(row: dict[str, Any]) -> Iterator[str]:
 
 
 def _videos_text(rows: list[dict[str, Any]], kinds: list[str]) -> str:
+    """Format a table of feature states, with one row per video and one column per feature."""
     return output.format_table(
         ("video", *kinds), [(row["video"], *(_MARKS[row["features"][kind]] for kind in kinds)) for row in rows]
     )

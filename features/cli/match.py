@@ -128,6 +128,7 @@ def _compare(theirs: PublishedRecipe, mine: Mapping[str, Any]) -> tuple[RecipeDi
 def _format_published_feature(
     feature: PublishedRecipe, compared: tuple[RecipeDifference, ...] | None, config: str
 ) -> Iterator[str]:
+    """Yield lines that describe a published feature's recipe and how it differs from the config's."""
     yield f"{printable(feature.name)}, {format_count(feature.videos, 'video')}: {format_recipe_line(feature.recipe)}"
     if feature.asked is not None:
         yield f"  in a config: {feature.recipe['kind']}: {printable(format_value(feature.asked))}"

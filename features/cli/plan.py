@@ -55,6 +55,7 @@ def plan_rows(run: Run) -> Iterator[dict[str, Any]]:
 
 
 def _forecast_rows(forecast: Forecast) -> Iterator[dict[str, Any]]:
+    """Yield one row per feature with its video counts and its estimated time and size."""
     run = forecast.run
     for name, recipe in run.stages.features.items():
         yield {
@@ -69,6 +70,7 @@ def _forecast_rows(forecast: Forecast) -> Iterator[dict[str, Any]]:
 
 
 def _remaining_work(forecast: Forecast, rule: str) -> dict[str, Any]:
+    """Return the videos, frames and estimated seconds that a rule has left, and whether its speed was measured."""
     wanted = forecast.wanted[rule]
     return {
         "to_do": int(np.count_nonzero(wanted)),
@@ -123,4 +125,5 @@ def _collect_warnings(run: Run) -> list[str]:
 
 
 def _format_time(row: dict[str, Any]) -> str:
+    """Format a row's estimated duration, prefixed with "~" unless it is based on a measured speed."""
     return ("" if row["measured"] or not row["to_do"] else "~") + format_duration(row["seconds"])

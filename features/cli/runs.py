@@ -129,6 +129,7 @@ def _text(entries: Sequence["RunEntry"], metric: "MetricColumn") -> str:
 
 
 def _model_name(entry: "RunEntry") -> str:
+    """Return the model's name, followed by its number of seeds if there are several."""
     seeds = len(entry.family.members)
     return entry.run.name + (f", {seeds} seeds" if seeds > 1 else "")
 

@@ -115,6 +115,7 @@ class RecordedInvariants:
 
 
 def _invariants_of(content: Any) -> Sequence[Invariant] | None:
+    """Return the invariants that a stored recipe declares, or None if it has none or cannot be loaded."""
     try:
         from features.config.stages import unfreeze_recipe
 

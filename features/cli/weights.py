@@ -120,6 +120,7 @@ def _download_weights(args: argparse.Namespace) -> int:
 
 
 def _get_named(names: list[str], folder: Path) -> list[Path]:
+    """Download weights by name into `folder` and return their paths."""
     from features.extract.pretrained.catalog import suggest_weights
     from features.extract.pretrained.missing import can_download, download_all
     from features.extract.pretrained.weights import placeholder_weights
@@ -159,6 +160,7 @@ def download_one(name: str, folder: Path) -> Path:
 
 
 def _check_integrity(args: argparse.Namespace) -> int:
+    """Verify each file in the weights folder and print its status."""
     from features.extract.pretrained.downloads import verify_weights
     from features.extract.pretrained.integrity import Integrity
     from features.utils.safe_read import error_text
@@ -197,6 +199,7 @@ def _weights_files(folder: Path, ancestors: tuple[Path, ...] = ()) -> Iterator[P
 
 
 def _compare_with_reference(args: argparse.Namespace) -> int:
+    """Compare the clip features computed with the given weights to reference features; return 1 if they differ."""
     from features.extract.clips.references import verify_weights
     from features.extract.runtime.devices import configure_machine
 

@@ -48,6 +48,7 @@ def _format_comparison(comparison: RecipeComparison) -> str:
 
 
 def _difference_lines(comparison: RecipeComparison) -> list[str]:
+    """Return lines that name the most similar artifact and list the differences from it."""
     if comparison.kin is None or comparison.kin_meta is None:
         return ["no other readable artifact of this kind"]
     lines = [f"most similar: {comparison.kin.key[:12]}{output.format_source_names(comparison.kin_meta)}"]

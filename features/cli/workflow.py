@@ -19,6 +19,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
-    """Print the folder."""
+    """Print the path of the Snakemake workflow folder."""
     print(workflow_folder())
     return 0

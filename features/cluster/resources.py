@@ -82,6 +82,7 @@ def resources_of_rules(
 
 
 def _on_cluster(device: str, resources: Any, known: Sequence[Partition], sent: SubmissionOptions) -> Resources:
+    """Choose the device and per-job resources for a cluster run from the limits of its partitions."""
     names, wants_gpu = named_partitions(resources), device.startswith("cuda")
     if sent.partitions and names == []:
         limits = _largest_partition(configured_partitions(known, sent.partitions), device)

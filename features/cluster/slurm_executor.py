@@ -75,6 +75,7 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
             await asyncio.sleep(0.5)
 
     def _handle_finished_job(self, job: Any, status: SlurmStatus) -> None:
+        """Report a job's success or failure to Snakemake, or queue it for resubmission if it was preempted."""
         log = job.aux["slurm_logfile"]
         if status.word == "success":
             self.report_job_success(job)
@@ -104,6 +105,7 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
         self._deferred.append(job_info.job)
 
     def _is_permanent(self, reason: str) -> bool:
+        """Return whether SLURM has rejected submissions for too long while the user had no jobs to wait for."""
         if user_has_jobs():
             self._refused_since.clear()
             return False

@@ -168,6 +168,7 @@ def _features(wanted: Mapping[str, Choice], context: Context, errors: list[Featu
 
 
 def _resolve_model(choice: Mapping[str, Any], context: Context) -> ModelRecipe:
+    """Resolve a model entry of the config to its recipe, wrapped for cross-validation if it sets `folds`."""
     own = {name: value for name, value in choice.items() if name != "folds"}
     recipe: ModelRecipe = find("model", choice["name"]).resolve(own, context)
     if "folds" in choice:
@@ -177,6 +178,7 @@ def _resolve_model(choice: Mapping[str, Any], context: Context) -> ModelRecipe:
 
 
 def _require_features(what: str, reads: Sequence[str], context: Context) -> None:
+    """Raise `ConfigError` if the config lacks one of the features in `reads`."""
     missing = [kind for kind in reads if kind not in context.recipes]
     if missing:
         raise ConfigError(f"{what} needs {', '.join(missing)}; add it under 'features' in the config")

@@ -124,6 +124,7 @@ class Config(BaseModel):
     @field_validator("store", "weights", mode="before", json_schema_input_type=Path | tuple[Path, ...])
     @classmethod
     def _one_or_many(cls, value: Any) -> Any:
+        """Wrap a single path in a tuple."""
         return (value,) if isinstance(value, str | Path) else value
 
     @field_validator("store")
@@ -136,6 +137,7 @@ class Config(BaseModel):
     @field_validator("work")
     @classmethod
     def _without_braces(cls, value: Path) -> Path:
+        """Reject a path that contains braces, which Snakemake treats as wildcards."""
         if has_braces(value):
             raise ValueError("expected a folder without { and }, which Snakemake treats as a wildcard")
         return value
@@ -143,6 +145,7 @@ class Config(BaseModel):
     @field_validator("protocols", mode="before", json_schema_input_type=str | tuple[str, ...])
     @classmethod
     def _one_protocol(cls, value: Any) -> Any:
+        """Wrap a single protocol name in a tuple."""
         return (value,) if isinstance(value, str) else value
 
     @field_validator("models", mode="before", json_schema_input_type=Choice | tuple[Choice, ...] | None)
@@ -153,6 +156,7 @@ class Config(BaseModel):
     @field_validator("names", mode="before", json_schema_input_type=Choice | Literal[False] | None)
     @classmethod
     def _normalize_names(cls, value: Any) -> Any:
+        """Map False (event labelling disabled) to `OFF`, and None to ""."""
         return OFF if value is False else "" if value is None else value
 
     @field_validator("device")
@@ -296,6 +300,7 @@ def read_valid_keys(values: Mapping[str, Any], typed: bool = True) -> tuple[Conf
 
 
 def _valid_value(key: str, value: Any, typed: bool) -> Any:
+    """Validate one top-level config entry and return its value, with paths expanded if `typed`."""
     require_known("config", [key], Config.model_fields, "key")
     expanded = expand_paths({key: value})[key] if typed else value
     try:

@@ -109,6 +109,7 @@ class _DepthLimitedLoader(yaml.SafeLoader):
     _depth = 0
 
     def compose_node(self, parent: yaml.Node | None, index: int) -> yaml.Node | None:
+        """Compose a YAML node, rejecting nesting deeper than `MAX_DEPTH`."""
         if self._depth > MAX_DEPTH:
             raise ConfigError(f"line {self.peek_event().start_mark.line + 1}: {_TOO_DEEP}")  # type: ignore[no-untyped-call]
         self._depth += 1
@@ -186,6 +187,7 @@ def _valueless_keys(node: yaml.MappingNode) -> Iterator[tuple[int, str]]:
 
 
 def _space_advice(word: re.Match[str]) -> str:
+    """Return the advice for a `key:value` entry that lacks the space after its colon."""
     return f"add a space after the colon: {word[1]}: {word[2]}"
 
 

@@ -126,10 +126,12 @@ def import_all(config: Config, kinds: Sequence[str], named: str) -> list[ImportR
 
 
 def _validation_receipt(job: Job) -> Receipt:
+    """Run the video validation step and return only its receipt."""
     return validate_videos(job)[1]
 
 
 def _run_batches(plan: Plan, rule: str, work: Callable[[Job], Receipt]) -> Iterator[Receipt]:
+    """Run each batch of a rule in this process, and write and yield its receipt."""
     for batch in plan.batches.get(rule, ()):
         receipt = work(Job(plan, rule, batch.id, 1))
         write_receipt(plan, receipt)

@@ -190,6 +190,7 @@ def _best_matches(
 
 
 def _read_match(library: Library, video: _Similarities, row: int, first: float, last: float) -> SearchMatch:
+    """Build the search result for one detection, reading its class and thumbnail from the store."""
     with library.store.open(THINGS, video.key) as artifact:
         detection, thumbnail = artifact[THINGS][row], artifact[PICTURE][row]
         kind = artifact.meta["statistics"]["classes"].get(str(int(detection[5])), "")

@@ -79,6 +79,7 @@ class PublishedResult:
 
 
 def _micro_aucs(*entries: tuple[str, str, float]) -> tuple[PublishedResult, ...]:
+    """Build published micro AUC results from (system, source, value) entries."""
     return tuple(PublishedResult(system, where, "micro_auc", value) for system, where, value in entries)
 
 
@@ -260,6 +261,7 @@ def _align(scores: ByVideo, labels: ByVideo, fit: ScoreLayout) -> tuple[dict[str
 
 
 def _labelled_frames(scores: ByVideo, labels: ByVideo) -> dict[str, LabelledFrames]:
+    """Pair each video's scores with its labels, keeping only the frames whose label is known."""
     return {video: LabelledFrames.known(video_labels, scores[video]) for video, video_labels in labels.items()}
 
 
@@ -277,6 +279,7 @@ def _reference_scores(labels: ByVideo) -> dict[str, ByVideo]:
 def _evaluate_scorers(
     scores_by_scorer: Mapping[str, ByVideo], labels: ByVideo, abnormal: set[str]
 ) -> tuple[ScorerMetrics, ...]:
+    """Compute micro AUC, macro AUC over abnormal videos, AP and video-level metrics for each scorer."""
     scorers = []
     for name, values in scores_by_scorer.items():
         videos = _labelled_frames(values, labels)
@@ -298,6 +301,7 @@ def _baseline_checks(scorers: Sequence[ScorerMetrics]) -> tuple[AuditCheck, ...]
     def beats(
         name: str, title: str, metric: str, rivals: Sequence[ScorerMetrics], otherwise: audit_checks.CheckState
     ) -> AuditCheck:
+        """Check that the audited system exceeds the best of `rivals` on a metric; if not, report `otherwise`."""
         value = own.figures[metric]
         candidates = [
             (rival_value, rival.name) for rival in rivals if (rival_value := rival.figures[metric].value) is not None

@@ -216,6 +216,7 @@ def ground_truth_from_file(path: Path, scores: np.ndarray | ByVideo, listed: Seq
 
 
 def _labels_in_file(path: Path, scores: np.ndarray | ByVideo, listed: Sequence[ListedVideo]) -> ByVideo:
+    """Read frame labels from one file and assign them to videos, splitting a concatenated row by frame counts."""
     values = read_values(path, LABEL)
     if isinstance(values, dict):
         only = next(iter(scores)) if isinstance(scores, dict) and len(scores) == 1 else ""
@@ -276,6 +277,7 @@ def scores_by_video(
 
 
 def _as_row(values: Any, name: str) -> np.ndarray:
+    """Convert values to a 1-D float64 array; raise `ValueError` unless there is one number per frame."""
     array = np.squeeze(np.asarray(values))
     row = array.reshape(-1) if array.ndim == 0 else array
     if row.ndim != 1 or row.dtype.kind not in "biuf":
@@ -297,6 +299,7 @@ def _read_npy(path: Path, kind: ColumnKind, column: str) -> np.ndarray | ByVideo
 def _read_records(
     path: Path, names: Sequence[str], rows: Iterable[Sequence[Any]], kind: ColumnKind, column: str
 ) -> np.ndarray | ByVideo:
+    """Read per-frame values from table rows with the given column names."""
     cells = [list(names), *([str(cell) for cell in row] for row in rows)]
     return read_frame_values(sheet_from_rows(path, cells, range(len(cells)), (HEADER_COLUMNS,)), kind, column)
 

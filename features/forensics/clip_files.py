@@ -65,12 +65,14 @@ def _is_single_video(path: Path) -> bool:
 
 
 def _single_video_paths(path: Path, videos: Sequence[str] | None) -> dict[str, list[Path]]:
+    """Map each video whose name matches a single feature file to that file."""
     suffixes = {suffix for name in names("clip-format") for suffix in find("clip-format", name).suffixes}
     own = video_name_of(path, sorted(suffixes, key=lambda suffix: -len(suffix))) or path.stem
     return {video: [path] for video in videos or [own] if video.rsplit("/", 1)[-1] == own}
 
 
 def _paths_by_video(path: Path, videos: Sequence[str] | None) -> dict[str, list[Path]]:
+    """Map each video to its feature files in a folder. A video may have one file per crop."""
     if videos is None:
         entries = list(PrecomputedFiles(ROLE, path).entries)
         crops = {name: match["video"] for name in entries if (match := _CROP.fullmatch(name))}

@@ -56,6 +56,7 @@ def compare_arrays(one: Artifact, other: Artifact) -> DiffResult:
 
 
 def _array_finding(name: str, one: Artifact, other: Artifact, difference: float) -> Finding:
+    """Describe how one array differs between two artifacts: in shape, or by its maximum difference."""
     first, second = (tuple(artifact[name].shape) for artifact in (one, other))
     if first != second:
         message = f"{name}: shapes {first} and {second}"
@@ -178,8 +179,10 @@ def _pairs(one: DiffSide, other: DiffSide, most: int | None) -> list[tuple[str, 
 
 
 def _from_file(published: PrecomputedClips, video: str, stack: ExitStack) -> ClipSet:
+    """Load a video's clip features from precomputed files."""
     return published.get(video)
 
 
 def _from_artifact(open_artifact: Callable[[], Artifact], name: str, stack: ExitStack) -> ClipSet:
+    """Load clip features from an artifact, which stays open until `stack` is closed."""
     return read_clip_set(stack.enter_context(open_artifact()), name)

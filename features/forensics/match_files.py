@@ -155,6 +155,7 @@ def _explain_count_mismatch(rule: ClipCountRule, frames: int, clips: int) -> str
 
 
 def _shape_finding(sets: Sequence[ClipSet]) -> Finding:
+    """Summarise the numbers of videos, rows, crops and channels of a feature set."""
     clips = [each.features.shape[0] for each in sets]
     shapes = sorted({each.features.shape[1:] for each in sets})
     rows = f"{min(clips):,}" if min(clips) == max(clips) else f"{min(clips):,} to {max(clips):,}"
@@ -165,6 +166,7 @@ def _shape_finding(sets: Sequence[ClipSet]) -> Finding:
 
 
 def _segment_findings(sets: Sequence[ClipSet], heads: Mapping[str, np.ndarray], segments: bool) -> Iterator[Finding]:
+    """Yield findings on whether the rows are segments (means of clips) rather than clips."""
     if segments:
         repeated = sum((np.diff(head, axis=0) == 0).all(axis=(1, 2)).any() for head in heads.values())
         short = (
@@ -177,12 +179,14 @@ def _segment_findings(sets: Sequence[ClipSet], heads: Mapping[str, np.ndarray], 
 
 
 def _dimension_findings(sets: Sequence[ClipSet]) -> Iterator[Finding]:
+    """Yield, for each feature dimension, the known networks that produce it."""
     for channels in sorted({each.features.shape[2] for each in sets}):
         networks = NETWORKS_BY_DIMENSION.get(channels, "no known network has this dimension")
         yield Finding("network", f"{channels:,} channels: {networks}")
 
 
 def _value_findings(heads: Mapping[str, np.ndarray]) -> Iterator[Finding]:
+    """Yield findings on the value statistics and L2 normalisation, from the first rows of each video."""
     stats = {name: compute_statistics(head) for name, head in heads.items()}
     norms = [entry.norms[1] for entry in stats.values()]
     zeros = [entry.zeros for entry in stats.values()]
@@ -210,6 +214,7 @@ def _value_findings(heads: Mapping[str, np.ndarray]) -> Iterator[Finding]:
 
 
 def _closest_known_set(heads: Mapping[str, np.ndarray], stats: Mapping[str, ClipStatistics]) -> str:
+    """Describe which known feature set has similar norms and sparsity, by a vote over videos."""
     votes = {
         reference.name: sum(reference.like(entry, heads[name].shape[2]) for name, entry in stats.items())
         for reference in REFERENCE_STATISTICS
@@ -221,6 +226,7 @@ def _closest_known_set(heads: Mapping[str, np.ndarray], stats: Mapping[str, Clip
 
 
 def _crop_findings(heads: Mapping[str, np.ndarray]) -> Iterator[Finding]:
+    """Yield a finding on the order of ten-crop features, inferred from mirrored pairs of crops."""
     ten = {
         name: detect_crop_order(head)
         for name, head in heads.items()
@@ -248,6 +254,7 @@ def _format_similarities(results: Collection[CropOrder], best: str) -> str:
 
 
 def _clip_rule_finding(clips: Mapping[str, tuple[int, int]]) -> Finding:
+    """Report which known clip rules explain each video's (frames, rows) counts."""
     best, presets = best_rules(clips), preset_clip_rules()
     if not best:
         listed = ", ".join(f"{name} {rows} from {frames} frames" for name, (frames, rows) in list(clips.items())[:3])

@@ -56,6 +56,7 @@ class AlarmFolder:
         return self._try_write_file(name, ".json", lambda path: write_text(path, json.dumps(found)))
 
     def _try_write_file(self, name: str, suffix: str, write: Callable[[Path], None]) -> str | None:
+        """Write an alarm's file, prune the archive, and return the path. On failure, report it and return None."""
         path = self.path / f"{name}{suffix}"
         try:
             write(path)

@@ -82,6 +82,7 @@ class AlarmLog:
         return f"{format_duration(frames / self._recent.fps)} scored, {rate:.1f} frames/s{lost}"
 
     def _handle_events(self, events: Iterable[tuple[AnomalyEvent, bool]]) -> None:
+        """Begin or end each (alarm, is over) event, and update the peak snapshot of the ongoing alarm."""
         for alarm, over in events:
             (self._end if over else self._begin)(alarm)
         if alarm_in_progress := self._alarms.current:

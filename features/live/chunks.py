@@ -60,6 +60,7 @@ def _read_into_queue(
     live: bool,
     waiting: "queue.Queue[Chunk | ConnectionEvent | BaseException | None]",
 ) -> None:
+    """Queue chunks and connection events, then None or the error. A live source drops chunks if the queue is full."""
     lost = 0.0
     try:
         for part in parts:

@@ -46,6 +46,7 @@ class ClipRecorder:
         return (decode_jpeg(file) for number, file in self._files.items() if number in shown and number <= end)
 
     def _clip_range(self, alarm: AnomalyEvent) -> range:
+        """Return the frame range of the longest clip allowed for an alarm; it always includes the peak."""
         first = max(alarm.first - self._around, alarm.peak - self._longest // 2)
         return range(first, first + self._longest)
 

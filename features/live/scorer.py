@@ -148,6 +148,7 @@ class LiveScorer:
 
 
 def _placeholder_key(number: int) -> str:
+    """Format a number as an artifact key, for live chunks, which have no content digest."""
     return f"{number:064x}"
 
 

@@ -56,7 +56,7 @@ THREAD_VARIABLES = ("OMP_NUM_THREADS", "MKL_NUM_THREADS")
 def compute_features(
     video: object, options: Mapping[str, Any], file: Path | str | None, threads: int | None, keep: bool
 ) -> dict[str, Artifact]:
-    """See `features.compute`."""
+    """Compute or reuse the features of one video in this process. Implements `features.compute`."""
     if threads is not None and (not isinstance(threads, int) or threads < 1):
         raise ConfigError(f"threads is {threads!r}; expected a positive integer")
     path, config = _video_path(video), _config(options, file)
@@ -76,6 +76,7 @@ def compute_features(
 
 
 def _video_path(video: object) -> Path:
+    """Validate the `video` argument and return it as a path."""
     if not isinstance(video, str | os.PathLike):
         raise ConfigError(f"video is a {type(video).__name__}; expected the path of one video file or image folder")
     path = Path(video).expanduser()
@@ -121,6 +122,7 @@ def _open_run(config: Config, stages: Stages, path: Path) -> Run:
 
 
 def _video_table(listed: Sequence[Video], index: VideoIndex, files: Mapping[str, list[str]]) -> RunVideos:
+    """Build the video table of a run that has a single, already indexed video."""
     numbers = (np.array([value]) for value in (index.frames, index.height, index.width, index.rate))
     frames, heights, widths, rates = numbers
     return RunVideos(

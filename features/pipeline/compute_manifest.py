@@ -25,9 +25,11 @@ def add_to_manifest(run: Run) -> None:
     empty = replace(empty, project=PROJECT, path=PROJECT, datasets={dataset: {}})
 
     def current() -> Manifest:
+        """Read the stored manifest, or return the empty one if there is none."""
         return store.root(empty.name) if empty.name in store.root_names() else empty
 
     def is_listed(root: Manifest) -> bool:
+        """Return whether the manifest already lists all of this video's feature keys."""
         return all(root.key(dataset, video, name) == keys[0] for name, keys in run.keys.items())
 
     while not is_listed(current()):
@@ -39,6 +41,7 @@ def add_to_manifest(run: Run) -> None:
 
 
 def _with_video(manifest: Manifest, dataset: str, video: str, run: Run) -> Manifest:
+    """Return a copy of the manifest with this video, its feature keys and its metadata added or replaced."""
     source = run.videos.digests[0]
     videos = {**manifest.datasets[dataset], video: source}
     # If the file at this path has changed, the features of its earlier content are released.

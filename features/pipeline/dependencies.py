@@ -64,7 +64,9 @@ class Dependencies:
         return [(name, batch.id) for name, batch in batches if batch]
 
     def _batch_jobs(self, rule: str) -> list[JobId]:
+        """Return the jobs of a rule, except those that compute only a part of a video."""
         return [(rule, batch.id) for batch in self._plan.batches.get(rule, ()) if not batch.part]
 
     def _by_name(self, rule: str) -> Mapping[str, Batch]:
+        """Return the batches of a rule by name."""
         return {batch.name: batch for batch in self._plan.batches.get(rule, ())}

@@ -69,6 +69,7 @@ def video_metadata_json(run: Run) -> str:
 
 
 def _metadata_row(run: Run, row: int) -> list[Any]:
+    """Return a video's compact metadata: split, category, frame count and size, timestamps and labels."""
     video, index, sampling = run.videos[row], run.index(row), run.stages.sampling
     numbers = sampled_frames(index, sampling)
     ticks = np.rint(np.take(index.seconds, numbers) * index.time_base[1] / index.time_base[0]).astype(np.int64)

@@ -40,6 +40,7 @@ def label_nodes(dag: Any, plan: Plan) -> None:
 def _render_with_labels(
     render: Callable[..., str], escape: Callable[[str], str], plan: Plan, graph: Any, **options: Any
 ) -> str:
+    """Call Snakemake's graph renderer with descriptive node labels for this pipeline's jobs."""
     default = options.get("node2label")
     if default is None:  # --rulegraph: its nodes are rules, and their names are what profiles refer to
         return render(graph, **options)
@@ -53,8 +54,10 @@ def _render_with_labels(
 
 
 def _for_dot(label: str) -> str:
+    """Escape a node label for Graphviz DOT."""
     return re.sub(r'["\\]', r"\\\g<0>", label)
 
 
 def _for_mermaid(label: str) -> str:
+    """Quote and escape a node label for Mermaid."""
     return '"' + label.replace('"', "#quot;") + '"'

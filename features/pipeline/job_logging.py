@@ -22,6 +22,7 @@ class _EscapingFormatter(logging.Formatter):
     """A formatter that escapes file names with invalid Unicode, so that any file or terminal can show them."""
 
     def format(self, record: logging.LogRecord) -> str:
+        """Format a log record, escaping characters that cannot be encoded as UTF-8."""
         return super().format(record).encode("utf-8", "backslashreplace").decode()
 
 

@@ -84,6 +84,7 @@ class JobResources:
         return lambda wildcards: self._gpus_of_model(rule, self.plan.batch(rule, wildcards.batch))
 
     def _gpus_of_model(self, rule: str, batch: Batch) -> int:
+        """Return the number of GPUs, 0 or 1, for a job that trains or scores a model."""
         return min(self._resources(rule).gpus, int(self.plan.stages.model(batch.name).recipe.uses_gpu))
 
     def refusal(self) -> str:

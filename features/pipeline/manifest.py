@@ -87,10 +87,12 @@ def check_name_available(run: Run, former: Manifest | None) -> None:
 
 
 def _source_digests(run: Run) -> dict[str, str]:
+    """Map each video ID to its content digest, omitting videos that have none."""
     return {video.id: source for video, source in zip(run.videos, run.videos.digests, strict=True) if source}
 
 
 def _feature_keys(run: Run) -> dict[str, dict[str, str]]:
+    """Return the artifact keys by feature name and source digest."""
     return {
         name: {source: key for source, key in zip(run.videos.digests, keys, strict=True) if source}
         for name, keys in run.keys.items()
@@ -98,6 +100,7 @@ def _feature_keys(run: Run) -> dict[str, dict[str, str]]:
 
 
 def _named_keys(run: Run, evaluation: str) -> dict[str, dict[str, str]]:
+    """Return the keys of the dataset-level artifacts, such as models and scores, by kind and name."""
     return {
         "model": {f"{run.called}/{stage.label}": run.model_key(stage) for stage in run.stages.models},
         "scores": {f"{run.called}/{stage.label}": run.scores_key(stage) for stage in run.stages.models},

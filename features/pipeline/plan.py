@@ -106,6 +106,7 @@ class Plan:
 
     @cached_property
     def _by_id(self) -> dict[tuple[str, str], Batch]:
+        """The batches by (rule, batch ID)."""
         return {(rule, batch.id): batch for rule, batches in self.batches.items() for batch in batches}
 
     def members(self, rule: str, batch: str) -> dict[int, Video]:
@@ -265,6 +266,7 @@ def _serialise_video(video: Video) -> list[Any]:
 
 
 def _read_shard(file: zipfile.ZipFile, part: int) -> list[Video]:
+    """Read one shard of the video list from the plan's zip file."""
     return [_deserialise_video(*row) for row in json.loads(file.read(f"videos/{part}.json"))]
 
 

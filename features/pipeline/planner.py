@@ -187,6 +187,7 @@ def _batch_maker(
     extra = np.zeros(len(ids), np.int64) if rule == "index" else forecast.extra_bytes(rule)
 
     def describe(group: int, rows: np.ndarray) -> Batch:
+        """Build the batch for these videos of a group."""
         names = [ids[row] for row in rows.tolist()]
         return Batch(
             id=batch_id(rule, names),

@@ -32,6 +32,7 @@ class BatchProgress:
             self._record_progress(video, frames, done)
 
     def _record_progress(self, video: str, frames: int, done: int) -> None:
+        """Record that `done` of a video's `frames` are finished, and update the progress file and log when due."""
         self._done[video] = min(done, frames)
         self._left[video] = frames - self._done[video]
         if not self._left[video]:

@@ -89,6 +89,7 @@ class Run:
         return self._select_usable_videos(names, self._rows_in_splits(splits, taught))
 
     def _rows_in_splits(self, splits: Sequence[str], taught: Supervision | None) -> list[int]:
+        """Return the indices of the videos in these splits that suit the supervision `taught` (None: all of them)."""
         return [
             row
             for row, video in enumerate(self.videos)
@@ -96,6 +97,7 @@ class Run:
         ]
 
     def _select_usable_videos(self, names: Iterable[str], wanted: Sequence[int]) -> VideoSelection:
+        """Split `wanted` into the videos that are usable for all named features and the failed ones, with reasons."""
         listed = list(names)
         reasons = {row: problem for row, problem in enumerate(self.videos.problems) if problem}
         for name in reversed(listed):
@@ -136,6 +138,7 @@ class Run:
 
     @cached_property
     def _is_unsplit(self) -> bool:
+        """Whether the dataset is labelled but has only a test split, on which models may also train."""
         # Query the dataset last: in a job, that lists its videos again.
         return (
             all(video.split == "test" for video in self.videos)
@@ -210,6 +213,7 @@ class Run:
         return "frames" in self.config.features and self.stages.sampling.policy != "native"
 
     def _visible_annotation(self, stage: ModelStage, row: int) -> Annotation | None:
+        """Return the part of a video's annotation that a model's supervision allows it to see."""
         annotation = self.videos[row].annotation if stage.recipe.taught in ("videos", "frames") else None
         return annotation if annotation is None or stage.recipe.taught == "frames" else Annotation(annotation.category)
 

@@ -31,7 +31,7 @@ class ScoredVideo:
 
     @property
     def source(self) -> str:
-        """sha256 of the video."""
+        """The SHA-256 content digest of the source video."""
         return self.root.datasets[self.dataset][self.video]
 
 

@@ -97,11 +97,13 @@ def _cache_checksums(path: Path, index: VideoIndex, cache: Path) -> None:
 
 
 def _signature(path: Path) -> bytes:
+    """Return the signature of a source file as bytes, or b"" if it has none."""
     signature = signature_of(path)
     return signature.value if signature else b""
 
 
 def _find_videos(manifest: Manifest, dataset: str, names: Sequence[str], root: Path | None) -> list[Video]:
+    """Locate the named source videos through the configs of a manifest; `root` overrides the dataset folder."""
     reason = "its config is unknown"
     for config in _configs(manifest):
         folder = root or (config.root and Path(manifest.path, config.root))
@@ -127,6 +129,7 @@ def _configs(manifest: Manifest) -> Iterator[Config]:
 
 
 def _matching_index(scans: ScanCache | None, video: Video, digest: str | None) -> VideoIndex:
+    """Load or build a video's frame index, and raise unless it matches the stored content digest."""
     if video.recording is not None:
         raise NotStored(f"{video.id} was published without frames; request only imported features")
     index = scans.index(video.path) if scans else None

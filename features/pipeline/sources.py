@@ -66,6 +66,7 @@ def gapped_rows(scans: ScanCache, videos: RunVideos) -> set[int]:
 
 
 def _set_recording(videos: RunVideos, row: int, recording: Recording) -> None:
+    """Fill in the digest, frame count, rate and size of a video that was published without frames."""
     videos.digests[row], videos.problems[row] = recording_digest(videos.digests[row], recording), ""
     videos.frames[row], videos.rates[row] = recording.frames, recording.fps
     videos.heights[row], videos.widths[row] = recording.height, recording.width

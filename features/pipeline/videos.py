@@ -170,6 +170,7 @@ def read_videos(plan: Plan, members: Mapping[int, Video] | None = None) -> RunVi
 
 
 def _results_path(plan: Plan, batch: str) -> Path:
+    """Return the path of the JSON file with a batch's indexing results."""
     return plan.folder / "found" / f"{batch}.json"
 
 

@@ -143,6 +143,7 @@ class Workflow(JobResources):
             configure_slurm_executor(self._run, self.plan.folder / "logs" / "slurm")
 
     def _prepare_dry_run(self, draft: PlanDraft, everything: bool) -> None:
+        """Report missing weights and label the DAG's nodes. With `everything`, also plan jobs with stored results."""
         if everything:
             config = self.plan.config.model_copy(update={"plan": "all"})
             plan = self.plan

@@ -191,6 +191,7 @@ class PlazaClip:
         return self._create_actor([], role, path, rng, onset)
 
     def _anomalous_path(self, role: Role, onset: int, rng: np.random.Generator) -> StraightPath:
+        """Sample a path that enters the view at frame `onset`, or for a fall is near its centre by then."""
         y = float(9.5 + 4.5 * rng.random())
         rightwards = bool(rng.random() < 0.5)
         heading = (0.0 if rightwards else np.pi) + 0.12 * (rng.random() - 0.5)
@@ -230,6 +231,7 @@ class PlazaClip:
         )
 
     def _is_free(self, path: StraightPath, cast: list[Actor]) -> bool:
+        """Return whether a path stays in the walkable area and clear of the furniture and the other actors."""
         frames = np.arange(0, self.frames, 3)
         positions = path.at(path.speed * frames / FPS)
         if positions[:, 1].min() < NEAREST - 1 or positions[:, 1].max() > FARTHEST + 1 or _hits_furniture(positions):

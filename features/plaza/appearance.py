@@ -62,6 +62,7 @@ class Appearance:
         """Sample a random appearance. A `sporty` person has short sleeves, and no coat or bag."""
 
         def one_of(palette: tuple[Colour, ...]) -> Colour:
+            """Pick a random colour from a palette."""
             return palette[int(rng.integers(len(palette)))]
 
         top, second = one_of(TOPS), one_of(TOPS)
@@ -130,6 +131,7 @@ def _pattern(pattern: str, along: np.ndarray, across: np.ndarray) -> np.ndarray:
 def _fill_patch(
     patch: TexturePatch, colours: np.ndarray, light: np.ndarray, rng: np.random.Generator, grain: float
 ) -> TexturePatch:
+    """Paint a texture patch in place with shaded colours and fabric grain, premultiplied by its alpha."""
     cloth = _grain(light.shape, rng)
     lit = np.clip(colours * (light * (1 + grain * cloth))[..., None], 0, 255)
     patch.picture[..., :3] = np.rint(lit * (patch.picture[..., 3:] / 255.0))

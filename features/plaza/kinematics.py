@@ -117,10 +117,12 @@ def pose_from_angles(stature: float, angles: JointAngles) -> np.ndarray:
 
 
 def _limb_direction(angle: float) -> np.ndarray:
+    """Return the unit vector of a limb swung forwards by `angle` radians from hanging straight down."""
     return np.array([np.sin(angle), 0.0, -np.cos(angle)])
 
 
 def _upper_body(joints: np.ndarray, stature: float, lean: float) -> None:
+    """Set the upper-body joints in place, for a torso that leans forwards by `lean` radians."""
     up = np.array([np.sin(lean), 0.0, np.cos(lean)])
     head_up = np.array([np.sin(lean * 0.4), 0.0, np.cos(lean * 0.4)])
     ahead = np.array([head_up[2], 0.0, -head_up[0]])

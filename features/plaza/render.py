@@ -96,6 +96,7 @@ def _draw_layer(entry: Layer, identity: np.ndarray, image: np.ndarray | None) ->
 
 
 def _draw_part(image: np.ndarray | None, identity: np.ndarray, projected: ProjectedPart, number: int) -> None:
+    """Warp a body part's texture into the image, if there is one, and write `number` into the identity map."""
     height, width = identity.shape
     x1, y1, x2, y2 = projected.extent().tolist()
     left, top = max(math.floor(x1) - 1, 0), max(math.floor(y1) - 1, 0)

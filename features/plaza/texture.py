@@ -84,6 +84,7 @@ def facade_texture(x: np.ndarray, z: np.ndarray, rng: np.random.Generator) -> np
 def _ground_floor(
     colours: np.ndarray, across: np.ndarray, z: np.ndarray, pick: np.ndarray, house: np.ndarray
 ) -> np.ndarray:
+    """Paint the doors and shop windows of the houses' ground floor over `colours`."""
     door = (np.abs(across - 0.80) < 0.10) & (z < 2.15)
     shop = (np.abs(across - 0.36) < 0.25) & (z > 0.55) & (z < 2.1)
     glass = as_colour((92, 112, 122)) + 36 * np.sin(across * 47 + z * 3)[:, None] * as_colour((1, 1, 0.9))
@@ -100,6 +101,7 @@ def _ground_floor(
 
 
 def _upper_floor(colours: np.ndarray, across: np.ndarray, z: np.ndarray, house: np.ndarray) -> np.ndarray:
+    """Paint the windows and shutters of the houses' upper floor over `colours`."""
     for centre in (0.27, 0.73):
         offset = np.abs(across - centre)
         tall = (z > 3.45) & (z < 5.0)

@@ -124,6 +124,7 @@ def people_in_frame(found: RenderedFrame, frame: int) -> tuple[Person, ...]:
 
 
 def _annotate_person(actor: Actor, parts: list[ProjectedPart], rendered: RenderedFrame, frame: int) -> Person | None:
+    """Return an actor's ground truth in a frame, with an amodal box, or None if the actor is out of view."""
     amodal_mask = rendered.whole.get(actor.track)
     if amodal_mask is None:
         return None
@@ -139,6 +140,7 @@ def _annotate_person(actor: Actor, parts: list[ProjectedPart], rendered: Rendere
 
 
 def _project_keypoints(actor: Actor, parts: list[ProjectedPart], rendered: RenderedFrame, frame: int) -> np.ndarray:
+    """Return an actor's COCO keypoints, (17, 3) as x, y, visibility. Those outside the frame are zero."""
     joints, identity = actor.pose(frame), rendered.identity
     points, depth = actor.camera.project(joints[: len(COCO17)])
     points = points - [rendered.window.left, rendered.window.top]

@@ -110,6 +110,7 @@ def videos_with_cards(videos: Sequence[ReportVideo], scorer: str) -> list[Report
 
 
 def _top_score(video: ReportVideo, scorer: str) -> float:
+    """Return the score of a video's highest-scoring event, or -inf if it has none."""
     return max((event.moment.score for event in video.moments.get(scorer, ())), default=-np.inf)
 
 
@@ -147,6 +148,7 @@ class CardBuilder:
         return threshold is not None and event.moment.score > threshold.value
 
     def _event_list(self, scorer: str, events: Sequence[tuple[ReportVideo, DescribedEvent]]) -> TopEvents:
+        """Build the report's list of a scorer's top events, with its threshold and alarm counts."""
         threshold = self._data.thresholds.get(scorer)
         alarms = [self._count_alarms(video, scorer) for video in self._data.videos]
         return TopEvents(
@@ -160,6 +162,7 @@ class CardBuilder:
         )
 
     def _event_view(self, video: ReportVideo, event: DescribedEvent, scorer: str) -> EventView:
+        """Build the display data of one event, including its position in the video's preview."""
         interval = event.moment
         score = formatting.format_score(interval.score, *self._score_ranges[scorer])
         at = 0.0

@@ -56,6 +56,7 @@ def day_charts(days: Sequence[CameraDay]) -> list[DayChart]:
 
 
 def _day_chart(day: CameraDay, alone: bool) -> DayChart:
+    """Build the chart of a camera's typical motion per hour, with the longest visits at unusual hours."""
     longest = sorted(day.visits, key=lambda visit: -visit.seconds)[:MAX_LISTED_EVENTS]
     shown = sorted(longest, key=lambda visit: visit.time)
     video, dates, line = "" if alone else day.video, _format_dates(list(day.dates)), swatch(LineStyle("blue"))

@@ -118,6 +118,7 @@ class VideoPredictions:
             )
 
     def _anomaly_reason(self, row: int) -> str:
+        """Return the name of the largest contribution to an object's anomaly score, or "" if none applies."""
         if self.reasons is None or not self.reasons[row].max(initial=0) > 0:
             return ""
         # The status bar already shows the measurement. A reason such as "too fast" is only justified by an alarm.

@@ -72,6 +72,7 @@ def _touch_cached(clip: Path) -> bool:
 
 
 def _preview_record(footage: Footage, spec: PreviewSpec, folder: str) -> Preview:
+    """Build the `Preview` that describes a specification's files, timing and size."""
     first, last = footage.played[spec.numbers[0]], footage.played[spec.numbers[-1]]
     path = f"{folder}/{spec.name}"
     mp4 = f"{path}.mp4" if len(spec.numbers) > 1 else ""
@@ -106,6 +107,7 @@ def _preview_writer(folder: Path, spec: PreviewSpec, footage: Footage) -> Iterat
     with _encoder(path, spec.panels * height, width, rate) if len(shown) > 1 else nullcontext() as encode:
 
         def add(number: int, frame: np.ndarray) -> None:
+            """Draw the overlay on a selected frame, then encode it, and keep it if it is the poster frame."""
             nonlocal poster
             if number not in shown:
                 return

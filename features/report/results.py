@@ -76,6 +76,7 @@ class SeedFamily:
         return replace(self.members[0], metrics={key: self._mean_metric(key) for key in keys}, notes=())
 
     def _mean_metric(self, key: str) -> MetricValue:
+        """Average a metric over the seeds, or return the reason why it is undefined."""
         if values := self.values(key):
             return MetricValue(fmean(values))
         reasons = [member.metrics[key].reason for member in self.members if key in member.metrics]
@@ -178,6 +179,7 @@ def sort_by_auc(rows: Sequence[ResultRow]) -> list[ResultRow]:
 
 
 def _ranking_key(row: ResultRow | LocalisationResult, metric: MetricColumn = HEADLINE_METRIC) -> float:
+    """Return a sort key that puts the highest metric value first and undefined values last."""
     value = metric_value(row, metric)
     return 1.0 if value is None else -value
 
@@ -303,6 +305,7 @@ def _undefined_reason(row: ResultRow | LocalisationResult) -> str:
 def _model_headline(
     ranked: Sequence[SeedFamily], baseline: ResultRow | None, models: Sequence[ModelInfo], protocol: str
 ) -> str:
+    """Compose the report's headline about the best model's micro AUC."""
     best = ranked[0]
     name = _with_untrained(best.mean.system, models, best.name)
     subject = name if len(ranked) == 1 else f"{name}, the best of {len(ranked)} models,"
@@ -327,6 +330,7 @@ def _with_untrained(model: str, models: Sequence[ModelInfo], called: str = "") -
 
 
 def _seed_note(family: SeedFamily) -> str:
+    """Return a parenthetical with the number of seeds and their range of results, or "" for a single seed."""
     values = family.values(HEADLINE_METRIC.key)
     if len(values) < 2:
         return ""

@@ -100,7 +100,7 @@ def describe_remarks(data: ReportData) -> list[str]:
 
 
 def total_work(work: Sequence[WorkStats]) -> WorkStats:
-    """Sum all rows."""
+    """Sum the work statistics of all features into a "total" row."""
     return WorkStats(
         feature="total",
         computed=sum(row.computed for row in work),

@@ -55,6 +55,7 @@ def quote_shell(name: str) -> str:
 
 
 def _ansi_c_escape(char: str) -> str:
+    """Escape one character for the shell's ANSI-C quoting, `$'...'`."""
     if char in "\\'":
         return f"\\{char}"
     return char if printable(char) == char else "".join(f"\\{byte:03o}" for byte in os.fsencode(char))

@@ -80,6 +80,7 @@ class _Subprocess:
             )
 
     def answer(self, *request: Any) -> Any:
+        """Send (limits, function, path, *args) to the subprocess, and return its result or raise its error."""
         try:
             self._connection.send(request)
             result, error, memory = self._connection.recv()

@@ -92,6 +92,7 @@ def disable_core_dumps() -> None:
 
 
 def _set_soft_limit(kind: int, wanted: int | None) -> bool:
+    """Set a soft resource limit, at most the inherited one, and return whether that succeeded."""
     finite = [limit for limit in (wanted, _INHERITED[kind]) if limit not in (None, resource.RLIM_INFINITY)]
     try:
         resource.setrlimit(kind, (min(finite, default=resource.RLIM_INFINITY), resource.getrlimit(kind)[1]))

@@ -53,10 +53,12 @@ def parse_json(text: str, nan: bool = False) -> Any:
 
 
 def _reject_constant(word: str) -> NoReturn:
+    """Reject NaN and Infinity while parsing JSON."""
     raise ValueError(f"it contains {word}, which is not a finite number")
 
 
 def _reject_duplicates(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+    """Build a JSON object from its pairs, rejecting duplicate keys."""
     mapping = dict(pairs)
     if len(mapping) != len(pairs):
         names = [name for name, _ in pairs]

@@ -53,6 +53,7 @@ def without_credentials(url: str) -> str:
 
 
 def _redact_match(match: re.Match[str]) -> str:
+    """Mask the secrets in a matched URL, keeping any trailing punctuation."""
     body = match[2].rstrip(_CLOSING_PUNCTUATION)
     return f"{match[1]}{_mask_spans(body, _secret_spans(body))}{match[2][len(body) :]}"
 

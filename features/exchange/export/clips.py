@@ -191,6 +191,7 @@ def _find_clips(library: Library, videos: Iterable[tuple[str, str]]) -> tuple[li
 
 
 def _describe_stored_clips(dataset: str, video: str, artifact: Artifact) -> StoredClips:
+    """Summarise a clips artifact, including whether its rows align with consecutive clips of source frames."""
     clips, recipe = read_clips(artifact), artifact.meta["recipe"]["parameters"]
     segments = recipe["source"]["parameters"].get("layout") == "segments"
     native = recipe["frames"]["parameters"]["policy"] == "native"

@@ -94,6 +94,7 @@ def _with_index_column(artifact: Artifact, table: Columns) -> Columns:
 
 
 def _block_array(array: LazyArray) -> BlockArray:
+    """Wrap a stored array for block-wise export, with its pixel axes moved to the end."""
     last = [axis for axis, name in enumerate(array.dims) if name in PIXEL_AXES]
     order = [*(axis for axis in range(array.ndim) if axis not in last), *last]
     return BlockArray(

@@ -198,5 +198,5 @@ class UnalignedFile(io.FileIO):
     """A file without `tell`, so that joblib omits the alignment padding that versions before 1.2 cannot read."""
 
     def tell(self) -> int:
-        """Raise `io.UnsupportedOperation`."""
+        """Raise `io.UnsupportedOperation`, so that joblib writes no alignment padding."""
         raise io.UnsupportedOperation

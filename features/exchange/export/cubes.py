@@ -182,6 +182,7 @@ def _export_flow(job: CubeExport, split: Split, clips: Sequence[ExportVideo]) ->
 
 
 def _read_flow(job: CubeExport, clip: ExportVideo) -> Iterator[np.ndarray]:
+    """Yield a video's optical flow for each frame, with vectors scaled to the recipe's working size."""
     with job.read(clip, "flow") as artifact:
         recipe = artifact.meta["recipe"]["parameters"]
         _require_parameters(job, clip, "flow", recipe, {"pairing": job.trainer.pairing})

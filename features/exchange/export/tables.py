@@ -56,6 +56,7 @@ def write_table(path: Path, columns: Columns, format_name: str) -> Path:
 
 
 def _to_records(columns: Columns) -> np.ndarray:
+    """Convert columns to a NumPy structured array."""
     dtype = [(name, values.dtype) for name, values in columns.items()]
     records = np.empty(len(next(iter(columns.values()))), dtype)
     for name, values in columns.items():

@@ -141,6 +141,7 @@ def describe_readers(kinds: Mapping[str, FeatureSummary]) -> str:
 
 
 def _code_list(names: Iterable[str]) -> str:
+    """Format names as comma-separated Markdown code spans."""
     return ", ".join(f"`{name}`" for name in names)
 
 
@@ -157,6 +158,7 @@ def describe_weights(recipes: Mapping[str, Any]) -> str:
 
 
 def _licence_and_origin(name: str) -> str:
+    """Describe the licence and origin of a weights file or Hugging Face model for the dataset card."""
     if hub_model := HUB_MODEL.fullmatch(name):
         return f"licence and origin: https://huggingface.co/{hub_model[1]}/tree/{hub_model[2]}"
     folder, _, file = name.rpartition("/")

@@ -44,6 +44,7 @@ def public_manifest(root: Manifest, wanted: Collection[tuple[str, str]], title: 
     """Restrict a manifest to the `wanted` (kind, key) artifacts and their videos, without its owner or local paths."""
 
     def kept(feature: str, keys: Mapping[str, str]) -> dict[str, str]:
+        """Return the entries of `keys` whose artifacts are selected for publishing."""
         return {name: key for name, key in keys.items() if (kind_of(feature), key) in wanted}
 
     features = {

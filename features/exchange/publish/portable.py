@@ -131,6 +131,7 @@ def write_portable(artifact: Artifact, path: Path) -> None:
 
 
 def _write_array(artifact: Artifact, name: str, writer: ZarrWriter) -> None:
+    """Copy one array of an artifact chunk by chunk, re-encoding it with the portable codec."""
     stored = artifact.raw(name)
     spec = replace(stored.spec, codec="portable")
     writer.add(spec)

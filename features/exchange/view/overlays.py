@@ -108,6 +108,7 @@ class OverlayRequest:
         return layers
 
     def _scores_layer(self, people: People, source: str) -> view.FrameLayer:
+        """Return a layer that draws each person in the colour of their anomaly score."""
         name = select_scores(self.library, self.dataset, self.video, self.model)
         with self.library.read_named(name, "scores") as artifact:
             scores = Scores(artifact)

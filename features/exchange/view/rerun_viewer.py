@@ -103,6 +103,7 @@ def send_frames(recording: rr.RecordingStream, known: StoredVideo, numbers: rang
 
 
 def _set_time(recording: rr.RecordingStream, seconds: np.ndarray, frame: int) -> None:
+    """Move both Rerun timelines, time and frame number, to a frame."""
     recording.set_time("time", duration=float(seconds[frame]))
     recording.set_time("frame", sequence=frame)
 

@@ -128,6 +128,7 @@ def align_crops(one: np.ndarray, other: np.ndarray, crops: MatchedCrops | None) 
 
 
 def _shape_finding(one: ClipSet, other: ClipSet) -> Finding:
+    """Compare the numbers of clips, crops and channels of two feature sets."""
     axes = ("clip", "crop", "channel")
     parts = [
         f"{format_count(first, axis)} each" if first == second else f"{first:,} and {format_count(second, axis)}"
@@ -150,6 +151,7 @@ def _match_channels(one: ClipSet, other: ClipSet) -> tuple[np.ndarray, np.ndarra
 
 
 def _time_findings(one: ClipSet, other: ClipSet, alignment: TimeAlignment | None) -> Iterator[Finding]:
+    """Yield findings on the temporal alignment of two feature sets."""
     if alignment is None:
         yield Finding("time", "too few clips to align them in time")
     elif not alignment.evidence:
@@ -199,6 +201,7 @@ def _alignment_finding(one: ClipSet, other: ClipSet, alignment: TimeAlignment) -
 
 
 def _crop_findings(one: ClipSet, other: ClipSet, crops: MatchedCrops | None) -> Iterator[Finding]:
+    """Yield findings on how the crops of two feature sets correspond."""
     if crops is None:
         return
     differ = one.features.shape[1] != other.features.shape[1]

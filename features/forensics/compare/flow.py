@@ -121,6 +121,7 @@ def _format_shapes(one: SlicedArray, other: SlicedArray) -> str:
 
 
 def _diagnose_difference(stats: FlowPairStats, shift: int, equal: bool) -> Iterator[Finding]:
+    """Yield findings that explain how two flows differ, such as a frame shift or a linear transform of the vectors."""
     if equal:
         alone = ", where both have a vector" if stats.alone else ""
         yield Finding("verdict", f"equal within 1/64 px, the quantisation step{alone}", not stats.alone)

@@ -116,6 +116,7 @@ def _rate_ratios(clips: int, rows: int) -> Iterator[tuple[float, str]]:
 
 
 def _with_enough_rows(hypotheses: list[TimeMap]) -> Iterator[TimeMap]:
+    """Yield the alignment hypotheses that cover at least `MIN_ROWS` rows."""
     yield from (each for each in hypotheses if len(each.rows) >= MIN_ROWS)
 
 
@@ -238,9 +239,11 @@ def are_same_videos(likenesses: Sequence[float]) -> bool:
 
 
 def _score_by_values(guess: TimeMap, first: np.ndarray, second: np.ndarray) -> ScoredTimeMap:
+    """Score an alignment hypothesis by the mean centred cosine similarity of corresponding rows."""
     mixed = guess.weights @ first
 
     def on(rows: np.ndarray) -> np.ndarray:
+        """Return the score on these rows, followed by its jackknife replicates."""
         values = (centre_rows(mixed[np.searchsorted(guess.rows, rows)]) * centre_rows(second[rows])).sum(axis=1)
         return _leave_out_scores(len(rows), lambda kept: float(values[kept].mean()))
 
@@ -248,9 +251,11 @@ def _score_by_values(guess: TimeMap, first: np.ndarray, second: np.ndarray) -> S
 
 
 def _score_by_self_similarity(guess: TimeMap, first: np.ndarray, second: np.ndarray) -> ScoredTimeMap:
+    """Score an alignment hypothesis by the correlation of the two temporal self-similarity matrices."""
     mixed = guess.weights @ first
 
     def on(rows: np.ndarray) -> np.ndarray:
+        """Return the score on these rows, followed by its jackknife replicates."""
         one, other = self_similarity(mixed[np.searchsorted(guess.rows, rows)]), self_similarity(second[rows])
         # Distant pairs lie on short diagonals, where subtracting the mean removes most of the signal.
         distance = np.subtract.outer(np.arange(len(rows)), np.arange(len(rows)))

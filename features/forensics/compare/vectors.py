@@ -50,7 +50,7 @@ class ChannelCorrelation:
 
     @property
     def same(self) -> bool:
-        """Whether the channels correspond."""
+        """Whether the correlation is high enough to conclude that both sets have the same channels."""
         return self.correlation >= self.least
 
 
@@ -119,6 +119,7 @@ def measure_agreement(one: np.ndarray, other: np.ndarray) -> FeatureAgreement:
 
 
 def _norm_ratios(one: np.ndarray, other: np.ndarray) -> tuple[float, float, float]:
+    """Return the 5th, 50th and 95th percentile of the L2 norm ratio `other / one`, ignoring zero vectors."""
     norms, others = (np.linalg.norm(features, axis=-1).reshape(-1) for features in (one, other))
     both = (norms > 0) & (others > 0)
     if not both.any():

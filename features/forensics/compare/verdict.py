@@ -113,6 +113,7 @@ def _format_agreement(values: FeatureAgreement) -> str:
 
 
 def _half_findings(comparison: ClipComparison) -> Iterator[Finding]:
+    """Yield a finding if only one half of the channels agrees, as can happen with concatenated RGB and flow."""
     cosines = [part.cosine[0] for part in comparison.parts]
     if len(cosines) == 2 and max(cosines) >= PARALLEL_COSINE and min(cosines) < NEAR_COSINE:
         same, different = ("first", "last") if cosines[0] > cosines[1] else ("last", "first")
@@ -137,6 +138,7 @@ def _format_conclusion(comparison: ClipComparison) -> str:
 
 
 def _parallel_conclusion(comparison: ClipComparison, values: FeatureAgreement) -> str:
+    """Return the conclusion for features that have the same directions but different norms."""
     low, middle, high = values.ratios
     if comparison.norms:
         return "the same features, but normalised differently"
@@ -164,6 +166,7 @@ def _different_input(comparison: ClipComparison) -> str:
 
 
 def _different_network(comparison: ClipComparison) -> str:
+    """Return the conclusion for features whose dimensions differ or whose channels are unrelated."""
     video = "probably the same video, " if comparison.evidence else ""
     if comparison.channels is None:
         return f"{video}different feature dimensions: the values cannot be compared"

@@ -56,6 +56,7 @@ def with_trainable_models(run: Run) -> Run:
 
 
 def _base_recipe(stage: ModelStage) -> ModelRecipe:
+    """Return a model's recipe without its cross-validation wrapper."""
     return stage.recipe.model if isinstance(stage.recipe, FoldsRecipe) else stage.recipe
 
 
@@ -73,6 +74,7 @@ def _missing_input(run: Run, stage: ModelStage, training: Sequence[Video]) -> st
 
 
 def _missing_videos(run: Run, recipe: ModelRecipe, splits: Sequence[str]) -> str:
+    """Return the error text, with a remedy, for a model that has no suitable training videos."""
     own, present = run.dataset.own, any(video.split in splits for video in run.videos)
     if recipe.taught == "pixels":
         remedy = "label them" if "test" in splits else "to train on labelled test videos, set folds: 4"
@@ -104,6 +106,7 @@ def missing_video_labels(training: Sequence[Video], own: bool = False) -> str:
 
 
 def _missing_class_or_frames(recipe: ModelRecipe, training: Sequence[Video], dataset: Dataset) -> str:
+    """Return the error text if a model lacks the normal training videos or frame labels that it needs, otherwise ""."""
     if not isinstance(recipe, BagModelRecipe):
         return ""
     if recipe.needs_normal_videos and not _class_sizes(training)[1]:
@@ -141,6 +144,7 @@ def _short_videos_reason(run: Run, stage: ModelStage, rows: Sequence[int]) -> st
 
 
 def _missing_test_videos(run: Run, stage: ModelStage) -> str:
+    """Return the error text if a model has no videos to score, otherwise ""."""
     if any(video.split in stage.recipe.scores_on for video in run.videos):
         return ""
     return "has no test videos to score; " + ("put videos into test/" if run.dataset.own else "add the test split")

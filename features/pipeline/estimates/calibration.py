@@ -64,6 +64,7 @@ def measure_speeds(run: Run) -> bool:
 
 
 def _measure_in_child(request: Path) -> None:
+    """Time each feature on the first seconds of a video and record the speeds. Runs in a subprocess."""
     payload = json.loads(request.read_text(encoding="utf-8"))
     config, stages = read_config(payload["config"], typed=False), Stages.unfrozen(payload["stages"])
     video = Video("probe", copy_first_seconds(Path(payload["video"]), request.parent), "test")

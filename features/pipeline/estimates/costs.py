@@ -45,6 +45,7 @@ def computing_seconds(recipe: FeatureRecipe, height: int, width: int, on_gpu: bo
 
 
 def _flow_cost(recipe: Any, height: int, width: int) -> float:
+    """Estimate the CPU seconds per frame of optical flow."""
     columns, rows = recipe.seen(height, width)
     megapixels = columns * rows / 1e6
     if recipe.backend == "raft":
@@ -54,6 +55,7 @@ def _flow_cost(recipe: Any, height: int, width: int) -> float:
 
 
 def _boxes_cost(recipe: Any, height: int, width: int) -> float:
+    """Estimate the CPU seconds per frame of object detection, summed over the backends."""
     return sum(
         max(0.03, DETECTION * _weights_megabytes(backend))
         if backend.origin == DETECTOR
@@ -63,10 +65,12 @@ def _boxes_cost(recipe: Any, height: int, width: int) -> float:
 
 
 def _poses_cost(recipe: Any, height: int, width: int) -> float:
+    """Estimate the CPU seconds per frame of pose estimation, for a typical number of people."""
     return TYPICAL_PEOPLE_PER_FRAME * max(0.008, POSE * _weights_megabytes(recipe.estimator))
 
 
 def _clips_cost(recipe: Any, height: int, width: int) -> float:
+    """Estimate the CPU seconds per frame of clip feature extraction."""
     view = getattr(recipe.source, "view", None)
     if view is None:
         return CLIP / 16
@@ -78,6 +82,7 @@ def _clips_cost(recipe: Any, height: int, width: int) -> float:
 
 
 def _any_network(recipe: FeatureRecipe, height: int, width: int) -> float:
+    """Return default CPU seconds per frame for a feature that has no cost model."""
     return 0.1 if recipe.uses_gpu else 0.01
 
 

@@ -97,6 +97,7 @@ def _mean(headers: Mapping[int, VideoHeader]) -> VideoHeader:
 def _extrapolate_headers(
     videos: RunVideos, headers: Mapping[int, VideoHeader], sizes: Mapping[int, int]
 ) -> dict[int, VideoHeader]:
+    """Estimate unread headers from the video of the same file type and nearest size, scaling its frame count."""
     by_suffix: dict[str, list[int]] = defaultdict(list)
     for row in filter(sizes.get, headers):
         by_suffix[videos[row].path.suffix].append(row)

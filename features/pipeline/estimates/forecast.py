@@ -71,6 +71,7 @@ class Forecast:
         return self.rates.measured(rule, name, device)
 
     def _measurement_key(self, rule: str) -> tuple[str, str]:
+        """Return the (recipe digest or "index", device type) under which a rule's speed is recorded."""
         if rule == "index":
             return rule, "cpu"
         recipe = self.run.stages.feature(rule)

@@ -117,6 +117,7 @@ def _read_cache(file: Path) -> dict[str, Any]:
 
 
 def _measurement_row(rule: str, recipe: str, device: str, threads: int, frames: int, *seconds: float) -> list[Any]:
+    """Convert a stored speed measurement to its expected types. `seconds` are total, GPU and modelled times."""
     spent, computing, modelled = map(float, seconds)
     return [str(rule), str(recipe), str(device), int(threads), int(frames), spent, computing, modelled]
 

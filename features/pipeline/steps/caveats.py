@@ -63,6 +63,7 @@ def collect_caveats(run: Run) -> list[str]:
 
 
 def _untrained_caveats(run: Run) -> list[str]:
+    """Return a warning about features from randomly initialised networks and the models that read them."""
     names = untrained_features(run, run.stages.features)
     if not names:
         return []
@@ -72,6 +73,7 @@ def _untrained_caveats(run: Run) -> list[str]:
 
 
 def _ground_truth_caveats(run: Run) -> list[str]:
+    """Return a warning about features taken from the ground truth and the models that read them."""
     names = ground_truth_inputs(run, run.stages.features)
     if not names:
         return []
@@ -85,6 +87,7 @@ def _ground_truth_caveats(run: Run) -> list[str]:
 
 
 def _no_detection_caveats(run: Run) -> list[str]:
+    """Return a warning for each feature whose detector found no objects."""
     messages = []
     for name, recipe in run.stages.features.items():
         network = _detecting_network(recipe)
@@ -125,6 +128,7 @@ def _no_detection_advice(network: BackendRecipe) -> str:
 
 
 def _untracked_caveats(run: Run) -> list[str]:
+    """Return a warning for each tracker that left too many poses without a track ID."""
     messages = []
     for name, recipe in run.stages.features.items():
         if not isinstance(recipe, TracksRecipe) or recipe.rows.kind != POSES:

@@ -132,6 +132,7 @@ def events_to_label(
 def _described_events(
     videos: Sequence[ReportVideo], scorers: Sequence[str]
 ) -> Iterator[tuple[ReportVideo, DescribedEvent]]:
+    """Yield the (video, event) pairs that the report shows: the highlighted events, then those on video cards."""
     for scorer in scorers:
         yield from highlighted_events(videos, scorer)
     seconds = 0.0

@@ -69,9 +69,11 @@ class SegmentedExtraction:
 
     @property
     def _name(self) -> str:
+        """The video ID, for log messages."""
         return self._video.source.video.id
 
     def _share(self, part: int, parts: int) -> range:
+        """Return the indices of the segments in one of `parts` equal shares."""
         return range(part * len(self.segments) // parts, (part + 1) * len(self.segments) // parts)
 
     def _unless_stored(self, step: Callable[[], None]) -> None:
@@ -106,6 +108,7 @@ class SegmentedExtraction:
         return self._folder.file(key)
 
     def _compute_missing(self, numbers: range) -> None:
+        """Compute those of the given segments that are not stored, continuing from the previous state if possible."""
         for number in numbers:
             segment, previous = self.segments[number], self._file(self.segments[number - 1])
             if self._cuts.stateful and number and previous.exists():
@@ -125,6 +128,7 @@ class SegmentedExtraction:
         self._report(segment.stop)
 
     def _compute(self, segment: Segment, file: Path) -> None:
+        """Extract the feature for one segment of the video and store it in `file`."""
         whole, extractor = self._video.source, self._work.loaded_extractor()
         frames = range(segment.start - len(segment.lead), segment.end)
         with ExitStack() as stack:
@@ -145,9 +149,11 @@ class SegmentedExtraction:
         LOGGER.info("%s: stored the segment of frames %d to %d", self._name, segment.start, segment.stop - 1)
 
     def _report(self, frame: int) -> None:
+        """Report progress up to `frame`, rescaled from this job's frame range to the video's length."""
         self._progress((frame - self._span.start) * self._video.source.index.frames // len(self._span))
 
     def _join(self) -> None:
+        """Compute any missing segments and concatenate all of them into the video's artifact."""
         self._compute_missing(range(len(self.segments)))
         pieces = list(self._pieces())
         with self._open(pieces) as parts, self._work.create(self._video, self._work.store) as out:
@@ -173,11 +179,13 @@ class SegmentedExtraction:
 
     @contextmanager
     def _open(self, pieces: Sequence[Piece]) -> Iterator[list[ArtifactExcerpt]]:
+        """Open each piece as an artifact excerpt for the duration of the context."""
         with ExitStack() as stack:
             yield [stack.enter_context(_excerpt(piece, self._cuts.untrimmed)) for piece in pieces]
 
 
 def _key(file: Path) -> str:
+    """Return the artifact key in a segment's file name."""
     return file.name.partition(".")[0]
 
 
@@ -188,6 +196,7 @@ def _states(file: Path) -> dict[int, State]:
 
 
 def _excerpt(piece: Piece, untrimmed: Sequence[str]) -> ArtifactExcerpt:
+    """Open the frames that a piece covers in its segment file."""
     with Artifact(piece.file) as stored:
         origin = stored.meta["statistics"][ORIGIN]
     return ArtifactExcerpt(piece.file, range(piece.frames.start - origin, piece.frames.stop - origin), untrimmed)

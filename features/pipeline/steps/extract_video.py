@@ -135,11 +135,12 @@ class Extraction:
             return self.extractor
 
     def count_storing(self, seconds: float) -> None:
-        """Add to `storing`."""
+        """Add to the total time spent writing artifacts. Thread-safe."""
         with self._lock:
             self.storing += seconds
 
     def _input(self, video: Video, index: VideoIndex, keys: Mapping[str, str], stack: ExitStack) -> VideoInput:
+        """Build the extractor's input for a video, opening its upstream features and stored frames on `stack`."""
         read = self.stages.reads(self.name).items()
         upstream = {kind: stack.enter_context(self.store.open(kind, keys[name])) for kind, name in read}
         stored = None

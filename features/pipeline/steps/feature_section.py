@@ -54,6 +54,7 @@ def feature_node(run: Run, name: str, status: str) -> FeatureNode:
 
 
 def _feature_origin(run: Run, name: str, has_weights: bool) -> Origin:
+    """Classify where a feature's values come from, such as an untrained network or the ground truth."""
     recipe = run.stages.recipes[name]
     if untrained_features(run, [name]):
         return "untrained"

@@ -200,6 +200,7 @@ def _preview_flow(sample: TileSource, name: str) -> FeaturePreview:
 
 
 def _per_frame(rows: int, frames: int, noun: str) -> str:
+    """Format the mean number of rows per frame, such as "2.5 boxes per frame"."""
     return f"{rows / frames:.{1 if rows >= frames else 2}f} {noun} per frame" if rows else f"no {noun} in this video"
 
 

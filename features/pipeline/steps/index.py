@@ -29,7 +29,7 @@ class IndexJob:
         self.found: dict[int, IndexResult] = {}
 
     def work_on(self, number: int, last: bool) -> bool:
-        """Index one video."""
+        """Build or reuse one video's frame index, and record the result in the receipt."""
         video, start = self.videos[number], time.perf_counter()
         cached = cached_index(self.scans, video)
         index = (

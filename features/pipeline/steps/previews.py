@@ -128,6 +128,7 @@ class PreviewBuilder:
         poster: int,
         drawing: Callable[[], overlays.Overlay],
     ) -> PreviewSpec:
+        """Build the specification of a preview, named by a digest of everything that affects its content."""
         listed, key = numbers.tolist(), scorer.key if scorer else ""
         key_parts = [PREVIEW_VERSION, kind, self._source_digest, self.footage.sampling.to_json(), key, listed, poster]
         has_attention = scorer is not None and scorer.scores.has_attention

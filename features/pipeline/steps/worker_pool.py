@@ -75,6 +75,7 @@ def process_videos(
 
 
 def _try_video(row: int, name: str, last: bool, work: VideoWork, refuse: RejectCallback) -> bool:
+    """Process one video and return whether it is done. A transient error defers it, unless this is the last attempt."""
     try:
         return work(row, last)
     except Transient as error:
