@@ -188,6 +188,7 @@ class Folder(Dataset):
 
     @cached_property
     def _discovered_videos(self) -> list[Video]:
+        """All videos, by split and in natural order; those from the `normal` option are training videos."""
         paths = self._paths
         splits = self._splits(paths)
         if self.options.normal is not None:
@@ -249,6 +250,7 @@ class Folder(Dataset):
         return next(iter(matches), None)
 
     def _splits_from_file(self, file: Path, paths: Mapping[str, Path]) -> dict[str, Split]:
+        """Read each video's split from a table, and keep any video-level labels that it has."""
         sheet = read_sheet(file, VIDEO, SPLIT)
         listed = _parse_splits(sheet)
         by_name = _with_spellings(_ids_by_name(paths), listed)
@@ -427,6 +429,7 @@ def read_split(file: Path) -> dict[str, Split]:
 
 
 def _parse_splits(sheet: Sheet) -> dict[str, Split]:
+    """Parse a split table into the split of each video name, rejecting conflicting rows."""
     by_video: dict[str, Split] = {}
     names, splits = (sheet.column(VIDEO) or 0, sheet.column(SPLIT) or 0) if sheet.head else (0, 1)
     for number, row in enumerate(sheet.rows):

@@ -36,7 +36,7 @@ class People:
 
     @classmethod
     def nobody(cls) -> "People":
-        """Return an empty table."""
+        """Return a pose table with no rows."""
         return make_people(np.empty(0, np.int64), np.empty(0, np.int64), np.empty((0, 17, 3)))
 
 
@@ -95,6 +95,7 @@ def validate_poses(found: People, frames: int, height: int, width: int, name: st
 
 
 def _check_frames(poses: People, frames: int, name: str) -> None:
+    """Raise SourceError if any pose is beyond the video's last frame."""
     first, last = int(poses.frames.min()), int(poses.frames.max())
     if last < frames:
         return
@@ -111,6 +112,7 @@ def _check_frames(poses: People, frames: int, name: str) -> None:
 
 
 def _check_duplicates(poses: People, name: str) -> None:
+    """Raise SourceError if a track has two poses in one frame."""
     tracked = poses.only(poses.ids != NO_TRACK_ID)
     pairs, counts = np.unique(np.stack([tracked.frames, tracked.ids]), axis=1, return_counts=True)
     if (counts > 1).any():
@@ -119,6 +121,7 @@ def _check_duplicates(poses: People, name: str) -> None:
 
 
 def _outlier_warnings(poses: People, height: int, width: int, name: str) -> tuple[str, ...]:
+    """Return a warning if any detected joints are far outside the frame."""
     size = np.array([width, height])
     points = poses.keypoints[poses.keypoints[..., 2] > 0, :2]
     far = ((points < -MAX_JOINT_OVERSHOOT * size) | (points > (1 + MAX_JOINT_OVERSHOOT) * size)).any(axis=-1)

@@ -88,6 +88,7 @@ class AlarmEvaluator:
 
     @cached_property
     def _videos_for_false_alarm_rate(self) -> Sequence[LabelledScores]:
+        """The videos without abnormal frames, or all videos if there are no normal ones."""
         return [video for video in self._videos if not (self.has_normal_videos and video.labels.any())]
 
     @cached_property
@@ -97,6 +98,7 @@ class AlarmEvaluator:
 
     @cached_property
     def _false_peaks(self) -> list[float]:
+        """The peak scores of all events that would be false alarms."""
         return [peak for video in self._videos_for_false_alarm_rate for peak in video.false_peaks]
 
     def threshold(self, per_hour: float) -> float:

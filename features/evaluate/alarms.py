@@ -54,6 +54,7 @@ class AlarmDetector:
             self._alarm = None
 
     def _process_frame(self, frame: int, score: float) -> Iterator[tuple[AnomalyEvent, bool]]:
+        """Update the alarm state with one score; yield (alarm, ended) when an alarm starts or ends."""
         alarm = self._alarm
         if score > self.threshold:
             if alarm is None:

@@ -300,6 +300,7 @@ def baseline_scores(
 
 
 def _check_frames(artifact: Any, kind: str, video: str, frames: int) -> None:
+    """Raise DatasetError unless a stored feature covers the video's frames; flow may have one fewer."""
     stored = _frame_count(artifact, kind)
     if stored != frames and (kind != "flow" or stored != frames - 1):
         raise DatasetError(

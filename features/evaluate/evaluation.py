@@ -246,6 +246,7 @@ def evaluate_threshold(
 def _evaluate_system(
     system: System, labels: LabelsByVideo, protocols: Sequence[Protocol], groups: VideoGroups
 ) -> Iterator[ResultRow]:
+    """Yield one result row per applicable protocol for a model or baseline."""
     scores = check_scores(system.scores, labels)
     notes = [system.training] if system.training else []
     for protocol in protocols:
@@ -264,6 +265,7 @@ def _evaluate_with_protocol(
     groups: VideoGroups,
     notes: Sequence[str],
 ) -> ResultRow:
+    """Post-process the scores with one protocol and compute all metrics as a result row."""
     processed = protocol.apply(scores)
     skip = protocol.skip_first
     videos = {video: LabelledFrames.known(values[skip:], processed[video][skip:]) for video, values in labels.items()}
@@ -308,6 +310,7 @@ def best_snapshot(snapshots: ScoresByVideo, labels: LabelsByVideo) -> tuple[Scor
 
 
 def _missing_snapshot_notes(systems: Sequence[System], protocols: Sequence[Protocol]) -> list[str]:
+    """Name the models that cannot be evaluated under protocols that select a training snapshot."""
     selecting = [protocol.name for protocol in protocols if protocol.picks]
     models = [system.name for system in systems if system.role == "model" and not system.snapshots]
     return [f"not evaluated under {name} (no snapshots): {', '.join(models)}" for name in selecting if models]
@@ -318,6 +321,7 @@ def _count_labels(labels: np.ndarray) -> FrameCounts:
 
 
 def _one_class_warnings(labels: LabelsByVideo) -> list[str]:
+    """Warn about videos with only one label class, for which the AUC is undefined."""
     reasons = {video: LabelledFrames.known(values, values).one_class for video, values in labels.items()}
     listed = [f"{video} ({reason})" for video, reason in reasons.items() if reason]
     more = f" and {len(listed) - MAX_LISTED_VIDEOS} more" if len(listed) > MAX_LISTED_VIDEOS else ""

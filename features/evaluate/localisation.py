@@ -74,6 +74,7 @@ def _curve(
 
 
 def _region_area(found_at: np.ndarray, rate: np.ndarray) -> float:
+    """Compute RBDC: the area under the curve of region detection rate against false positives per frame."""
     steps = len(rate) - 1
     detected = np.cumsum(np.bincount(found_at[found_at < steps], minlength=steps)) if steps else np.zeros(0)
     return _area(rate, np.concatenate([[0.0], detected]) / len(found_at))

@@ -197,6 +197,7 @@ def macro_auc(per_video: Mapping[str, MetricValue]) -> MetricValue:
 
 
 def _mean_auc(aucs: Mapping[str, MetricValue], unit: str) -> MetricValue:
+    """Average per-video or per-camera AUCs, skipping and noting those that are undefined."""
     values = [metric.value for metric in aucs.values() if metric.value is not None]
     if not values:
         return MetricValue(None, f"no {unit} has both normal and abnormal frames")

@@ -60,6 +60,7 @@ def moving_mean_over_all(scores: VideoScoreMap, taps: int = 10) -> dict[str, np.
 
 
 def _convolve_same(values: np.ndarray, kernel: np.ndarray) -> np.ndarray:
+    """Convolve with zero padding, keeping the length of `values` even if the kernel is longer."""
     start = (len(kernel) - 1) // 2
     return np.asarray(np.convolve(values, kernel)[start : start + len(values)])
 

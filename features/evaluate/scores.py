@@ -313,6 +313,7 @@ class Scores:
         return {video: self.snapshots(source) for video, source in kept if source in self._row}
 
     def _video_rows(self, name: str, offsets: np.ndarray, source: str) -> np.ndarray:
+        """Return one video's slice of an array that concatenates all videos."""
         row = self._video_index(source)
         return np.asarray(self._artifact[name][int(offsets[row]) : int(offsets[row + 1])])
 

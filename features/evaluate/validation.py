@@ -41,6 +41,7 @@ def check_scores(scores: Mapping[str, np.ndarray], labels: Mapping[str, np.ndarr
 
 
 def _video_scores(video: str, scores: Mapping[str, np.ndarray], frames: int) -> np.ndarray:
+    """Return a video's scores as float64, checking that there is one per frame."""
     if video not in scores:
         raise DatasetError(
             f"video {video!r} has labels but no scores; found scores for {format_count(len(scores), 'video')}"

@@ -88,6 +88,7 @@ def join_segments(cuts: Cuts, parts: Sequence[ArtifactExcerpt], out: ArtifactWri
 
 
 def _count_losses(part: ArtifactExcerpt, name: str, statistics: ValueStatistics) -> None:
+    """Add a segment's counts of clipped and non-finite values to the array's statistics."""
     for row, clipped, non_finite in part.meta["statistics"][LOSSES].get(name, ()):
         if row in part.rows[name]:
             statistics.clipped += clipped

@@ -141,6 +141,7 @@ def split_by_label(bags: Bags, size: int, both: bool = False) -> tuple[np.ndarra
 
 
 def _check_features(rows: np.ndarray, shape: tuple[int, ...], video: Features) -> None:
+    """Raise DatasetError unless a video's clip features are finite and have the expected shape."""
     if rows.shape[1:] != shape:
         raise DatasetError(
             f"features of training video {video.name} have shape {rows.shape[1:]}, but those of the first video have "

@@ -150,7 +150,7 @@ class _FoldWriter:
         self.facts: dict[str, Any] = {}
 
     def add(self, spec: ArraySpec) -> None:
-        """Declare an array."""
+        """Declare an array under this fold's name prefix."""
         self._out.add(replace(spec, name=self._prefix + spec.name))
 
     def append(self, name: str, rows: Array) -> None:

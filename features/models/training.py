@@ -192,6 +192,7 @@ class _Trainer:
             self.steps, self.losses = saved.facts["steps"], saved.facts["losses"]
 
     def _train_step(self) -> Tensor:
+        """Take one optimiser step, seeded by its index so that resuming is reproducible; return the losses."""
         with torch.random.fork_rng(devices=[self.device] if self.device.type == "cuda" else []):
             torch.manual_seed(int(np.random.SeedSequence([self._schedule.seed, self.steps]).generate_state(1)[0]))
             losses = self._losses_of(self.steps)

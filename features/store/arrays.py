@@ -70,6 +70,7 @@ class ArraySpec:
                 raise StoreError(f"array {self.name!r}: {message}")
 
     def _validation_rules(self) -> list[tuple[bool, str]]:
+        """Return a (condition, error message) pair for each rule on this specification."""
         scaled = self.scale_factor is not None
         integer = self.dtype in DTYPES and np.dtype(self.dtype).kind in "iu"
         extremes = (np.iinfo(self.dtype).min, np.iinfo(self.dtype).max) if integer else ()
@@ -172,6 +173,7 @@ class ValueStatistics:
 
 
 def _to_physical_scalar(spec: ArraySpec, stored: Any) -> float:
+    """Convert one stored value to physical units by applying the array's scale and offset."""
     number = stored.item()
     return number if spec.scale_factor is None else number * spec.scale_factor + spec.add_offset  # type: ignore[no-any-return]
 
@@ -228,6 +230,7 @@ def _quantise(spec: ArraySpec, rows: Array, statistics: ValueStatistics) -> Arra
 
 
 def _cast_checked(spec: ArraySpec, rows: Array, dtype: np.dtype[Any]) -> Array:
+    """Cast rows to the stored dtype, raising StoreError if they do not fit it."""
     if dtype.kind in "iu" and rows.dtype.kind in "iu":
         limits = np.iinfo(dtype)
         if rows.size and (int(rows.min()) < limits.min or int(rows.max()) > limits.max):

@@ -421,6 +421,7 @@ class Artifact:
         return as_group(self)
 
     def _lazy(self, name: str, raw: bool) -> LazyArray:
+        """Return a lazy view of an array: its stored values if `raw`, otherwise physical ones."""
         if name not in self.names:
             raise KeyError(f"{self.kind} has no array {name!r}; available: {', '.join(self.names)}")
         array = LazyArray(self, name, raw)

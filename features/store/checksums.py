@@ -75,6 +75,7 @@ class LeafHasher:
         return {**entry, "digest": array_digest(self._spec, entry)}
 
     def _end_leaf(self) -> None:
+        """Record the checksum of the current block of rows and start the next block."""
         self._leaves.append(self._digest.hexdigest())
         self._digest, self._filled = hashlib.sha256(), 0
 
@@ -122,6 +123,7 @@ def leaf_blocks(entry: Mapping[str, Any]) -> list[tuple[int, int, str]]:
 
 
 def _hash_json(domain: str, value: Any) -> str:
+    """Return the SHA-256 of a value's canonical JSON, prefixed with `domain` to separate uses."""
     text = json.dumps(value, sort_keys=True, separators=(",", ":"), ensure_ascii=True, allow_nan=False)
     return hashlib.sha256(domain.encode() + b"\0" + text.encode()).hexdigest()
 

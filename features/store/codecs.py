@@ -66,6 +66,7 @@ def make_decoder(codecs: Codecs, array: str, dtype: str, shape: tuple[int, ...])
 
 
 def _make_decompressor(codecs: Codecs, array: str, dtype: np.dtype[Any]) -> Decode:
+    """Return a function that decodes a chunk's bytes with this Zarr codec chain."""
     names = [codec["name"] for codec in codecs]
     if names == [PCODEC]:
         pcodec = _import_numcodecs("pcodec").PCodec()

@@ -106,6 +106,7 @@ class DiskFile(io.FileIO):
             view = view[count:]
 
     def _call_recording_failure(self, call: Callable[[], None]) -> None:
+        """Run a file operation and store any error in `failure`; after a failure, do nothing."""
         if self.failure is not None:
             return
         try:
@@ -156,6 +157,7 @@ def replacing_file(disk: Disk, final: Path) -> Iterator[DiskFile]:
 
 @contextmanager
 def _open_temporary_file(disk: Disk, final: Path) -> Iterator[tuple[DiskFile, Path]]:
+    """Yield a temporary file next to `final`, and its path; remove it on exit unless it was moved."""
     temporary = final.parent / temporary_name(final.name)
     with as_store_error(final):
         disk.make_folder(final.parent)

@@ -55,6 +55,7 @@ class ArtifactExcerpt(Artifact):
 
     @cached_property
     def _offset_origins(self) -> dict[str, int]:
+        """The value to subtract from the offsets array so that it indexes the excerpt's rows."""
         offsets, ragged = ragged_arrays(self)
         return {offsets: self.rows[ragged[0]].start} if offsets else {}
 
@@ -70,9 +71,11 @@ class _ExcerptReader:
         return (len(self._rows[name]), *self._whole.shape(name)[1:])
 
     def read(self, name: str, region: tuple[slice, ...]) -> Array:
+        """Read a region, with row indices and offset values relative to the excerpt."""
         first = self._rows[name].start
         values: Array = self._whole.read(name, (slice(first + region[0].start, first + region[0].stop), *region[1:]))
         return values - self._origins[name] if name in self._origins else values
 
     def encoded_row(self, name: str, row: int) -> list[bytes]:
+        """Return the compressed chunks of one row of the excerpt."""
         return list(self._whole.encoded_row(name, self._rows[name][row]))

@@ -119,6 +119,7 @@ class _SafeFile(io.RawIOBase):
             view = view[self._file.write(view) :]
 
     def _call_recording_failure(self, call: Any) -> Any:
+        """Run a file operation, storing any error in `failure` instead of raising; skip it after a failure."""
         if self.failure is not None:
             return None
         try:

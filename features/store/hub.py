@@ -72,6 +72,7 @@ class HubStore(RemoteStore):
         self._pending = {}
 
     def _commit_pending(self) -> None:
+        """Upload the queued files to the Hugging Face repository in one commit."""
         from huggingface_hub import CommitOperationAdd, HfApi
         from huggingface_hub.utils import disable_progress_bars  # type: ignore[attr-defined]
 

@@ -104,6 +104,7 @@ def _applicable(invariants: Sequence[Invariant], spec: ArraySpec) -> Iterator[In
 
 
 def _physical_values(spec: ArraySpec, rows: Array) -> Array:
+    """Return rows in physical units, whether they are given as stored or as physical values."""
     if rows.dtype == spec.dtype:
         return to_physical(spec, rows)
     with np.errstate(over="ignore"):  # values that overflow the stored dtype are stored as infinity
@@ -111,6 +112,7 @@ def _physical_values(spec: ArraySpec, rows: Array) -> Array:
 
 
 def _is_proven(invariant: Invariant, summary: Mapping[str, Any], frame_side: int) -> bool:
+    """Return whether an array's summary statistics alone show that it satisfies the invariant."""
     low, high = invariant.bounds(frame_side)
     if invariant.integer or summary.get("non_finite") != 0 or summary.get("min") is None:
         return False
@@ -118,6 +120,7 @@ def _is_proven(invariant: Invariant, summary: Mapping[str, Any], frame_side: int
 
 
 def _describe_expected(invariant: Invariant, low: float, high: float) -> str:
+    """Describe the values that an invariant allows, for an error message."""
     if invariant.near_frame:
         return "a coordinate in or near the frame"
     limits = [f"{word} {round(end, 2):g}" for word, end in (("from", low), ("up to", high)) if math.isfinite(end)]

@@ -120,6 +120,7 @@ class Library:
         return [root for root in self._read_manifests(earlier=True) if (root.project, root.config) in chosen]
 
     def _read_manifests(self, earlier: bool) -> list[Manifest]:
+        """Read the selected manifests: the superseded ones if `earlier`, otherwise the current ones."""
         return read_manifests(
             self._read_manifest, [name for name in self._selected_names() if self._is_earlier(name) == earlier]
         )
@@ -448,6 +449,7 @@ class Library:
             return artifact.kind, artifact.key
 
     def _open_artifact(self, kind: str, key: str, name: str) -> Artifact:
+        """Open an artifact, or raise NotStored with the reason why it is missing."""
         kind = kind_of(kind)
         if self.store.has(kind, key):
             return self.store.open(kind, key)
@@ -461,6 +463,7 @@ class Library:
         raise NotStored(f"no {name} in {self.store}; {reason}")
 
     def _by_prefix(self, prefix: str) -> tuple[str, str]:
+        """Return the (kind, key) of the one artifact whose key starts with `prefix`."""
         matches = self.store.matching(prefix)
         if not matches:
             raise NotStored(
@@ -480,6 +483,7 @@ class Library:
         return max(matches, key=len)
 
     def _explain_unknown(self, dataset: str, video: str, kind: str) -> str:
+        """Return an error message that explains why a video has no feature of this kind."""
         videos, kinds = self.videos(dataset), self.kinds(dataset)
         if video not in videos:
             return f"no video {video!r} in {dataset}{_suggestions(video, videos)}"

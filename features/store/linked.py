@@ -78,6 +78,7 @@ def _project_folders(store: Store, project: Path | str | None) -> list[Path]:
 
 
 def _candidate_configs(folder: Path, config: Path | str | None) -> Iterator[Path]:
+    """Yield the config files that may name a folder's store, in order of precedence."""
     yield from (folder / name for name in (config, CONFIG) if name)
     for pattern in GENERATED_CONFIGS:
         yield from sorted(folder.glob(pattern))

@@ -256,6 +256,7 @@ def serialise_manifest(root: Manifest) -> bytes:
 
 
 def _to_columns(dataset: str, videos: Mapping[str, str], features: Mapping[str, Mapping[str, str]]) -> dict[str, Any]:
+    """Convert a dataset's videos and feature keys to the manifest's columnar JSON form."""
     sources = list(videos.values())
     source_set = set(sources)
     for kind, keys in features.items():
@@ -268,6 +269,7 @@ def _to_columns(dataset: str, videos: Mapping[str, str], features: Mapping[str, 
 
 
 def _pack_digests(digests: Sequence[str]) -> str:
+    """Concatenate fixed-length digests into one string."""
     invalid = next((digest for digest in digests if len(digest) != _DIGITS), None)
     if invalid is not None:
         raise StoreError(

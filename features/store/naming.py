@@ -115,6 +115,7 @@ def _is_renamed_folder(old: Manifest, new: Manifest) -> bool:
 
 
 def _drop_datasets(root: Manifest, replaced: set[tuple[str, str]]) -> Manifest:
+    """Return a manifest without the datasets that `replaced` lists as (project, dataset)."""
     datasets = [dataset for project, dataset in replaced if project == root.project]
 
     def kept(names: Mapping[str, Entry]) -> dict[str, Entry]:
@@ -167,6 +168,7 @@ def recipe_matches(recipe: Any, wanted: str | Mapping[str, Any]) -> bool:
 
 
 def _has_field(recipe: Any, name: str, value: Any) -> bool:
+    """Return whether a recipe has a field with this value, at any depth."""
     if not isinstance(recipe, Mapping):
         return False
     value = list(value) if isinstance(value, tuple) else value  # as in JSON

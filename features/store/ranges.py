@@ -91,6 +91,7 @@ class RemoteRanges:
         return call_with_retries(self._address, lambda: self._fetch_range(start, stop)) if start < stop else b""
 
     def _fetch_range(self, start: int, stop: int) -> bytes:
+        """Fetch a byte range; if the server sends the whole file instead, keep it as a local copy."""
         data = bytes(self._filesystem.cat_file(self._path, start=start, end=stop))
         if len(data) == self.size > stop - start:  # simple web servers send the whole file
             self._copy = _temporary_copy(lambda file: file.write(data))

@@ -82,6 +82,7 @@ def diff_mappings(kin: Mapping[str, Any], this: Mapping[str, Any]) -> tuple[Reci
 
 
 def _metadata_distance(kin: Mapping[str, Any], this: Mapping[str, Any]) -> tuple[int, bool]:
+    """Return a sort key for similarity: the number of differences, then whether the names differ."""
     return len(diff_metadata(kin, this)), kin.get("names") != this.get("names")
 
 

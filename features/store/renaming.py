@@ -58,6 +58,7 @@ class RenamingStore(Store):
         return read_artifact(copy)
 
     def _current_names(self, artifact: Artifact) -> list[str]:
+        """Return the video IDs for an artifact's metadata, updated for videos that have been renamed."""
         names: list[str] = artifact.meta["names"]
         if source := self._sources.get((artifact.kind, artifact.key)):
             return names if set(names) <= set(self._ids[source]) else self._ids[source][:1]

@@ -63,6 +63,7 @@ def _video_features(root: Manifest, prefix: str, kinds: Collection[str]) -> Iter
 
 
 def _is_in(name: str, folder: str) -> bool:
+    """Return whether a name equals `folder` or is below it; an empty folder matches everything."""
     return not folder or f"{name}/".startswith(f"{folder}/")
 
 
@@ -85,6 +86,7 @@ def restrict_to_videos(root: Manifest, videos: Mapping[str, Collection[str]]) ->
 
 
 def _of_sources(features: Mapping[str, Mapping[str, str]], sources: Collection[str]) -> dict[str, dict[str, str]]:
+    """Restrict each feature's keys to the videos with these source digests."""
     return {
         feature: {source: key for source, key in keys.items() if source in sources}
         for feature, keys in features.items()

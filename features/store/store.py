@@ -121,6 +121,7 @@ class Store:
         return ", ".join(str(store.path) for store in (self, *self.others))
 
     def _create_layout(self) -> None:
+        """Create the folders of a new store, rejecting a location that holds other files."""
         with as_store_error(self.path / "format"):
             if self.path.exists() and not layout.may_become_store(self.path):
                 raise StoreError(f"{self.path} contains other files; use an empty folder for the store")

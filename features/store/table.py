@@ -102,5 +102,5 @@ class TableWriter:
         self._offsets.append(self._rows)
 
     def close(self) -> None:
-        """Write `frame_offsets`."""
+        """Finish the table by writing `frame_offsets`, the first row of each frame."""
         self._out.append(OFFSETS, np.array(self._offsets, np.int64))

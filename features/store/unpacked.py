@@ -35,6 +35,7 @@ class UnpackedArtifact(Artifact):
         return type(self), (self.address, self.folder)
 
     def _lazy(self, name: str, raw: bool) -> LazyArray:
+        """Return an array that is memory-mapped from an uncompressed `.npy` copy."""
         if (name, raw) not in self._arrays:
             packed = super()._lazy(name, raw)
             file = f"{self.key}.{self.kind}.{name}{'.raw' if raw else ''}.npy"
@@ -65,6 +66,7 @@ class _MappedArray(LazyArray):
 
     @cached_property
     def _memory_map(self) -> Array:
+        """The memory-mapped `.npy` copy, which is written on first use."""
         if not self._path.exists():
             unpack_array(self._packed, self._path)
         return np.asarray(np.load(self._path, "r"))

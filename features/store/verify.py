@@ -169,6 +169,7 @@ def find_mismatches(artifact: Artifact, share: float) -> Iterator[tuple[str, str
 
 
 def _array_differences(artifact: Artifact, name: str, entry: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+    """Yield (location, problem) for an array's wrong dtype, shape or digest, and for missing chunks."""
     array = artifact.raw(name)
     expected, actual = (entry["dtype"], entry["shape"]), (array.spec.dtype, list(array.shape))
     if expected != actual:
@@ -184,6 +185,7 @@ def _array_differences(artifact: Artifact, name: str, entry: Mapping[str, Any]) 
 def _content_differences(
     artifact: Artifact, name: str, entry: Mapping[str, Any], share: float
 ) -> Iterator[tuple[str, str]]:
+    """Yield (location, problem) for blocks that fail their checksum, reading the fraction `share` of them."""
     array = artifact.raw(name)
     for start, stop, expected in _sample(leaf_blocks(entry), share):
         where = f"{name}, rows {start:,} to {stop - 1:,}"

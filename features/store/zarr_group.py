@@ -62,6 +62,7 @@ class DecodedFiles(Mapping[str, "Buffer"]):
         return cpu.Buffer.from_bytes(content)
 
     def _read_chunk(self, name: str, key: str) -> bytes:
+        """Return the uncompressed bytes of the chunk with this Zarr key, padded to full size."""
         array = self.artifact[name]
         index = [int(number) for number in key.split("/")[2:] if number.isdecimal()]
         if chunk_name(name, index) != key or len(index) != array.ndim:
@@ -116,6 +117,7 @@ def _array_documents(artifact: "Artifact") -> dict[str, dict[str, Any]]:
 
 
 def _array_document(array: LazyArray, dims: Sequence[str]) -> dict[str, Any]:
+    """Return the Zarr v3 metadata (`zarr.json`) that describes a lazy array."""
     attributes = {"units": array.units, "columns": list(array.columns)}
     return {
         "zarr_format": 3,

@@ -66,6 +66,7 @@ class ZarrWriter:
             self._zip.add(file, chunk)
 
     def _add_chunk(self, name: str, encode: Encode, chunk: Array) -> None:
+        """Compress a chunk and append it to the zip file, using the thread pool if there is one."""
         if self._pool is None:
             self._zip.add(name, encode(chunk))
             return
@@ -95,6 +96,7 @@ def _encode_json(value: Any) -> bytes:
 
 
 def _array_document(spec: ArraySpec, rows: int) -> dict[str, Any]:
+    """Return the Zarr v3 metadata (`zarr.json`) of an array."""
     document: dict[str, Any] = {
         "zarr_format": 3,
         "node_type": "array",
@@ -126,6 +128,7 @@ def chunk_indices(shape: Sequence[int], chunk: Sequence[int]) -> Iterator[tuple[
 
 
 def _row_chunks(spec: ArraySpec, row: int) -> list[str]:
+    """Return the names of the chunks that make up one row."""
     return [chunk_name(spec.name, (row, *index)) for index in chunk_indices(spec.row_shape, chunk_shape(spec)[1:])]
 
 

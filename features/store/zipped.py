@@ -77,6 +77,7 @@ class ZipWriter:
 
 
 def _central_header(entry: ZipEntry) -> bytes:
+    """Encode an entry's record in the zip central directory, using zip64 for large offsets."""
     encoded = entry.name.encode()
     zip64 = entry.offset >= _MAX_UINT32
     extra = struct.pack("<2HQ", 1, 8, entry.offset) if zip64 else b""
@@ -176,6 +177,7 @@ class ZipReader:
         return count, size, start
 
     def _read_zip64_end(self, position: int) -> tuple[int, int, int]:
+        """Return the central directory's entry count, size and offset from the zip64 end record."""
         if position < 0 or self._tail[position : position + 4] != _END64_MARK:
             raise self._damage_error("the zip64 end record is missing")
         *_, count, size, start = _END64.unpack(self._tail[position : position + _END64.size])
@@ -183,6 +185,7 @@ class ZipReader:
 
 
 def _parse_directory(data: bytes, count: int) -> list[ZipEntry]:
+    """Parse the entries of a zip central directory; they must be uncompressed."""
     entries = []
     position = 0
     for _ in range(count):

@@ -119,6 +119,7 @@ def read_matlab_intervals(path: Path) -> list[list[Interval]]:
 
 
 def _read_gt_cells(path: Path) -> list[list[Interval]]:
+    """Read each clip's abnormal (first, last) frame intervals from the MATLAB cell array `gt`."""
     from scipy.io import loadmat
 
     cells = loadmat(str(path), variable_names=["gt"]).get("gt")

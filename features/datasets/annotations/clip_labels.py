@@ -101,4 +101,5 @@ def clip_labels(labels: np.ndarray, length: int = CLIP_FRAMES) -> np.ndarray:
 
 
 def _rule_names(frames: int, clips: int, length: int) -> str:
+    """Format the tail rules that give this number of clips, for an error message."""
     return " or ".join(f"{rule!r}" for rule in matching_tail_rules(frames, clips, length)) or "none of the known rules"

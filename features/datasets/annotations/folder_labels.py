@@ -44,6 +44,7 @@ class LabelFile(FrameLabels):
 
     @cached_property
     def _label_values(self) -> np.ndarray:
+        """The validated frame labels, int8: 1 abnormal, 0 normal, -1 unknown."""
         values = map_255_to_1(_read_values(self.path))
         invalid = np.flatnonzero(~np.isin(values, (1, 0, -1)))
         if invalid.size:

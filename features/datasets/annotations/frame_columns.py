@@ -256,6 +256,7 @@ def _may_identify_videos(sheet: Sheet, column: int, frame: int | None) -> bool:
 
 
 def _is_contiguous(cells: Sequence[str]) -> bool:
+    """Return whether equal cells are adjacent, so that each value forms a single run."""
     return 1 + sum(one != other for one, other in pairwise(cells)) == len({*cells})
 
 

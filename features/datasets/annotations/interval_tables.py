@@ -198,6 +198,7 @@ def _expand(intervals: _Intervals, values: np.ndarray, includes_end: bool, kind:
 
 
 def _require_labels(sheet: Sheet, video: str, labels: np.ndarray) -> None:
+    """Raise DatasetError if any frame is covered by no interval (its label is NaN)."""
     for frame in np.flatnonzero(np.isnan(labels))[:1]:
         raise DatasetError(
             f"{sheet.path}: no interval from start to end labels frame {frame}{f' of {video}' if video else ''}; add "

@@ -98,6 +98,7 @@ class _FolderTree:
 
 
 def _below_split(parts: tuple[str, ...]) -> tuple[str, ...]:
+    """Drop a leading split folder, such as `train`, from the parts of a path."""
     return parts[1:] if parts and parts[0].lower() in SPLIT_FOLDERS else parts
 
 
@@ -158,6 +159,7 @@ def _categories(sheet: Sheet, rows: Sequence[int], column: int | None) -> dict[i
 
 
 def _cell_meanings(cells: Collection[str]) -> Mapping[str, str]:
+    """Map the table cells that state a video-level label to `NORMAL` or `ABNORMAL`."""
     normal = {cell: NORMAL for cell in cells if cell.lower() in NORMAL_CELLS}
     return _stated_labels(cells) | normal | {cell: ABNORMAL for cell in cells if cell.lower() in ABNORMAL_CELLS}
 

@@ -191,6 +191,7 @@ class Aihub(PoseDataset):
         return None
 
     def _open_labels(self, suffix: str, path: Path, name: str) -> FrameLabels:
+        """Return the frame label reader that fits the file's suffix."""
         if suffix == ".npy":
             return MaskFile(path)
         if suffix == ".xml":
@@ -253,6 +254,7 @@ def _events(root: ElementTree.Element, fps: float, lead: float) -> Iterator[tupl
 
 
 def _action_intervals(root: ElementTree.Element) -> Iterator[tuple[int, int]]:
+    """Yield the half-open frame interval of each annotated action."""
     for action in root.iter("action"):
         for span in action.iter("frame"):
             yield int(_required_text(span, "start")), int(_required_text(span, "end")) + 1

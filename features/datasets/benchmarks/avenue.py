@@ -50,7 +50,7 @@ class SparseMasks(NpzMasks):
     pattern = r"(\d+)_packed"
 
     def frames(self) -> int:
-        """Return the stored length."""
+        """Return the video's frame count, as stored with its packed labels."""
         return check_frame_count(self._sibling_array("length").tolist(), f"{self.path}: {self.name}")
 
     def masks(self) -> Iterator[np.ndarray]:
@@ -63,6 +63,7 @@ class SparseMasks(NpzMasks):
         return (self.unpacked(packed[n]) if n in packed else np.zeros(self.size, bool) for n in range(length))
 
     def _sibling_array(self, suffix: str) -> np.ndarray:
+        """Return the array whose name has `suffix` in place of "packed"."""
         return self.array(self.name.replace("packed", suffix))
 
 

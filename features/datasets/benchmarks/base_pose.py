@@ -159,9 +159,11 @@ class PoseDataset(Dataset):
             return 0
 
         def sources() -> Iterator[Path]:
+            """Yield the clip's pose file, or the CSV files of its folder."""
             yield from csv_files(path) if path.is_dir() else [path]
 
         def count() -> int:
+            """Infer the frame count from the last frame that has a pose."""
             return int(detect(path).read(path).frames.max(initial=-1)) + 1
 
         return cached_count(self.work / "pose_frames", sources(), count)
@@ -228,4 +230,5 @@ def join_clips(
 
 
 def _first_few(names: Sequence[str]) -> str:
+    """Format up to three names and the count of the rest, for a message."""
     return ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")

@@ -168,6 +168,7 @@ class WeakDataset(Dataset):
 
     @cached_property
     def _videos_by_id(self) -> dict[str, Video]:
+        """The listed videos that are available as footage or precomputed features, training videos first."""
         root = self.folder
         pictures, features = self.pictures(root), self._find_precomputed_clips(root)
         in_order = sorted(self.entries.values(), key=lambda entry: entry.split == "test")
@@ -212,6 +213,7 @@ class WeakDataset(Dataset):
         """Count the clips or segments in a video's feature files."""
 
         def count() -> int:
+            """Return the number of feature rows in the video's precomputed files."""
             return detect(paths).load(paths, video).rows
 
         # Text files must be read in full, so their counts are cached. For other files the header is enough.
@@ -247,6 +249,7 @@ class WeakDataset(Dataset):
         return entry.frames if entry.exact and entry.annotation else None
 
     def _known_frames(self, entry: WeakEntry) -> int | None:
+        """Return the frame count from the video's recording or else from the split list, if known."""
         video = self._videos_by_id.get(entry.id)
         return video.recording.frames if video and video.recording else entry.frames
 

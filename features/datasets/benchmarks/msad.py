@@ -71,6 +71,7 @@ class Msad(WeakDataset):
         return [self._build_entry(split, name, runs) for split, name in names]
 
     def _build_entry(self, split: Split, name: str, runs: Mapping[str, tuple[int, int]]) -> WeakEntry:
+        """Build a video's split and annotation; the `normal` protocol moves abnormal videos to the test split."""
         category = category_of(name)
         if category == NORMAL:
             return WeakEntry(name, split, Annotation(NORMAL) if self._uses_labels(split) else None)

@@ -54,4 +54,5 @@ class Njust(PoseDataset):
 
 
 def _by_number(by_name: Mapping[str, Path]) -> dict[int, Path]:
+    """Key the paths by their names converted to integers."""
     return {int(name): path for name, path in by_name.items()}

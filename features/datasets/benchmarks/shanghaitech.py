@@ -128,6 +128,7 @@ def find_first_videos(base: Path, places: Sequence[Sequence[str]]) -> dict[str, 
 
 
 def _first_poses(base: Path, places: Sequence[str]) -> dict[str, Path]:
+    """Return the pose files by clip name from the first candidate folder that has any."""
     return next(
         filter(None, (find_clip_files([base / inside], CLIP_NAME, TRACKED_PERSON_SUFFIX) for inside in places)), {}
     )

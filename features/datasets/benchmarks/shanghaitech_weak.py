@@ -73,6 +73,7 @@ class ShanghaiTechWeak(WeakDataset):
         return next(filter(None, (find_clip_files([folder], CLIP_NAME, ".npy") for folder in folders)), {})
 
     def _build_entry(self, split: Split, name: str, frames: int | None, masks: Mapping[str, Path]) -> WeakEntry:
+        """Build a video's entry, annotated from its name and frame mask."""
         if split == "test" and self.options.labels == "none":
             return WeakEntry(name, split, None, frames)
         if not is_abnormal(name):
@@ -137,6 +138,7 @@ def _read_lists(places: Sequence[Path]) -> list[tuple[Split, str, int | None]]:
 
 
 def _read_split(path: Path) -> list[tuple[Split, str, int | None]]:
+    """Read (split, video name, frame count or None) for each video from the JSON split file."""
     splits: tuple[Split, Split] = ("train", "test")
     advice = 'expected lists train and test of {"name": "01_0014", "frames": 265}'
     with reading(path, "JSON file of videos", DatasetError, advice):

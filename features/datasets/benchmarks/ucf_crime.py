@@ -94,6 +94,7 @@ class UcfCrime(WeakDataset):
         return listed + self._test_videos(test)
 
     def _test_videos(self, path: Path) -> list[WeakEntry]:
+        """Read the test videos and their abnormal intervals from the annotation file."""
         read = read_annotation_json if path.suffix == ".json" else read_annotation
         labelled = self.options.labels != "none"
         return [

@@ -170,6 +170,7 @@ def read_matlab_script(path: Path) -> list[list[Interval]]:
 
 
 def _parse_intervals(listed: str, path: Path) -> list[Interval]:
+    """Parse MATLAB ranges such as "60:152, 170" into inclusive (first, last) pairs."""
     intervals = []
     for token in re.sub(r"\s*:\s*", ":", re.sub("[,;]", " ", listed)).split():
         match = re.fullmatch(r"(\d+)(?::(\d+))?", token)

@@ -57,6 +57,7 @@ class XdViolence(WeakDataset):
         return [*training, *(self._test_video(name, runs) for name in names["test"])]
 
     def _test_video(self, name: str, runs: Mapping[str, tuple[tuple[int, int], ...]]) -> WeakEntry:
+        """Build the entry of a test video, with its category and abnormal intervals unless labels are off."""
         if self.options.labels == "none":
             return WeakEntry(name, "test", None)
         category = category_of(name)
@@ -94,6 +95,7 @@ def read_intervals(path: Path) -> dict[str, tuple[tuple[int, int], ...]]:
 
 
 def _read_lists(places: Sequence[Path]) -> dict[Split, list[str]]:
+    """Read the video names of each split, from the JSON file or else from the text lists."""
     path = first_file(places, [JSON_LISTS])
     if path is None:
         files = {split: first_file(places, names) for split, names in LISTS.items()}

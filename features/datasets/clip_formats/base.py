@@ -39,7 +39,7 @@ class ClipFile:
 
     @property
     def shape(self) -> tuple[int, int, int]:
-        """(rows, crops, channels)."""
+        """The shape of the feature array, (rows, crops, channels)."""
         return self.rows, self.crops, self.channels
 
     def __getitem__(self, index: slice) -> np.ndarray:
@@ -68,6 +68,7 @@ class ClipFile:
         """Return a view of a single crop."""
 
         def block(first: int, after: int) -> np.ndarray:
+            """Read a range of rows of the selected crop."""
             return self.block(first, after)[:, number : number + 1]
 
         return replace(self, crops=1, block=block)

@@ -110,6 +110,7 @@ def ordered_list_writer(
     """
 
     def finish(export: ClipExport) -> list[str]:
+        """Write the train and test lists and the ground truth; return a summary line for each."""
         names = {"train": train, "test": test, "truth": truth}
         files = {name: file.format(export.dataset) for name, file in names.items()}
         abnormal = [video for video in export.of_split("train") if video.annotation.abnormal]

@@ -51,6 +51,7 @@ class MistFormat(ClipFormat):
         crops, channels = (1, *shape[1:])[-2:]
 
         def block(first: int, after: int) -> np.ndarray:
+            """Read a range of feature rows, (rows, crops, channels)."""
             return _read(_read_rows, path, video, first, after).reshape(-1, crops, channels)
 
         return ClipFile(f"{path.name}: {entry}", shape[0], crops, channels, block)

@@ -75,7 +75,7 @@ class ArNetFormat(FilesPerVideo):
         return len(paths) == 1 and paths[0].name.lower() == FEATURE_FILE
 
     def parse(self, paths: Sequence[Path], video: str, crop_axis: CropAxis) -> ClipFile:
-        """Open the file."""
+        """Open a video's clip features from a single array file."""
         return of_array(f"{paths[0].parent.name}/{paths[0].name}", open_clip_array(paths[0], crop_axis))
 
     def write_video(self, folder: Path, video: str, found: ClipFile) -> list[Path]:
@@ -220,6 +220,7 @@ def open_clip_array(path: Path, crop_axis: CropAxis = "auto") -> np.ndarray:
 
 
 def _crops_first(path: Path, shape: tuple[int, ...], crop_axis: CropAxis) -> bool:
+    """Return whether the crop axis precedes the clip axis; `auto` infers it from the shape."""
     if crop_axis != "auto":
         return crop_axis == "first"
     # A single crop never comes first: such a file would be (clips, channels).

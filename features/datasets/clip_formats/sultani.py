@@ -34,7 +34,7 @@ class SultaniFormat(FilesPerVideo):
         )
 
     def write_video(self, folder: Path, video: str, found: ClipFile) -> list[Path]:
-        """Write one text file."""
+        """Write a video's features to the text file `<video>_C.txt`."""
         found.one_view(video, self.name)
         path = folder / f"{video}_C.txt"
         with atomic_write(path) as partial, partial.open("w", encoding="ascii") as file:

@@ -97,6 +97,7 @@ def _anomaly_categories(export: ClipExport) -> set[str]:
 
 
 def _write_frames(export: ClipExport, name: str, videos: Sequence[ClipVideo], classes: Sequence[str]) -> str:
+    """Write a video list with one line per video: path, 1, number of feature rows, class index."""
     lines = []
     for video in videos:
         path = export.files[video.name][0].with_suffix("")
@@ -176,7 +177,7 @@ def _require_labels(need: str, videos: Sequence[ClipVideo]) -> None:
 
 
 def _accept_all(videos: Sequence[ClipVideo]) -> None:
-    """Accept any videos."""
+    """Do nothing: the check for trainers that place no requirements on the videos."""
 
 
 def _by_set(video: ClipVideo) -> str:

@@ -77,6 +77,7 @@ def are_derived_from_frames(folder: Path, images: Sequence[str], found: Sequence
     frames = {_strip_extension(name.lower()) for name in images}
 
     def is_derived(path: Path, is_folder: bool) -> bool:
+        """Return whether a path holds annotations or outputs derived from the frames, rather than footage."""
         top = path.relative_to(folder).parts[0].lower()
         if _strip_extension(top) in frames or FRAME_PATTERN.search(top):  # `clip1.jpg` is a poster of `clip1`
             return False
@@ -137,6 +138,7 @@ def contains_masks(path: Path) -> bool:
 
 
 def _file_shows_masks(path: Path) -> bool:
+    """Return whether frames sampled evenly from a video file all look like masks."""
     import cv2
 
     video = cv2.VideoCapture(str(path))

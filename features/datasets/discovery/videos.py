@@ -61,6 +61,7 @@ def skipped_image_notes(videos: Iterable[Path]) -> list[str]:
 
 
 def _and_more(items: Collection[Any]) -> str:
+    """Return " and N more" for a message that names only the first item."""
     return f" and {len(items) - 1:,} more" if len(items) > 1 else ""
 
 
@@ -104,6 +105,7 @@ def _find_matching_entries(folders: Iterable[Path], name: str) -> list[Path]:
 
 
 def _by_clip(pairs: Iterable[tuple[str, Path]]) -> dict[str, Path]:
+    """Collect (clip name, path) pairs into a dict, rejecting two paths for one clip."""
     clips: dict[str, Path] = {}
     for name, path in pairs:
         if clips.setdefault(name, path) != path:
@@ -283,6 +285,7 @@ def videos_by_id(root: Path, notes: list[str] | None = None) -> dict[str, Path]:
 
 
 def _id_of(path: str, with_suffix: bool) -> str:
+    """Convert a relative path to a video ID in Unicode NFC, escaping undecodable bytes."""
     name = path if with_suffix else without_suffix(path)
     # Invalid Unicode is escaped byte by byte, so that an ID can always be printed and stored.
     return name if name.isascii() else normalize_nfc(os.fsencode(name).decode("utf-8", "backslashreplace"))

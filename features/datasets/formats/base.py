@@ -138,6 +138,7 @@ class PersonRows:
         self._boxes.append(np.full(5, np.nan) if box is None else box)
 
     def _coco_joints(self, keypoints: Any, where: str) -> np.ndarray:
+        """Parse a flat keypoint list, keeping only the 17 COCO joints of a known larger skeleton."""
         if isinstance(keypoints, list) and len(keypoints) != KEYPOINT_VALUES and len(keypoints) % 3 == 0 and keypoints:
             joints = len(keypoints) // 3
             if joints not in EXTENDED_SKELETONS:

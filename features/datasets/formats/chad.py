@@ -67,6 +67,7 @@ class Chad(PoseFormat):
 
 
 def _read_people(path: Path) -> People:
+    """Read the poses from a CHAD pickle, which is keyed by frame and then by person."""
     rows = PersonRows(path)
     for frame, persons in _numbered(read_plain_pickle(path), str(path), "frame").items():
         for person, entry in _numbered(persons, f"{path}: frame {frame}", "person").items():

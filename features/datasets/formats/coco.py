@@ -85,6 +85,7 @@ class Coco(PoseFormat):
 
 
 def _parse_annotations(path: Path, content: Mapping[str, Any], names: Sequence[str]) -> PoseFile:
+    """Parse a COCO annotation file into poses, mapping its images to frame indices."""
     if "annotations" not in content:
         raise SourceError(f"{path} has no 'annotations'; is it another format?")
     images = {}
@@ -105,6 +106,7 @@ def _parse_annotations(path: Path, content: Mapping[str, Any], names: Sequence[s
 def _parse_entries(
     path: Path, listed: Sequence[Mapping[str, Any]], frames: Sequence[int], matched: bool, people: PersonCategories
 ) -> PoseFile:
+    """Convert COCO keypoint entries to poses, skipping crowds and categories other than people."""
     rows, skipped, default = PersonRows(path), 0, next(iter(people))
     for frame, entry in zip(frames, listed, strict=True):
         where, category = f"{path}: frame {frame}", entry.get("category_id", default)
@@ -131,6 +133,7 @@ def _track_id(entry: Mapping[str, Any], where: str) -> int:
 
 
 def _in_coco_order(keypoints: Any, order: JointOrder | None, where: str) -> Any:
+    """Reorder a flat keypoint list from its category's joint order to COCO's."""
     if order is None or order == JointOrder():
         return keypoints
     what = f"keypoints (x, y, score of the {order.joints} joints that its category names)"
@@ -138,6 +141,7 @@ def _in_coco_order(keypoints: Any, order: JointOrder | None, where: str) -> Any:
 
 
 def _joint_remark(order: JointOrder | None) -> str:
+    """Return a warning about unrecognised or missing joints, or "" if there are none."""
     if order is None:
         return "the joints do not have COCO's names and were assumed to be in its order; if not, name them as COCO does"
     return f"the file has no {', '.join(order.missing)}; these joints were given the score 0" if order.missing else ""

@@ -41,10 +41,12 @@ def _joint_names(category: Mapping[str, Any]) -> Sequence[Any]:
 
 
 def _is_person(category: Mapping[str, Any]) -> bool:
+    """Return whether a COCO category describes people, judging by its joints or its name."""
     has_limbs = {coco_name(str(name)) for name in _joint_names(category)} >= _LIMB_JOINTS
     return has_limbs or bool(_PERSON_NAME.search(str(category.get("name", ""))))
 
 
 def _joint_order(category: Mapping[str, Any]) -> JointOrder | None:
+    """Return the category's joint order: COCO's if it names no joints, None if they are unrecognised."""
     names = _joint_names(category)
     return JointOrder.from_names(names) if names else JointOrder()

@@ -35,11 +35,13 @@ def was_misread(path: Path) -> bool:
 
 
 def _has_extra_joints(text: str) -> bool:
+    """Return whether the first keypoint list in the JSON text is a known skeleton with over 17 joints."""
     first = _KEYPOINTS.search(text)
     return first is not None and (first[1].count(",") + 1) / 3 in EXTENDED_SKELETONS
 
 
 def _is_unusual_coco(text: str) -> bool:
+    """Return whether COCO JSON text has CVAT tracks, extra joints or non-standard person categories."""
     if _CVAT_TRACK.search(text) or _has_extra_joints(text):
         return True
     if section := _CATEGORIES.search(text):

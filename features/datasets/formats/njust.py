@@ -69,6 +69,7 @@ def has_mpgcn_fields(entry: Mapping[str, Any]) -> bool:
 
 
 def _box_to_reference_fields(box: np.ndarray) -> dict[str, Any]:
+    """Convert an (x1, y1, x2, y2) box to the centre, size and area fields of NJUST's pose files."""
     x1, y1, x2, y2 = box.tolist()
     center, width, height = [(x1 + x2) / 2, (y1 + y2) / 2], x2 - x1, y2 - y1
     point = {"point_x": center[0], "point_y": center[1]}
@@ -76,6 +77,7 @@ def _box_to_reference_fields(box: np.ndarray) -> dict[str, Any]:
 
 
 def _parse_box(entry: Mapping[str, Any], where: str) -> np.ndarray | None:
+    """Convert an entry's centre and size to (x1, y1, x2, y2, NaN score), or None if it has no box."""
     if not {"center", "w", "h"} <= entry.keys():
         return None
     x, y = parse_numbers(entry["center"], 2, where, "center").tolist()

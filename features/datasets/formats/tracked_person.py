@@ -89,6 +89,7 @@ def _frames(track: Any, where: str) -> Mapping[str, Any]:
 
 
 def _describe_frame_misorder(permuted: Sequence[Mapping[str, Any]], persons: int) -> str:
+    """Describe tracks whose frame keys sort differently as text than as numbers; "" if none do."""
     if not permuted:
         return ""
     keys = sorted(permuted[0])

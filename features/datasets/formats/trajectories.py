@@ -117,6 +117,7 @@ def _table(track: People) -> np.ndarray:
 
 
 def _loss_warnings(poses: People) -> list[str]:
+    """Return warnings about the pose data that the trajectory CSV format cannot represent."""
     points, confidence = poses.keypoints[..., :2], poses.keypoints[..., 2]
     remarks = []
     if ((confidence != 0) & (confidence != 1)).any():

@@ -45,6 +45,7 @@ def read_plain_pickle(path: Path, start: int = 0) -> Any:
 
 
 def _unpickle_file(path: Path, start: int) -> Any:
+    """Load the pickle at byte offset `start` with the restricted unpickler, which allows only plain data."""
     data = path.read_bytes()[start:]
     if not data:
         raise SourceError(f"{path} is empty; download it again")
@@ -89,6 +90,7 @@ class _Dtype:
         self.order = state[1]
 
     def real(self) -> np.dtype[Any]:
+        """Return the NumPy dtype that this stub describes, if it is an allowed one."""
         if not _DTYPE.fullmatch(self.code) or self.order not in ("<", ">", "|", "="):
             raise _ForbiddenError(f"it contains an array of {self.code!r}")
         return np.dtype(self.order + self.code)
@@ -183,11 +185,13 @@ class _RestrictedUnpickler(pickle.Unpickler):
         return _Dtype(str(code))
 
     def _reconstruct(self, kind: Any, *_: Any) -> _Array:
+        """Replace NumPy's `_reconstruct`: return an empty array stub for the pickle to fill."""
         if kind != _ARRAY:
             raise _ForbiddenError("it contains an array of another class")
         return _Array()
 
     def _frombuffer(self, data: Any, dtype: Any, shape: Any, order: Any) -> np.ndarray:
+        """Replace NumPy's `_frombuffer` with a version that validates dtype and size."""
         return _array_from_bytes(data, dtype, shape, order)
 
     def _build_scalar(self, dtype: Any, data: Any) -> Any:

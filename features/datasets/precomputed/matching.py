@@ -128,6 +128,7 @@ class PrecomputedFiles:
         return any(path.name.lower().endswith(each.suffixes) for each in self._collections)
 
     def _video_names_in(self, path: Path, endings: Sequence[str]) -> list[str]:
+        """Return the names of the videos that a file covers, from its contents or its file name."""
         for each in self._collections:
             if path.name.lower().endswith(each.suffixes):
                 return [normalize_nfc(name) for name in each.videos(path)]
@@ -135,6 +136,7 @@ class PrecomputedFiles:
         return [] if name is None else [name]
 
     def _register_file(self, name: str, path: Path) -> None:
+        """Index a file by video name, and clip features also by their number or stream suffix."""
         self.entries[name].append(path)
         # An exact name match is not a crop of another video: `01_2.npy` belongs to 01_2 if that video exists.
         if self.role != "clips" or name in self._videos:
@@ -162,6 +164,7 @@ class PrecomputedFiles:
         return files or [*chain(*(nearest(self._keyed.get((name, number), ())) for number in range(2)))]
 
     def _disambiguate_files(self, video_id: str, paths: list[Path]) -> list[Path]:
+        """Narrow several matches for a video down to the one that the dataset lists, or raise ConfigError."""
         if len(paths) > 1:
             listed = [path for path in paths if _with_folder(path.parent.name, path.name) in self._listed]
             if len(listed) == 1:
@@ -240,5 +243,6 @@ def _files_below(folder: Path, members: tuple[str, ...]) -> Iterator[Path]:
 
 
 def _counts_as_file(folder: Path, members: tuple[str, ...]) -> bool:
+    """Return whether a folder holds only files with these suffixes, and so is treated as one input."""
     children = [child.name for child in folder.iterdir() if not child.name.startswith(".")]
     return bool(children) and all(name.lower().endswith(members) for name in children)

@@ -99,4 +99,5 @@ def model_type(path: Path) -> str:
 
 
 def _config_digest(path: Path) -> str:
+    """Return a digest of a config file and all files that it depends on."""
     return digest("config", [file_digest(file) for file in config_dependencies(path)])

@@ -95,12 +95,14 @@ def _bases(path: Path) -> Iterator[Path]:
 
 
 def _base_paths(path: Path, bases: Any) -> Iterator[Path]:
+    """Yield the paths of a config's `_base_` files, resolving `package::path` entries."""
     for base in [bases] if isinstance(bases, str) else bases:
         package, _, name = base.rpartition("::")
         yield package_folder(package) / CONFIGS_DIR / name if package else path.parent / name
 
 
 def _referenced_files(path: Path) -> Iterator[Path]:
+    """Yield the `from_file` files that a config names, and its imported modules that are not installed."""
     tree = syntax_tree(path)
     for name in map(_literal_or_none, _values_of_key(tree, "from_file")):
         # mmpose looks in the working directory first, and then among its own files.
@@ -110,6 +112,7 @@ def _referenced_files(path: Path) -> Iterator[Path]:
 
 
 def _imported_files(path: Path, tree: ast.Module) -> Iterator[Path]:
+    """Yield the source files of modules in a config's import statements and `imports` entries."""
     for names in map(_literal_or_none, _values_of_key(tree, "imports")):  # of `custom_imports`
         for name in names if isinstance(names, list | tuple) else [names]:
             yield from _module_files(str(name))

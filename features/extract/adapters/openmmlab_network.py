@@ -144,6 +144,7 @@ class _FallbackOperators(ModuleType):
             raise AttributeError(name)
 
         def missing(*_: Any, **__: Any) -> Any:
+            """Raise PackageMissing in place of the compiled mmcv operator."""
             raise PackageMissing(
                 f"needs mmcv's compiled operator {name}, like all two-stage networks; compile mmcv, or use another"
             )

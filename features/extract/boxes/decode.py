@@ -103,6 +103,7 @@ def decode_nanodet(outputs: Sequence[np.ndarray], height: int, width: int, floor
 
 
 def _scores_first(one: np.ndarray, other: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+    """Order two NanoDet outputs as (class scores, box regression), telling them apart by channel count."""
     return (other, one) if one.shape[1] in NANODET_BINS else (one, other)
 
 

@@ -109,6 +109,7 @@ class OnnxDetector(BoxBackend):
             self.height, self.width = recipe.input_size(shape[2:], export_size, "frames")
 
     def _input_shape(self) -> list[Any]:
+        """Return the network's input shape, checking that it is one float image (batch, 3, height, width)."""
         inputs = self.session.get_inputs()
         shape: list[Any] = inputs[0].shape if len(inputs) == 1 else []
         if len(shape) != 4 or inputs[0].type not in FLOAT_INPUTS or (isinstance(shape[1], int) and shape[1] != 3):
@@ -117,6 +118,7 @@ class OnnxDetector(BoxBackend):
         return shape
 
     def _detect_output_layout(self, outputs: Sequence[np.ndarray]) -> Layout:
+        """Return the configured output layout if it fits, or infer it from the outputs if it is `auto`."""
         if (task := self.metadata.get("task", "detect")) not in SUPPORTED_TASKS:
             raise WeightsError(
                 f"{self.name} is a model for the task {task!r}; export one for {', '.join(SUPPORTED_TASKS)}"
@@ -163,17 +165,20 @@ class OnnxDetector(BoxBackend):
         return detections
 
     def _letterbox(self, frame: np.ndarray) -> tuple[np.ndarray, float, np.ndarray]:
+        """Resize and pad a frame to the input size; return the image, the scale and the box offset."""
         if self.kind in CENTRED_RGB:
             return ultralytics.centred_letterbox(frame, self.height, self.width)
         return *letterbox(frame, self.height, self.width), np.zeros(4, np.float32)
 
     def _to_network_input(self, canvases: np.ndarray) -> np.ndarray:
+        """Convert letterboxed images to the channel order and value range that the network expects."""
         if self.recipe.input == "unit" or (self.recipe.input == "auto" and self.kind in CENTRED_RGB):
             return ultralytics.unit_rgb_input(canvases)
         mean, std = (np.array(RTMDET_MEAN), np.array(RTMDET_STD)) if self.normalised else (None, None)
         return to_bgr_input(canvases, mean, std)
 
     def _decode_boxes(self, outputs: Sequence[np.ndarray]) -> np.ndarray:
+        """Decode one image's outputs to detections, applying non-maximum suppression unless the network does."""
         recipe = self.recipe
         if self.kind not in ("boxes", "end-to-end"):
             return non_max_suppression(self._candidates(outputs), recipe.nms, recipe.limit)
@@ -198,6 +203,7 @@ class OnnxDetector(BoxBackend):
         return ultralytics.decode_ultralytics(channels[: len(channels) - self._extra_channels], floor)
 
     def _channels_first(self, rows: int, columns: int) -> bool:
+        """Return whether a raw output is (channels, cells) rather than (cells, channels)."""
         counts = cell_counts(self.height, self.width)
         return columns in counts or (rows not in counts and rows < columns)
 

@@ -38,6 +38,7 @@ def was_misread(header: OnnxHeader) -> bool:
 
 
 def _is_grid(rows: int, input_shape: Shape) -> bool:
+    """Return whether `rows` equals the number of YOLOX or NanoDet grid cells for this input shape."""
     height, width = (*input_shape[2:], None, None)[:2]
     if height is None or width is None or max(height, width) > 2**14:
         return False

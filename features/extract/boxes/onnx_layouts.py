@@ -59,6 +59,7 @@ def identify_layout(
 def _identify_by_grid(
     outputs: Sequence[np.ndarray], height: int, width: int, metadata: Mapping[str, str]
 ) -> Layout | None:
+    """Infer a detector's output layout from its shape, the grid cell counts and the model's metadata."""
     output = outputs[0][0]
     (rows, columns), counts = output.shape, cell_counts(height, width)
     classes, extra = len(ultralytics.class_names(metadata)), ultralytics.extra_channels(metadata, outputs)

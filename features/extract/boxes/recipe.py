@@ -141,10 +141,12 @@ class BoxesRecipe(FrameBasedRecipe):
 
 
 def _count_origins(boxes: np.ndarray) -> np.ndarray:
+    """Count the boxes that come from the detector, from motion and from an import."""
     return np.bincount(boxes[:, 6].astype(int), minlength=3)
 
 
 def _by_origin(counts: np.ndarray) -> dict[str, int]:
+    """Label the counts of `_count_origins` with the names of the origins."""
     return dict(zip(("detector", "motion", "imported"), counts.tolist(), strict=True))
 
 

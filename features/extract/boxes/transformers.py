@@ -98,6 +98,7 @@ def require_valid_side(model: str, config: Mapping[str, Any], side: int | None) 
         return
 
     def fits(length: int) -> bool:
+        """Return whether a side length gives exactly halving feature levels and enough cells for all queries."""
         levels = [-(-length // stride) for stride in strides]
         doubling = all(fine == 2 * coarse for fine, coarse in pairwise(levels))
         return doubling and sum(level**2 for level in levels) >= int(config.get("num_queries", 0))
@@ -123,6 +124,7 @@ def processor_size(stated: Mapping[str, Any], side: int | None) -> dict[str, int
 
 
 def _to_rows(table: Mapping[str, Any]) -> np.ndarray:
+    """Convert detections to rows of (x1, y1, x2, y2, score, label), by descending score."""
     columns = [table[name].float().cpu().numpy() for name in ("boxes", "scores", "labels")]
     rows = np.column_stack(columns).astype(np.float32)
     return rows[np.argsort(-rows[:, 4], kind="stable")]

@@ -71,6 +71,7 @@ def extra_channels(metadata: Mapping[str, str], outputs: Sequence[np.ndarray]) -
 
 
 def _positive_pair(metadata: Mapping[str, str], key: str) -> tuple[int, int] | None:
+    """Return a metadata value if it is a pair of positive integers, otherwise None."""
     value = metadata_value(metadata, key)
     valid = isinstance(value, list | tuple) and len(value) == 2 and all(type(n) is int and n > 0 for n in value)
     return (value[0], value[1]) if valid else None

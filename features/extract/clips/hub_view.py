@@ -22,6 +22,7 @@ CLIP = ((0.48145466, 0.4578275, 0.40821073), (0.26862954, 0.26130258, 0.27577711
 
 
 def _processor_defaults(size: int | tuple[int, int], resample: int, values: Any, crop: int = 0) -> dict[str, Any]:
+    """Build default preprocessing settings in the format of a Hugging Face image processor config."""
     sides = {"shortest_edge": size} if isinstance(size, int) else dict(zip(("height", "width"), size, strict=True))
     normalisation = dict(zip(("image_mean", "image_std"), values, strict=True))
     return {"size": sides, "resample": resample, **normalisation, "do_center_crop": crop > 0, "crop_size": crop}

@@ -167,6 +167,7 @@ class ImportedClips(ClipBackend):
         return {"placed_by": self._rule}
 
     def _frame_spans(self, file: ClipFile, index: VideoIndex) -> FrameSpans:
+        """Return the range of frames that each imported clip or segment covers."""
         recipe, frames = self.recipe, index.frames
         cut = ClipRule(recipe.length, recipe.stride, recipe.tail)
         if recipe.layout == "segments":

@@ -209,6 +209,7 @@ def load_embedder(recipe: I3dRecipe, stream: str, weights: Weights | None, devic
     maps = optimize_for_inference(network.layers(), recipe.precision)
 
     def embed(clips: Tensor) -> Tensor:
+        """Compute pooled I3D features or logits for a batch of clips."""
         steps = average_pool(maps(clips).float(), recipe.pooling)
         output: Tensor = network.logits(steps) if recipe.layer == "logits" else steps
         return output if recipe.pooling == "steps" else output.mean(1)

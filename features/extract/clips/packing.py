@@ -50,6 +50,7 @@ def plan_crops(crops: Sequence[Crop], width: int, flip_on_device: bool) -> list[
 
 
 def _share_region(crops: Sequence[Crop], region: Crop, width: int) -> list[CropPlan]:
+    """Plan to cut all crops from one region on the device, unless separate crops have fewer pixels."""
     if region.height * region.width >= sum(crop.height * crop.width for crop in crops):
         return [CropPlan(crop, Crop(0, 0, crop.height, crop.width)) for crop in crops]
     return [CropPlan(region, _relative(crop, region, width)) for crop in crops]
@@ -85,6 +86,7 @@ class _DeviceRegion:
         return self.values.flip(-1)
 
     def cut(self, crop: Crop) -> "Tensor":
+        """Return a crop of this region, mirrored if the crop requires it."""
         return (self.flipped if crop.mirrored else self.values)[..., crop.top : crop.bottom, crop.left : crop.right]
 
 
@@ -124,6 +126,7 @@ class ClipPacker:
     def _expand_to_crops(
         self, new: list[ClipRegion], cutouts: list[tuple[ClipRegion, Crop]], pixels: "Tensor"
     ) -> "Tensor":
+        """Normalise the uploaded regions and cut the batch's crops from them on the device."""
         import torch
 
         values = normalise(pixels, *self._stream.normalisation)

@@ -274,6 +274,7 @@ PRESETS: dict[str, ClipPreset] = {
 
 
 def _centre_crop_of(name: str, network: str) -> ClipPreset:
+    """Derive a variant of a preset that uses only the centre crop."""
     preset = PRESETS[name]
     view = {**preset.view, "crops": "centre-rounded"}
     return replace(preset, view=view, source=f"`{name}`", remark=f"{network} on the centre crop, a tenth of the cost")

@@ -104,6 +104,7 @@ class ResNet3d(nn.Module):
 
 
 def _make_layer(index: int, inputs: int, non_local: bool) -> nn.Sequential:
+    """Build one ResNet stage of bottleneck blocks, optionally with non-local blocks."""
     width, reaches = LAYERS[index]
     blocks = []
     for block, reach in enumerate(reaches):

@@ -51,6 +51,7 @@ def to_torch_names(blobs: Mapping[str, ValueT]) -> dict[str, ValueT]:
 
 
 def _torch_name(name: str) -> str:
+    """Translate a Caffe2 parameter name to its name in the PyTorch network."""
     if match := _BLOCK.fullmatch(name):
         layer, block, branch, norm, part = match.groups()
         prefix = f"layer{int(layer) - 1}.{block}"

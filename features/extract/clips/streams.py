@@ -103,6 +103,7 @@ class RgbStream(InputStream):
         self._pictures.update(zip(numbers.tolist(), images, strict=True))
 
     def _preprocess(self, frame: np.ndarray) -> np.ndarray:
+        """Resize a frame and convert it to channels-first, in the view's colour order."""
         # Channels are resized independently, so their order is changed on the smaller image.
         image = resize_image(frame, self.view.resize)
         return _channels_first(image if self.view.colour == "rgb" else image[:, :, ::-1])
@@ -176,6 +177,7 @@ def quantise_flow(vectors: np.ndarray, view: FlowView) -> np.ndarray:
 
 
 def _per_channel(values: float | tuple[float, ...]) -> np.ndarray:
+    """Reshape per-channel values to broadcast over (channels, frames, height, width)."""
     return np.array(values, np.float32).reshape(-1, 1, 1, 1)
 
 

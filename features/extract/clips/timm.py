@@ -42,7 +42,7 @@ class TimmClipsRecipe(NetworkRecipe):
         return super().configured({"length": 1, "stride": 1, **size, **fields}, context)
 
     def networks(self, device: str) -> Mapping[str, Embed]:
-        """Load the network."""
+        """Load the timm image model, wrapped to average its embeddings over a clip's frames."""
         from features.extract.runtime.networks import NumpyRunner, mean_over_frames
 
         network = timm_models.build_timm_model(self.model, self.arguments, self.weights, self.seed, self.release)

@@ -154,6 +154,7 @@ def _image_encoder(network: Any) -> Callable[[Any], Any]:
     has_cls_token = hasattr(getattr(network, "embeddings", None), "cls_token")
 
     def encoder(images: Any) -> Any:
+        """Embed images with the pooler output, or else the class token or the mean token."""
         output = pooled(pixel_values=images)
         vectors = getattr(output, "pooler_output", None)
         if vectors is None:

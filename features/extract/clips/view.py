@@ -130,6 +130,7 @@ class View(RecipePart):
         return self
 
     def _check_shown(self, shown: tuple[int, ...]) -> None:
+        """Check that `shown` lists increasing frame indices within a clip."""
         if self.length is None:
             raise ValueError(f"shown selects frames within a clip, but tail {self.tail!r} has no length; remove shown")
         if list(shown) != sorted({*shown}) or shown[-1] >= self.length:
@@ -165,6 +166,7 @@ def resolve_view(parameters: Mapping[str, Any], what: str, context: Context) -> 
 
 
 def _check_flow(view: View, label: str, context: Context) -> None:
+    """Raise ConfigError if the configured optical flow is not what the clip network expects."""
     flow = context.recipes.get("flow")
     if view.flow is None or not isinstance(flow, FlowRecipe):
         return

@@ -149,6 +149,7 @@ class CubesRecipe(PlainRecipe, FrameBasedRecipe, Extractor):
         """Return the window of frames and of flow around each frame."""
 
         def around(rows: Iterable[np.ndarray]) -> Iterator[list[np.ndarray]]:
+            """Yield each frame's temporal context window of rows."""
             return sliding_windows(rows, video.frames, self.context, self.border)
 
         images = around(chain.from_iterable(video.blocks(frames_per_block(video.height, video.width, 1))))

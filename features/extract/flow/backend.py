@@ -92,6 +92,7 @@ class FlowGeometry:
         return np.asarray(self.inner(flow) * self._to_frame_pixels())
 
     def _to_frame_pixels(self) -> np.ndarray:
+        """Return the (x, y) factors that convert flow from working pixels to frame pixels, (2, 1, 1)."""
         return np.array([self.width / self.inner_width, self.height / self.inner_height], np.float32)[:, None, None]
 
 
@@ -103,6 +104,7 @@ def flow_geometry(height: int, width: int, size: tuple[int, int] | None, min_sid
 
 
 def _symmetric_padding(side: int, min_side: int, multiple: int) -> tuple[int, int]:
+    """Return the padding (before, after) that brings a side to a multiple, and to at least `min_side`."""
     missing = max(-(-side // multiple) * multiple, min_side) - side
     return missing // 2, missing - missing // 2
 

@@ -109,6 +109,7 @@ def find_flow_images(folder: Path) -> list[tuple[Path, Path]]:
 
 
 def _pair_images(folder: Path, images: Mapping[tuple[str, int], Path], count: int) -> list[tuple[Path, Path]]:
+    """Return the (x, y) flow image paths in frame order, rejecting gaps and duplicates."""
     if len(images) < count:
         raise SourceError(f"{folder}: two flow images have the same number (flow_x_1 and flow_x_01?); keep only one")
     numbers = sorted({number for _, number in images})

@@ -43,5 +43,5 @@ class Tvl1Backend(GrayBackend):
     min_side: ClassVar[int] = 16
 
     def algorithm(self) -> Any:
-        """Create a `DualTVL1OpticalFlow`."""
+        """Create OpenCV's Dual TV-L1 optical flow estimator."""
         return cv2.optflow.DualTVL1OpticalFlow.create()

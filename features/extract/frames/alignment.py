@@ -49,6 +49,7 @@ def transform_for_points(points: np.ndarray, index: VideoIndex, coordinates: Coo
 
 
 def _count_outside(points: np.ndarray, size: np.ndarray) -> int:
+    """Count the points beyond the right or bottom edge of the frame by more than `MARGIN`."""
     return int((points > (1 + MARGIN) * size).any(axis=-1).sum())
 
 

@@ -174,6 +174,7 @@ def _view_frames(video: VideoInput) -> set[int]:
 
 
 def _write_view(out: ArtifactWriter, thumbnails: np.ndarray) -> None:
+    """Write the camera's background image: the per-pixel median of the thumbnails."""
     out.add(ArraySpec("view", "uint8", (VIEW_SHAPE[1],), VIEW_SHAPE[0], ("y", "x")))
     out.append("view", np.median(thumbnails, axis=0).astype(np.uint8))
 
@@ -226,6 +227,7 @@ class VelocityEstimator:
         return np.zeros((2, *self.grid), np.float32)
 
     def _cell_velocities(self, previous: Any, current: Any, elapsed: float) -> np.ndarray:
+        """Compute optical flow pooled to grid cells, (2, rows, columns), in shorter frame sides per second."""
         flow = self.size.inner(self.backend.match([previous], [current]))[0]
         velocities = pool_to_cells(flow.transpose(1, 2, 0), self.grid).transpose(2, 0, 1)
         velocities /= min(flow.shape[1:]) * elapsed
@@ -245,6 +247,7 @@ class VelocityEstimator:
         return np.asarray(cv2.addWeighted(frame, factor, frame, 0, shift))
 
     def _is_duplicate(self, grey: np.ndarray) -> bool:
+        """Return whether a frame repeats the previous one, that is, no grid cell has changed noticeably."""
         change = cv2.absdiff(grey, self.grey)
         # The global mean is cheaper, and it is a lower bound for the largest cell mean.
         return cv2.mean(change)[0] < 1.01 * DUPLICATE_THRESHOLD and bool(

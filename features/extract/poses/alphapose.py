@@ -148,6 +148,7 @@ class AlphaPose(PoseBackend):
         ]
 
     def _validate_people(self, people: People, frames: int) -> People:
+        """Check that AlphaPose's poses are within the video and, if tracking is on, have track IDs."""
         if len(people) and not 0 <= people.frames[0] <= people.frames[-1] < frames:
             last = people.frames[-1]
             raise SourceError(f"AlphaPose found a person in frame {last}, but the video has {frames} frames (from 0)")
@@ -208,6 +209,7 @@ def _tracker_files(folder: Path) -> Iterator[Weights]:
 
 
 def _find_checkout(name: str, folders: Sequence[Path]) -> Path:
+    """Return the first candidate folder that contains AlphaPose's inference script."""
     candidates = [Path(folder) / name for folder in folders] or [Path(name)]
     for candidate in candidates:
         if (candidate / PROGRAM).is_file():

@@ -104,4 +104,5 @@ class _Neighbourhood:
 
 
 def _to_keypoints(cells: np.ndarray, scores: np.ndarray, stride: tuple[float, float]) -> np.ndarray:
+    """Convert peak positions in output cells, and their scores, to (x, y, score) in input pixels."""
     return np.concatenate([cells * np.array(stride, np.float32), scores[..., None]], axis=2, dtype=np.float32)

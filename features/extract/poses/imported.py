@@ -91,6 +91,7 @@ class ImportedPoses(PoseBackend):
         return sample_people(self._read_pose_file(path, video), video)
 
     def _read_pose_file(self, path: Path, video: VideoInput) -> People:
+        """Read and validate precomputed poses, aligned to the video's frame indices and orientation."""
         file_format = detect(path) if self.recipe.format == AUTO else pose_format(self.recipe.format)
         file = file_format.load(path, _image_names(video))
         if file.permuted and self.recipe.unpadded == "refuse":

@@ -53,7 +53,7 @@ class MmposeRecipe(OpenMMLabRecipe, PoseBackendRecipe):
         return () if self.boxes is None else ("boxes",)
 
     def load(self, machine: Machine) -> PoseBackend:
-        """Load the network."""
+        """Load the MMPose network: top-down if person boxes are configured, otherwise one-stage."""
         return MmposeOneStage(self, machine) if self.boxes is None else MmposeTopDown(self, machine)
 
 
@@ -129,6 +129,7 @@ class MmposeOneStage(_Mmpose):
         ]
 
     def _filter_by_score(self, instances: Mapping[str, np.ndarray]) -> tuple[np.ndarray, np.ndarray]:
+        """Return the boxes and joints of persons that reach `min_score`, by descending score."""
         if "bboxes" not in instances or "bbox_scores" not in instances:
             raise WeightsError(f"{self.recipe.config.name} outputs no person boxes; use a top-down network or RTMO")
         boxes = np.column_stack([instances["bboxes"], instances["bbox_scores"]])

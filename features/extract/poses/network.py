@@ -73,6 +73,7 @@ class PoseNetwork:
         return outputs
 
     def _preprocess(self, images: np.ndarray) -> np.ndarray:
+        """Convert RGB images to the network's input: int32 as they are, or normalised and channels-first."""
         if self._integer_input:
             return images.astype(np.int32)
         channels = images.transpose(0, 3, 1, 2)

@@ -90,7 +90,7 @@ class OnnxPoseRecipe(PoseNetworkRecipe):
         return () if self.boxes is None else ("boxes",)
 
     def load(self, machine: Machine) -> PoseBackend:
-        """Load the network."""
+        """Load the ONNX network: top-down if person boxes are configured, otherwise one-stage."""
         return YoloPose(self, machine) if self.boxes is None else OnnxTopDown(self, machine)
 
 

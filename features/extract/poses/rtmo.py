@@ -78,6 +78,7 @@ class Rtmo(PoseBackend):
         return [self._postprocess(boxes, joints, ratio) for boxes, joints, ratio in per_frame]
 
     def _postprocess(self, boxes: np.ndarray, joints: np.ndarray, ratio: float) -> tuple[np.ndarray, np.ndarray]:
+        """Apply the score threshold and non-maximum suppression; return boxes and joints in frame pixels."""
         confident = boxes[:, BOX_COLUMNS - 1] >= self.recipe.min_score
         # One shared label makes the suppression class-agnostic.
         label = np.zeros((len(boxes), 1), np.float32)

@@ -37,7 +37,7 @@ class PosesWriter:
             self._out.append(IDS, np.full(len(rows), NO_TRACK_ID, np.int64) if ids is None else ids)
 
     def close(self) -> None:
-        """Write the offsets."""
+        """Finish the table by writing each frame's row offset."""
         self._table.close()
 
 

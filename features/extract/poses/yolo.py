@@ -87,6 +87,7 @@ class YoloPose(PoseBackend):
         )
 
     def _to_frame(self, rows: np.ndarray, ratio: float, offset: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+        """Undo the letterbox; return boxes with scores, and joints, in frame pixels."""
         joints = np.ones((len(rows), NUM_JOINTS, 3), np.float32)  # models without visibility give no scores
         joints[:, :, : self._values_per_joint] = rows[:, BOX_COLUMNS:].reshape(
             len(rows), NUM_JOINTS, self._values_per_joint

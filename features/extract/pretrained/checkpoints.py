@@ -79,4 +79,5 @@ def _is_below(name: str, prefix: str) -> bool:
 
 
 def _without_indices(name: str) -> str:
+    """Replace the layer indices in a parameter name with `*`."""
     return re.sub(r"\.\d+\.", ".*.", name)

@@ -109,6 +109,7 @@ def weights_problem(path: Path, content: Path | None = None) -> str:
 
 
 def _entry_for_path(path: Path) -> CatalogEntry:
+    """Return the catalog entry to verify a weights file against; it is empty for an unknown file."""
     if path.name != HUB_WEIGHTS:
         return load_catalog().get(path.name) or CatalogEntry()
     pinned = HUB_MODELS.get("/".join(path.parent.parts[-2:]))
@@ -179,6 +180,7 @@ def _recorded_digests(folder: Path) -> dict[str, str]:
 
 
 def _record_digest(path: Path, content: Path) -> None:
+    """Record the digest of `content` under the name of `path` in that folder's checksum file."""
     with file_lock(path.parent / CHECKSUM_FILE):
         digests = _recorded_digests(path.parent) | {path.name: file_digest(content)}
         write_text(
@@ -269,6 +271,7 @@ def _extract(member: str, archive: Path) -> None:
 
 
 def _find_member(member: str, names: Sequence[str]) -> str:
+    """Return the one archive entry that has this name, in any folder."""
     matches = [member] if member in names else [name for name in names if name.endswith(f"/{member}")]
     if len(matches) != 1:
         raise LookupError(f"{len(matches)} of its {len(names)} entries have that name")

@@ -56,6 +56,7 @@ def published_sha256(path: Path) -> str:
 
 
 def _cache_folder() -> Path:
+    """Return the Hugging Face hub cache folder, honouring its environment variables."""
     caches = os.environ.get("XDG_CACHE_HOME") or "~/.cache"
     home = os.environ.get("HF_HOME") or f"{caches}/huggingface"
     folder = os.environ.get("HF_HUB_CACHE") or os.environ.get("HUGGINGFACE_HUB_CACHE") or f"{home}/hub"

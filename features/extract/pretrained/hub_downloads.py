@@ -82,6 +82,7 @@ def _use_local_copy(name: str, revision: str, model_dir: Path) -> bool:
 
 
 def _require_weights(name: str, model_dir: Path) -> None:
+    """Raise WeightsError if a downloaded model's weights file is missing or fails its pinned checksum."""
     path, entry = model_dir / HUB_WEIGHTS, HUB_MODELS.get(name)
     if not path.is_file():
         pickled = f"has no {HUB_WEIGHTS}, and other weight formats can contain code; choose another model"

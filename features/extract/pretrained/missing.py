@@ -95,6 +95,7 @@ def download_all(missing: Iterable[Weights], folders: Sequence[Path]) -> list[Pa
 
 
 def _all_weights(value: Any) -> Iterator[Weights]:
+    """Yield every `Weights` nested in a recipe or container."""
     if isinstance(value, Weights):
         yield value
     elif isinstance(value, BaseModel):
@@ -140,6 +141,7 @@ def _format_total_size(entries: Sequence[CatalogEntry]) -> str:
 
 
 def _download_sources(name: str) -> list[str]:
+    """Return message lines that explain where to get missing weights."""
     if name.startswith(HUB_PREFIX):
         page = hub_url(_relative_path(name).as_posix())
         return [f"a folder with {HUB_WEIGHTS}, {HUB_CONFIG} and the other .json, .txt and .model files of {page}"]
@@ -150,6 +152,7 @@ def _download_sources(name: str) -> list[str]:
 
 
 def _relative_path(name: str) -> PurePath:
+    """Return the path of the named weights within a weights folder."""
     return PurePath(name.removeprefix(HUB_PREFIX).partition("@")[0] if name.startswith(HUB_PREFIX) else name)
 
 

@@ -44,6 +44,7 @@ def pickled_globals(path: Path) -> dict[str, GlobalUse]:
 
 
 def _scan_pickles(file: IO[bytes], count: int, uses: dict[str, GlobalUse]) -> None:
+    """Record in `uses` the globals that consecutive pickles refer to, without importing or calling them."""
     try:
         for _ in range(count):
             _Unpickler(file, uses).load()
@@ -97,6 +98,7 @@ class _Unpickler(pickle.Unpickler):
         self._uses = named
 
     def find_class(self, module: str, name: str) -> Any:
+        """Record a global and return a stub instead of importing it; only `OrderedDict` is real."""
         if len(module) + len(name) > MAX_NAME_LENGTH:
             raise NameError(f"a class name of {len(name):,} characters")
         # torch writes Python 2 names; map them to Python 3.
@@ -105,4 +107,5 @@ class _Unpickler(pickle.Unpickler):
         return OrderedDict if name == "OrderedDict" else _recorder(f"{module}.{name}", self._uses)
 
     def persistent_load(self, pid: Any) -> Any:
+        """Return a stub instead of loading a tensor's storage."""
         return PickleStub()

@@ -84,6 +84,7 @@ class _Unpickler(pickle.Unpickler):
         self._archive, self._folder = archive, folder
 
     def find_class(self, module: str, name: str) -> Any:
+        """Resolve only the globals needed to rebuild tensors; scripted modules become stubs."""
         if module.startswith("__torch__"):
             return _Module
         if module == "torch" and name in _STORAGE_DTYPES:
@@ -94,6 +95,7 @@ class _Unpickler(pickle.Unpickler):
         return allowed[module, name]
 
     def persistent_load(self, pid: Any) -> Tensor:
+        """Read a tensor's storage from the archive."""
         _, kind, key, *_ = pid
         entry = self._archive.getinfo(f"{self._folder}/{key}")
         if entry.compress_type != zipfile.ZIP_STORED:

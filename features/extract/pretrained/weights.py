@@ -242,10 +242,12 @@ def _digest(path: Path) -> str:
 
 
 def _external_names(path: Path) -> tuple[str, ...]:
+    """Return the names of an ONNX model's external data files; other formats have none."""
     return () if path.suffix in _NOT_ONNX else external_data_files(path)
 
 
 def _external_file(model: Path, name: str) -> Path:
+    """Return the path of an ONNX external data file, which must exist inside the model's folder."""
     if PurePath(name).is_absolute() or ".." in PurePath(name).parts:
         raise WeightsError(f"{model} stores tensors in {name!r}, outside its folder; export it again")
     path = model.parent / name
@@ -256,6 +258,7 @@ def _external_file(model: Path, name: str) -> Path:
 
 
 def _single_digest(path: Path) -> str:
+    """Return the digest of one file, cached until the file changes."""
     stat = path.stat()
     return _cached_digest(path, stat.st_size, stat.st_mtime_ns, stat.st_ino)
 

@@ -129,6 +129,7 @@ class SeparableMaxPool:
         return maps
 
     def _pool_axis(self, maps: Tensor, axis: int, kernel: int, stride: int, padding: int) -> Tensor:
+        """Max-pool along one axis by taking the maximum of strided slices."""
         size = maps.shape[axis]
         count = (size + 2 * padding - kernel + (stride - 1 if self.partial else 0)) // stride + 1
         if (count - 1) * stride >= size + padding:

@@ -81,6 +81,7 @@ def mean_over_frames(encoder: Callable[[Tensor], Tensor]) -> Callable[[Tensor], 
     """
 
     def embed(clips: Tensor) -> Tensor:
+        """Encode each frame and average the embeddings within each clip."""
         vectors = encoder(clips.transpose(1, 2).flatten(0, 1))
         return vectors.reshape(len(clips), -1, vectors.shape[-1]).mean(1)
 

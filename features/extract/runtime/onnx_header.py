@@ -80,6 +80,7 @@ def metadata_value(metadata: Mapping[str, str], key: str) -> Any:
 
 @lru_cache(maxsize=16)
 def _read_header(path: Path, size: int, mtime_ns: int, inode: int) -> OnnxHeader:
+    """Parse an ONNX file's header; the arguments after `path` serve as the cache key."""
     try:
         with path.open("rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as data:
             return _parse_model(_Message(data, 0, size))
@@ -89,6 +90,7 @@ def _read_header(path: Path, size: int, mtime_ns: int, inode: int) -> OnnxHeader
 
 @lru_cache(maxsize=256)
 def _external_data_files(path: Path, size: int, mtime_ns: int, inode: int) -> tuple[str, ...]:
+    """List an ONNX file's external data files; the arguments after `path` serve as the cache key."""
     try:
         with path.open("rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as data:
             if data.find(b"location") < 0:  # far quicker than visiting every node
@@ -107,6 +109,7 @@ class _Message:
     stop: int
 
     def fields(self) -> Iterator[tuple[int, "int | _Message"]]:
+        """Yield (field number, value) for the varint and length-delimited protobuf fields."""
         position = self.start
         while position < self.stop:
             tag, position = self._read_varint(position)
@@ -138,12 +141,15 @@ class _Message:
         ]
 
     def strings(self, number: int) -> tuple[str, ...]:
+        """Return all values of a repeated string field."""
         return tuple(self.data[value.start : value.stop].decode(errors="replace") for value in self.messages(number))
 
     def string(self, number: int) -> str:
+        """Return the last value of a string field, or "" if it is absent."""
         return "".join(self.strings(number)[-1:])
 
     def pairs(self, number: int) -> dict[str, str]:
+        """Return a repeated field of string key-value entries as a dict."""
         return {entry.string(1): entry.string(2) for entry in self.messages(number)}
 
     def _read_packed_varints(self) -> Iterator[int]:
@@ -173,11 +179,13 @@ def _parse_model(model: _Message) -> OnnxHeader:
 
 
 def _declared_shape(value_info: _Message) -> Shape:
+    """Return the shape in an ONNX `ValueInfoProto`, with None for dynamic axes."""
     lengths = [next(iter(axis.integers(1)), 0) for axis in value_info.messages(2, 1, 2, 1)]
     return tuple(length if 0 < length < 2**63 else None for length in lengths)  # some exporters write -1
 
 
 def _external_files(message: _Message, message_type: str) -> Iterator[str]:
+    """Yield the file name of every externally stored tensor nested in a message."""
     if message_type == "tensor":
         if _EXTERNAL in message.integers(14):
             yield message.pairs(13).get("location", "")

@@ -150,6 +150,7 @@ def with_box_recording(estimator: Any) -> Any:
             self.rows: list[int] = []
 
         def update(self, box: np.ndarray) -> None:
+            """Update the state estimate, and remember the detected box."""
             super().update(box)
             self.seen = tuple(box.tolist())
 

@@ -93,6 +93,7 @@ class TracksRecipe(FeatureRecipe):
 
 
 def _tracked_recipe(of: str, context: Context) -> Recipe:
+    """Return the recipe of the feature to track, such as `boxes` or `poses`."""
     if of not in TABLES:
         raise ConfigError(f"tracks: of is {of!r}{nearest(of, TABLES)}; available: {', '.join(TABLES)}")
     if of not in context.recipes:

@@ -24,7 +24,7 @@ class ArNetwork(nn.Module):
         """Compute the classifier input before dropout, (videos, clips, channels)."""
 
     def forward(self, clips: Tensor) -> Tensor:
-        """Score each clip."""
+        """Map clip features (videos, clips, channels) to anomaly scores in [0, 1], (videos, clips)."""
         with autocast(self.precision, clips.device):
             represented = self.represent(clips)
         return torch.sigmoid(self.classifier(self.dropout(represented.float()))).squeeze(2)

@@ -53,6 +53,7 @@ class ArNetSampler:
         return ArNetBatch(clips, lengths, abnormal)
 
     def _sample_clips(self, video: int, abnormal: bool, generator: np.random.Generator) -> np.ndarray:
+        """Sample at most `max_seqlen` clips: jittered for an abnormal video, a window for a normal one."""
         clips, max_length = self._bags[video], self._recipe.max_seqlen
 
         def draw(low: np.ndarray, high: np.ndarray) -> np.ndarray:

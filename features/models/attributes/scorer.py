@@ -85,6 +85,7 @@ def score_bank(known: Mapping[str, MemoryBank], mixture: VelocityGmm | None) -> 
 
 
 def _fit_velocity_gmm(recipe: AttributesRecipe, banks: Mapping[str, MemoryBank]) -> VelocityGmm | None:
+    """Fit a Gaussian mixture to the training velocities; return None if velocity is not used."""
     if "velocity" not in banks:
         return None
     return VelocityGmm.of(banks["velocity"].values, recipe.components, recipe.regularisation, recipe.seed)

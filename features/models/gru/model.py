@@ -49,6 +49,7 @@ class Gru(Model[GruRecipe]):
             )
 
             def losses(step: int) -> Tensor:
+                """Sample a batch and return its total, frame-level and cell-level binary cross-entropy."""
                 sequences = sample_sequences(labelled, recipe.frames, recipe.batch)
                 maps, frames, cells = (
                     torch.from_numpy(np.stack(part)).to(self.device) for part in zip(*sequences, strict=True)
@@ -68,6 +69,7 @@ class Gru(Model[GruRecipe]):
         out.note(channels=channels, losses=trained.losses)
 
     def _labelled_video(self, video: Features, maps: Artifact) -> LabelledMaps:
+        """Pair a video's feature maps with its frame and grid cell labels; -1 marks an unknown label."""
         assert video.truth is not None
         labels, grid = video.truth.labels.astype(np.float32), maps["maps"].shape[2:]
         cells = label_cells(video.truth, (grid[0], grid[1]), self.recipe.share).astype(np.float32)

@@ -67,6 +67,7 @@ class Lad(Model[LadRecipe]):
         categories: list[str] = []
 
         def frame_scores(networks: Sequence[LadNetwork], clips: Clips, frames: int) -> np.ndarray:
+            """Score a video's frames, and record its predicted class in `categories`."""
             category, scores = score_frames(networks, clips, frames, recipe)
             categories.append(statistics["classes"][category])
             return scores

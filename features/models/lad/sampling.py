@@ -73,6 +73,7 @@ class LadSampler:
         return LadBatch(clips, labels, self._class[videos])
 
     def _sample_start(self, video: int, rng: np.random.Generator) -> int:
+        """Sample the first clip of a training window of `max_seqlen` clips."""
         return int(rng.integers(0, max(0, len(self._bags[video]) - self._recipe.max_seqlen), endpoint=True))
 
     def _abnormal_start(self, video: int, rng: np.random.Generator) -> int:
@@ -85,6 +86,7 @@ class LadSampler:
         return start
 
     def _labels_of(self, video: int) -> np.ndarray:
+        """Return the clip labels of the video with this index."""
         return self._labels[self._bags.offsets[video] : self._bags.offsets[video + 1]]
 
 
@@ -108,6 +110,7 @@ def read_labels(videos: Sequence[Features], recipe: LadRecipe) -> np.ndarray:
 
 
 def _labels_of(video: Features, recipe: LadRecipe) -> np.ndarray:
+    """Derive a training video's clip labels from its frame labels; unknown frames count as abnormal."""
     labels = require_annotation(video).labels(video.frames)
     if recipe.unknown == "refuse" and (labels < 0).any():
         raise DatasetError(

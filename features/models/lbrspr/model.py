@@ -69,6 +69,7 @@ def load_models(model: Artifact, recipe: LbrsprRecipe, device: torch.device) -> 
 
 
 def _load_block(model: Artifact, entry: Mapping[str, Any], recipe: LbrsprRecipe, device: torch.device) -> BlockModel:
+    """Load the autoencoders and training error statistics of one spatial block of the frame."""
     prefix = block_name((entry["row"], entry["column"]))
     network = AutoEncoders(recipe.use_flow)
     network.load_state_dict(read_parameters(model, network, f"{prefix}."))

@@ -132,6 +132,7 @@ def _require_statistic(cubes: Artifact, name: str, source: str) -> Any:
 
 
 def _allocate_samples(n: int, recipe: LbrsprRecipe, folder: Path, memory: int) -> CubeSamples:
+    """Allocate space for `n` cubes, memory-mapped in `folder` if they exceed `memory` bytes."""
     row = PATCH_SIZE * PATCH_SIZE * (RGB_CHANNELS + (2 * FLOW_CHANNELS if recipe.use_flow else 0))
     mapped = folder if n * row > memory else None
     frames = _allocate_array(n, RGB_CHANNELS, np.uint8, mapped)
@@ -140,6 +141,7 @@ def _allocate_samples(n: int, recipe: LbrsprRecipe, folder: Path, memory: int) -
 
 
 def _allocate_array(n: int, channels: int, dtype: Any, folder: Path | None) -> np.ndarray:
+    """Allocate `n` patches, in memory or, given a folder, in a memory-mapped temporary file."""
     shape = (n, PATCH_SIZE, PATCH_SIZE, channels)
     if folder is None:
         return np.empty(shape, dtype)

@@ -162,6 +162,7 @@ def _train_epoch(
     recipe: LbrsprRecipe,
     progress: ProgressCallback,
 ) -> list[float]:
+    """Train for one epoch, with self-paced weights after the warm-up, and return the mean losses."""
     weighted = counters.epochs >= recipe.warmup
     losses: list[Tensor] = []
     reported = time.monotonic()

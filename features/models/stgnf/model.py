@@ -176,6 +176,7 @@ def _score_video(network: NormalisingFlow, video: Features, recipe: StgnfRecipe)
 
 
 def _check_samples(samples: PoseSamples, videos: int, recipe: StgnfRecipe) -> None:
+    """Raise DatasetError if there are no training windows, or no abnormal ones for supervised training."""
     if len(samples) == 0:
         raise DatasetError(
             f"stgnf: no person in {format_count(videos, 'video')} is tracked for {recipe.seg_len} frames; "
@@ -195,5 +196,6 @@ def _rule_statistics(recipe: StgnfRecipe) -> dict[str, Any]:
 
 
 def _training_identity(recipe: StgnfRecipe, videos: Sequence[Features]) -> str:
+    """Return a digest of the recipe and inputs, which ties a checkpoint to its training run."""
     kinds = ("poses", "tracks", *(("person_labels",) if recipe.supervised else ()))
     return digest("training", [recipe.digest, [video.open(kind).key for video in videos for kind in kinds]])

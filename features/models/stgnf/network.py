@@ -48,6 +48,7 @@ class ActNorm(nn.Module):
 
     @torch.no_grad()
     def _init_from_batch(self, x: ChannelPair) -> None:
+        """Initialise ActNorm so that this batch has zero mean and unit variance in each channel."""
         for channel, field in enumerate(x):
             variance, mean = torch.var_mean(field, correction=0)
             self.bias[0, channel] = -mean
@@ -111,6 +112,7 @@ class FlowStep(nn.Module):
         return x
 
     def _coupling_shift_and_scale(self, field: Tensor) -> ChannelPair:
+        """Predict the affine coupling's shift and scale from the conditioning channel."""
         shift, raw = self.block[0](field)
         return shift, torch.sigmoid(raw + 2) + EPSILON
 

@@ -107,6 +107,7 @@ def load_samples(videos: Sequence[Features], recipe: StgnfRecipe) -> PoseSamples
 
 
 def _check_windows(windows: np.ndarray, video: Features) -> None:
+    """Raise DatasetError if pose windows have non-finite or implausibly large values."""
     if not (np.abs(windows) <= MAX_WINDOW_VALUE).all():
         raise DatasetError(
             f"stgnf: video {video.name} has windows with values that are not finite or exceed {MAX_WINDOW_VALUE:g}; "
@@ -115,6 +116,7 @@ def _check_windows(windows: np.ndarray, video: Features) -> None:
 
 
 def _window_labels(video: Features, windows: PoseWindows, recipe: StgnfRecipe) -> np.ndarray:
+    """Return each pose window's training label; without supervision all are 1 (normal)."""
     if not recipe.supervised:
         return np.ones(len(windows), np.float32)
     return label_windows(windows, read_abnormal_joints(video), recipe.abnormal_joints)

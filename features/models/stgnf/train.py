@@ -107,6 +107,7 @@ def _train_epoch(
     epoch: int,
     progress: ProgressCallback,
 ) -> float:
+    """Train for one epoch and return the mean negative log-likelihood, in bits per dimension."""
     device, rate, reported = optimiser.vector.device, learning_rate(recipe, epoch), time.monotonic()
     losses: list[Tensor] = []
     for rows in iter_batches(len(windows), recipe, epoch):

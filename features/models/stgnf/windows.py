@@ -144,6 +144,7 @@ class PublishedRule(PoseWindowRule):
         return starts + seg_len // 2, scores
 
     def _joints_in_frame_order(self, person: PoseTrack) -> np.ndarray:
+        """Return a track's joints with frames sorted as numbers or as text, according to `frame_order`."""
         if self.frame_order == "integer":
             return person.joints
         return person.joints[np.argsort(person.frames.astype(str), kind="stable")]

@@ -39,6 +39,7 @@ def _differences(motion: np.ndarray, step: int, axis: int) -> tuple[np.ndarray, 
 
 
 def _scale_plane(factor: np.ndarray, plane: np.ndarray) -> np.ndarray:
+    """Multiply a 2-D array by each factor, giving (factors, height, width)."""
     return np.asarray(factor[:, None, None] * plane)
 
 

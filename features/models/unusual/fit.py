@@ -65,6 +65,7 @@ def group_by_camera(
 def _fit_camera(
     camera: CameraSignature, videos: Sequence[Features], looks: Sequence[CueName], normal: bool
 ) -> CameraModel:
+    """Fit one camera's speed histograms, person bank and time-of-day profile, as the enabled cues require."""
     passages, persons = None, None
     if "speed" in looks:
         passages = SpeedHistograms.none()

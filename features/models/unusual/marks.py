@@ -127,6 +127,7 @@ def _rectangles(grid: np.ndarray) -> Iterator[Area]:
 
 
 def _merge_areas(rectangles: Sequence[Area], count: int) -> tuple[Area, ...]:
+    """Rasterise areas onto the grid, keeping each cell's maximum limits, and return them as rectangles."""
     centres = (np.arange(GRID_SIZE) + 0.5) / GRID_SIZE
     return tuple(_rectangles(_limits_at(rectangles, centres[None, :], centres[:, None], count)))
 

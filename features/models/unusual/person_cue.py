@@ -101,6 +101,7 @@ class PersonBank:
         return np.asarray(smoothed, np.float32)
 
     def _add_video(self, persons: Kinematics, trust: float) -> "PersonBank":
+        """Return a bank that includes a video's tracked persons, subsampled to `MAX_BANK_SIZE` rows."""
         video = int(self.count[0])
         valid = np.isfinite(persons.sizes).all(axis=1) & (persons.heights > 0) & (persons.tracks != NO_TRACK_ID)
         new = {
@@ -145,6 +146,7 @@ class PersonBank:
 
     @cached_property
     def _location_tree(self) -> "KDTree":
+        """A k-d tree of the persons' foot positions."""
         from scipy.spatial import KDTree  # slow to import, and only needed with poses
 
         return KDTree(self.places)
@@ -158,6 +160,7 @@ class PersonBank:
 
     @cached_property
     def _relative_sizes(self) -> np.ndarray:
+        """The kinematic measurements divided by each person's height."""
         return np.asarray(self.sizes / self.heights[:, None], np.float64)
 
     @cached_property
