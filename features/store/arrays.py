@@ -70,7 +70,7 @@ class ArraySpec:
                 raise StoreError(f"array {self.name!r}: {message}")
 
     def _validation_rules(self) -> list[tuple[bool, str]]:
-        """Return a (condition, error message) pair for each rule on this specification."""
+        """Return a (violated, error message) pair for each rule on this specification."""
         scaled = self.scale_factor is not None
         integer = self.dtype in DTYPES and np.dtype(self.dtype).kind in "iu"
         extremes = (np.iinfo(self.dtype).min, np.iinfo(self.dtype).max) if integer else ()

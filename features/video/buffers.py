@@ -32,7 +32,7 @@ class BlockPool:
         self._unused_count = self._references([np.empty(0)], 0)
 
     def take(self, shape: tuple[int, ...]) -> np.ndarray:
-        """Return an uninitialised array."""
+        """Return an uninitialised uint8 array, reusing a pooled block that is not referenced elsewhere."""
         for number in range(len(self._blocks)):
             if self._references(self._blocks, number) == self._unused_count and self._blocks[number].shape == shape:
                 return self._blocks[number].view()

@@ -44,6 +44,7 @@ def _pyav_version() -> str:
 
 
 def _save(file: Path, checksums: np.ndarray) -> None:
+    """Cache the frame checksums in a file; if that fails, only log a warning."""
     try:
         with atomic_write(file) as temporary:
             temporary.write_bytes(checksums.tobytes())

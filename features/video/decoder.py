@@ -160,7 +160,7 @@ class Decoder:
             slot = (slot + 1) % ring[0]
 
     def end(self) -> None:
-        """Kill the process."""
+        """Kill the decoder process and close its pipes."""
         with suppress(OSError):
             self._process.send_signal(signal.SIGKILL)
         self._process.wait()
@@ -224,6 +224,7 @@ class Decoder:
         return died_of_memory(self._process.wait(), " ".join(self._last_errors()), self._limits.memory)
 
     def _last_errors(self) -> list[str]:
+        """Return the last five lines of the decoder process's stderr."""
         self._stderr.seek(0)
         return self._stderr.read().decode(errors="replace").strip().splitlines()[-5:]
 
@@ -264,6 +265,7 @@ def borrow_decoder(limits: DecoderLimits) -> Iterator[Decoder]:
 
 
 def _take_idle(owner: tuple[int, DecoderLimits]) -> Decoder | None:
+    """Remove and return a usable decoder process from the idle pool, or None if there is none."""
     with _lock:
         while _idle.get(owner):
             decoder = _idle[owner].pop()

@@ -178,6 +178,7 @@ class DecodingPass:
         return intact and heappop(self._pending_pts) == frame.pts
 
     def _decode_all(self) -> Iterator[Any]:
+        """Demux and decode all packets, then flush the decoder; unreadable data is recorded as lost."""
         try:
             for packet in self._container.demux(self._stream):
                 self._record_packet(packet)
@@ -198,6 +199,7 @@ class DecodingPass:
             return []
 
     def _record_loss(self, error: Exception) -> None:
+        """Record the current packet as undecodable, or raise MemoryError if low memory is the likely cause."""
         # FFmpeg reports many failed allocations as invalid data. Threaded decoding is retried with one thread anyway.
         if not self._threaded and not can_allocate(SPARE_BYTES + SPARE_BYTES_PER_PIXEL * self._pixels):
             raise MemoryError from error

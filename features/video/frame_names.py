@@ -153,6 +153,7 @@ def single_counter_pattern(names: Sequence[str]) -> re.Pattern[str] | None:
 
 
 def _parse_name(name: str) -> _ImageName:
+    """Split an image name into its text pattern (`#` for each number), extension and numbers."""
     stem, _, kind = name.rpartition(".")
     parts = NUMBER.split(stem)
     return _ImageName(name, "#".join(parts[::2]).lower(), kind, tuple(map(int, parts[1::2])))
@@ -216,6 +217,7 @@ def _prefer_frame_names(images: Sequence[_ImageName]) -> Sequence[_ImageName]:
     """Drop the series whose names look less like frames than those of another series."""
 
     def rank(series: ImageSeries) -> tuple[int, int]:
+        """Return a sort key that is higher for series whose names look more like video frames."""
         numbers, name = next(iter(series.items()))
         text = _parse_name(name).text
         if DERIVED_PATTERN.search(text) or OUTPUT_PATTERN.search(text):
@@ -242,6 +244,7 @@ def _drop_outliers(images: Sequence[_ImageName]) -> Sequence[_ImageName]:
     is_majority = 2 * counts[pattern] >= len(images)
 
     def is_outlier(image: _ImageName) -> bool:
+        """Return whether an image is a copy of a frame or has a rare name that breaks the pattern."""
         if "#" not in image.text:
             return is_majority
         copied = (image.text.startswith(pattern) and image.numbers[:length] in frames) or (

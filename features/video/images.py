@@ -112,6 +112,7 @@ def _orientation(image: "Image.Image") -> int:
 
 
 def _is_deep_gray(image: "Image.Image") -> bool:
+    """Return whether an image is 16-bit greyscale."""
     return image.mode in GRAY16_MODES or (image.format, image.mode) == ("PPM", "I")
 
 
@@ -141,6 +142,7 @@ def _deep_pixels(path: Path, image: "Image.Image") -> np.ndarray:
 
 
 def _rgb(image: "Image.Image") -> np.ndarray:
+    """Decode an image to 8-bit RGB, (height, width, 3)."""
     image.load()
     if _is_deep_gray(image):
         gray = (np.asarray(image).astype(np.uint16) >> 8).astype(np.uint8)

@@ -42,6 +42,7 @@ def describe_misreading(
 
 
 def _legacy_seconds(stamps: Sequence[int | None], stream: Any) -> tuple[float, ...]:
+    """Compute frame times as earlier versions did: from timestamps if all are in order, else from the rate."""
     base, rate = stream.time_base, stream.average_rate or Fraction(25)
     known = [stamp for stamp in stamps if stamp is not None]
     if base and len(known) == len(stamps) and all(one <= other for one, other in pairwise(known)):

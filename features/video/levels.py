@@ -59,4 +59,5 @@ def apply_levels(frame: np.ndarray, levels: tuple[int, int]) -> np.ndarray:
 
 @lru_cache(maxsize=4)
 def _lookup_table(low: int, high: int) -> np.ndarray:
+    """Return the table that maps 16-bit levels from `low` to `high` linearly onto 0 to 255."""
     return np.asarray(np.rint(np.clip((np.arange(UINT16_LEVELS) - low) * 255 / (high - low), 0, 255)), np.uint8)

@@ -53,6 +53,7 @@ def probe_packets(path: Path, min_pixels: int, beat: Callable[[], None]) -> Vide
 
 
 def _is_supported(container: Any, stream: Any) -> bool:
+    """Return whether the codec, container and bit depth allow indexing from packets alone."""
     codec = stream.codec_context
     known = codec.name in CODECS and container.format.name.partition(",")[0] in CONTAINERS
     return known and not is_high_bit_depth(codec.format)
@@ -76,6 +77,7 @@ def _regular_packets(container: Any, stream: Any, beat: Callable[[], None]) -> l
 
 
 def _build_index(digest: str, packets: list[Packet], first: Any, decoding: DecodingPass, stream: Any) -> VideoIndex:
+    """Build a video's index from its packets and its first decoded frame."""
     stamps, base = [packet.shown or 0 for packet in packets], stream.time_base.as_integer_ratio()
     keys = [number for number, packet in enumerate(packets) if packet.key]
     points = [SeekPoint(0, stamps[0])]

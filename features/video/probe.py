@@ -84,6 +84,7 @@ def index_images(folder: Path, digest: str, beat: Callable[[], None]) -> VideoIn
 
 
 def _upright_size(header: ImageHeader) -> tuple[int, int]:
+    """Return an image's (height, width) after applying its EXIF orientation."""
     swapped = EXIF_ORIENTATIONS[header.orientation].swapped
     return (header.width, header.height) if swapped else (header.height, header.width)
 
@@ -195,6 +196,7 @@ class _FrameLog:
     first: Any = None
 
     def add(self, number: int, frame: Any) -> None:
+        """Record a decoded frame's timestamps, and whether it is a keyframe or damaged."""
         self.frames.append(FrameTimestamps(frame.pts, frame.dts, frame.opaque))
         self.first = self.first or frame
         self.seek_points.add(number, frame)

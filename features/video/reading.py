@@ -157,6 +157,7 @@ class _Read:
         return self.seek and self.index.seek is not None and self.index.seek.points[0].frame <= numbers[0]
 
     def _decord_blocks(self, numbers: np.ndarray, cache: Path | None) -> Generator[np.ndarray, None, int]:
+        """Yield blocks of frames read with decord and return the frame count; 0 if decord cannot be used."""
         if self.index.display.levels:
             LOGGER.warning("%s: decord returns 8 bits only; PyAV reads the video instead", self.path)
             return 0
@@ -171,9 +172,11 @@ class _Read:
         return (yield from _decord_blocks(self.path, request, self.size, self.limits))
 
     def _request(self, numbers: np.ndarray) -> dict[str, Any]:
+        """Build the request that asks the decoder process for these frames."""
         index = self.index
 
         def original(frames: Any) -> Any:  # images are addressed by their original frame numbers
+            """Map frame indices to positions in the source, where missing images count too."""
             return index.whole[frames] if index.reader == "images" else frames
 
         return {

@@ -110,6 +110,7 @@ class ScanCache:
         known = rows >= 0
 
         def column(name: str) -> np.ndarray:
+            """Return one cached field for all sources, with 0 for those that are not in the cache."""
             values = np.zeros(len(rows), ROW_DTYPE[name])
             values[known] = self._table.rows[name][rows[known]]
             if name in ("digest", "height", "width"):
@@ -217,6 +218,7 @@ class ScanCache:
             self._record(signature_of(path), source_digest(path), moment, problem=reason, display={})
 
     def _record(self, signature: Signature | None, digest: str, started: int | None, **fields: Any) -> None:
+        """Append a source's scan result to the cache, keyed by its file signature."""
         if signature is None:
             return
         settled = signature.settled(time.time_ns() if started is None else started)
@@ -273,6 +275,7 @@ class ScanCache:
 
     @cached_property
     def _table(self) -> ScanTable:
+        """The scan cache, loaded on first use."""
         return self._log.load()
 
     def _refresh(self) -> None:

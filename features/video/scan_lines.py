@@ -59,6 +59,7 @@ def need_no_display(paths: Sequence[Path]) -> list[bool]:
 
 
 def _needs_no_display(path: Path) -> bool:
+    """Return whether a source's headers rule out display adjustments, or it is permanently unreadable."""
     try:
         with borrow_decoder(DecoderLimits()) as decoder:
             return not decoder.may_need_display(str(path.absolute()))

@@ -172,6 +172,7 @@ class ScanLog:
         return ScanTable(segments, np.ascontiguousarray(rows["signature"]), rows)
 
     def _write_snapshot(self, table: ScanTable) -> None:
+        """Save the table as `snapshot.npz`, along with how much of each log segment it covers."""
         names, covered = np.array(list(table.segments), np.str_), np.array(list(table.segments.values()), np.int64)
         with replacing_file(Disk(), self.folder / "snapshot.npz") as file:
             shared, display = (_columns(table.rows, kind) for kind in (SHARED_COLUMNS, DISPLAY_COLUMNS))
@@ -179,6 +180,7 @@ class ScanLog:
 
 
 def _columns(rows: np.ndarray, kind: np.dtype) -> np.ndarray:
+    """Select the fields of the structured dtype `kind` from the rows."""
     return rows[list(kind.names or ())].astype(kind)
 
 

@@ -50,7 +50,7 @@ class SeekPointLog:
         self._checksums = bytearray()
 
     def add(self, number: int, frame: Any) -> None:
-        """Record the next frame."""
+        """Record the next frame's checksum, and keep it as a seek point if it qualifies."""
         self._checksums += pixel_checksum(frame)
         if is_entry_point(frame) and (not self._keyframes or number >= self._keyframes[-1][0] + MIN_POINT_DISTANCE):
             self._keyframes.append((number, frame.opaque))
@@ -66,6 +66,7 @@ class SeekPointLog:
         return None
 
     def _build(self, clock: SeekClock, origin: int | None) -> SeekTable | None:
+        """Build a seek table from the keyframes' PTS or DTS, or return None if they have none."""
         points = [
             SeekPoint(number, stamp)
             for number, packet in self._keyframes

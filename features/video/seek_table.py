@@ -57,6 +57,7 @@ class SeekTable:
         return spans
 
     def _is_near(self, number: int, position: int) -> bool:
+        """Return whether frame `number` is close enough to decode on from `position` instead of seeking."""
         return self.point_before(number).frame <= position + MAX_SKIPPED_FRAMES
 
     def to_json(self) -> dict[str, Any]:

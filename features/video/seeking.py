@@ -130,6 +130,7 @@ def _check_timestamps(frames: Iterator[Any], first: int, times: Sequence[int], c
 
 
 def _check_checksums(frames: NumberedFrames, checksums: bytes) -> NumberedFrames:
+    """Pass frames through, raising SeekError if one differs from its indexed checksum."""
     for position, (number, frame) in enumerate(frames):
         if not checksums.startswith(pixel_checksum(frame), position * CHECKSUM_BYTES):
             raise SeekError(f"frame {number} differs from the indexed one")
@@ -137,6 +138,7 @@ def _check_checksums(frames: NumberedFrames, checksums: bytes) -> NumberedFrames
 
 
 def _record_checksums(frames: NumberedFrames, provisional: ProvisionalIndex) -> NumberedFrames:
+    """Pass frames through, checking their geometry, and save their checksums at the end."""
     checksums, stop = bytearray(), 0
     for number, frame in frames:
         if frame_geometry(frame) != provisional.geometry:

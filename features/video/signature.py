@@ -85,6 +85,7 @@ def _signature(name: str, edition: SignatureFormat) -> tuple[bytes, int] | None:
 
 
 def _folder_signature(folder: str, folder_mtime: int, edition: SignatureFormat) -> tuple[bytes, int]:
+    """Return a hash of the file metadata in an image folder, and the time of its latest change in ns."""
     with os.scandir(folder) as entries:
         visible = sorted((entry.name, entry) for entry in entries if not entry.name.startswith("."))
     images = set(_signed_images(images_of(entry for _, entry in visible)))
@@ -97,6 +98,7 @@ def _folder_signature(folder: str, folder_mtime: int, edition: SignatureFormat) 
 
 
 def _hash(name: str, status: os.stat_result, edition: SignatureFormat) -> bytes:
+    """Hash a file's name, size, times and inode in the given signature format."""
     text = f"{name}\0{status.st_size} {status.st_mtime_ns} {status.st_ctime_ns} {status.st_ino}"
     if edition == "device":
         text += f" {status.st_dev}"
@@ -114,6 +116,7 @@ def signatures_of(paths: Sequence[Path], edition: SignatureFormat = "") -> tuple
     absent, folders = bytes(SIGNATURE_BYTES), _RealFolders()
 
     def value(path: Path) -> bytes:
+        """Return one path's signature, which is all zeros if it does not exist."""
         name = str(path)
         if edition:
             name = name if name.startswith("/") else cwd + name
@@ -133,6 +136,7 @@ def legacy_signatures_of(paths: Sequence[Path]) -> np.ndarray:
     cwd = os.path.join(os.getcwd(), "")  # noqa: PTH109, PTH118
 
     def values(path: Path) -> bytes:
+        """Return one path's signatures in all legacy formats, concatenated."""
         name = str(path)
         name = name if name.startswith("/") else cwd + name
         try:

@@ -102,6 +102,7 @@ def _is_finite(source: str, container: Any) -> bool:
 
 @contextmanager
 def _open_source(source: str) -> Iterator[tuple[Any, Any]]:
+    """Open a camera, stream URL or growing file with PyAV; yield the container and its video stream."""
     camera = source.startswith(CAMERA_DEVICE_PREFIX)
     # Follow a growing file at its end. Other protocols do not have this option.
     follow = {"follow": "1"} if Path(source).is_file() else {}
@@ -148,10 +149,12 @@ def _timed_frames(container: Any, stream: Any) -> Iterator[tuple[float, Any]]:
 
 
 def _step(one: int | None, other: int | None, stream: Any) -> float | None:
+    """Return the seconds between two timestamps, or None if either is missing."""
     return None if one is None or other is None else float((other - one) * stream.time_base)
 
 
 def _nominal_interval(stream: Any) -> float:
+    """Return the seconds per frame at the stream's declared rate, or at 25 fps if it has none."""
     return 1 / float(stream.average_rate or 25)
 
 

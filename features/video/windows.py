@@ -91,6 +91,7 @@ def clip_count(frames: int, length: int | None, stride: int | None, tail: TailPo
 
 
 def _long_windows(frames: int) -> ClipWindows:
+    """Split a long video into clips of `LONG_CLIP_FRAMES` frames with context, for the `long` tail rule."""
     begin = np.arange(1, frames - CONTEXT_AFTER, LONG_CLIP_FRAMES, dtype=np.int64)
     return ClipWindows(
         np.maximum(begin - CONTEXT_BEFORE, 1), np.minimum(begin + LONG_CLIP_FRAMES + CONTEXT_AFTER, frames - 1), None

@@ -164,7 +164,7 @@ class PrecomputedFiles:
         return files or [*chain(*(nearest(self._keyed.get((name, number), ())) for number in range(2)))]
 
     def _disambiguate_files(self, video_id: str, paths: list[Path]) -> list[Path]:
-        """Narrow several matches for a video down to the one that the dataset lists, or raise ConfigError."""
+        """Narrow several matches for a video down to the one in a VadCLIP list, or raise ConfigError."""
         if len(paths) > 1:
             listed = [path for path in paths if _with_folder(path.parent.name, path.name) in self._listed]
             if len(listed) == 1:
