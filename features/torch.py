@@ -114,7 +114,7 @@ class Windows(Dataset[Window]):
 
     def __getitem__(self, number: int) -> Window:
         if not 0 <= number < len(self):
-            raise IndexError(f"window {number} of {len(self)}")
+            raise IndexError(f"window {number} of {len(self)} is out of range")
         row = bisect_right(self.ends, number)
         start = (number - (self.ends[row - 1] if row else 0)) * self.stride
         return self.window(row, start)

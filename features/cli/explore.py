@@ -33,11 +33,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     """Open the viewer, or write a recording and print its path."""
     if importlib.util.find_spec("rerun") is None:
-        raise PackageMissing("the Rerun viewer is not installed; pip install rerun-sdk")
+        raise PackageMissing("the Rerun viewer is not installed; run pip install rerun-sdk")
     if not args.save and sys.platform == "linux" and not {"DISPLAY", "WAYLAND_DISPLAY"} & os.environ.keys():
         raise ConfigError("no display found; pass --save FILE.rrd and open the file on a machine with a display")
     if args.save and not args.save.parent.is_dir():
-        raise ConfigError(f"no folder {args.save.parent} for {args.save.name}; create it, or change --save")
+        raise ConfigError(f"there is no folder {args.save.parent} for {args.save.name}; create it, or change --save")
     from features.exchange.view.overlays import frame_range
     from features.exchange.view.rerun_viewer import show_in_rerun
     from features.exchange.view.videos import open_video, scoring_models, select_scores

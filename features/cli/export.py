@@ -69,7 +69,7 @@ def run(args: argparse.Namespace) -> int:
     require_known("the store", [kind_of(args.what)], (*names("feature"), "scores", "labels"), "feature")
     whole = args.what == "labels" or args.layout
     if whole and args.videos:
-        raise ConfigError(f"{args.what} are exported for the config's whole dataset; omit the videos")
+        raise ConfigError(f"{args.what!r} is exported for the config's whole dataset; omit the videos")
     if not whole and not args.videos:
         raise ConfigError(f"specify the videos whose {args.what} to export, e.g. plaza/test; `features ls` lists them")
     written, missing = _export_dataset(args) if whole else _export_videos(args)
@@ -87,7 +87,7 @@ def _export_dataset(args: argparse.Namespace) -> tuple[list[str], list[str]]:
     from features.exchange.export.poses import export_for_stgnf
 
     if kind_of(args.what) != args.what:
-        raise ConfigError(f"--layout exports the first variant of a feature; put {args.what} first in the config")
+        raise ConfigError(f"--layout exports the first variant of a feature; put {args.what!r} first in the config")
     config = configs.load_config_from_args(args)
     if args.what == "labels" and args.layout not in CUBE_TRAINERS:
         return [export_labels(config, args.out, args.layout or "shanghaitech", args.replace)], []

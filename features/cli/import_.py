@@ -122,7 +122,7 @@ def _parameters(args: argparse.Namespace) -> dict[str, Any]:
     names = sorted({name for options in OPTIONS.values() for name in options})
     parameters = {name: value for name in names if (value := getattr(args, name)) is not None}
     for name in parameters.keys() - {*OPTIONS[args.what]}:
-        raise ConfigError(f"--{name.replace('_', '-')} does not apply to {args.what}; omit it")
+        raise ConfigError(f"--{name.replace('_', '-')} does not apply to {args.what!r}; omit it")
     return parameters
 
 

@@ -82,7 +82,9 @@ def dataset_names(files: Sequence[Path]) -> Iterator[str]:
         if not config.models or config.learned:
             raise ConfigError(f"{file} trains no model; add one under 'models'")
         if config.store[0].absolute() != store:
-            raise ConfigError(f"{file} writes to the store {config.store[0]}, {files[0]} to {store}; choose one")
+            raise ConfigError(
+                f"{file} writes to the store {config.store[0]}, but {files[0]} writes to {store}; choose one"
+            )
         seen[name] = file
         yield name
 

@@ -71,7 +71,7 @@ def run(args: argparse.Namespace) -> int:
     if args.recompute is not None:
         return _recompute(args)
     if args.share is not None and args.depth != "share":
-        raise ConfigError(f"--share has no effect with --depth {args.depth}; add --depth share")
+        raise ConfigError(f"--share has no effect with --depth {args.depth}; pass --depth share instead")
     store = stores.open_stores(args)
     located = [stores.open_library(args).locate(reference) for reference in args.artifacts]
     chosen = [ArtifactFile(kind, key, path) for kind, key in located if (path := store.find(kind, key))]

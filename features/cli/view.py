@@ -56,7 +56,7 @@ def run(args: argparse.Namespace) -> int:
     suffix = ".png" if kind in IMAGE_KINDS else ".mp4"
     out = args.out or Path(f"{dataset}-{video.replace('/', '-')}-{kind}{suffix}")
     if not out.parent.is_dir():
-        raise ConfigError(f"no folder {out.parent} for {out.name}; create it, or change --out")
+        raise ConfigError(f"there is no folder {out.parent} for {out.name}; create it, or change --out")
     if kind in IMAGE_KINDS:
         from features.report.feature_images import clips_overview, stamp_untrained
         from features.report.view import draw_cubes, write_png

@@ -112,7 +112,7 @@ def _download_weights(args: argparse.Namespace) -> int:
     elif args.names:
         paths = _get_named(args.names, folder or DEFAULT_WEIGHTS_DIR)
     else:
-        raise ConfigError("no weights specified; pass names from features weights ls, or --for CONFIG")
+        raise ConfigError("no weights specified; pass names from `features weights ls`, or --for CONFIG")
     output.print_result(
         args, [str(path) for path in paths], lambda: "\n".join(map(str, paths)) or "all weights are present"
     )
@@ -129,7 +129,7 @@ def _get_named(names: list[str], folder: Path) -> list[Path]:
     if unknown := [
         f"{weights.name!r}{suggest_weights(weights.name)}" for weights in wanted if not can_download(weights)
     ]:
-        raise ConfigError(f"unknown weights {', '.join(unknown)}; see features weights ls")
+        raise ConfigError(f"unknown weights {', '.join(unknown)}; see `features weights ls`")
     return download_all(wanted, [folder])
 
 

@@ -132,21 +132,24 @@ def _variants(kind: str, entry: Choices) -> list[tuple[str, Choice]]:
     The label is the entry's `label`, or else the name of its backend or preset.
     """
     if "-" in kind:
-        raise ConfigError(f"{kind}: a hyphen marks variants; register the feature as {kind.replace('-', '_')}")
+        raise ConfigError(
+            f"the feature name {kind!r} contains a hyphen, which is reserved for variants; "
+            f"register the feature as {kind.replace('-', '_')}"
+        )
     if isinstance(entry, str | dict):
         entry = (entry,)
     if not entry:
-        raise ConfigError(f"config key 'features': {kind} is an empty list; specify a preset or a backend")
+        raise ConfigError(f"config key 'features': {kind!r} is an empty list; specify a preset or a backend")
     if kind == "frames" and len(entry) > 1:
         raise ConfigError(
-            "frames cannot have variants, because labels and timestamps depend on them; use separate configs"
+            "'frames' cannot have variants, because labels and timestamps depend on them; use separate configs"
         )
     variants: list[tuple[str, Choice]] = []
     for choice in entry:
         parameters = {"backend": choice} if isinstance(choice, str) else dict(choice)
         label = str(parameters.pop("label", None) or parameters.get("backend", parameters.get("preset", "")))
         if variants and not LABEL_PATTERN.fullmatch(label):
-            raise ConfigError(f"a variant of {kind} needs a 'label' of letters and digits: {choice}")
+            raise ConfigError(f"a variant of {kind!r} needs a 'label' of letters and digits: {choice}")
         variants.append((label if variants else "", choice if isinstance(choice, str) else parameters))
     return variants
 
@@ -160,7 +163,7 @@ def _features(wanted: Mapping[str, Choice], context: Context, errors: list[Featu
         with collect_errors(errors):
             recipes[kind] = find("feature", kind).resolve(wanted[kind], upstream)
             if recipes[kind].stored:
-                _require_features(kind, recipes[kind].reads, upstream)
+                _require_features(f"the feature {kind!r}", recipes[kind].reads, upstream)
         if kind not in recipes and kind in SUBSTITUTES:
             with allow_missing_weights(), suppress(ConfigError):  # the entry's own error is already recorded
                 recipes[kind] = find("feature", kind).resolve(SUBSTITUTES[kind], upstream)
@@ -173,7 +176,7 @@ def _resolve_model(choice: Mapping[str, Any], context: Context) -> ModelRecipe:
     recipe: ModelRecipe = find("model", choice["name"]).resolve(own, context)
     if "folds" in choice:
         recipe = FoldsRecipe.around(recipe, choice["folds"])
-    _require_features(f"model {choice['name']}", recipe.reads, context)
+    _require_features(f"model {choice['name']!r}", recipe.reads, context)
     return recipe
 
 
@@ -181,7 +184,7 @@ def _require_features(what: str, reads: Sequence[str], context: Context) -> None
     """Raise `ConfigError` if the config lacks one of the features in `reads`."""
     missing = [kind for kind in reads if kind not in context.recipes]
     if missing:
-        raise ConfigError(f"{what} needs {', '.join(missing)}; add it under 'features' in the config")
+        raise ConfigError(f"{what} needs {', '.join(map(repr, missing))}; add it under 'features' in the config")
 
 
 def expand_seeds(choice: Mapping[str, Any]) -> list[Mapping[str, Any]]:
@@ -194,6 +197,6 @@ def expand_seeds(choice: Mapping[str, Any]) -> list[Mapping[str, Any]]:
         return [choice]
     seeds, label = choice["seeds"], choice["label"]
     if not isinstance(seeds, list | tuple) or not seeds:
-        raise ConfigError(f"model {label}: seeds is {seeds!r}, expected a list, e.g. [0, 1, 2]")
+        raise ConfigError(f"model {label}: 'seeds' is {seeds!r}, expected a list, e.g. [0, 1, 2]")
     rest = {name: value for name, value in choice.items() if name != "seeds"}
     return [{**rest, "label": f"{label} {seed}", "seed": seed} for seed in seeds]

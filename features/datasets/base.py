@@ -191,16 +191,16 @@ class Dataset(ABC):
     def folder(self) -> Path:
         """The root folder. Raises ConfigError if it is not set, and DatasetError if it is not a folder."""
         if self.root is None:
-            raise ConfigError(f"dataset {self.name!r} needs root, the folder of {self.title}; set root: FOLDER")
+            raise ConfigError(f"dataset {self.name!r} needs 'root', the folder of {self.title}; set root: FOLDER")
         if not self.root.is_dir():
-            raise DatasetError(f"dataset {self.name!r}: {self.root} is not a folder; check root")
+            raise DatasetError(f"dataset {self.name!r}: {self.root} is not a folder; check 'root'")
         return self.root
 
     def option_folder(self, option: str) -> Path | None:
         """Return the folder that an option names, or None. Raises DatasetError if it is not a folder."""
         path: Path | None = getattr(self.options, option)
         if path is not None and not path.is_dir():
-            raise DatasetError(f"dataset {self.name!r}: {path} is not a folder; check the option {option}")
+            raise DatasetError(f"dataset {self.name!r}: {path} is not a folder; check the option {option!r}")
         return path
 
     def entry(self, video_id: str, known: Mapping[str, T]) -> T:

@@ -162,7 +162,7 @@ class Evaluation:
         for row in self.rows:
             if (row.system, row.protocol) == (system, protocol):
                 return row
-        raise KeyError(f"no row for {system!r} under {protocol!r}")
+        raise KeyError(f"the evaluation has no row for {system!r} under {protocol!r}")
 
     def to_json(self) -> dict[str, Any]:
         """Return the evaluation as JSON-compatible data, for `from_json`."""

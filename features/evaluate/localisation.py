@@ -68,7 +68,7 @@ def _curve(
 ) -> tuple[np.ndarray, np.ndarray]:
     """Return the rank at which each region is detected, and the cumulative false positives per frame, (ranks + 1,)."""
     if len(truth.frame) == 0:
-        raise ValueError("no ground-truth region: RBDC and TBDC are undefined")
+        raise ValueError("there is no ground-truth region, so RBDC and TBDC are undefined")
     found_at, false = _match_detections(truth, detections, np.argsort(-scores, kind="stable"), beta)
     return found_at, np.concatenate([[0.0], np.cumsum(false) / frames])
 

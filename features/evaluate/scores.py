@@ -188,7 +188,7 @@ class Scores:
             NotStored: The video was not scored, or the model gives no reasons.
         """
         if not self.reasons:
-            raise NotStored(f"scores {self._artifact.key[:12]} have no reasons; use a model such as attributes")
+            raise NotStored(f"scores {self._artifact.key[:12]} have no reasons; use a model such as 'attributes'")
         return self._video_rows(OBJECT_REASONS, self._objects, source)
 
     @property

@@ -118,7 +118,7 @@ def search(
             left_out.append(f"{dataset}/{video}")
     if not by_key:
         raise NotStored(
-            "no video can be searched yet; run features run VIDEOS --search, or add things: siglip under "
+            "no video can be searched yet; run `features run VIDEOS --search`, or add 'things: siglip' under "
             "'features' in the config"
         )
     network = _embedding_model(library, next(iter(by_key)), weights)

@@ -353,8 +353,8 @@ def precomputed_files(video: VideoInput, role: str, example: str) -> list[Path]:
         return [video.path]
     name = video.names[0]
     raise SourceError(
-        f"{name} has no precomputed {role}; put a file such as {name.rsplit('/', 1)[-1]}{example} in the folder set as "
-        f"{role} under 'published' in the config"
+        f"{name} has no precomputed {role}; put a file such as {name.rsplit('/', 1)[-1]}{example} in the "
+        f"folder set as {role!r} under 'published' in the config"
     )
 
 

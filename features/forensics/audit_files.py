@@ -235,7 +235,8 @@ def _labels_in_file(path: Path, scores: np.ndarray | ByVideo, listed: Sequence[L
         raise ConfigError(f"--list has no frame count for {lacking[0]!r}; write a name and frame count on each line")
     if not frames:
         raise ConfigError(
-            f"{path} is one row for all videos; pass --list with the videos in order, with a name and frame count "
+            f"{path} holds the values of all videos in one row; "
+            f"pass --list with the videos in order, with a name and frame count "
             "on each line"
         )
     return split_row(values, frames)
@@ -308,7 +309,9 @@ def _read_parquet(path: Path, kind: ColumnKind, column: str) -> np.ndarray | ByV
     try:
         parquet = import_module("pyarrow.parquet")
     except ImportError:
-        raise PackageMissing(f"{path}: parquet needs pyarrow; pip install pyarrow, or save it as CSV") from None
+        raise PackageMissing(
+            f"{path}: the Parquet format needs pyarrow; run pip install pyarrow, or save it as CSV"
+        ) from None
     metadata = parquet.read_metadata(path)
     check_cells(path, metadata.num_rows * metadata.num_columns)
     columns = parquet.read_table(path).to_pydict()

@@ -84,7 +84,7 @@ class CellsModel(Model[CellsModelRecipe]):
         labels = np.concatenate([np.zeros(0, bool), *targets])
         if labels.all() or not labels.any():
             raise DatasetError(
-                "cells needs both normal and abnormal cells, but the masks contain only one class; "
+                "model 'cells' needs both normal and abnormal cells, but the masks contain only one class; "
                 "if only the test videos have masks, set folds: 4"
             )
         progress(f"training on {len(labels):,} cells, {labels.sum():,} of them abnormal")

@@ -23,7 +23,7 @@ def clip_to_frame_scores(scores: np.ndarray, start: np.ndarray, stop: np.ndarray
     Raises SourceError if there are no clips, or if a clip ends after the last frame.
     """
     if len(scores) == 0:
-        raise SourceError("no clips to score; recompute the video's clips")
+        raise SourceError("there are no clips to score; recompute the video's clips")
     if stop.max() > frames:
         raise SourceError(f"a clip ends at frame {stop.max()}, but there are only {frames} frames; recompute the clips")
     lengths = stop - start

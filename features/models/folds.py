@@ -46,7 +46,7 @@ class FoldsRecipe(ModelRecipe):
         Raises ConfigError if the model uses no labels, or if `folds` is invalid.
         """
         if not model.taught:
-            raise ConfigError(f"model {model.backend} does not use labels, so it needs no folds; remove 'folds'")
+            raise ConfigError(f"model {model.backend!r} does not use labels, so it needs no folds; remove 'folds'")
         return validate_options(cls, f"model {model.backend}", {"model": model, "folds": folds})
 
     @property

@@ -123,12 +123,12 @@ class SentencesRecipe(ModelRecipe):
                     entry |= {"tokenizer": tokenizer_digest(source.model)}
         elif source is not None:
             raise ConfigError(
-                f"model sentences needs a network with a text encoder, but the clips use {source.backend!r}; set "
+                f"model 'sentences' needs a network with a text encoder, but the clips use {source.backend!r}; set "
                 "clips: vadclip, another CLIP preset, or a Hugging Face model such as google/siglip-base-patch16-224"
             )
         recipe = validate_options(cls, "model sentences", entry)
         if recipe.smooth % 2 == 0:
-            raise ConfigError(f"model sentences: smooth is {recipe.smooth}, expected an odd number")
+            raise ConfigError(f"model 'sentences': 'smooth' is {recipe.smooth}, expected an odd number")
         return recipe
 
     @property
@@ -149,13 +149,13 @@ def _imported_clips_entry(entry: Mapping[str, Any], source: ClipImportRecipe, co
     """Add the network and weights for imported clips to a config entry, from their provenance or the entry."""
     if source.provenance not in VIT_B16_PROVENANCES and "network" not in entry:
         raise ConfigError(
-            "model sentences: cannot tell which CLIP network embedded the imported clips; set provenance: "
-            "vadclip under clips, or network: ViT-B-16-quickgelu in the model's entry"
+            "model 'sentences': cannot tell which CLIP network embedded the imported clips; set provenance: "
+            "vadclip under 'clips', or network: ViT-B-16-quickgelu in the model's entry"
         )
     network = entry.get("network", VADCLIP_MODEL)
     name = entry.get("weights") or openai_weights_name(network)
     if name is None:
-        raise ConfigError(f"model sentences: no known weights file for {network}; set weights")
+        raise ConfigError(f"model 'sentences': no weights file is known for {network}; set 'weights'")
     return {
         **entry,
         "network": network,

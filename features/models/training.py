@@ -53,7 +53,9 @@ class TrainingSchedule:
 
     def __post_init__(self) -> None:
         if self.snapshots > self.steps:
-            raise ConfigError(f"cannot take {self.snapshots} snapshots in {self.steps} training steps; lower snapshots")
+            raise ConfigError(
+                f"cannot take {self.snapshots} snapshots in {self.steps} training steps; lower 'snapshots'"
+            )
 
     @property
     def early(self) -> dict[int, int]:

@@ -58,7 +58,7 @@ def compute_features(
 ) -> dict[str, Artifact]:
     """Compute or reuse the features of one video in this process. Implements `features.compute`."""
     if threads is not None and (not isinstance(threads, int) or threads < 1):
-        raise ConfigError(f"threads is {threads!r}; expected a positive integer")
+        raise ConfigError(f"'threads' is {threads!r}; expected a positive integer")
     path, config = _video_path(video), _config(options, file)
     with allow_missing_weights():
         stages = resolve(config, open_dataset(config).name)
@@ -78,7 +78,7 @@ def compute_features(
 def _video_path(video: object) -> Path:
     """Validate the `video` argument and return it as a path."""
     if not isinstance(video, str | os.PathLike):
-        raise ConfigError(f"video is a {type(video).__name__}; expected the path of one video file or image folder")
+        raise ConfigError(f"'video' is a {type(video).__name__}; expected the path of one video file or image folder")
     path = Path(video).expanduser()
     if not path.exists():
         raise SourceError(f"{path} does not exist; check the path")

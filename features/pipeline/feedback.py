@@ -85,8 +85,8 @@ def feedback_model(library: Library, name: str) -> FeedbackModel:
         if recipe["backend"] == DEFAULT_MODEL:
             return FeedbackModel(name, label, manifest)
     raise ConfigError(
-        f"the model {next(iter(models))} of {name} does not accept feedback, only the model {DEFAULT_MODEL} does; "
-        f"train that one with features run VIDEOS --name {name}"
+        f"the model {next(iter(models))} of {name} does not accept feedback, only the model {DEFAULT_MODEL!r} "
+        f"does; train that one with `features run VIDEOS --name {name}`"
     )
 
 

@@ -232,7 +232,7 @@ def _open_plan_zip(folder: Path) -> zipfile.ZipFile:
     try:
         return zipfile.ZipFile(folder / "plan.zip")
     except (FileNotFoundError, zipfile.BadZipFile):
-        raise ConfigError(f"no plan in {folder}; run snakemake again to create a new one") from None
+        raise ConfigError(f"there is no plan in {folder}; run snakemake again to create a new one") from None
 
 
 def _serialise_header(plan: Plan) -> dict[str, Any]:

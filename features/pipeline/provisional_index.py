@@ -49,7 +49,7 @@ def confirm_and_cache(scans: ScanCache, video: Video, index: VideoIndex, threads
         return
     if final := _cached(scans, video):
         if final.damaged or not has_same_frames(index, final):
-            raise IndexMismatch(f"{video.path}: another job found damage")
+            raise IndexMismatch(f"{video.path}: another job found that the video is damaged")
     else:
         before, started = signature_of(video.path), time.time_ns()
         final = confirm_index(video.path, index, DecoderLimits(threads=threads))

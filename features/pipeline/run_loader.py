@@ -183,7 +183,7 @@ def _videos_for(config: Config, dataset: Dataset, stages: Stages) -> list[Video]
         if role not in stages.roles:
             read = ", ".join(stages.roles) or "none"
             hint = nearest(role, stages.roles)
-            raise ConfigError(f"published: no configured feature reads {role!r}{hint}; available: {read}")
+            raise ConfigError(f"config key 'published': no configured feature reads {role!r}{hint}; available: {read}")
     videos = keep_roles(attach_precomputed(dataset.videos(), config.published), stages.roles)
     # An imported feature requires the files of the role with its name. Files of other roles are optional.
     require_precomputed(videos, [recipe.kind for recipe in stages.features.values() if recipe.kind in recipe.roles])
@@ -197,8 +197,8 @@ def _videos_for(config: Config, dataset: Dataset, stages: Stages) -> list[Video]
         for name, recipe in stages.features.items():
             if recipe.decodes:
                 raise ConfigError(
-                    f"{name} needs frames, but {dataset.name} provides only poses; "
-                    f"remove {name} from 'features', or import it"
+                    f"the feature {name!r} needs frames, but {dataset.name} provides only poses; "
+                    f"remove it from 'features', or import it"
                 )
     return videos
 
@@ -209,4 +209,4 @@ def require_training_labels(stage: ModelStage, videos: Sequence[Video]) -> None:
         return
     training = [video for video in videos if video.split in stage.recipe.trains_on]
     if training and (reason := missing_video_labels(training)):
-        raise ConfigError(f"model {stage.label} {reason}")
+        raise ConfigError(f"model {stage.label!r} {reason}")

@@ -199,7 +199,9 @@ def _read(path: Path, listed: Mapping[int, Video]) -> RunVideos:
                 number: json.loads(file.read(f"{number}.json")) for number in {row // SHARD_SIZE for row in listed}
             }
     except (FileNotFoundError, zipfile.BadZipFile):
-        raise ConfigError(f"no {path.name} in {path.parent}; run snakemake again to create a new plan") from None
+        raise ConfigError(
+            f"there is no {path.name} in {path.parent}; run snakemake again to create a new plan"
+        ) from None
     locations = [(parts[row // SHARD_SIZE], row % SHARD_SIZE) for row in listed]
     roles = locations[0][0]["files"] if locations else {}
     return RunVideos(

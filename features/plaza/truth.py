@@ -91,7 +91,7 @@ class Truth:
             IndexError: `frame` is the last frame or out of range.
         """
         if not 0 <= frame < self.frames - 1:
-            raise IndexError(f"no flow for frame {frame}: the clip has flow for frames 0 to {self.frames - 2}")
+            raise IndexError(f"there is no flow for frame {frame}: the clip has flow for frames 0 to {self.frames - 2}")
         current, following = _render_cached(self.clip, frame), _render_cached(self.clip, frame + 1)
         flow = _compute_flow(current, following)
         return flow, _valid_flow_mask(current.identity, following.identity, flow)

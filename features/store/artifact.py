@@ -447,7 +447,7 @@ class Artifact:
             self._close_reader()
             raise Damaged(
                 f"{self.address} contains {identity[1]} {identity[0][:12]}, which does not match its name; "
-                "run features verify"
+                f"run `features verify`"
             )
 
 

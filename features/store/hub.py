@@ -68,7 +68,7 @@ class HubStore(RemoteStore):
             try:
                 call_with_retries(self.path, self._commit_pending)
             except FileNotFoundError as error:
-                raise StoreError(f"{self.path} cannot be written; check its name, and run hf auth login") from error
+                raise StoreError(f"{self.path} cannot be written; check its name, and run `hf auth login`") from error
         self._pending = {}
 
     def _commit_pending(self) -> None:

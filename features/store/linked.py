@@ -33,7 +33,7 @@ def open_stores(
     if remote := next(filter(is_remote, paths), None):
         if len(paths) > 1:
             raise StoreError(
-                f"{remote} cannot be in a list of stores; open it on its own, or copy it with features pull"
+                f"{remote} cannot be in a list of stores; open it on its own, or copy it with `features pull`"
             )
         return RemoteStore(str(remote))
     if len(paths) == 1:

@@ -73,7 +73,7 @@ class DigestColumn(Mapping[str, str]):
 
     def __init__(self, names: Sequence[str], values: PackedDigests) -> None:
         if len(names) != len(values):
-            raise ValueError(f"{len(names)} names but {len(values)} digests")
+            raise ValueError(f"it has {len(names)} names but {len(values)} digests")
         self._names, self._values = names, values
 
     def _iter_entries(self) -> Iterator[tuple[str, str]]:

@@ -71,7 +71,9 @@ def filter_by_config(roots: Sequence[Manifest], config: Path | str) -> list[Mani
         name for name, wanted in names.items() if name.startswith(tuple(f"{each} " for each in wanted))
     ]
     if names and not selected:
-        raise StoreError(f"no manifest for the config {str(config)!r}; run it first; available: {', '.join(names)}")
+        raise StoreError(
+            f"the store has no manifest for the config {str(config)!r}; run it first; available: {', '.join(names)}"
+        )
     return [root for root in roots if root.config in (None, *selected)]
 
 

@@ -34,7 +34,7 @@ class LocalRanges:
             part = os.pread(self._handle, stop - start, start)
             if not part:
                 raise Damaged(
-                    f"{self._path} ends at byte {start:,}, expected {stop:,}; run features verify for details"
+                    f"{self._path} ends at byte {start:,}, expected {stop:,}; run `features verify` for details"
                 )
             parts.append(part)
             start += len(part)

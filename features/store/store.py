@@ -72,7 +72,7 @@ def parse_failure(text: bytes, kind: str, where: str) -> Failure | None:
     try:
         failure = from_record(Failure, json.loads(text))
         if not all(isinstance(each, str) for each in (failure.kind, failure.key, failure.reason, failure.name)):
-            raise ValueError("kind, key, reason and name must be strings")
+            raise ValueError("'kind', 'key', 'reason' and 'name' must be strings")
     except (ValueError, TypeError, AttributeError, RecursionError) as error:
         raise StoreError(f"{where} is not a valid failure record ({error}); delete it and run again") from None
     return failure if failure.kind == kind else None

@@ -68,7 +68,7 @@ class Table:
             KeyError: There is no column of this name.
         """
         if name not in self.columns:
-            raise KeyError(f"no column {name!r}; available: {', '.join(self.columns)}")
+            raise KeyError(f"the table has no column {name!r}; available: {', '.join(self.columns)}")
         return self.values[:, self.columns.index(name)]
 
     def frame_numbers(self) -> Array:

@@ -125,7 +125,7 @@ class DatasetMetadata(Mapping[str, VideoMetadata]):
         try:
             pandas: Any = import_module("pandas")
         except ImportError:
-            raise PackageMissing("a table needs pandas: pip install pandas") from None
+            raise PackageMissing("a table needs pandas; run pip install pandas") from None
         columns = ("split", "category", "frames", "fps", "height", "width")
         rows = [[getattr(video, name) for name in columns] for video in self.videos]
         table = pandas.DataFrame(rows, index=pandas.Index(list(self), name="video"), columns=list(columns))

@@ -58,7 +58,7 @@ def index_images(folder: Path, digest: str, beat: Callable[[], None]) -> VideoIn
         numbers.append(number)
         problem = ""
     if first is None:
-        raise SourceError(f"{folder}: no frames, {problem}; replace or remove it")
+        raise SourceError(f"{folder} has no frames: {problem}; replace or remove it")
     missing = sorted(set(range(numbers[-1])).difference(numbers))
     index = VideoIndex(
         digest=corrected_digest(digest) if missing or listing.moved else digest,
@@ -223,7 +223,7 @@ def _probe_video(path: Path, digest: str, beat: Heartbeat) -> VideoIndex:
                 meter.add(decoding.screen.deep(frame))
         if not collected.frames:
             reason = decoding.problem or "nothing can be decoded"
-            raise SourceError(f"{path}: no frames, {reason}; replace or remove it")
+            raise SourceError(f"{path} has no frames: {reason}; replace or remove it")
         times, orientation = recover_frame_times(collected.frames, decoding, stream), decoding.screen.position
         height, width = decoding.screen.rgb(collected.first).shape[:2]
         index = VideoIndex(

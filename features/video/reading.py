@@ -32,7 +32,7 @@ INSTALL_DECORD = "pip install decord (wheels exist for Linux on x86-64 only)"
 def require_reader(reader: str) -> None:
     """Raise PackageMissing if the package for a config's `reader` is not installed. Nothing is imported."""
     if reader == "decord" and find_spec("decord") is None:
-        raise PackageMissing(f"reader: decord needs the package decord; {INSTALL_DECORD}, or set reader: pyav")
+        raise PackageMissing(f"'reader: decord' needs the package decord; {INSTALL_DECORD}, or set reader: pyav")
 
 
 def make_index(path: Path, limits: DecoderLimits = DEFAULT_LIMITS) -> VideoIndex:

@@ -29,4 +29,6 @@ def decode_test_video() -> None:
             container.mux([*stream.encode(frame), *stream.encode(None)])
         (block,) = read_blocks(path, make_index(path, limits), Sampling(max_side=SIDE // 2), 1, limits=limits)
     if not np.allclose(block, COLOR, atol=TOLERANCE):
-        raise SourceError(f"a frame of color {COLOR} was decoded as {block[0, 0, 0].tolist()}; reinstall av")
+        raise SourceError(
+            f"a frame of colour {COLOR} was decoded as {block[0, 0, 0].tolist()}; reinstall the package 'av'"
+        )

@@ -80,7 +80,7 @@ def list_frames(folder: Path) -> FrameListing:
         reason = (
             "its images are broken symlinks" if broken_links else f"the folder has no {', '.join(IMAGE_SUFFIXES)} files"
         )
-        raise SourceError(f"{folder}: no frames, {reason}; check the path")
+        raise SourceError(f"{folder} has no frames: {reason}; check the path")
     return listing
 
 

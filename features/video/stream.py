@@ -115,11 +115,11 @@ def _open_source(source: str) -> Iterator[tuple[Any, Any]]:
         reason = f"no data for {WAIT_SECONDS:.0f} s" if timed_out else getattr(error, "strerror", None) or error
         # Also redact `admin:password@camera/live`, which lacks a scheme.
         redacted = source if "://" in source or ":" not in source else redact(f"://{source}").removeprefix("://")
-        raise SourceError(f"{redacted}: cannot be opened as a video ({reason}); check the path or URL") from None
+        raise SourceError(f"{redacted} cannot be opened as a video ({reason}); check the path or URL") from None
     with container:
         stream = main_video_stream(container)
         if stream is None:
-            raise SourceError(f"{source}: it has no video stream; specify a video source")
+            raise SourceError(f"{source} has no video stream; specify a video source")
         if problem := frame_size_problem(stream.width, stream.height):
             raise SourceError(f"{source}: {problem}; use the camera's lower-resolution stream")
         yield container, stream

@@ -28,7 +28,7 @@ def test_missing_viewer_gives_a_one_line_install_hint(
 ) -> None:
     monkeypatch.setattr(importlib.util, "find_spec", lambda name: None)
     assert explore(place) == 2
-    message = "features explore: the Rerun viewer is not installed; pip install rerun-sdk\n"
+    message = "features explore: the Rerun viewer is not installed; run pip install rerun-sdk\n"
     assert capsys.readouterr().err == message
 
 

@@ -45,7 +45,7 @@ def test_search_without_an_index_says_what_to_run(features: Run) -> None:
     features("run", "lobby", "--cores", 1)
     for names in ((), ("lobby",)):
         status, _, errors = features("find", "a dog", *names)
-        assert status == 2 and "run features run VIDEOS --search" in errors
+        assert status == 2 and "run `features run VIDEOS --search`" in errors
 
 
 def test_search_ranks_and_shows_events(features: Run, tmp_path: Path) -> None:

@@ -118,7 +118,7 @@ class TestImport:
     def test_missing_folder_is_a_one_line_error(self, features: Run) -> None:
         code, _, err = features("import", "poses", "nowhere")
         assert code == 2
-        assert err.startswith("features import: published: nowhere, the folder of poses, does not exist")
+        assert err.startswith("features import: config key 'published': nowhere, the folder of poses, does not exist")
 
     def test_manifest_lists_only_the_imported_features(self, project: Path, features: Run) -> None:
         (project / "config.yaml").write_text(CONFIG.replace("}", ", features: {boxes: motion}}"))

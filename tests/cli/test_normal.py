@@ -92,7 +92,7 @@ def test_live_alarm_is_identified_by_its_image(features: Run, tmp_path: Path) ->
 def test_model_without_feedback_support_is_rejected(features: Run, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(feedback, "DEFAULT_MODEL", "another")
     _, _, errors = features("normal", "bike", "0:04")
-    assert "the model unusual of lobby does not accept feedback, only the model another" in errors
+    assert "the model unusual of lobby does not accept feedback, only the model 'another'" in errors
     assert "nothing is marked as normal yet" in features("normal")[1]
 
 

@@ -86,7 +86,7 @@ def test_deleting_the_damaged_file_repairs_the_store(features: Run, store: Store
 @pytest.mark.parametrize(
     "words, message",
     [
-        (["--share", "5%"], "add --depth share"),
+        (["--share", "5%"], "pass --depth share instead"),
         (["--depth", "share", "--share", "x"], "--share 'x' is not a valid fraction"),
         (["--recompute", "x"], "--recompute 'x' is not a valid fraction"),
     ],

@@ -168,7 +168,7 @@ def test_invalid_options(lobby: Lab, features: Run, capsys, words: list[str], sa
 
 def test_missing_source_is_an_error(lobby: Lab, features: Run) -> None:
     status, _, errors = features("watch", "nowhere.mp4", "--store", lobby.folder / "store", "--model", "lobby")
-    assert status == 2 and "nowhere.mp4: cannot be opened as a video" in errors
+    assert status == 2 and "nowhere.mp4 cannot be opened as a video" in errors
 
 
 def test_camera_start_time_is_that_of_its_first_frame(tmp_path: Path) -> None:

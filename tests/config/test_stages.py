@@ -25,11 +25,11 @@ def stages(features: Any = FEATURES, models: Any = ()) -> Stages:
 @pytest.mark.parametrize(
     ("features", "models", "message"),
     [
-        ({"cubes": "lbrspr"}, [], "cubes needs boxes; add it under 'features'"),
-        ({"flow": "dis", "cubes": "lbrspr"}, [], "cubes needs boxes"),
-        ({"boxes": "motion", "cubes": {"with_flow": True}}, [], "cubes needs flow"),
-        ({"boxes": {"motion": "flow"}}, [], "needs flow; add 'flow' under 'features'"),
-        ({"flow": "dis"}, [{"name": "lbrspr"}], "model lbrspr needs cubes"),
+        ({"cubes": "lbrspr"}, [], "'cubes' needs 'boxes'; add it under 'features'"),
+        ({"flow": "dis", "cubes": "lbrspr"}, [], "'cubes' needs 'boxes'"),
+        ({"boxes": "motion", "cubes": {"with_flow": True}}, [], "'cubes' needs 'flow'"),
+        ({"boxes": {"motion": "flow"}}, [], "needs the feature 'flow'; add 'flow' under 'features'"),
+        ({"flow": "dis"}, [{"name": "lbrspr"}], "model 'lbrspr' needs 'cubes'"),
     ],
 )
 def test_missing_dependency_is_named(features: Any, models: Any, message: str) -> None:

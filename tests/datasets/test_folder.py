@@ -176,7 +176,7 @@ def test_label_files_are_matched_by_video_id(tmp_path: Path, name: str, write: o
     ("a.npy", b"text", "is not a valid NumPy file of labels"),
     ("a.txt", b"\xff\xfe\xfa", "is not a valid table"),
     ("a.csv", b"0\n\xe9\n", "line 2: column 1 is 'é', not a number"),
-    ("a.txt", b"0\n2\n0\n", "the label of frame 1 is 2; expected 1 abnormal, 0 normal, -1 unknown"),
+    ("a.txt", b"0\n2\n0\n", "the label of frame 1 is 2; expected 1 (abnormal), 0 (normal) or -1 (unknown)"),
     ("a.txt", b"0\n0.5\n0\n", "the label of frame 1 is 0.5"),
     ("a.csv", b"frame,label\n0,0\n2,1\n", "the label of frame 1 is missing"),
     ("a.csv", b"frame,label\n0,0\n1,\n", "the label of frame 1 is missing"),
@@ -225,7 +225,7 @@ def test_array_with_other_values_is_not_used_as_labels(tmp_path: Path) -> None:
     layouts.files(tmp_path, "a.mp4", "labels/a.npy")
     np.save(tmp_path / "labels" / "a.npy", np.array([0, 255, 2], np.uint8))
     dataset = Folder(tmp_path, tmp_path)
-    assert dataset.labels("a") is None and "the label of frame 1 is 255; expected 1 abnormal" in dataset.notes()[-1]
+    assert dataset.labels("a") is None and "the label of frame 1 is 255; expected 1 (abnormal)" in dataset.notes()[-1]
 
 
 @pytest.mark.parametrize(

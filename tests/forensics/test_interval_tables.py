@@ -49,8 +49,8 @@ def test_labels_of_one_video(tmp_path: Path, text: str) -> None:
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("start,end,label | 20,39,1", "no interval from start to end labels frame 0"),
-        ("start,end,label | 0,9,0 | 5,19,1", "line 3: the interval from start to end overlaps"),
+        ("start,end,label | 20,39,1", "no interval from 'start' to 'end' covers frame 0"),
+        ("start,end,label | 0,9,0 | 5,19,1", "line 3: the interval from 'start' to 'end' overlaps"),
         ("start,end,label | 0,9,0 | 10,3,1", "line 3: the interval is empty"),
         ("start,end,label | 0,1.5,0 | 1.5,9,1", "not as frame numbers"),
         ("start_s,end_s,label | 0,2,0 | 2,9,1", "not as frame numbers"),

@@ -99,7 +99,7 @@ def test_invalid_fold_count_is_rejected(folds: Any) -> None:
 
 
 def test_a_model_without_labels_needs_no_folds() -> None:
-    with pytest.raises(ConfigError, match="model stgnf does not use labels, so it needs no folds"):
+    with pytest.raises(ConfigError, match="model 'stgnf' does not use labels, so it needs no folds"):
         FoldsRecipe.around(StgnfRecipe.model_construct(), 3)
 
 

@@ -158,5 +158,5 @@ class TestSupportedClips:
         assert not SentencesRecipe.resolve(named, context("import", tmp_path)).untrained
 
     def test_even_smoothing_width_is_rejected(self) -> None:
-        with pytest.raises(ConfigError, match="smooth is 4, expected an odd number"):
+        with pytest.raises(ConfigError, match="'smooth' is 4, expected an odd number"):
             SentencesRecipe.resolve({"smooth": 4}, context({"preset": "clip", "weights": "random"}))

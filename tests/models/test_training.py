@@ -60,7 +60,7 @@ def test_snapshots_are_equally_spaced_and_the_last_is_the_model(steps: int, snap
 
 
 def test_more_snapshots_than_steps_are_rejected() -> None:
-    with pytest.raises(ConfigError, match="cannot take 6 snapshots in 5 training steps; lower snapshots"):
+    with pytest.raises(ConfigError, match="cannot take 6 snapshots in 5 training steps; lower 'snapshots'"):
         schedule(5, 6)
 
 

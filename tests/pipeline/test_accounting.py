@@ -189,7 +189,7 @@ def test_internal_error_on_one_video_fails_the_job_but_finishes_the_others(
         real_extract(extractor, video, *args)  # type: ignore[arg-type]
 
     monkeypatch.setattr(DisBackend, "extract", defective)
-    with pytest.raises(FeaturesError, match="test/läufer: failed, see the error above"):
+    with pytest.raises(FeaturesError, match=r"test/läufer failed \(see the error above\)"):
         run_jobs(lab, {}, **FLOW, batch=10)
     assert len(stored_paths(lab, "flow")) == 3
     assert "ZeroDivisionError" in caplog.text and "internal error" in caplog.text

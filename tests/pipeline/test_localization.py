@@ -75,5 +75,5 @@ def test_mask_supervised_models_are_cross_validated_and_reported(lab: Lab, capsy
 
 
 def test_without_folds_there_is_no_labelled_training_video(lab: Lab) -> None:
-    with pytest.raises(ConfigError, match=r"cells needs videos with frame labels or masks in train, .* set folds: 4"):
+    with pytest.raises(ConfigError, match=r"'cells' needs videos with frame labels or masks in train, .* set folds: 4"):
         lab.plan(**CONFIG | {"models": [{"name": "cells"}]})

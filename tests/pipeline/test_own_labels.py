@@ -81,7 +81,7 @@ def test_all_models_without_labels_are_rejected_in_one_message_or_skipped(lab: L
 
 
 def test_lad_needs_frame_labels_unless_configured_otherwise(lab: Lab) -> None:
-    with pytest.raises(ConfigError, match=r"lad needs frame labels.*labels/train/abnormal/b.txt.*unknown: abnormal"):
+    with pytest.raises(ConfigError, match=r"'lad' needs frame labels.*labels/train/abnormal/b.txt.*unknown: abnormal"):
         open_stub_run(lab, LABELLED, "lad")
     assert open_stub_run(lab, LABELLED, {"name": "lad", "unknown": "abnormal", "preset": "avenue"}).stages.models
 
@@ -97,7 +97,7 @@ def test_an_impossible_setting_is_rejected_and_not_skipped(lab: Lab, setting: di
 
 def test_a_window_that_is_longer_than_every_training_video_is_rejected(lab: Lab) -> None:
     write_video(lab.videos / "train/a.mp4", 10)
-    with pytest.raises(ConfigError, match="stgnf needs windows of 24 frames, but the longest training video has 10"):
+    with pytest.raises(ConfigError, match="'stgnf' needs windows of 24 frames, but the longest training video has 10"):
         open_stub_run(lab, "test/b", "stgnf")
     assert open_stub_run(lab, "test/b", {"name": "stgnf", "seg_len": 8}).stages.models
 

@@ -91,7 +91,7 @@ def test_damaged_file_is_reported_before_extraction(boxed: Lab) -> None:
 
 def test_config_without_a_boxes_path_is_rejected_during_planning(lab: Lab) -> None:
     with pytest.raises(
-        ConfigError, match="boxes: import needs precomputed boxes, but there are none; set their folder"
+        ConfigError, match="'boxes: import' needs precomputed boxes, but there are none; set their folder"
     ):
         lab.plan(**import_config(lab, published={}))
 

@@ -162,7 +162,10 @@ def test_video_without_pixels_is_drawn_on_a_blank_background(tmp_path, monkeypat
 def test_missing_output_folder_is_reported_before_decoding(place, tmp_path, capsys, name):
     out = tmp_path / "nowhere" / name
     assert view(place, "--kind", "boxes", "--source", place / "walk.mp4", "--out", out) == 2
-    assert capsys.readouterr().err == f"features view: no folder {out.parent} for {name}; create it, or change --out\n"
+    assert (
+        capsys.readouterr().err
+        == f"features view: there is no folder {out.parent} for {name}; create it, or change --out\n"
+    )
 
 
 @pytest.mark.parametrize(

@@ -68,7 +68,7 @@ def test_broken_symlink_or_directory_is_a_missing_frame(tmp_path: Path) -> None:
     assert (signature_of(folder), make_index(folder)) == before and before[1].missing == (3, 6)
     for image in folder.glob("[0-24578].png"):
         image.unlink()
-    with pytest.raises(SourceError, match="no frames, its images are broken symlinks; check the path"):
+    with pytest.raises(SourceError, match="no frames: its images are broken symlinks; check the path"):
         make_index(folder)
 
 
@@ -173,7 +173,7 @@ def test_other_pixel_types_become_rgb(tmp_path: Path, mode: str) -> None:
 
 def test_thirty_two_bit_images_are_rejected(tmp_path: Path) -> None:
     Image.fromarray(np.zeros((32, 32), np.float32)).save(tmp_path / "1.tif")
-    with pytest.raises(SourceError, match=r"no frames, 1\.tif cannot be decoded: unsupported pixel mode F"):
+    with pytest.raises(SourceError, match=r"no frames: 1\.tif cannot be decoded: unsupported pixel mode F"):
         make_index(tmp_path)
 
 
@@ -207,7 +207,7 @@ def test_images_that_cannot_be_decoded_are_missing_frames(
 
 def test_folder_without_images_is_rejected(tmp_path: Path) -> None:
     (tmp_path / "Thumbs.db").write_bytes(b"litter")
-    with pytest.raises(SourceError, match="no frames, the folder has no"):
+    with pytest.raises(SourceError, match="no frames: the folder has no"):
         make_index(tmp_path)
 
 

@@ -28,7 +28,7 @@ def prepare_config(args: argparse.Namespace) -> tuple[Path, dict[str, Any] | Non
         raise ConfigError("--normal only gives the training videos; also pass the videos to score: features run VIDEOS")
     if args.search and not uses_defaults(args):
         raise ConfigError(
-            "--search requires VIDEOS and no config file; in a config, add things: siglip under 'features'"
+            "--search requires VIDEOS and no config file; in a config, add 'things: siglip' under 'features'"
         )
     if args.weights != DEFAULT_WEIGHT_DIRS and not uses_defaults(args):
         changes = {"weights": [escape_path(str(folder.absolute())) for folder in args.weights], **changes}

@@ -90,7 +90,7 @@ def select_videos(library: Library, name: str) -> list[tuple[str, str]]:
     matches = [video for video in videos if not prefix or video == prefix or video.startswith(f"{prefix}/")]
     if not matches:
         raise NotStored(
-            f"no video {prefix!r} in {dataset}; `{shell_command('features ls', dataset)}` lists {len(videos)}"
+            f"no video {prefix!r} in {dataset}; `{shell_command('features ls', dataset)}` lists {len(videos)} in total"
         )
     return [(dataset, video) for video in matches]
 

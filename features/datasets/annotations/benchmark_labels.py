@@ -124,7 +124,9 @@ def _read_gt_cells(path: Path) -> list[list[Interval]]:
 
     cells = loadmat(str(path), variable_names=["gt"]).get("gt")
     if cells is None or cells.dtype != object:
-        raise DatasetError(f"{path} has no cell array gt; expected one (2, n) array of first and last frames per clip")
+        raise DatasetError(
+            f"{path} has no cell array 'gt'; expected one (2, n) array of first and last frames per clip"
+        )
     intervals = []
     for cell in cells.ravel():
         rows = np.asarray(cell).astype(np.int64)

@@ -50,7 +50,8 @@ class LabelFile(FrameLabels):
         if invalid.size:
             value = "missing" if np.isnan(values[invalid[0]]) else f"{values[invalid[0]]:g}"
             raise DatasetError(
-                f"{self.path}: the label of frame {invalid[0]} is {value}; expected 1 abnormal, 0 normal, -1 unknown"
+                f"{self.path}: the label of frame {invalid[0]} is {value}; "
+                f"expected 1 (abnormal), 0 (normal) or -1 (unknown)"
             )
         return values.astype(np.int8)
 

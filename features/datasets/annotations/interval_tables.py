@@ -72,7 +72,7 @@ def interval_values(
             return None
         raise DatasetError(
             f"{sheet.path}: {sheet.head[start]!r} and {sheet.head[end]!r} give intervals, but not as frame numbers; "
-            "multiply times by the frame rate, and name the columns start and end"
+            "multiply times by the frame rate, and name the columns 'start' and 'end'"
         )
     values = _values(sheet, (start, end), kind, chosen)
     return _expand(intervals, values, _includes_end(intervals, sheet.head[end]), kind)
@@ -179,7 +179,9 @@ def _expand(intervals: _Intervals, values: np.ndarray, includes_end: bool, kind:
         raise DatasetError(f"{sheet.where(row)}: the interval is empty or negative; expected 0 <= start <= end")
     sizes = {video: lengths.get(video, int(stops[rows].max())) for video, rows in intervals.videos.items()}
     if sum(map(abs, sizes.values())) > MAX_FRAMES:
-        raise DatasetError(f"{sheet.path}: start and end cover over {MAX_FRAMES:,} frames; give frames, not times")
+        raise DatasetError(
+            f"{sheet.path}: 'start' and 'end' cover more than {MAX_FRAMES:,} frames; give frames, not times"
+        )
     only_anomalies = kind is LABEL and bool(lengths) and bool((values > 0).all())
     expanded = {}
     for video, rows in intervals.videos.items():
@@ -187,7 +189,8 @@ def _expand(intervals: _Intervals, values: np.ndarray, includes_end: bool, kind:
             raise DatasetError(f"{sheet.where(row)}: the interval ends after the video's {sizes[video]:,} frames")
         for row in () if only_anomalies else rows[1:][starts[rows[1:]] < stops[rows[:-1]]][:1]:
             raise DatasetError(
-                f"{sheet.where(row)}: the interval from start to end overlaps another; give each frame one {kind.name}"
+                f"{sheet.where(row)}: the interval from 'start' to 'end' overlaps another; "
+                f"give each frame one {kind.name}"
             )
         frames = expanded[video] = np.full(sizes[video], 0.0 if only_anomalies else np.nan)
         for row in rows:
@@ -201,6 +204,7 @@ def _require_labels(sheet: Sheet, video: str, labels: np.ndarray) -> None:
     """Raise DatasetError if any frame is covered by no interval (its label is NaN)."""
     for frame in np.flatnonzero(np.isnan(labels))[:1]:
         raise DatasetError(
-            f"{sheet.path}: no interval from start to end labels frame {frame}{f' of {video}' if video else ''}; add "
+            f"{sheet.path}: no interval from 'start' to 'end' covers frame "
+            f"{frame}{f' of {video}' if video else ''}; add "
             "rows for the normal frames, or list only anomalies and add a column 'frames' with the video's length"
         )

@@ -98,7 +98,10 @@ class EventLabels(FrameLabels):
             runs = list(_action_intervals(root) if self.rule == "actions" else _events(root, fps, self.lead))
         for first, end in runs:
             if not first < end <= frames:
-                raise DatasetError(f"{self.path}: abnormal from frame {first} to {end - 1}, but it has {frames} frames")
+                raise DatasetError(
+                    f"{self.path}: the video is labelled abnormal from frame {first} to {end - 1}, but it has "
+                    f"{frames} frames"
+                )
         return IntervalLabels(frames, runs).read()
 
     def _parse_xml(self) -> ElementTree.Element:
@@ -241,7 +244,7 @@ def parse_seconds(text: str) -> float:
     """Convert a time such as `00:02:10.5` to seconds. Raises ValueError if it is invalid."""
     match = re.fullmatch(r"\s*(\d+):(\d+):(\d+(?:\.\d*)?)\s*", text)
     if match is None:
-        raise ValueError(f"{text!r} is not a time H:M:S")
+        raise ValueError(f"{text!r} is not a time in the format H:M:S")
     return int(match[1]) * 3600 + int(match[2]) * 60 + float(match[3])
 
 

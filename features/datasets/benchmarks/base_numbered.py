@@ -130,7 +130,7 @@ class NumberedBenchmark(Dataset):
         """The masks next to the clips, or at the path in the option `masks`."""
         chosen = self.options.masks
         if chosen is not None and not chosen.exists():
-            raise DatasetError(f"dataset {self.name!r}: {chosen} does not exist; check the option masks")
+            raise DatasetError(f"dataset {self.name!r}: {chosen} does not exist; check the option 'masks'")
         return _first_label_set(self.masks_in, [chosen] if chosen else self.label_places())
 
     @cached_property
@@ -145,7 +145,7 @@ class NumberedBenchmark(Dataset):
             examples = ", or ".join(layout.example for layout in self.layouts)
             raise DatasetError(
                 f"dataset {self.name!r}: expected {expected['training']} training and {expected['test']} test clips "
-                f"under {root}, as {examples}; found {format_listing(root)}; check root"
+                f"under {root}, as {examples}; found {format_listing(root)}; check 'root'"
             )
         for split, numbers in (("training", clips.train), ("test", clips.test)):
             # Clip numbers beyond the official range indicate another dataset.

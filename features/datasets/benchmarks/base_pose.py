@@ -106,7 +106,7 @@ class PoseDataset(Dataset):
         if not clips:
             raise DatasetError(
                 f"dataset {self.name!r}: expected {self.expected} under {root}; "
-                f"found {format_listing(root)}; check root"
+                f"found {format_listing(root)}; check 'root'"
             )
         sizes: dict[Split, list[int]] = {
             "train": [totals.train for totals in self.published],

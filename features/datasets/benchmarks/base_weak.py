@@ -178,7 +178,7 @@ class WeakDataset(Dataset):
             folders = " or ".join(str(folder.relative_to(root)) for folder in self.feature_folders(root))
             raise DatasetError(
                 f"dataset {self.name!r}: none of the {len(candidates)} listed videos (the first is {in_order[0].name}) "
-                f"is under {root} as a video, a folder of images, or features in {folders}; check root, or point to "
+                f"is under {root} as a video, a folder of images, or features in {folders}; check 'root', or point to "
                 "the features with clips: FOLDER"
             )
         return available

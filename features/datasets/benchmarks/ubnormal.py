@@ -221,7 +221,7 @@ class UBnormal(PoseDataset):
             missing = f"instance masks {name}_annotations" if masks is None else f"list {name}_tracks.txt"
             raise DatasetError(
                 f"dataset {self.name!r}: {name} is a training video with supervised: true, but lacks its {missing}; "
-                "add it, or remove supervised"
+                "add it, or remove 'supervised'"
             )
         files = {"masks": masks, "tracks": tracks}
         return PoseClip("train", scenes.videos.get(name), scenes.poses.get(name), scenes.by_tracks(name), files)

@@ -175,6 +175,6 @@ def _parse_intervals(listed: str, path: Path) -> list[Interval]:
     for token in re.sub(r"\s*:\s*", ":", re.sub("[,;]", " ", listed)).split():
         match = re.fullmatch(r"(\d+)(?::(\d+))?", token)
         if match is None:
-            raise DatasetError(f"{path}: {token!r} is not an interval first:last")
+            raise DatasetError(f"{path}: {token!r} is not an interval of the form first:last")
         intervals.append((int(match[1]), int(match[2] or match[1])))
     return intervals

@@ -222,7 +222,7 @@ def concatenate_ground_truth(videos: Sequence[ClipVideo]) -> np.ndarray:
         if not video.aligned:
             raise ConfigError(
                 f"rows of {video.name} are not consecutive clips of 16 frames, which trainers assume; in the "
-                "config, add length: 16, stride: 16, fps: null to clips, and remove every and fps from frames"
+                "config, add 'length: 16, stride: 16, fps: null' to 'clips', and remove 'every' and 'fps' from 'frames'"
             )
         rules: list[TailPolicy] = [*matching_tail_rules(len(video.labels), video.rows), "drop"]
         try:

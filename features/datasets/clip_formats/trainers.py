@@ -111,8 +111,8 @@ def require_per_frame_features(videos: Sequence[ClipVideo]) -> None:
     for video in videos:
         if video.labels is not None and len(video.labels) != video.rows:
             raise ConfigError(
-                f"AnomalyCLIP needs one vector per frame, but {video.name} has {video.rows} for {len(video.labels)} "
-                "frames; compute them with clips: anomalyclip"
+                f"AnomalyCLIP needs one vector per frame, but {video.name} has {video.rows} for "
+                f"{len(video.labels)} frames; set 'clips: anomalyclip' to compute them"
             )
 
 

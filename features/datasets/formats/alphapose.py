@@ -77,5 +77,5 @@ def _track_id(idx: Any, where: str) -> int:
     if idx is None or isinstance(idx, list):
         return NO_TRACK_ID
     if isinstance(idx, dict | str):
-        raise SourceError(f"{where}: idx is {describe_value(idx)}, expected a track ID; download the file again")
+        raise SourceError(f"{where}: 'idx' is {describe_value(idx)}, expected a track ID; download the file again")
     return parse_index(idx, where, "idx")

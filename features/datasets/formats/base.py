@@ -143,7 +143,7 @@ class PersonRows:
             joints = len(keypoints) // 3
             if joints not in EXTENDED_SKELETONS:
                 raise SourceError(
-                    f"{where}: keypoints has {len(keypoints)} values, expected {KEYPOINT_VALUES}; "
+                    f"{where}: 'keypoints' has {len(keypoints)} values, expected {KEYPOINT_VALUES}; "
                     f"a skeleton of {joints} "
                     "joints is unknown, so export COCO's 17, or COCO annotations that name the joints"
                 )

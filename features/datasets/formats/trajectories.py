@@ -90,7 +90,7 @@ def _read_track(file: Path) -> np.ndarray:
     if (frames != np.floor(frames)).any() or frames.min() < 0 or frames.max() >= MAX_POSE_FRAMES:
         raise SourceError(f"{file}: the first column has values that are not frame numbers; download it again")
     if len(np.unique(frames)) < len(frames):
-        raise SourceError(f"{file} has a frame twice; keep one of them")
+        raise SourceError(f"{file} lists a frame twice; keep one of them")
     for row in rows:
         check_magnitude(row[1:], f"{file}: {describe_row(_person_id(file), int(row[0]))}")
     present = rows[:, 1:].any(axis=1)

@@ -132,7 +132,7 @@ def _array_from_bytes(data: Any, dtype: Any, shape: Any, order: str) -> np.ndarr
     if not isinstance(raw, bytes | bytearray):
         raise _ForbiddenError("it contains an array of objects")
     if len(raw) != math.prod(shape) * kind.itemsize or min(shape, default=0) < 0:
-        raise ValueError(f"an array of shape {shape} with {len(raw)} bytes")
+        raise ValueError(f"it contains an array of shape {shape} with {len(raw)} bytes")
     return np.frombuffer(bytearray(raw), kind).reshape(shape, order="F" if order == "F" else "C")
 
 
@@ -222,7 +222,7 @@ def _resolve(value: Any, done: dict[int, Any]) -> Any:
 
 def _resolve_array(value: _Array, done: dict[int, Any]) -> np.ndarray:
     if value.value is None:
-        raise ValueError("an array without content")
+        raise ValueError("it contains an array without content")
     return value.value
 
 

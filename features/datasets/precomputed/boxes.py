@@ -38,13 +38,16 @@ def files_by_split(named: Path) -> dict[Split, Path]:
     Raises ConfigError if there is no file, one is not an npy file, or two cover the same split.
     """
     if not named.exists():
-        raise ConfigError(f"published: {named}, the file or folder of {BOXES_ROLE}, does not exist; check the path")
+        raise ConfigError(
+            f"config key 'published': {named}, the file or folder of {BOXES_ROLE}, does not exist; check the path"
+        )
     paths = (
         [named] if named.is_file() else sorted(path for path in named.glob("*") if BOX_FILE_NAME.fullmatch(path.name))
     )
     if not paths:
         raise ConfigError(
-            f"published: {named} has no {BOXES_ROLE}; give a file, or a folder with files such as bboxes_test.npy"
+            f"config key 'published': {named} has no {BOXES_ROLE}; "
+            f"give a file, or a folder with files such as bboxes_test.npy"
         )
     files: dict[Split, Path] = {}
     for path in paths:
@@ -52,7 +55,8 @@ def files_by_split(named: Path) -> dict[Split, Path]:
         for split in _splits(path):
             if split in files:
                 raise ConfigError(
-                    f"published: the {BOXES_ROLE} of {split} videos may be {files[split].name} or {path.name} "
+                    f"config key 'published': the {BOXES_ROLE} of {split} videos may be {files[split].name} or "
+                    f"{path.name} "
                     f"in {named}; "
                     "keep only one"
                 )
@@ -154,7 +158,8 @@ def _frame_offsets(path: Path, members: Sequence[Video], frames: Mapping[str, in
         counts = Counter(video.split for video in members)
         summary = " and ".join(f"{count} {split}" for split, count in counts.items())
         raise ConfigError(
-            f"published: {path} has entries for {count_entries(path)} frames, but the {summary} videos have "
+            f"config key 'published': {path} has entries for {count_entries(path)} frames, but the {summary} "
+            f"videos have "
             f"{sum(lengths)}; "
             "it was computed from other videos, or some of them are missing here"
         )

@@ -60,7 +60,7 @@ def require_precomputed(videos: Sequence[Video], kinds: Iterable[str]) -> None:
     for kind in kinds if videos else ():
         if not any(video.recording or files_of(video.files, kind) for video in videos):
             raise ConfigError(
-                f"{kind}: import needs precomputed {kind}, but there are none; set their folder under 'published' "
+                f"'{kind}: import' needs precomputed {kind}, but there are none; set their folder under 'published' "
                 f"in the config: {{{kind}: FOLDER}}"
             )
 
@@ -78,14 +78,15 @@ def _by_name(role: str, folder: Path, videos: Sequence[Video]) -> list[list[Path
     if videos and not any(matches):
         example = next(iter(published.entries), "nothing")
         raise ConfigError(
-            f"published: {folder} has no {role} for any video (it has {example}, the first video is "
+            f"config key 'published': {folder} has no {role} for any video (it has {example}, the first video is "
             f"{videos[0].id}); name its files after the videos"
         )
     owners: dict[Path, str] = {}
     for video, path in ((video.id, path) for video, paths in zip(videos, matches, strict=True) for path in paths):
         if owners.setdefault(path, video) != video and not published.holds_many(path):
             raise ConfigError(
-                f"published: {path.name} may be the {role} of {owners[path]} and of {video}; put such files into "
+                f"config key 'published': {path.name} may be the {role} of {owners[path]} and of {video}; "
+                f"put such files into "
                 "folders named like those of the videos"
             )
     return matches
@@ -120,7 +121,9 @@ class PrecomputedFiles:
         if self.folder.is_file() and self.holds_many(self.folder):
             return [self.folder]
         if not self.folder.is_dir():
-            raise ConfigError(f"published: {self.folder}, the folder of {self.role}, does not exist; check the path")
+            raise ConfigError(
+                f"config key 'published': {self.folder}, the folder of {self.role}, does not exist; check the path"
+            )
         return sorted(_files_below(self.folder, MEMBER_SUFFIXES.get(self.role, TRAJECTORY_SUFFIXES)))
 
     def holds_many(self, path: Path) -> bool:
@@ -170,7 +173,9 @@ class PrecomputedFiles:
             if len(listed) == 1:
                 return listed
             both = " and ".join(str(path.relative_to(self.folder)) for path in paths[:2])
-            raise ConfigError(f"published: {self.role} of {video_id} may be {both} in {self.folder}; keep one")
+            raise ConfigError(
+                f"config key 'published': {self.role} of {video_id} may be {both} in {self.folder}; keep one"
+            )
         return paths
 
     @cached_property

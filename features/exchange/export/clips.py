@@ -88,7 +88,7 @@ def _reject_untrained(stored: Sequence[StoredClips], layout: str) -> None:
     if untrained is not None:
         raise ConfigError(
             f"clips of {untrained.dataset}/{untrained.video} come from an untrained network, which file names "
-            f"cannot show in {layout}; set weights under clips in the config, or export with --format rtfm"
+            f"cannot show in {layout}; set 'weights' under 'clips' in the config, or export with --format rtfm"
         )
 
 

@@ -242,7 +242,7 @@ def _require_parameters(
         if recipe.get(name) != value:
             raise ConfigError(
                 f"{kind} of {job.dataset}/{clip.video.id} has {name} {recipe.get(name)!r}, but {job.layout} needs "
-                f"{value!r}; set {CONFIG_HINTS[kind].format(job.layout)} under features in the config"
+                f"{value!r}; set {CONFIG_HINTS[kind].format(job.layout)} under 'features' in the config"
             )
 
 

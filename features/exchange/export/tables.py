@@ -86,4 +86,6 @@ def _import_pyarrow() -> tuple[Any, Any]:
     try:
         return import_module("pyarrow"), import_module("pyarrow.parquet")
     except ImportError:
-        raise PackageMissing("parquet needs pyarrow; pip install pyarrow, or pass --format csv") from None
+        raise PackageMissing(
+            "the Parquet format needs pyarrow; run pip install pyarrow, or pass --format csv"
+        ) from None

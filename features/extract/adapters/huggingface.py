@@ -98,9 +98,11 @@ def resolve_hub_model(what: str, parameters: Mapping[str, Any], folders: Sequenc
     """
     name, chosen = parameters.get("model"), parameters.get("weights")
     if not isinstance(name, str) or not name:
-        raise ConfigError(f"{what} needs model: a Hugging Face Hub name, e.g. facebook/detr-resnet-50")
+        raise ConfigError(
+            f"{what} needs the option 'model'; set it to a Hugging Face Hub name, e.g. facebook/detr-resnet-50"
+        )
     if chosen not in (None, RANDOM_WEIGHTS):
-        raise ConfigError(f"{what}: weights is {chosen!r}; remove it to use the model's own, or set {RANDOM_WEIGHTS}")
+        raise ConfigError(f"{what}: 'weights' is {chosen!r}; remove it to use the model's own, or set {RANDOM_WEIGHTS}")
     name = name.removeprefix(HUB_PREFIX)
     if missing_allowed() and _needs_download(name, folders, with_weights=not chosen):
         absent = placeholder_weights(name if Path(name).is_absolute() else HUB_PREFIX + name)

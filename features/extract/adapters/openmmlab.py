@@ -45,8 +45,10 @@ class OpenMMLabRecipe(BackendRecipe):
         """Build the recipe, resolving `config` and `weights`. Raises PackageMissing if the package is not installed."""
         if missing := [name for name in ("config", "weights") if name not in parameters]:
             raise ConfigError(
-                f"{cls.kind} backend {cls.backend!r} needs {missing[0]}: config is the name of one of {cls.backend}'s "
-                f"configs or a .py file, weights its checkpoint; for an untrained network set weights: {RANDOM_WEIGHTS}"
+                f"{cls.kind} backend {cls.backend!r} needs {missing[0]!r}; "
+                f"set 'config' to the name of one of {cls.backend}'s "
+                f"configs or a .py file, and 'weights' to its checkpoint; "
+                f"for an untrained network set weights: {RANDOM_WEIGHTS}"
             )
         config = find_config(parameters["config"], cls.backend, context.weights)
         weights = (

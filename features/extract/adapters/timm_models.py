@@ -50,7 +50,9 @@ def resolve_timm_model(
     """
     name = parameters.get("model")
     if not isinstance(name, str) or not name:
-        raise ConfigError(f"{what} needs model: a timm model name, e.g. resnet50.a1_in1k, or a folder")
+        raise ConfigError(
+            f"{what} needs the option 'model'; set it to a timm model name, e.g. resnet50.a1_in1k, or a folder"
+        )
     folder, config = find_timm_model(name.removeprefix(HUB_PREFIX), parameters.get("weights") is None, context.weights)
     preprocessing = DEFAULT_PREPROCESSING | {
         name: value for name, value in config["pretrained_cfg"].items() if value is not None
@@ -122,7 +124,9 @@ def find_timm_model(name: str, weights: bool, folders: Sequence[Path]) -> tuple[
     searched = ", ".join(map(str, folders)) or "."
     if not repo:
         url = config["pretrained_cfg"].get("url") or "an unknown URL"
-        raise WeightsError(f"timm: {name} is published at {url} ({details}); download it, and set weights to the file")
+        raise WeightsError(
+            f"timm: {name} is published at {url} ({details}); download it, and set 'weights' to the file"
+        )
     raise MissingWeights(
         f"timm: {repo} ({details}, from {hub_url(repo)}) not found in {searched}; run "
         f"{weights_get_command(HUB_PREFIX + repo, folders)}; or, for an untrained network, set weights: random",

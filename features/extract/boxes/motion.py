@@ -81,7 +81,9 @@ class FlowMotionRecipe(PlainRecipe, BoxBackendRecipe, BoxBackend):
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
         """Build the recipe from the config's flow, LBR-SPR's settings for the dataset, and `parameters`."""
         if "flow" not in context.recipes:
-            raise ConfigError("boxes backend 'flow' needs flow; add 'flow' under 'features', or set motion: off")
+            raise ConfigError(
+                "boxes backend 'flow' needs the feature 'flow'; add 'flow' under 'features', or set motion: off"
+            )
         min_area = preset_thresholds("lbrspr", context.dataset).min_area
         defaults = {"flow": context.recipes["flow"], "min_area": min_area}
         return super().configured(defaults | dict(parameters), context)

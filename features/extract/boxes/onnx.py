@@ -133,11 +133,11 @@ class OnnxDetector(BoxBackend):
         )
         if self.recipe.layout != "auto":
             if self.recipe.layout not in compatible:
-                raise WeightsError(f"{problem}, which do not fit layout: {self.recipe.layout}; {advice}")
+                raise WeightsError(f"{problem}, which do not fit 'layout: {self.recipe.layout}'; {advice}")
             return self.recipe.layout
         if layout := identify_layout(outputs, self.height, self.width, self.metadata):
             return layout
-        raise WeightsError(f"{problem}: neither raw YOLOX nor another known layout; {advice}")
+        raise WeightsError(f"{problem}, which match neither raw YOLOX nor another known layout; {advice}")
 
     def boxes(self, block: FrameBlock, found: Sequence[np.ndarray]) -> list[np.ndarray]:
         """Return one table per frame, sorted by descending score."""
@@ -215,5 +215,5 @@ class OnnxDetector(BoxBackend):
         if not plausible.all() or fractions or (table[:, 4] > 1.001).any() or (table[:, 5] % 1 != 0).any():
             raise WeightsError(
                 f"{self.name} has the output shape of the layout {self.kind!r}, but its values are not boxes with "
-                "scores from 0 to 1; set the detector's option layout or input, or export it with default options"
+                "scores from 0 to 1; set the detector's option 'layout' or 'input', or export it with default options"
             )

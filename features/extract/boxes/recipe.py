@@ -180,12 +180,12 @@ def _resolve_backend(
     if parameters is None:
         return None
     if "backend" not in parameters:
-        raise ConfigError(f"boxes: {role} has no backend; available: {', '.join(sorted(names('boxes')))}")
+        raise ConfigError(f"boxes: {role!r} has no backend; available: {', '.join(sorted(names('boxes')))}")
     name = str(parameters.pop("backend"))
     backend: type[BoxBackendRecipe] = find("boxes", name)
     if (backend.origin == MOTION) != (role == "motion"):
         other = "motion" if role == "detector" else "detector"
-        raise ConfigError(f"boxes: backend {name!r} cannot be used as {role}; put it under '{other}'")
+        raise ConfigError(f"boxes: backend {name!r} cannot be used as {role!r}; put it under '{other}'")
     return backend.configured(parameters, context)
 
 
@@ -197,7 +197,7 @@ def _role_parameters(role: str, defaults: Mapping[str, Any] | None, entry: Mappi
     if isinstance(setting, str):
         setting = {"backend": "onnx", "weights": setting} if setting.endswith(".onnx") else {"backend": setting}
     if not isinstance(setting, Mapping):
-        raise ConfigError(f"boxes: {role} is {setting!r}, expected off, a backend name, or a mapping with 'backend'")
+        raise ConfigError(f"boxes: {role!r} is {setting!r}, expected off, a backend name, or a mapping with 'backend'")
     if defaults is None or setting.get("backend", defaults["backend"]) != defaults["backend"]:
         return dict(setting)
     return {**defaults, **setting}
@@ -211,7 +211,7 @@ def _resolve_keep(
     if detector is None or detector.origin == IMPORTED:
         if overrides:
             raise ConfigError(
-                f"boxes: {', '.join(overrides)} can only filter a detector's boxes, but no detector is set"
+                f"boxes: {', '.join(map(repr, overrides))} can only filter a detector's boxes, but no detector is set"
             )
         return None
     return validate_options(DetectionFilter, "boxes", defaults.model_dump() | overrides)

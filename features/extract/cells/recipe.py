@@ -47,7 +47,7 @@ class CellsRecipe(PlainRecipe, FrameBasedRecipe, Extractor):
         if isinstance(choice, str):
             require_known("cells", [choice], ["grid"], "preset")
         if "flow" not in context.recipes:
-            raise ConfigError("cells needs flow; add it under 'features' in the config")
+            raise ConfigError("the feature 'cells' needs 'flow'; add it under 'features' in the config")
         entry = {} if isinstance(choice, str) else dict(choice)
         require_known("cells", entry, ["size", "still"])
         return validate_options(

@@ -78,7 +78,7 @@ def image_view_fields(stated: Mapping[str, Any], parameters: Mapping[str, Any]) 
 
 def _unsupported_error(details: str) -> ConfigError:
     return ConfigError(
-        f"{BACKEND_LABEL} cannot reproduce this model's preprocessing ({details}); set resize, crops and side"
+        f"{BACKEND_LABEL} cannot reproduce this model's preprocessing ({details}); set 'resize', 'crops' and 'side'"
     )
 
 
@@ -168,7 +168,7 @@ def require_compatible_view(view: View, stated: Mapping[str, Any]) -> None:
     if count is None or (count % tubelet if family.length else count != frames):
         expected = f"a multiple of {tubelet}" if family.length else frames
         raise ConfigError(
-            f"{BACKEND_LABEL}: this network takes {expected} frames per clip, not {count}; change length or shown"
+            f"{BACKEND_LABEL}: this network takes {expected} frames per clip, not {count}; change 'length' or 'shown'"
         )
     if (view.side or view.resize.size) not in (side, (side, side)):
-        raise ConfigError(f"{BACKEND_LABEL}: this network takes {side} x {side} pixels; remove resize and side")
+        raise ConfigError(f"{BACKEND_LABEL}: this network takes {side} x {side} pixels; remove 'resize' and 'side'")

@@ -39,7 +39,7 @@ class I3dRecipe(NetworkRecipe):
     @model_validator(mode="after")
     def _check_consistency(self) -> Self:
         if self.pooling == "steps" and self.view.shown is not None:
-            raise ValueError("pooling: steps needs all frames of a clip; remove shown")
+            raise ValueError("'pooling: steps' needs all frames of a clip; remove 'shown'")
         return self
 
     @property

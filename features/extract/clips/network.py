@@ -84,17 +84,19 @@ class NetworkRecipe(ClipBackendRecipe):
         named = [role for role, name in files.items() if name != RANDOM_WEIGHTS]
         if len(named) < len(files):
             if named:
-                raise ConfigError(f"{label}: weights: {RANDOM_WEIGHTS} applies to all its networks; remove {named[0]}")
+                raise ConfigError(
+                    f"{label}: 'weights: {RANDOM_WEIGHTS}' applies to all its networks; remove {named[0]!r}"
+                )
             return {}
         used = {WEIGHTS_FIELDS[stream]: stream for stream in self.view.streams}
         for stream, role in WEIGHTS_FIELDS.items():
             if role in files and role not in used:
                 raise ConfigError(
-                    f"{label}: {role} is set, but the {stream} stream is not used; set stream: both, or remove it"
+                    f"{label}: {role!r} is set, but the {stream} stream is not used; set stream: both, or remove it"
                 )
         files = {**self.published, **files}
         if missing := [role for role in used if role not in files]:
-            raise ConfigError(f"{label} needs {missing[0]}: set it to a file name{_OR_RANDOM}")
+            raise ConfigError(f"{label} needs {missing[0]!r}; set it to a file name{_OR_RANDOM}")
         try:
             return {role: find_weights(files[role], context.weights) for role in used}
         except MissingWeights as error:

@@ -52,7 +52,7 @@ class ClipsRecipe(FrameBasedRecipe):
         parameters = merge_parameters(_preset_parameters(preset, entry), entry) if preset is not None else entry
         if "backend" not in parameters:
             presets = ", ".join(sorted(NETWORK_PRESETS | PRESETS))
-            raise ConfigError(f"clips has no preset; available: {presets}, or set backend: import")
+            raise ConfigError(f"the feature 'clips' has no preset; available: {presets}, or set backend: import")
         backend: type[ClipBackendRecipe] = find("clips", str(parameters.pop("backend")))
         return cls(frames=input_frames_recipe(context), source=backend.configured(parameters, context))
 

@@ -66,7 +66,7 @@ def size_fields(rule: Mapping[str, Any]) -> dict[str, Any]:
     if resample is None or mode not in ("center", "squash") or (height != width and not whole):
         details = f"{height} x {width}, crop mode {mode!r}, {rule['interpolation']}"
         raise ConfigError(
-            f"{BACKEND_LABEL} cannot reproduce this model's preprocessing ({details}); set resize, crops and side"
+            f"{BACKEND_LABEL} cannot reproduce this model's preprocessing ({details}); set 'resize', 'crops' and 'side'"
         )
     resize = {"rule": "exact", "size": scaled} if mode == "squash" else {"rule": "shorter", "size": scaled[0]}
     crops = {"crops": "whole", "side": None} if whole else {"crops": "centre-rounded", "side": height}

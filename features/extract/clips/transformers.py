@@ -81,7 +81,7 @@ class TransformersClipsRecipe(NetworkRecipe):
         if config.get("model_type") in VIDEO_FAMILIES:
             return {"rgb": NumpyRunner(_video_encoder(self._build_model(has_classifier(config)).to(device)), device)}
         embed = NumpyRunner(mean_over_frames(_image_encoder(self._build_model().to(device))), device)
-        return {"rgb": with_shape_advice(embed, "remove resize, crops and side")}
+        return {"rgb": with_shape_advice(embed, "remove 'resize', 'crops' and 'side'")}
 
     @property
     def reads_text(self) -> bool:

@@ -118,13 +118,13 @@ class View(RecipePart):
         """Reject parameters that have no effect, because they would give the same values a different key."""
         whole = self.tail in ("whole", "long")
         if (self.length is None) != whole or (self.stride is None) != whole:
-            raise ValueError(f"tail {self.tail!r} {'has no' if whole else 'needs a'} length and stride")
+            raise ValueError(f"tail {self.tail!r} {'does not take' if whole else 'needs'} 'length' and 'stride'")
         if self.shown is not None:
             self._check_shown(self.shown)
         if (self.side is None) != (self.crops == "whole"):
-            raise ValueError(f"crops {self.crops!r} {'need a' if self.side is None else 'have no'} side")
+            raise ValueError(f"crops {self.crops!r} {'need' if self.side is None else 'do not take'} the option 'side'")
         if (self.flow is None) == ("flow" in self.streams):
-            raise ValueError(f"stream {self.stream!r} {'needs' if self.flow is None else 'has no'} 'flow'")
+            raise ValueError(f"stream {self.stream!r} {'needs' if self.flow is None else 'does not take'} 'flow'")
         if min(self.std) <= 0:
             raise ValueError("std: expected numbers above 0")
         return self
@@ -132,11 +132,13 @@ class View(RecipePart):
     def _check_shown(self, shown: tuple[int, ...]) -> None:
         """Check that `shown` lists increasing frame indices within a clip."""
         if self.length is None:
-            raise ValueError(f"shown selects frames within a clip, but tail {self.tail!r} has no length; remove shown")
+            raise ValueError(
+                f"'shown' selects frames within a clip, but tail {self.tail!r} has no length; remove 'shown'"
+            )
         if list(shown) != sorted({*shown}) or shown[-1] >= self.length:
             raise ValueError(f"shown: expected increasing indices from 0 to {self.length - 1}, found {list(shown)}")
         if len(shown) == self.length:
-            raise ValueError("shown lists all frames of a clip; remove it")
+            raise ValueError("'shown' lists all frames of a clip; remove it")
 
     @property
     def streams(self) -> tuple[str, ...]:

@@ -62,10 +62,12 @@ class CubesRecipe(PlainRecipe, FrameBasedRecipe, Extractor):
         require_known("cubes", [preset], PRESETS, "preset")
         with_flow = entry.pop("with_flow", "flow" in context.recipes)
         if with_flow not in (True, False):
-            raise ConfigError(f"cubes: with_flow is {with_flow!r}, expected true or false")
+            raise ConfigError(f"cubes: 'with_flow' is {with_flow!r}, expected true or false")
         needed = ["boxes", "flow"] if with_flow else ["boxes"]
         if missing := [kind for kind in needed if kind not in context.recipes]:
-            raise ConfigError(f"cubes needs {' and '.join(missing)}; add it under 'features' in the config")
+            raise ConfigError(
+                f"the feature 'cubes' needs {' and '.join(map(repr, missing))}; add it under 'features' in the config"
+            )
         upstream = {
             "flow": None,
             **{kind: context.recipes[kind] for kind in needed},

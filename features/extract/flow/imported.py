@@ -67,14 +67,14 @@ class ImportedFlowBackend(FlowBackend):
         name, batch = video.names[0], self.machine.batch
         if "flow" not in video.files:
             raise SourceError(
-                f"{name} has no flow images; put {name.rsplit('/', 1)[-1]}/flow_x_00001.jpg, ... in the folder set as "
-                "flow under 'published' in the config"
+                f"{name} has no flow images; put {name.rsplit('/', 1)[-1]}/flow_x_00001.jpg, ... in the folder "
+                f"set as 'flow' under 'published' in the config"
             )
         folder = video.files["flow"]
         image_pairs = find_flow_images(folder)
         if len(image_pairs) != video.frames - 1:
             raise SourceError(
-                f"{folder}: {len(image_pairs)} pairs of flow images, expected {video.frames - 1} for the "
+                f"{folder} has {len(image_pairs)} pairs of flow images, expected {video.frames - 1} for the "
                 f"{video.frames} frames of {name}; they are from another version of the video, or some are missing"
             )
         for start in range(0, len(image_pairs), batch):
@@ -104,7 +104,7 @@ def find_flow_images(folder: Path) -> list[tuple[Path, Path]]:
                 folder, {(m["component"].lower(), int(m["number"])): path for m, path in matches}, len(matches)
             )
     raise SourceError(
-        f"{folder}: no flow images, expected flow_x_00001.jpg and flow_y_00001.jpg, and so on; check the path"
+        f"{folder} has no flow images, expected flow_x_00001.jpg and flow_y_00001.jpg, and so on; check the path"
     )
 
 
@@ -151,7 +151,7 @@ def _read_levels(path: Path, video: VideoInput) -> np.ndarray:
     stored_size = frame_size(video.index.as_stored(), video.sampling)[:2] if video.index.display else None
     if (height, width) not in ((video.height, video.width), stored_size):
         raise SourceError(
-            f"{path}: {width}x{height} pixels, but the frames are {video.width}x{video.height} and imported flow is "
+            f"{path} is {width}x{height} pixels, but the frames are {video.width}x{video.height} and imported flow is "
             f"not resized; set frames: {{max_side: {max(height, width)}}} if the images are smaller"
         )
     return levels

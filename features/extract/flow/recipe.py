@@ -67,7 +67,7 @@ class FlowRecipe(FrameBasedRecipe):
         if self.size is not None and min(self.seen(1, 1)) < 16:
             raise ValueError(f"size {self.size}: width and height must be 16 or more")
         if self.stored_size == "working" and self.size is None:
-            raise ValueError("stored_size: working needs a size to compute flow at; set size, such as size: 480")
+            raise ValueError("'stored_size: working' needs a size to compute flow at; set 'size', such as size: 480")
         return self
 
     def stored_shape(self, height: int, width: int) -> tuple[int, int]:

@@ -63,9 +63,11 @@ class MotionRecipe(FrameBasedRecipe):
         defaults = DIS_DEFAULTS if entry["backend"] == "dis" else {}
         flow = FlowRecipe.resolve(defaults | entry, context)
         if flow.roles or set(flow.reads) - set(flow.frames.needed):
-            raise ConfigError(f"motion needs a backend that computes flow, not {flow.backend!r}; use dis or raft")
+            raise ConfigError(
+                f"the feature 'motion' needs a backend that computes flow, not {flow.backend!r}; use 'dis' or 'raft'"
+            )
         if flow.stored_size != "frame":
-            raise ConfigError("motion does not store flow; remove stored_size")
+            raise ConfigError("the feature 'motion' does not store flow; remove 'stored_size'")
         return cls(frames=input_frames_recipe(context), flow=flow)
 
     @property

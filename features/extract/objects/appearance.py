@@ -37,9 +37,11 @@ def resolve_appearance_network(
         network = ClipsRecipe.resolve({name: value for name, value in entry.items() if name != "side"}, context).source
     except MissingWeights as error:
         alternative = "; or, to skip appearance embeddings, set look: off" if what == "objects" else ""
-        raise MissingWeights(f"{what}, look: {error}{alternative}", error.name) from None
+        raise MissingWeights(f"{what}, option 'look': {error}{alternative}", error.name) from None
     if not isinstance(network, NetworkRecipe) or network.view.length != 1 or network.view.stream != "rgb":
-        raise ConfigError(f"{what}: look is {choice!r}, which is not a single-image model; try mobilenet, timm or clip")
+        raise ConfigError(
+            f"{what}: 'look' is {choice!r}, which is not a single-image model; try mobilenet, timm or clip"
+        )
     native_size = network.view.resize.size if network.backend == "transformers" else None
     side = side or network.view.side or (native_size[0] if isinstance(native_size, tuple) else 224)
     preprocessing = {"resize": Resize(rule="exact", size=(side, side), filter=filter_), "crops": "whole", "side": None}

@@ -80,7 +80,9 @@ class ObjectsRecipe(FrameBasedRecipe):
         require_known("objects", [rules], RULES, "preset")
         upstream: dict[str, Any] = {kind: context.recipes.get(kind) for kind in ("boxes", "flow", "poses", "tracks")}
         if upstream["boxes"] is None and upstream["poses"] is None:
-            raise ConfigError("objects needs boxes or poses; add one of them under 'features' in the config")
+            raise ConfigError(
+                "the feature 'objects' needs 'boxes' or 'poses'; add one of them under 'features' in the config"
+            )
         if upstream["boxes"] is None:
             upstream["flow"] = None
         if upstream["poses"] is None or getattr(upstream["tracks"], "rows", None) != upstream["poses"]:
@@ -91,7 +93,7 @@ class ObjectsRecipe(FrameBasedRecipe):
         recipe = cls(**parameters)
         if not recipe.attributes:
             raise ConfigError(
-                "objects: the boxes have no attributes; add flow or poses to 'features', or remove look: off"
+                "objects: the boxes have no attributes; add 'flow' or 'poses' under 'features', or remove 'look: off'"
             )
         if rules == "published" and recipe.flow is not None and recipe.flow.pairing != "hf2vad":
             raise ConfigError(

@@ -89,7 +89,7 @@ class PersonLabelsRecipe(PlainRecipe, FeatureRecipe, Extractor):
         """Build the recipe from `inclusive`, `published`, or a mapping with `rule`."""
         entry = {"rule": choice} if isinstance(choice, str) else dict(choice)
         if "poses" not in context.recipes:
-            raise ConfigError("person_labels needs poses; add it under 'features' in the config")
+            raise ConfigError("the feature 'person_labels' needs 'poses'; add it under 'features' in the config")
         require_known("person_labels", entry, ["rule"])
         return validate_options(cls, "person_labels", {"poses": context.recipes["poses"], **entry})
 

@@ -96,7 +96,7 @@ class ImportedPoses(PoseBackend):
         file = file_format.load(path, _image_names(video))
         if file.permuted and self.recipe.unpadded == "refuse":
             raise SourceError(
-                f"{path.name}: {file.permuted}; pad the keys, or set unpadded: sort to sort them by number"
+                f"{path.name}: {file.permuted}; pad the keys, or set 'unpadded: sort' to sort them by number"
             )
         first = 0 if file.matched else self.recipe.first_frame
         people = to_zero_based(file.people, first, path.name)

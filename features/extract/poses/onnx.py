@@ -130,7 +130,8 @@ class OnnxTopDown(PoseBackend):
         if [len(shape) for shape in shapes] == [2, 2] and splits[0] == splits[1]:
             return decode_simcc(outputs[0], outputs[1], splits[0], self.recipe.simcc)
         raise WeightsError(
-            f"{self.network.name} outputs {shapes} per person of {self.height} x {self.width} pixels: neither heatmaps "
+            f"{self.network.name} outputs {shapes} per person of {self.height} x {self.width} pixels, which "
+            f"match neither heatmaps "
             "(17, h, w), SimCC (17, width x split), (17, height x split), nor MoveNet coordinates (1, 17, 3)"
         )
 

@@ -41,7 +41,8 @@ class PosesRecipe(FrameBasedRecipe):
         parameters = _apply_preset(parse_entry("poses", choice, PRESETS))
         if "backend" not in parameters:
             raise ConfigError(
-                f"poses has no backend; set preset: rtmpose, or a backend: {', '.join(sorted(names('poses')))}"
+                f"the feature 'poses' has no backend; "
+                f"set preset: rtmpose, or a backend: {', '.join(sorted(names('poses')))}"
             )
         backend: type[PoseBackendRecipe] = find("poses", str(parameters.pop("backend")))
         return cls(frames=input_frames_recipe(context), estimator=backend.configured(parameters, context))

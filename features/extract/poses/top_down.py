@@ -67,7 +67,7 @@ def require_boxes(context: Context) -> BoxesRecipe:
     """Return the config's `boxes` recipe. Raises ConfigError if there is none."""
     boxes = context.recipes.get("boxes")
     if not isinstance(boxes, BoxesRecipe):
-        raise ConfigError("poses needs boxes; add it under 'features' in the config")
+        raise ConfigError("the feature 'poses' needs 'boxes'; add it under 'features' in the config")
     return boxes
 
 
@@ -77,7 +77,7 @@ def require_origins(origins: Origins, boxes: BoxesRecipe, backend: str) -> None:
     available = [origin for origin, code in ORIGINS.items() if code in codes]
     if missing := [origin for origin in origins if origin not in available]:
         raise ConfigError(
-            f"poses backend {backend!r}: origins: no boxes come from {', '.join(missing)}; "
+            f"poses backend {backend!r}: no boxes come from {', '.join(missing)}, which 'origins' lists; "
             f"available: {', '.join(available)}"
         )
     if "detector" in origins and boxes.detector and boxes.detector.person is None:

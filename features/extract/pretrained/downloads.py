@@ -86,7 +86,9 @@ def download_catalog_file(name: str, folder: Path, progress: DownloadProgress = 
     """
     entry, path = load_catalog().get(name), folder / name
     if entry is None:
-        raise WeightsError(f"unknown weights {name!r}{suggest_weights(name, load_catalog())}; see features weights ls")
+        raise WeightsError(
+            f"unknown weights {name!r}{suggest_weights(name, load_catalog())}; see `features weights ls`"
+        )
     make_folder(folder)
     with file_lock(path):
         if not path.is_file() or weights_problem(path):
@@ -267,7 +269,9 @@ def _extract(member: str, archive: Path) -> None:
     except (LookupError, EOFError, zlib.error, zipfile.BadZipFile, tarfile.TarError) as error:
         archive.unlink()
         reason = str(error) if isinstance(error, LookupError) else "it is damaged, or is not a zip or tar file"
-        raise WeightsError(f"no {member} in the archive ({reason}); try again, or download it manually") from None
+        raise WeightsError(
+            f"cannot find {member} in the archive ({reason}); try again, or download it manually"
+        ) from None
 
 
 def _find_member(member: str, names: Sequence[str]) -> str:

@@ -100,7 +100,7 @@ class _Unpickler(pickle.Unpickler):
     def find_class(self, module: str, name: str) -> Any:
         """Record a global and return a stub instead of importing it; only `OrderedDict` is real."""
         if len(module) + len(name) > MAX_NAME_LENGTH:
-            raise NameError(f"a class name of {len(name):,} characters")
+            raise NameError(f"it contains a class name of {len(name):,} characters")
         # torch writes Python 2 names; map them to Python 3.
         module, name = NAME_MAPPING.get((module, name), (IMPORT_MAPPING.get(module, module), name))
         self._uses.setdefault(f"{module}.{name}", "object")

@@ -92,7 +92,7 @@ def find_weights(name: str, folders: Sequence[Path]) -> Weights:
     Raises ConfigError if `name` is not a file name, and MissingWeights outside `allow_missing_weights`.
     """
     if not isinstance(name, str) or not name:
-        raise ConfigError(f"weights is {name!r}, expected a file name; set one, or remove weights")
+        raise ConfigError(f"'weights' is {name!r}, expected a file name; set one, or remove 'weights'")
     for spelling, path in _candidates(name, folders):
         if path.is_file():
             reject_lfs_pointer(path, WeightsError)

@@ -47,7 +47,8 @@ class OnnxFileRecipe(BackendRecipe):
         reject_checkpoint(cls.kind, parameters.get("weights", parameters.get("model")))
         if "weights" not in parameters:
             raise ConfigError(
-                f"{cls.kind} backend {cls.backend!r} needs weights: the name of an ONNX file, e.g. {cls.example}"
+                f"{cls.kind} backend {cls.backend!r} needs the option 'weights'; "
+                f"set it to the name of an ONNX file, e.g. {cls.example}"
             )
         weights = find_weights(parameters["weights"], context.weights)
         return super().configured({**parameters, "weights": weights}, context)
@@ -152,7 +153,7 @@ def _import_onnxruntime(name: str) -> Any:
     try:
         import onnxruntime
     except ImportError:
-        raise PackageMissing(f"{name} needs onnxruntime: pip install onnxruntime") from None
+        raise PackageMissing(f"{name} needs onnxruntime; run pip install onnxruntime") from None
     return onnxruntime
 
 

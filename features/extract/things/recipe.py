@@ -92,13 +92,19 @@ class ThingsRecipe(FrameBasedRecipe):
             None if detector in OFF_VALUES else BoxesRecipe.resolve({"detector": detector, "motion": "off"}, context)
         )
         if boxes is None or boxes.detector is None or boxes.detector.origin != DETECTOR:
-            raise ConfigError("things: detector must be an object detector; remove it, or use a detector of boxes")
+            raise ConfigError(
+                "the option 'detector' of the feature 'things' must be an object detector; remove it, or use a "
+                "detector that 'boxes' supports"
+            )
         model = entry.pop("look", "siglip")
         look = resolve_appearance_network(
             SIGLIP if model == "siglip" else model, context, what="things", filter_="pil-bicubic"
         )
         if look is None or not look.reads_text:
-            raise ConfigError(f"things: look is {model!r}, which has no text encoder; choose siglip or clip")
+            raise ConfigError(
+                f"the option 'look' of the feature 'things' is {model!r}, which has no text encoder; "
+                f"choose siglip or clip"
+            )
         return validate_options(cls, "things", {"frames": frames, "detector": boxes.detector, "look": look, **entry})
 
     @property

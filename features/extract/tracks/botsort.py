@@ -52,7 +52,7 @@ class BotSortRecipe(OnlineTrackerRecipe):
         if parameters.get("camera") != "still":
             return super().configured({**parameters, "frames": input_frames_recipe(context)}, context)
         if "downscale" in parameters:
-            raise ConfigError("tracks backend 'botsort': downscale applies only to a moving camera; remove it")
+            raise ConfigError("tracks backend 'botsort': 'downscale' applies only to a moving camera; remove it")
         return super().configured({**parameters, "frames": None, "downscale": None}, context)
 
     @property

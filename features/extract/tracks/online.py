@@ -44,7 +44,9 @@ class OnlineTrackerRecipe(TrackBackendRecipe, TrackBackend):
     def load(self, machine: Machine) -> Self:
         """Return the recipe itself. Raises PackageMissing if `trackers` is not installed."""
         if find_spec("trackers") is None:
-            raise PackageMissing(f"tracks backend {self.backend!r} needs trackers: pip install trackers")
+            raise PackageMissing(
+                f"tracks backend {self.backend!r} needs the package 'trackers'; run pip install trackers"
+            )
         return self
 
     def track(self, video: VideoInput, detections: Detections, progress: Progress) -> TrackingResult:

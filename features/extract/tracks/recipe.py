@@ -95,8 +95,8 @@ class TracksRecipe(FeatureRecipe):
 def _tracked_recipe(of: str, context: Context) -> Recipe:
     """Return the recipe of the feature to track, such as `boxes` or `poses`."""
     if of not in TABLES:
-        raise ConfigError(f"tracks: of is {of!r}{nearest(of, TABLES)}; available: {', '.join(TABLES)}")
+        raise ConfigError(f"tracks: the option 'of' is {of!r}{nearest(of, TABLES)}; available: {', '.join(TABLES)}")
     if of not in context.recipes:
         alternative = "; or set of: boxes" if of == "poses" and "boxes" in context.recipes else ""
-        raise ConfigError(f"tracks needs {of}; add it under 'features' in the config{alternative}")
+        raise ConfigError(f"the feature 'tracks' needs {of!r}; add it under 'features' in the config{alternative}")
     return context.recipes[of]

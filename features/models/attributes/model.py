@@ -59,7 +59,7 @@ class Attributes(Model[AttributesRecipe]):
         if not banks:
             num_videos = format_count(len(videos), "video")
             raise DatasetError(
-                f"attributes: too few objects with attributes in {num_videos} to train on; add more videos"
+                f"model 'attributes' found too few objects with attributes in {num_videos} to train on; add more videos"
             )
         scorer = AttributeScorer.of(self.recipe, banks)
         _write_scorer(out, scorer)

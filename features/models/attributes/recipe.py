@@ -73,7 +73,9 @@ class AttributesRecipe(ModelRecipe):
         """
         entry, objects = entry_parameters(choice), context.recipes.get("objects")
         if not isinstance(objects, ObjectsRecipe):
-            raise ConfigError("model attributes needs objects; add 'objects: corrected' under 'features'")
+            raise ConfigError(
+                "model 'attributes' needs the feature 'objects'; add 'objects: corrected' under 'features'"
+            )
         preset = entry.pop("preset", "corrected")
         require_known("model attributes", [preset], PRESETS, "preset")
         parameters = {
@@ -84,7 +86,7 @@ class AttributesRecipe(ModelRecipe):
         recipe = validate_options(cls, "model attributes", parameters)
         if missing := [name for name in recipe.use if name not in objects.attributes]:
             available = ", ".join(objects.attributes) or "none"
-            raise ConfigError(f"model attributes: the objects have no {missing[0]}; available: {available}")
+            raise ConfigError(f"model 'attributes': the objects have no {missing[0]!r}; available: {available}")
         return recipe
 
     @property

@@ -40,7 +40,7 @@ class Gru(Model[GruRecipe]):
             labels = np.concatenate([np.zeros(0), *(item.frames for item in labelled)])
             if not {0, 1} <= set(labels):
                 raise DatasetError(
-                    "gru needs both normal and abnormal frames, but the labels contain only one class; "
+                    "model 'gru' needs both normal and abnormal frames, but the labels contain only one class; "
                     "if only the test videos are labelled, set folds: 4"
                 )
             channels = labelled[0].maps["maps"].shape[1]

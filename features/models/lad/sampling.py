@@ -115,7 +115,7 @@ def _labels_of(video: Features, recipe: LadRecipe) -> np.ndarray:
     if recipe.unknown == "refuse" and (labels < 0).any():
         raise DatasetError(
             f"lad: training video {video.name} has no frame labels, which this model requires; use a dataset that has "
-            "them (lad2000), or set unknown: abnormal to treat all frames of such videos as abnormal"
+            "them (lad2000), or set 'unknown: abnormal' to treat all frames of such videos as abnormal"
         )
     with video.open("clips") as artifact:
         clips = read_clips(artifact)

@@ -138,7 +138,9 @@ class Lbrspr(Model[LbrsprRecipe]):
         ordered = sort_by_digest(videos)
         samples = load_samples(ordered, recipe, resume)
         if len(samples) == 0:
-            raise DatasetError(f"lbrspr: no cubes to train on in {format_count(len(videos), 'video')}; check the boxes")
+            raise DatasetError(
+                f"lbrspr: there are no cubes to train on in {format_count(len(videos), 'video')}; check the boxes"
+            )
         progress(f"{len(samples)} cubes from {format_count(len(videos), 'video')}")
         entries, cubes = [], [video.open("cubes").key for video in ordered]
         for block in np.ndindex(recipe.blocks):

@@ -38,5 +38,5 @@ class RtfmRecipe(BagModelRecipe):
     @model_validator(mode="after")
     def _check_k(self) -> "RtfmRecipe":
         if self.k > self.segments:
-            raise ValueError(f"k: cannot select {self.k} of {self.segments} segments; lower k")
+            raise ValueError(f"cannot select {self.k} of {self.segments} segments; lower the option 'k'")
         return self

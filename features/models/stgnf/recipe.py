@@ -86,9 +86,12 @@ class StgnfRecipe(ModelRecipe):
     @model_validator(mode="after")
     def _check_window_options(self) -> "StgnfRecipe":
         if self.windows == "sound" and not self.fill:
-            raise ValueError("fill: windows 'sound' always fills missing joints; use windows 'published' to keep them")
+            raise ValueError(
+                "'fill' cannot be turned off with 'windows: sound', which always fills missing joints; set "
+                "'windows: published' to keep them"
+            )
         if self.windows == "sound" and self.frame_order == "string":
-            raise ValueError("frame_order: 'string' requires windows 'published'; remove frame_order")
+            raise ValueError("'frame_order: string' requires 'windows: published'; remove 'frame_order'")
         return self
 
     @property
@@ -107,7 +110,7 @@ class StgnfRecipe(ModelRecipe):
         entry, tracks = entry_parameters(choice, "preset", "weights"), context.recipes.get("tracks")
         if isinstance(tracks, TracksRecipe) and tracks.rows.kind != "poses":
             raise ConfigError(
-                f"model stgnf: needs tracks of poses, not of {tracks.rows.kind}; set tracks: {{..., of: poses}}"
+                f"model stgnf needs tracks of poses, not of {tracks.rows.kind}; set tracks: {{..., of: poses}}"
             )
         defaults = preset_settings("stgnf", PRESETS, choice.get("preset"), context.dataset.startswith)
         parameters = {**defaults, **_without_fixed_options(entry)}
@@ -150,7 +153,9 @@ def _pretrained_parameters(entry: Mapping[str, Any], parameters: Mapping[str, An
     """Return the parameters for pretrained weights: no training options, and the window rule they were trained with."""
     for name in TRAINING_OPTIONS:
         if name in entry:
-            raise ConfigError(f"model stgnf: {name} has no effect with pretrained weights; remove {name} or weights")
+            raise ConfigError(
+                f"model stgnf: {name} has no effect with pretrained weights; remove {name!r} or 'weights'"
+            )
     if entry.get("windows", "published") != "published":
-        raise ConfigError("model stgnf: pretrained weights need windows 'published'; remove windows or weights")
+        raise ConfigError("model stgnf: pretrained weights need 'windows: published'; remove 'windows' or 'weights'")
     return {"windows": "published", **{name: parameters[name] for name in parameters if name not in TRAINING_OPTIONS}}

@@ -44,12 +44,15 @@ class UnusualRecipe(ModelRecipe):
         available = [cue for cue, kinds in CUE_FEATURES.items() if all(kind in context.recipes for kind in kinds)]
         entry = entry_parameters(choice)
         if not available and "use" not in entry:
-            raise ConfigError("model unusual needs motion, or poses and tracks; add 'motion: dis' under 'features'")
+            raise ConfigError(
+                "model 'unusual' needs the feature 'motion', or 'poses' and 'tracks'; add 'motion: dis' under "
+                "'features'"
+            )
         recipe = validate_options(cls, "model unusual", {"use": available, **entry})
         for cue in recipe.use:
             if cue not in available:
                 needed = " and ".join(CUE_FEATURES[cue])
-                raise ConfigError(f"model unusual: {cue} needs {needed}; add them under 'features'")
+                raise ConfigError(f"model 'unusual': the cue {cue!r} needs {needed}; add them under 'features'")
         return recipe
 
     @property

@@ -46,7 +46,7 @@ def with_trainable_models(run: Run) -> Run:
         else:
             models.append(_with_fitted_sample_size(run, stage, rows))
     if skipped and not skip:
-        errors[:0] = [f"model {label} {reason}" for label, reason in skipped.items()]
+        errors[:0] = [f"model {label!r} {reason}" for label, reason in skipped.items()]
         errors[len(skipped) - 1] += " (missing_labels: skip runs the rest without such models)"
     if errors:
         raise UntrainableModels(*errors)

@@ -71,7 +71,7 @@ def process_videos(
         rows = [row for row, finished in zip(rows, results, strict=True) if not finished]
     if faults:
         others = f" and {len(faults) - 1} more" if len(faults) > 1 else ""
-        raise FeaturesError(f"{faults[0]}{others}: failed, see the error above; the rest of this batch is done")
+        raise FeaturesError(f"{faults[0]}{others} failed (see the error above); the rest of this batch is done")
 
 
 def _try_video(row: int, name: str, last: bool, work: VideoWork, refuse: RejectCallback) -> bool:

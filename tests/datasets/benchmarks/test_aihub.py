@@ -164,7 +164,7 @@ def test_the_rule_of_xml_labels_is_noted(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("change, problem", [
-    (("00:00:04.5", "4.5 s"), "'4.5 s' is not a time H:M:S"),
+    (("00:00:04.5", "4.5 s"), "'4.5 s' is not a time in the format H:M:S"),
     (("<frames>300</frames>", ""), "header/frames is missing"),
     (("00:00:10.0", "00:00:00"), "division by zero"),
     (("00:00:04.5", "00:00:14.5"), "abnormal from frame 435"),

@@ -181,9 +181,9 @@ def test_split_lists_are_required(tree: Path) -> None:
     (tree / "weak_split.json").unlink()
     with pytest.raises(DatasetError, match=r"expected weak_split\.json, or a pair of lists .* lists: FOLDER"):
         open_dataset(tree).videos()
-    with pytest.raises(DatasetError, match="elsewhere is not a folder; check the option lists"):
+    with pytest.raises(DatasetError, match="elsewhere is not a folder; check the option 'lists'"):
         open_dataset(tree, lists=tree / "elsewhere").videos()
-    with pytest.raises(ConfigError, match="needs root"):
+    with pytest.raises(ConfigError, match="needs 'root'"):
         ShanghaiTechWeak(None, tree).videos()
 
 

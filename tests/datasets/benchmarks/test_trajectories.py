@@ -127,7 +127,7 @@ def test_unreadable_poses_fail_only_their_video(tree: Path, monkeypatch: pytest.
 
 @pytest.mark.parametrize("options, problem", [
     ({"part": "shanghai"}, r"option 'part' of dataset 'trajectories'.*\(did you mean 'shanghaitech'\?\)"),
-    ({"masks": Path("/nowhere")}, r"/nowhere is not a folder; check the option masks"),
+    ({"masks": Path("/nowhere")}, r"/nowhere is not a folder; check the option 'masks'"),
 ])  # fmt: skip
 def test_invalid_options_are_rejected(tree: Path, options: dict[str, object], problem: str) -> None:
     with pytest.raises((ConfigError, DatasetError), match=problem):

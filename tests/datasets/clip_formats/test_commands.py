@@ -83,8 +83,8 @@ class TestImport:
     @pytest.mark.parametrize(
         ("words", "message"),
         [
-            (["--unpadded", "sort"], "--unpadded does not apply to clips"),
-            (["--tracks", "off"], "--tracks does not apply to clips"),
+            (["--unpadded", "sort"], "--unpadded does not apply to 'clips'"),
+            (["--tracks", "off"], "--tracks does not apply to 'clips'"),
             (["--format", "rtmf"], "did you mean 'rtfm'"),
             (["--rule", "evn"], "rule: expected 'even'"),
         ],
@@ -95,7 +95,7 @@ class TestImport:
         assert message in err and err.count("\n") == 1
 
     def test_clip_options_do_not_apply_to_poses(self, features: Run) -> None:
-        assert "--layout does not apply to poses" in features("import", "poses", "published", "--layout", "clips")[2]
+        assert "--layout does not apply to 'poses'" in features("import", "poses", "published", "--layout", "clips")[2]
 
 
 class TestExport:

@@ -161,7 +161,7 @@ class TestPathLists:
             ({"labels": None}, "the labels of t are not known"),
             ({"labels": np.full(50, -1, np.int8)}, "the labels of t are not known"),
             ({"aligned": False}, "rows of t are not consecutive clips of 16 frames"),
-            ({"aligned": False}, "in the config, add length: 16, stride: 16, fps: null to clips"),
+            ({"aligned": False}, "in the config, add 'length: 16, stride: 16, fps: null' to 'clips'"),
         ],
     )
     @pytest.mark.parametrize("layout", ["rtfm", "urdmu"])

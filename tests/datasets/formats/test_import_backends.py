@@ -123,7 +123,7 @@ def test_unpadded_keys_that_reorder_frames_require_sort(store: Store, tmp_path: 
     path.write_text(json.dumps({"1": tracked(["10", "9"])}))
     video = PrecomputedVideo({"poses": path}, np.arange(20))
     video.index = VideoIndex("0" * 64, "pyav", 20, 480, 856, 0, tuple(np.arange(20) / 25), (0,))
-    with pytest.raises(SourceError, match=r"sort differently as text \('10' before '9'\).* set unpadded: sort"):
+    with pytest.raises(SourceError, match=r"sort differently as text \('10' before '9'\).* set 'unpadded: sort'"):
         import_poses(store, video)
     assert import_poses(store, video, unpadded="sort").frames.tolist() == [9, 10]
 

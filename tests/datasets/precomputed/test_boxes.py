@@ -131,7 +131,10 @@ def test_unknown_video_length_leaves_all_offsets_unknown(tmp_path: Path) -> None
 
 def test_frame_total_mismatch_names_both_counts(tmp_path: Path) -> None:
     scanned = Scanned(tmp_path, {"a": 3, "t1": 5, "t2": 5}, 12)
-    message = f"published: {scanned.file} has entries for 12 frames, but the 1 train and 2 test videos have 13; it was"
+    message = (
+        f"config key 'published': {scanned.file} has entries for 12 frames, but the 1 train and 2 test "
+        f"videos have 13; it was"
+    )
     with pytest.raises(ConfigError, match=re.escape(message)):
         scanned.before()
 

@@ -175,7 +175,7 @@ class TestFormats:
 
     def test_parquet_requires_pyarrow(self, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setitem(sys.modules, "pyarrow", None)
-        with pytest.raises(PackageMissing, match="needs pyarrow; pip install"):
+        with pytest.raises(PackageMissing, match="needs pyarrow; run pip install"):
             tables.require_format("parquet")
 
     def test_unknown_format_error_is_one_line(self, features: Run, tmp_path: Path) -> None:

@@ -109,8 +109,12 @@ def test_interrupted_download_is_not_loaded_and_resumes(
 @pytest.mark.parametrize(
     ("given", "message"),
     [
-        ({"model": None}, "boxes backend 'transformers' needs model: a Hugging Face Hub name, e.g. facebook/detr"),
-        ({"weights": "mine.pth"}, "weights is 'mine.pth'; remove it to use the model's own, or set random"),
+        (
+            {"model": None},
+            "boxes backend 'transformers' needs the option 'model'; set it to a Hugging Face Hub name, e.g. "
+            "facebook/detr",
+        ),
+        ({"weights": "mine.pth"}, "'weights' is 'mine.pth'; remove it to use the model's own, or set random"),
         ({"model": "tiny/dinov2"}, "tiny/dinov2 is a Dinov2Model, which is for another task; choose a ...ForObjectDet"),
         ({"floor": 2}, "floor"),
     ],

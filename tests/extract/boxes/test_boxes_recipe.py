@@ -127,15 +127,15 @@ def test_jpeg_frames_are_read_from_the_store(context):
         ({"preset": "vec", "motion": {"treshold": 3}}, "no parameter 'treshold' (did you mean 'threshold'?)"),
         ({"preset": "vec", "score": 3}, "boxes: score: expected less than or equal to 1; found 3"),
         ({"preset": "vec", "motion": "gradeint"}, "unknown boxes 'gradeint' (did you mean 'gradient'?)"),
-        ({"preset": "vec", "motion": "onnx"}, "backend 'onnx' cannot be used as motion; put it under 'detector'"),
-        ({"preset": "vec", "motion": 3}, "motion is 3, expected off, a backend name, or a mapping"),
-        ({"preset": "motion", "detector": {"weights": "x"}}, "detector has no backend"),
+        ({"preset": "vec", "motion": "onnx"}, "backend 'onnx' cannot be used as 'motion'; put it under 'detector'"),
+        ({"preset": "vec", "motion": 3}, "'motion' is 3, expected off, a backend name, or a mapping"),
+        ({"preset": "motion", "detector": {"weights": "x"}}, "'detector' has no backend"),
         ({"preset": "motion", "motion": "off"}, "neither a detector nor motion"),
         (
             {"preset": "motion", "score": 0.3},
-            "score can only filter a detector's boxes, but no detector is set",
+            "'score' can only filter a detector's boxes, but no detector is set",
         ),
-        ({"backend": "onnx"}, "needs weights: the name of an ONNX file"),
+        ({"backend": "onnx"}, "needs the option 'weights'; set it to the name of an ONNX file"),
         (
             {"backend": "import", "files": "ped2_bboxes_test.npy"},
             "is not an npz file; remove 'files' and set it as 'boxes' under",
@@ -150,7 +150,7 @@ def test_errors_name_the_option_and_suggest_the_closest_match(context, choice, m
 
 
 def test_flow_boxes_require_the_flow_feature(context):
-    with pytest.raises(ConfigError, match="needs flow; add 'flow' under 'features', or set motion: off"):
+    with pytest.raises(ConfigError, match="needs the feature 'flow'; add 'flow' under 'features', or set motion: off"):
         BoxesRecipe.resolve("lbrspr", context(flow=False))
 
 

@@ -121,8 +121,8 @@ def test_weights_of_another_network_are_rejected(folder):
 @pytest.mark.parametrize(
     ("parameters", "message"),
     [
-        ({"weights": "random"}, "boxes backend 'mmdet' needs config"),
-        ({"config": YOLOX}, "needs weights.* for an untrained network set weights: random"),
+        ({"weights": "random"}, "boxes backend 'mmdet' needs 'config'"),
+        ({"config": YOLOX}, "needs 'weights'.* for an untrained network set weights: random"),
         ({"config": "yolox_nano_8xb8-300e_coca", "weights": "random"}, rf"mmdet has no config .*mean '{YOLOX}'"),
         ({"config": "mine.py", "weights": "random"}, "config 'mine.py' not found in"),
         ({"config": "odd.py", "weights": "random"}, "odd.py is not a valid Python config"),

@@ -129,7 +129,7 @@ def test_an_ambiguous_layout_names_the_option_that_reads_it(tmp_path):
     )
     with pytest.raises(WeightsError, match=r"net\.onnx has outputs .* option layout: .*ultralytics"):
         detector(tmp_path).load(Machine())
-    with pytest.raises(WeightsError, match="do not fit layout: boxes"):
+    with pytest.raises(WeightsError, match="do not fit 'layout: boxes'"):
         detector(tmp_path, layout="boxes").load(Machine())
     save_network(tmp_path / "net.onnx", one_row(50, [*CENTRED, 0, 0.9]).T)
     np.testing.assert_allclose(detector(tmp_path, layout="ultralytics").load(Machine()).detect([FRAME]), [[BOX]])

@@ -90,7 +90,7 @@ def test_frames_at_the_preset_rate_are_not_resampled():
         ("rftm", r"no preset or backend 'rftm' \(did you mean 'rtfm'\?\)"),
         ({"preset": "rftm"}, r"no preset 'rftm' \(did you mean 'rtfm'\?\)"),
         ("sultani", "preset 'sultani' needs the Caffe network C3D"),
-        ({"weights": "a.pt"}, "clips has no preset; available: anomalyclip, arnet-fixed, .* or set backend: import"),
+        ({"weights": "a.pt"}, "'clips' has no preset; available: anomalyclip, arnet-fixed, .* or set backend: import"),
         ("tiny", "has no preprocessing settings; choose a preset"),
         ({"preset": "xd", "stream": "both"}, r"24 fps skips frames; set frames: \{fps: 24\}"),
         ({"preset": "rtfm", "stream": "flow"}, "supports only rgb, not flow; set stream: rgb"),

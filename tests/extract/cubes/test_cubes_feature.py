@@ -186,8 +186,8 @@ def test_cubes_with_and_without_flow_are_different_artifacts():
         ("lbrsrp", True, "no preset 'lbrsrp' (did you mean 'lbrspr'?)"),
         ({"pathc": 8}, True, "no parameter 'pathc' (did you mean 'patch'?)"),
         ({"border": "soft"}, True, "cubes: border: expected 'hard', 'elastic' or 'predict'; found 'soft'"),
-        ({"with_flow": "yes"}, True, "with_flow is 'yes', expected true or false"),
-        ({"with_flow": True}, False, "cubes needs flow; add it under 'features'"),
+        ({"with_flow": "yes"}, True, "'with_flow' is 'yes', expected true or false"),
+        ({"with_flow": True}, False, "'cubes' needs 'flow'; add it under 'features'"),
     ],
 )
 def test_errors_name_the_option_and_suggest_the_closest_match(choice, with_flow, message):

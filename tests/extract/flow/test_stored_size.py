@@ -149,7 +149,7 @@ def test_reading_without_opencv_names_the_package(small: Artifact, monkeypatch: 
 def test_options_without_an_effect_are_rejected() -> None:
     with pytest.raises(ConfigError, match="needs a size"):
         resolve(size=None, stored_size="working")
-    with pytest.raises(ConfigError, match="motion does not store flow"):
+    with pytest.raises(ConfigError, match="'motion' does not store flow"):
         MotionRecipe.resolve({"size": 48, "stored_size": "working"}, CONTEXT)
     with pytest.raises(ConfigError, match="stored_size"):
         FlowRecipe.resolve({"backend": "import", "stored_size": "working"}, CONTEXT)

@@ -184,9 +184,9 @@ def test_velocity_is_nan_after_a_track_gap() -> None:
 @pytest.mark.parametrize(
     ("choice", "kinds", "message"),
     [
-        ("corrected", ["flow"], "objects needs boxes or poses; add one"),
+        ("corrected", ["flow"], "'objects' needs 'boxes' or 'poses'; add one"),
         ("corected", ["boxes"], "no preset 'corected' (did you mean 'corrected'?)"),
-        ({"look": "off"}, ["boxes"], "the boxes have no attributes; add flow or poses"),
+        ({"look": "off"}, ["boxes"], "the boxes have no attributes; add 'flow' or 'poses'"),
         ({"rules": "published", "look": "off"}, ["boxes", "flow"], "pairing 'hf2vad', found 'forward'"),
         ({"look": {"preset": "r2plus1d", "weights": "random"}}, ["boxes"], "is not a single-image model"),
     ],

@@ -169,7 +169,7 @@ def test_reads_poses_masks_and_tracks() -> None:
 @pytest.mark.parametrize("choice, recipes, message", [
     ("publishd", {"poses": POSES}, "person_labels: rule: expected 'inclusive' or 'published'"),
     ({"rul": "published"}, {"poses": POSES}, r"no parameter 'rul' \(did you mean 'rule'\?\)"),
-    ("published", {}, "person_labels needs poses; add it under 'features'"),
+    ("published", {}, "'person_labels' needs 'poses'; add it under 'features'"),
 ])  # fmt: skip
 def test_invalid_entry_is_rejected(choice: Any, recipes: dict[str, Recipe], message: str) -> None:
     with pytest.raises(ConfigError, match=message):

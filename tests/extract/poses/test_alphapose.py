@@ -289,7 +289,7 @@ class TestRecipe:
             ({"timeout": 0}, ConfigError, "timeout is 0, expected a positive number of seconds"),
             ({"detector": "rcnn"}, ConfigError, "detector: .* found 'rcnn'"),
             ({"detectr": "yolo"}, ConfigError, r"no parameter 'detectr' \(did you mean 'detector'\?\)"),
-            ({"cfg": None}, ConfigError, "weights is None, expected a file name"),
+            ({"cfg": None}, ConfigError, "'weights' is None, expected a file name"),
             ({"checkpoint": "fast.pth"}, WeightsError, "weights 'fast.pth' not found in .*Alpha Pose"),
         ],
     )

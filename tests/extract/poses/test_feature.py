@@ -118,8 +118,8 @@ class TestRecipe:
         ("choice", "message"),
         [
             ("onxx", r"poses has no preset or backend 'onxx' \(did you mean 'onnx'\?\)"),
-            ({"weights": "net.onnx"}, "poses has no backend; set preset: rtmpose, or a backend: .*alphapose, .*onnx"),
-            ("onnx", "needs weights"),
+            ({"weights": "net.onnx"}, "'poses' has no backend; set preset: rtmpose, or a backend: .*alphapose, .*onnx"),
+            ("onnx", "needs the option 'weights'"),
         ],
     )
     def test_invalid_entry_is_rejected(self, context, choice, message):

@@ -104,8 +104,12 @@ def test_joint_names_are_validated_in_pretrained_spelling(tmp_path: Path) -> Non
 def test_invalid_config_entry_is_rejected(folder: Path) -> None:
     saved(folder, "detr")
     for boxes, parameters, message in (
-        (None, {}, "poses needs boxes; add it under 'features'"),
-        (MOTION_BOXES, {}, "poses backend 'transformers': origins: no boxes come from detector; available: motion"),
+        (None, {}, "'poses' needs 'boxes'; add it under 'features'"),
+        (
+            MOTION_BOXES,
+            {},
+            "poses backend 'transformers': no boxes come from detector, which 'origins' lists; available: motion",
+        ),
         (
             DETECTOR_BOXES,
             {"model": "tiny/detr"},

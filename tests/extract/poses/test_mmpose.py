@@ -84,8 +84,11 @@ def test_top_down_network_reads_the_configured_boxes():
 @pytest.mark.parametrize(
     ("given", "message"),
     [
-        ({"boxes": None}, "poses needs boxes; add it under 'features'"),
-        ({"boxes": MOTION_BOXES}, "poses backend 'mmpose': origins: no boxes come from detector; available: motion"),
+        ({"boxes": None}, "'poses' needs 'boxes'; add it under 'features'"),
+        (
+            {"boxes": MOTION_BOXES},
+            "poses backend 'mmpose': no boxes come from detector, which 'origins' lists; available: motion",
+        ),
         ({"config": "rtmpose-t"}, "mmpose has no config 'rtmpose-t'"),
         ({"config": "vid-pl_hrnet-w32"}, "mmpose has no config"),
         ({"config": "image-pose-lift_tcn_8xb64-200e_h36m"}, "defines a PoseLifter; use a TopdownPoseEstimator"),

@@ -203,7 +203,7 @@ class TestRecipe:
     @pytest.mark.parametrize(
         ("parameters", "message"),
         [
-            ({"origins": "motion"}, "origins: no boxes come from motion; available: detector"),
+            ({"origins": "motion"}, "no boxes come from motion, which 'origins' lists; available: detector"),
             ({"blur": 4}, "blur: expected an odd number; found 4"),
             ({"colour": "grey"}, "colour: .* found 'grey'"),
             ({"std": (1, 0, 1)}, "std: expected numbers above 0"),
@@ -216,11 +216,11 @@ class TestRecipe:
             recipe(self.folder, **parameters)
 
     def test_requires_the_boxes_feature(self):
-        with pytest.raises(ConfigError, match="poses needs boxes; add it under 'features'"):
+        with pytest.raises(ConfigError, match="'poses' needs 'boxes'; add it under 'features'"):
             OnnxPoseRecipe.configured({"weights": "net.onnx"}, Context("plaza", (self.folder,), {"frames": FRAMES}))
 
     def test_requires_weights(self):
-        with pytest.raises(ConfigError, match="'onnx' needs weights: the name of an ONNX file"):
+        with pytest.raises(ConfigError, match="'onnx' needs the option 'weights'; set it to the name of an ONNX file"):
             OnnxPoseRecipe.configured({}, Context("plaza", (self.folder,), {"frames": FRAMES, "boxes": DETECTOR_BOXES}))
 
 

@@ -117,5 +117,5 @@ def test_no_candidates_give_an_empty_table(tmp_path):
 
 
 def test_requires_weights():
-    with pytest.raises(ConfigError, match="'rtmo' needs weights"):
+    with pytest.raises(ConfigError, match="'rtmo' needs the option 'weights'"):
         RtmoRecipe.configured({}, Context("plaza", (), {"frames": FramesRecipe()}))

@@ -69,7 +69,7 @@ def test_missing_file_error_lists_the_searched_folders(tmp_path):
 
 @pytest.mark.parametrize("name", [None, 3, "", ["net.pth"]])
 def test_invalid_name_is_a_config_error(tmp_path, name):
-    with pytest.raises(ConfigError, match="expected a file name; set one, or remove weights"):
+    with pytest.raises(ConfigError, match="expected a file name; set one, or remove 'weights'"):
         find_weights(name, [tmp_path])
 
 

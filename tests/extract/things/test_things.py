@@ -48,7 +48,7 @@ def test_detector_classes_are_selected_by_name(context: Context) -> None:
     [
         ({"look": {"preset": "mobilenet", "weights": "random"}}, "which has no text encoder; choose siglip or clip"),
         ({"look": "off"}, "which has no text encoder"),
-        ({"detector": "off"}, "detector must be an object detector"),
+        ({"detector": "off"}, "'detector' of the feature 'things' must be an object detector"),
         ({"size": 3}, "things has no parameter 'size'"),
     ],
 )

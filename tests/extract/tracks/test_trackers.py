@@ -260,7 +260,7 @@ class TestBotSortWithAMovingCamera:
     ({"backend": "bytetrack", "lost_track_bufer": 3}, r"no parameter 'lost_track_bufer' \(did you mean 'lost_track_bu"),
     ({"backend": "ocsort", "delta_t": 0}, r"tracks backend 'ocsort': delta_t: .*greater than or equal to 1; found 0"),
     ({"backend": "botsort", "camera": "moving"}, r"camera: .*'flow', 'orb' or 'still'; found 'moving'"),
-    ({"backend": "botsort", "camera": "still", "downscale": 2}, r"downscale applies only to a moving camera"),
+    ({"backend": "botsort", "camera": "still", "downscale": 2}, r"'downscale' applies only to a moving camera"),
     ({"backend": "botsort", "frames": {}}, r"reads the config's frames; remove its 'frames' parameter"),
 ])  # fmt: skip
 def test_invalid_parameters_are_rejected(choice, problem):

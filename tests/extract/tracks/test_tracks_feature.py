@@ -186,9 +186,9 @@ def test_botsort_reads_stored_jpeg_frames():
 
 @pytest.mark.parametrize(("choice", "recipes", "problem"), [
     ("bytetrak", {}, r"unknown tracks 'bytetrak' \(did you mean 'bytetrack'\?\); available: .*bytetrack"),
-    ({"of": "box"}, {}, r"of is 'box' \(did you mean 'boxes'\?\); available: poses, boxes"),
-    ("ocsort", {"boxes": BOXES}, r"tracks needs poses; add it under 'features' in the config; or set of: boxes"),
-    ({"of": "boxes"}, {"poses": Poses()}, r"tracks needs boxes; add it under 'features' in the config$"),
+    ({"of": "box"}, {}, r"'of' is 'box' \(did you mean 'boxes'\?\); available: poses, boxes"),
+    ("ocsort", {"boxes": BOXES}, r"'tracks' needs 'poses'; add it under 'features' in the config; or set of: boxes"),
+    ({"of": "boxes"}, {"poses": Poses()}, r"'tracks' needs 'boxes'; add it under 'features' in the config$"),
     ({"dela_t": 2, "backend": "ocsort"}, {"poses": Poses()}, r"no parameter 'dela_t' \(did you mean 'delta_t'\?\)"),
 ])  # fmt: skip
 def test_invalid_entry_is_rejected_with_a_suggestion(choice, recipes, problem):

@@ -171,7 +171,10 @@ def test_videos_without_objects(store: Store, tmp_path: Path, video: Callable[..
 
 @pytest.mark.parametrize(
     ("choice", "message"),
-    [({}, "needs objects; add 'objects: corrected'"), ({"preset": "publisht"}, "needs objects")],
+    [
+        ({}, "needs the feature 'objects'; add 'objects: corrected'"),
+        ({"preset": "publisht"}, "needs the feature 'objects'"),
+    ],
 )
 def test_it_needs_objects(choice: dict[str, Any], message: str) -> None:
     with pytest.raises(ConfigError) as error:

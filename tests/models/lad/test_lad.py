@@ -53,7 +53,7 @@ class TestLad(ClipModelConformance):
         self, store: Store, tmp_path: Path
     ) -> None:
         videos = balanced_videos(store, timed=False)
-        with pytest.raises(DatasetError, match=r"training video .* has no frame labels.* or set unknown: abnormal"):
+        with pytest.raises(DatasetError, match=r"training video .* has no frame labels.* or set 'unknown: abnormal'"):
             self.train(store, "a", self.made(), videos, tmp_path / "resume")
         model = self.train(store, "a", self.made(unknown="abnormal"), videos, tmp_path / "resume")
         assert model.meta["statistics"]["abnormal_share"] == pytest.approx((6 + 7 + 8) / (6 + 7 + 8 + 5 + 6 + 7))

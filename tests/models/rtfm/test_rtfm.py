@@ -48,7 +48,7 @@ def test_defaults_are_the_published_settings() -> None:
 
 
 def test_k_above_the_segment_count_is_rejected() -> None:
-    with pytest.raises(ConfigError, match="model rtfm: k: cannot select 5 of 4 segments; lower k"):
+    with pytest.raises(ConfigError, match="model rtfm: cannot select 5 of 4 segments; lower the option 'k'"):
         RtfmRecipe.resolve({"name": "rtfm", "segments": 4, "k": 5}, CONTEXT)
 
 

@@ -62,8 +62,8 @@ def test_published_windows_do_not_fill_joints_by_default(entry: dict[str, Any], 
         ({"windows": "soud"}, "windows"),
         ({"preset": "shanghai"}, "no preset 'shanghai'"),
         ({"seg_len": 22}, "seg_len"),
-        ({"fill": False}, "fill: windows 'sound' always fills"),
-        ({"frame_order": "string"}, "frame_order: 'string' requires windows 'published'"),
+        ({"fill": False}, "'fill' cannot be turned off with 'windows: sound', which always fills"),
+        ({"frame_order": "string"}, "'frame_order: string' requires 'windows: published'"),
         ({"L": 3}, "L is 3; only the reference value 1"),
         ({"hidden_dim": 8}, "hidden_dim is 8; only the reference value 0"),
         ({"flow_permutation": "invconv"}, "flow_permutation is 'invconv'; only the reference value 'permute'"),
@@ -102,7 +102,7 @@ def test_checkpoint_needs_no_training_videos_or_training_options(tmp_path: Path)
     [
         ({"epochs": 3}, "epochs has no effect"),
         ({"seed": 1}, "seed has no effect"),
-        ({"windows": "sound"}, "need windows 'published'"),
+        ({"windows": "sound"}, "need 'windows: published'"),
     ],
 )
 def test_training_options_are_rejected_with_a_checkpoint(tmp_path: Path, entry: dict[str, Any], message: str) -> None:
@@ -118,7 +118,7 @@ def test_missing_checkpoint_is_rejected(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("weights", [None, 3])
 def test_weights_must_be_a_file_name(tmp_path: Path, weights: Any) -> None:
-    with pytest.raises(ConfigError, match=f"weights is {weights}, expected a file name"):
+    with pytest.raises(ConfigError, match=f"'weights' is {weights}, expected a file name"):
         recipe({"weights": weights}, weights=tmp_path)
 
 

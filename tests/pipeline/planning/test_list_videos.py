@@ -41,7 +41,7 @@ def test_role_that_no_feature_reads_is_rejected() -> None:
     [({"flow": "dis"}, "flow"), ({"boxes": "motion"}, "boxes"), ({"poses": "import", "tracks": "botsort"}, "tracks")],
 )
 def test_frame_features_are_rejected_for_a_pose_only_dataset(features: dict[str, Any], kind: str) -> None:
-    with pytest.raises(ConfigError, match=f"{kind} needs frames, but skeletons provides only poses"):
+    with pytest.raises(ConfigError, match=f"{kind!r} needs frames, but skeletons provides only poses"):
         listed(features)
 
 
@@ -61,6 +61,6 @@ def test_supervised_model_needs_abnormal_training_videos(model: str, tmp_path: P
         config = read_config({"dataset": dataset, "work": tmp_path, "features": clips, "models": model})
         return list_videos(config, open_dataset(config), resolve(config, "plaza"))
 
-    with pytest.raises(ConfigError, match=f"model {model} needs abnormal training videos, but there are none"):
+    with pytest.raises(ConfigError, match=f"model {model!r} needs abnormal training videos, but there are none"):
         plan("plaza")
     assert plan({"name": "plaza", "abnormal": 1})

@@ -109,7 +109,7 @@ def test_a_plan_folder_that_vanished_is_one_clear_line(tmp_path: Path, ask: obje
 def test_a_job_without_its_plan_ends_in_one_line(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(*HUGE_PAGES_ENV)
     monkeypatch.setenv(PLAN_VARIABLE, str(tmp_path / "gone"))
-    with pytest.raises(SystemExit, match=r"features: no plan in .*gone; run snakemake again"):
+    with pytest.raises(SystemExit, match=r"features: there is no plan in .*gone; run snakemake again"):
         load_workflow({}, main=False)
 
 

@@ -88,7 +88,7 @@ def test_a_job_whose_plan_vanished_ends_in_one_line(tmp_path: Path, capsys: pyte
     (tmp_path / "plan.zip").unlink()
     with pytest.raises(SystemExit, match="1"):
         run_job(snakemake(plan), lambda job: None)
-    assert capsys.readouterr().err == f"flow: no plan in {tmp_path}; run snakemake again to create a new one\n"
+    assert capsys.readouterr().err == f"flow: there is no plan in {tmp_path}; run snakemake again to create a new one\n"
 
 
 def test_log_accepts_names_that_are_not_valid_unicode(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -76,10 +76,13 @@ def test_a_plan_keeps_the_variants() -> None:
 @pytest.mark.parametrize(
     ("features", "message"),
     [
-        ({"flow": []}, "flow is an empty list; specify a preset or a backend"),
+        ({"flow": []}, "'flow' is an empty list; specify a preset or a backend"),
         ({"flow": ["dis", "dis", "dis"]}, "two feature variants are named 'dis'; give one a different 'label'"),
-        ({"flow": ["dis", {"backend": "dis", "label": "a/b"}]}, "a variant of flow needs a 'label' of letters and dig"),
-        ({"frames": ["native", "jpeg"]}, "frames cannot have variants"),
+        (
+            {"flow": ["dis", {"backend": "dis", "label": "a/b"}]},
+            "a variant of 'flow' needs a 'label' of letters and dig",
+        ),
+        ({"frames": ["native", "jpeg"]}, "'frames' cannot have variants"),
         (
             {
                 "flow": ["dis", {**FAST, "label": "a"}, {**FAST, "quality": "fast", "label": "a-b"}],

@@ -189,14 +189,18 @@ def test_crop_coverage_is_logged_and_stored(tmp_path: Path, caplog: pytest.LogCa
 @pytest.mark.parametrize(
     ("name", "given", "message"),
     [
-        ("vjepa2", {"length": 7}, "this network takes a multiple of 2 frames per clip, not 7; change length or shown"),
+        (
+            "vjepa2",
+            {"length": 7},
+            "this network takes a multiple of 2 frames per clip, not 7; change 'length' or 'shown'",
+        ),
         ("videomae", {"length": 8}, "this network takes 16 frames per clip, not 8"),
-        ("vjepa2", {"side": 16}, "this network takes 32 x 32 pixels; remove resize and side"),
+        ("vjepa2", {"side": 16}, "this network takes 32 x 32 pixels; remove 'resize' and 'side'"),
         ("detr", {}, "tiny/detr is a DetrForObjectDetection, which is for another task; choose a ...Model or"),
         (
             "siglip",
             {"weights": "mine.pth"},
-            "weights is 'mine.pth'; remove it to use the model's own, or set random",
+            "'weights' is 'mine.pth'; remove it to use the model's own, or set random",
         ),
         ("siglip", {"modle": 1}, "no parameter 'modle'"),
         ("siglip", {"stream": "flow"}, "supports only rgb, not flow"),
@@ -213,12 +217,14 @@ def test_unsupported_preprocessing_must_be_set_explicitly(tmp_path: Path) -> Non
     config = json.loads(path.read_text())
     for changed in ({"image_processor_type": "LevitImageProcessor"}, {"do_resize": False}, {"resample": 0}):
         path.write_text(json.dumps({**config, **changed}))
-        with pytest.raises(ConfigError, match=r"cannot reproduce this model's preprocessing \(.*\); set resize, crops"):
+        with pytest.raises(
+            ConfigError, match=r"cannot reproduce this model's preprocessing \(.*\); set 'resize', 'crops'"
+        ):
             hub_recipe(tmp_path, "vit")
     explicit = {"resize": {"rule": "exact", "size": [32, 32]}, "crops": "whole", "side": None}
     assert features(hub_recipe(tmp_path, "vit", **explicit)).shape == (3, 16)
     explicit["resize"] = {"rule": "exact", "size": [48, 48]}
-    with pytest.raises(SourceError, match=r"48 x 48 .*doesn't match.*; remove resize, crops and side"):
+    with pytest.raises(SourceError, match=r"48 x 48 .*doesn't match.*; remove 'resize', 'crops' and 'side'"):
         features(hub_recipe(tmp_path, "vit", **explicit))
 
 

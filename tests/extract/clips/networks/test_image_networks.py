@@ -134,8 +134,8 @@ def asked(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
         ("resnet50", r"timm/resnet50\.a1_in1k \(102 MB, apache-2\.0, from https://huggingface\.co/timm/resnet50.*\) "
          r"not found in .*; run features weights get hf-hub:timm/resnet50\.a1_in1k --weights .*; or.*weights: random$"),
         ("resnet5O", r"timm has no model 'resnet5O' \(did you mean 'resnet50'\?\), and there is no such folder"),
-        ("gcvit_tiny", r"published at https://.*gcvit_tiny.* \(112 MB, apache-2\.0\); download it, and set weights"),
-        (None, "needs model: a timm model name"),
+        ("gcvit_tiny", r"published at https://.*gcvit_tiny.* \(112 MB, apache-2\.0\); download it, and set 'weights'"),
+        (None, "needs the option 'model'; set it to a timm model name"),
     ],
 )  # fmt: skip
 def test_missing_model_error_describes_it(tmp_path: Path, model: str | None, expected: str) -> None:
