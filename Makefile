@@ -19,7 +19,7 @@ SLURM := munge slurmctld slurmd slurm-client slurm-wlm-basic-plugins slurmdbd sl
 	bindfs fuse3
 
 # machine and unusual_videos are helper modules; training_reads needs arguments and extra packages.
-BENCHMARKS := $(filter-out $(addprefix bench/,machine.py unusual_videos.py training_reads.py),$(wildcard bench/*.py))
+BENCHMARKS := $(filter-out $(addprefix bench/,machine.py long_footage.py unusual_videos.py training_reads.py),$(wildcard bench/*.py))
 
 .PHONY: help setup demo test-fast test test-full test-gpu test-slurm check format docs site lock bench clean
 
