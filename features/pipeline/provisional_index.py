@@ -6,6 +6,7 @@ contradicts the packets.
 
 import time
 from collections.abc import Callable
+from pathlib import Path
 from typing import TypeVar
 
 from features.datasets.base import Video
@@ -15,6 +16,7 @@ from features.pipeline.job_logging import LOGGER
 from features.pipeline.plan import Plan
 from features.pipeline.sources import file_digests
 from features.store.store import Store
+from features.utils.atomic import write_text
 from features.video.confirmation import confirm_index, discard_checksums, has_same_frames, make_provisional_index
 from features.video.decoder import DecoderLimits
 from features.video.index import IndexMismatch, VideoIndex, describe_defects
@@ -54,8 +56,18 @@ def confirm_and_cache(scans: ScanCache, video: Video, index: VideoIndex, threads
         before, started = signature_of(video.path), time.time_ns()
         final = confirm_index(video.path, index, DecoderLimits(threads=threads))
         require_same_signature(video.path, before)
+        write_text(_confirmed_marker(Path(index.provisional.folder).parent, index), "")
         scans.add(video.path, final, started)
     discard_checksums(index)
+
+
+def is_from_packets(index: VideoIndex, checksum_cache: Path) -> bool:
+    """Return whether an index is provisional or was confirmed. If not, reads through a provisional one may be wrong."""
+    return bool(index.provisional) or _confirmed_marker(checksum_cache, index).exists()
+
+
+def _confirmed_marker(checksum_cache: Path, index: VideoIndex) -> Path:
+    return checksum_cache / f"{index.digest}.confirmed"
 
 
 def with_final_index(

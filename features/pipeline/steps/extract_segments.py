@@ -15,6 +15,7 @@ from features.extract.join import ORIGIN, SegmentWriter, join_segments
 from features.pipeline.artifact_wait import POLL_SECONDS
 from features.pipeline.job import sleep
 from features.pipeline.job_logging import LOGGER
+from features.pipeline.provisional_index import is_from_packets
 from features.pipeline.steps.extract_video import Extraction, OpenVideo
 from features.store.artifact import Artifact
 from features.store.commit import delete_file
@@ -46,6 +47,8 @@ class SegmentedExtraction:
         self._folder = SegmentFolder(work.store, work.recipe.kind, video.key)
         self.segments = split_into_segments(self._cuts, video.source.frames, count)
         self._span = range(video.source.frames)
+        # Segments that were read through a provisional index must not be reused unless it is confirmed.
+        self._reading = [video.source.index.frames, is_from_packets(video.source.index, work.checksum_cache)]
         self.computed = 0
 
     def compute_part(self, part: int, parts: int) -> None:
@@ -103,8 +106,9 @@ class SegmentedExtraction:
     def _file(self, segment: Segment, *variant: State) -> Path:
         """Return a segment's file. Its key covers the device and batch size, which change a network's last bits."""
         machine = [self._machine.device.partition(":")[0], self._machine.batch]
-        frames = self._video.source.index.frames  # a provisional index may have had another count
-        key = digest("segment", [self._video.key, frames, segment.start, segment.stop, machine, *map(list, variant)])
+        key = digest(
+            "segment", [self._video.key, self._reading, segment.start, segment.stop, machine, *map(list, variant)]
+        )
         return self._folder.file(key)
 
     def _compute_missing(self, numbers: range) -> None:

@@ -127,6 +127,19 @@ def test_an_interrupted_video_resumes_from_its_intact_segments(lab: Lab, damaged
     assert contents(store) == whole(lab)
 
 
+@pytest.mark.parametrize(
+    ("index", "features", "frames"), [("decode", {}, FRAMES), ("packets", {"boxes": "motion"}, 40)]
+)
+def test_segments_from_a_provisional_index_are_reused_only_if_it_is_confirmed(
+    lab: Lab, index: str, features: dict[str, str], frames: int
+) -> None:
+    with pytest.MonkeyPatch.context() as patch, pytest.raises(KeyboardInterrupt):
+        fail_at(patch, 50, KeyboardInterrupt())
+        run_jobs(lab.plan(**FLOW, index="packets"))
+    lab.run(features=features, models=[], index=index)
+    assert frames_computed(run_jobs(lab.plan(**FLOW))) == frames
+
+
 def test_a_video_that_fails_in_one_segment_fails_once_and_leaves_nothing(
     lab: Lab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
