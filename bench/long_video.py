@@ -38,6 +38,11 @@ from features.video.sampling import Sampling
 
 PROJECT = Path(__file__).resolve().parent.parent
 COMMAND = "import sys; sys.argv[0] = 'features'; from features.cli import main; sys.exit(main())"
+# A process inherits the peak memory of the one that starts it, so a small launcher measures the command.
+PEAK_LAUNCHER = (
+    "import resource, subprocess, sys; subprocess.run(sys.argv[1:], check=True, stdout=sys.stderr); "
+    "print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss)"
+)
 FAST_FRAMES = "features={frames: {fps: 10, max_side: 640, scaler: swscale}, motion: dis}"
 WINDOWS, WINDOW_FRAMES, ROUNDS = 30, 16, 3
 HOUR = 3600
@@ -157,9 +162,19 @@ def rgb(footage: Footage) -> Iterator[tuple[str, Row]]:
 
 def memory(footage: Footage) -> Iterator[tuple[str, Row]]:
     """Compare the largest process of `features run` for an hour and for six minutes of video."""
-    unit = 1 if sys.platform == "darwin" else 1024
-    hour, short = (run_command(footage("180p", seconds)).ru_maxrss * unit / 1e6 for seconds in (HOUR, HOUR // 10))
+    hour, short = (peak_megabytes(footage("180p", seconds)) for seconds in (HOUR, HOUR // 10))
     yield "peak memory, 180p", {"hour_mb": hour, "six_minutes_mb": short, "ratio": hour / short}
+
+
+def peak_megabytes(video: Path) -> float:
+    """Return the peak memory of the largest process of `features run` on a video."""
+    command = [sys.executable, "-c", PEAK_LAUNCHER, sys.executable, "-c", COMMAND, "run", str(video), "--cores", "1"]
+    with tempfile.TemporaryDirectory() as folder:
+        environment = {**os.environ, "PYTHONPATH": str(PROJECT)}
+        result = subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, check=False)
+    if result.returncode:
+        raise SystemExit(f"features run failed:\n{result.stderr[-2000:]}")
+    return int(result.stdout) * (1 if sys.platform == "darwin" else 1024) / 1e6
 
 
 def decoded(video: Path) -> Iterator[av.VideoFrame]:
