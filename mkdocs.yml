@@ -90,7 +90,7 @@ nav:
           - models/rtfm.md
       - Fully supervised:
           - models/lad.md
-          - models/localization.md
+          - models/localisation.md
       - Zero-shot:
           - models/sentences.md
   - Reference:

@@ -28,8 +28,8 @@ RULE_TITLES = {
 }
 
 
-def show_progress(snapshots: Iterable[Sequence["RuleProgress"]]) -> None:
-    """Show a progress bar per rule while the workflow runs. If stderr is not a terminal, log each finished rule."""
+def show_progress(stands: Iterable[Sequence["RuleProgress"]]) -> None:
+    """Show a progress bar per rule from the snapshots in `stands`. Without a terminal, log each finished rule."""
     from rich.console import Console
     from rich.progress import BarColumn, Progress, TaskID, TextColumn, TimeElapsedColumn, TimeRemainingColumn
 
@@ -40,7 +40,7 @@ def show_progress(snapshots: Iterable[Sequence["RuleProgress"]]) -> None:
     finished: set[str] = set()
     # The bars are erased at the end, so that the results come first on the screen.
     with Progress(*columns, console=console, transient=True, disable=not console.is_interactive) as progress:
-        for state in (state for snapshot in snapshots for state in snapshot):
+        for state in (state for snapshot in stands for state in snapshot):
             title = RULE_TITLES.get(state.rule, state.rule)
             if state.rule not in tasks:
                 tasks[state.rule] = progress.add_task(title, total=state.total, count="", start=False)
