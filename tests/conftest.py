@@ -2,6 +2,7 @@
 
 import gc
 import os
+import signal
 from pathlib import Path
 
 import pytest
@@ -23,6 +24,12 @@ disable_telemetry()
 def pytest_collection_finish() -> None:
     """Exempt the imported modules and thousands of test items from garbage collection, which would rescan them."""
     gc.freeze()
+
+
+@pytest.fixture(autouse=True)
+def _default_sigterm() -> None:
+    """Remove the handler that commands and jobs install. A forked pool worker that inherits it can miss the signal."""
+    signal.signal(signal.SIGTERM, signal.SIG_DFL)
 
 
 @pytest.fixture(scope="session")

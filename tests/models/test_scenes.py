@@ -60,7 +60,7 @@ def test_training_without_anomalies_is_rejected(name: str, store: Store, tmp_pat
         object.__setattr__(
             video, "truth", FrameTruth(np.zeros(video.frames, np.int8), lambda: iter(np.zeros((24, 60, 80))))
         )
-    with pytest.raises(DatasetError, match=f"{SHORT[name].backend} needs both normal and abnormal .* only one class"):
+    with pytest.raises(DatasetError, match=f"'{SHORT[name].backend}' needs both normal and abnormal .* only one class"):
         train(store, "a", SHORT[name], calm, tmp_path / "resume")
 
 

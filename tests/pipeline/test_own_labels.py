@@ -74,7 +74,7 @@ def test_all_models_without_labels_are_rejected_in_one_message_or_skipped(lab: L
     models = ("stgnf", "unusual", "arnet", "lad")
     with pytest.raises(ConfigError) as raised:
         open_stub_run(lab, "a b", *models)
-    assert [line.split()[1] for line in str(raised.value).splitlines()] == ["stgnf", "arnet", "lad"]
+    assert [line.split()[1] for line in str(raised.value).splitlines()] == ["'stgnf'", "'arnet'", "'lad'"]
     stages = open_stub_run(lab, "a b", *models, missing_labels="skip").stages
     assert [stage.label for stage in stages.models] == ["unusual"]
     assert list(stages.skipped) == ["stgnf", "arnet", "lad"] and "train/abnormal/" in stages.skipped["arnet"]

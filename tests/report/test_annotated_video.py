@@ -172,7 +172,7 @@ def test_missing_output_folder_is_reported_before_decoding(place, tmp_path, caps
     ("named", "message"),
     [
         ({}, "no scores 'square'"),
-        ({"square/a": "a" * 64, "square/b": "b" * 64}, "several models (a, b); pass --model NAME"),
+        ({"square/a": "a" * 64, "square/b": "b" * 64}, "none of the models (a, b) has scored walk; pass --model NAME"),
     ],
 )
 def test_missing_or_ambiguous_model_is_an_error(tmp_path, capsys, place, named, message):

@@ -130,7 +130,7 @@ def test_concurrent_callers_share_one_download(server: type[Server], tmp_path: P
         ("page.pt", "is a web page, not a file; download it with a browser"),
         ("other.pt", r"other\.pt: its sha256 is .*, expected .*; the file from http.*/other was discarded"),
         ("lies.pt", r"lies\.pt: its sha256 is .*, expected .*; the file from http.*/lies was discarded"),
-        ("astray.pt", r"no outside/net\.pt in the archive"),
+        ("astray.pt", r"cannot find outside/net\.pt in the archive"),
         ("hole.pt", r"unknown weights 'hole\.pt' \(did you mean 'whole\.pt'\?\)"),
     ],
 )
