@@ -16,6 +16,8 @@ from features.video.reading import make_index
 from features.video.scan import ScanCache
 from tests.support.lab import Lab, planned, write_video
 
+pytestmark = pytest.mark.integration
+
 SETTINGS: dict[str, Any] = {"features": {"motion": "dis"}, "models": []}
 
 

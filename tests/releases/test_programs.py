@@ -32,6 +32,8 @@ from tests.support.hub_folders import saved
 from tests.support.lab import Lab, computed, do, order, write_video
 from tests.support.plugin_backends import install
 
+pytestmark = pytest.mark.integration
+
 # Three datasets, as the programs call them.
 PLAZA: dict[str, Any] = {
     "dataset": {"name": "plaza", "clips": 1, "frames": 52, "size": [96, 72]},
@@ -98,7 +100,6 @@ def known(world: Path) -> dict[str, Any]:
     }
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("page", release_samples("programs/docs/*.py"))
 @pytest.mark.filterwarnings("ignore")  # warnings from other packages
 def test_a_page_runs(page: Path, known: dict[str, Any]) -> None:
@@ -165,7 +166,6 @@ PLUG_INS = {
 }
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("examples", release_samples("programs/examples/extending"))
 def test_plug_ins_run(examples: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
@@ -185,7 +185,6 @@ def test_plug_ins_run(examples: Path, tmp_path: Path, monkeypatch: pytest.Monkey
     assert {"flow", "speed", "train", "score", "evaluate"} <= set(computed(plan))
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("examples", release_samples("programs/examples/own_workflow"))
 def test_a_workflow_that_uses_the_pipeline_is_planned_and_reads(
     examples: Path, world: Path, project: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

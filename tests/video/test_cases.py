@@ -23,6 +23,8 @@ from features.video.source import source_digest
 from features.video.stream import live_frames
 from tests.video.numbered import number_of, write_video
 
+pytestmark = pytest.mark.integration
+
 NATIVE, TEN = Sampling(), Sampling("fps", fps=10)
 
 
@@ -185,7 +187,6 @@ CONTAINERS = {
 RATES, UNSUPPORTED = (10, 25, 30), ("a.mxf", 10)  # MXF does not support this rate
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     "name, rate", [(name, rate) for name in CONTAINERS for rate in RATES if (name, rate) != UNSUPPORTED]
 )

@@ -15,6 +15,8 @@ from features.video.reading import make_index, read_blocks
 from features.video.sampling import Sampling
 from tests.video.numbered import HEIGHT, WIDTH, copy_stream, cut_bytes, number_of, numbers_of, write_video
 
+pytestmark = pytest.mark.integration
+
 NATIVE = Sampling()
 OPEN_X265 = {"x265-params": "log-level=none:open-gop=1:keyint=20:bframes=3"}
 CLOSED_X265 = {"x265-params": "log-level=none:open-gop=0:keyint=20"}
@@ -28,7 +30,6 @@ NON_VIDEOS = {
 }
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     "name, arguments",
     [
@@ -199,7 +200,6 @@ DECODING_SET = [
 ]  # fmt: skip
 
 
-@pytest.mark.integration
 @pytest.mark.shared
 @pytest.mark.parametrize("name", DECODING_SET)
 def test_every_frame_of_the_decoding_test_set_is_correct(shared: Path, name: str) -> None:

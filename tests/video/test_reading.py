@@ -22,6 +22,8 @@ from features.video.reading import RING_BYTES, make_index, read_blocks, ring_sha
 from features.video.sampling import Sampling, frame_size, sampled_frames
 from tests.video.numbered import number_of, numbers_of, write_video
 
+pytestmark = pytest.mark.integration
+
 MIB = 1 << 20
 
 

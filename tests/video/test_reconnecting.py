@@ -15,6 +15,8 @@ from features.video.stream import ConnectionEvent, LiveFrame, reconnecting_frame
 from tests.support.lab import write_video
 from tests.support.stream_server import serve
 
+pytestmark = pytest.mark.integration
+
 TEN = Sampling("fps", fps=10)
 
 

@@ -19,6 +19,8 @@ from features.video.scan import ScanCache
 from tests.support.seekable_videos import FRAMES, SEEKABLE, VIDEOS, damage, encoded
 from tests.video.numbered import numbers_of
 
+pytestmark = pytest.mark.integration
+
 FALLBACK = "reading from the start"
 Log = pytest.LogCaptureFixture
 

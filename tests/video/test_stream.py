@@ -17,6 +17,8 @@ from features.video.sampling import Sampling, sampled_frames
 from features.video.stream import live_frames, sample_stream
 from tests.support.lab import write_video
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.fixture(autouse=True)
 def a_short_wait(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -26,6 +26,8 @@ from features.store.store import Store
 from tests.support.damage import flip
 from tests.support.lab import Lab
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.fixture(scope="module")
 def published(template: Lab, tmp_path_factory: pytest.TempPathFactory) -> Path:

@@ -15,6 +15,8 @@ from tests.support.dataset_hub import RULES, Hub, running_hub
 from tests.support.lab import Lab
 from tests.support.web_server import serving
 
+pytestmark = pytest.mark.integration
+
 HUB = "hf://datasets/ann/walkers"
 SPDX = "https://spdx.org/licenses"
 Publish = Callable[..., tuple[int, str, str]]

@@ -21,6 +21,8 @@ from features.recipe import Context
 from tests.support.hub_folders import saved
 from tests.support.model_hub import ModelHub, running_model_hub
 
+pytestmark = pytest.mark.integration
+
 
 def recipe(folder: Path, model: Any = "tiny/detr", **parameters: Any) -> TransformersDetectorRecipe:
     context = Context("plaza", (folder,), {"frames": FramesRecipe()})

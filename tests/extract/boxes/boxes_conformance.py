@@ -30,7 +30,7 @@ class ArrayVideo:
         size = (self.height * self.source_scale, self.width * self.source_scale)
         self.index = VideoIndex("0" * 64, "pyav", self.frames, *size, 0, seconds, (0,))
         self.digest = self.index.digest
-        self.numbers = np.arange(self.frames)
+        self.numbers, self.segment = np.arange(self.frames), None
 
     def blocks(self, rows: int) -> Iterator[np.ndarray]:
         for start in range(0, self.frames, rows):

@@ -11,6 +11,8 @@ from features.extract.things.recipe import THUMBNAIL_BYTES, ThingsRecipe, encode
 from features.recipe import Context
 from tests.support.hub_folders import saved
 
+pytestmark = pytest.mark.integration
+
 DETECTOR = {"backend": "transformers", "model": "tiny/yolos"}
 LOOK = {"backend": "transformers", "model": "tiny/siglip"}
 

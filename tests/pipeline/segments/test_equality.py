@@ -27,6 +27,8 @@ from tests.extract.poses.nets import heatmap_net
 from tests.support.segments import contents
 from tests.video.numbered import write_video
 
+pytestmark = pytest.mark.integration
+
 X264 = {"preset": "veryfast", "crf": "30"}
 OPEN_GOP = X264 | {"x264-params": "open-gop=1:scenecut=0:b-adapt=0"}
 X265 = {"preset": "ultrafast", "x265-params": "log-level=none:pools=none:keyint=12:open-gop=1"}

@@ -31,6 +31,8 @@ from tests.support.lab import Lab, computed, do, write_video
 from tests.support.segments import contents, lease_holder, segment_files
 from tests.support.workflow import command_line, snakemake
 
+pytestmark = pytest.mark.integration
+
 FRAMES = 80
 FLOW: dict[str, Any] = {"features": {"flow": {"backend": "dis", "quality": "ultrafast"}}, "models": []}
 
@@ -170,7 +172,6 @@ def test_gc_deletes_only_abandoned_segments(lab: Lab, capsys: pytest.CaptureFixt
     assert len(find_unused(store).segments) == 1
 
 
-@pytest.mark.integration
 def test_snakemake_resumes_after_a_job_is_killed(tmp_path: Path) -> None:
     lab, store = Lab(tmp_path), tmp_path / "store"
     write_video(lab.videos / "test" / "long.mp4", frames=300, size=(320, 240))
