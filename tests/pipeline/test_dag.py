@@ -107,6 +107,6 @@ def test_failed_model_exits_with_status_1_after_the_report(lab: Lab) -> None:
 def test_a_model_that_cannot_be_trained_stops_only_the_targets_that_need_it(lab: Lab) -> None:
     config = {"features": {"clips": "i3d"}, "models": ["arnet"]}
     whole, clips = (snakemake(lab, *target, "-n", asked=config) for target in ((), ("clips",)))
-    assert whole.returncode == 1 and "features: model arnet " in whole.stderr
+    assert whole.returncode == 1 and "features: model 'arnet' " in whole.stderr
     assert clips.returncode == 0 and "clips_batch" in clips.stdout + clips.stderr
     assert "features weights get rgb_imagenet.pt" in clips.stderr, "a dry run needs no weights, and names them"
