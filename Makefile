@@ -37,7 +37,7 @@ $(READY): $(LOCKS) pyproject.toml
 demo: $(READY) ## run every stage on synthetic videos and write a report; needs no data or weights
 	@$(BIN)/features run --cores $(CORES)
 
-test-fast: $(READY) ## the unit tests, in about two minutes
+test-fast: $(READY) ## the unit tests
 	@$(BIN)/python -m pytest -n $(CORES) --dist worksteal -m "not slow and not integration"
 
 test: check ## all checks, unit tests and integration tests
