@@ -14,6 +14,7 @@ DETECTORS = ("yolox_nano.onnx", "rtmdet_nano.onnx", "nanodet.onnx")
 POSE_ESTIMATORS = ("ultralight_simplepose_256x192.onnx", "movenet-lightning.onnx")
 WEIGHT_SUBFOLDERS = ("", "onnx/")
 DEFAULT_MODEL = "unusual"
+DEFAULT_MOTION = {"backend": "dis", "thumbnails": 120}
 # Optional analysis -> the weights that it needs. The keys appear in the JSON of `features doctor`.
 OPTIONAL_ANALYSES: dict[str, tuple[tuple[str, ...], ...]] = {"how persons move and stand": (DETECTORS, POSE_ESTIMATORS)}
 # Models of the `things` feature, with their download sizes.
@@ -26,7 +27,7 @@ def default_features(weights: Sequence[Path]) -> dict[str, Any]:
     Sampling at 10 fps captures human motion and takes less than half the time of using every frame.
     """
     detector, poses = (_first_available(names, weights) for names in (DETECTORS, POSE_ESTIMATORS))
-    features: dict[str, Any] = {"frames": {"fps": 10, "max_side": 640}, "motion": "dis"}
+    features: dict[str, Any] = {"frames": {"fps": 10, "max_side": 640}, "motion": dict(DEFAULT_MOTION)}
     if detector and poses:
         features["boxes"] = {"backend": "onnx", "weights": detector}
         features["poses"] = {"backend": "onnx", "weights": poses}
@@ -67,7 +68,10 @@ def choices_to_keep(new: Mapping[str, Any], former: Mapping[str, Any], features_
     if (unchanged and with_marks(models, []) == new["models"]) or (features_given and not unchanged):
         return {}
     searched = {kind: choice for kind, choice in new["features"].items() if kind == "things"}
-    return {"features": new["features"] if features_given else old | searched, "models": with_marks(models, [])}
+    # A project that differs only in the recipe of `motion` still gains the features whose weights are new.
+    only_motion = "motion" in old and all(new["features"].get(kind) == old[kind] for kind in old.keys() - {"motion"})
+    kept = new["features"] | old if only_motion and not unchanged else old | searched
+    return {"features": new["features"] if features_given else kept, "models": with_marks(models, [])}
 
 
 def missing_optional_weights(weights: Sequence[Path]) -> dict[str, list[str]]:

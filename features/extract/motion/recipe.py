@@ -9,7 +9,7 @@ from typing import Any, ClassVar
 
 import cv2
 import numpy as np
-from pydantic import SerializeAsAny
+from pydantic import Field, SerializeAsAny
 
 from features.errors import ConfigError
 from features.extract.cells.grid import Grid, grid_shape, pool_to_cells
@@ -18,6 +18,8 @@ from features.extract.feature import Extractor, Machine, Progress, VideoInput
 from features.extract.flow.backend import FlowGeometry, PairBackend, flow_geometry
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import FrameBasedRecipe, input_frames_recipe
+from features.extract.motion import thumbnails as stored_thumbnails
+from features.extract.parameters import validate_options
 from features.recipe import Context
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
@@ -28,6 +30,8 @@ VELOCITY_STEP = 0.002  # quantisation step, in shorter sides per second; a dista
 CHUNK_ROWS = 64
 # At this size DIS `fast` picks up people 15 pixels tall, at a third of the cost of `medium`.
 DIS_DEFAULTS = {"quality": "fast", "size": 360}
+OWN_OPTIONS = ("thumbnails",)  # all other options of a config entry belong to the flow
+ASSUMED_FPS = 25  # for size estimates, unless `frames` sets the rate
 VIEW_FRAMES = 25
 VIEW_SHAPE = (72, 96)
 DUPLICATE_THRESHOLD = 0.5  # grey levels: a frame is a duplicate if every cell differs by less than this
@@ -47,7 +51,8 @@ VelocityTask = Callable[[], np.ndarray | None]
 class MotionRecipe(FrameBasedRecipe):
     """The mean velocity in each grid cell, computed from optical flow that is not stored.
 
-    flow  the optical flow recipe
+    flow        the optical flow recipe
+    thumbnails  also store two colour frames per second, with this shorter side in pixels
     """
 
     kind: ClassVar[str] = "motion"
@@ -55,11 +60,13 @@ class MotionRecipe(FrameBasedRecipe):
     worker: ClassVar[str] = "features.extract.motion.recipe:MotionExtractor"
 
     flow: SerializeAsAny[FlowRecipe]
+    thumbnails: int | None = Field(None, ge=16, le=1080, exclude_if=lambda side: side is None)
 
     @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "MotionRecipe":
         """Build the recipe from a flow config entry, such as `dis` or `{backend: raft, size: 360}`."""
         entry = {"backend": choice} if isinstance(choice, str) else {"backend": "dis", **choice}
+        options = {name: entry.pop(name) for name in OWN_OPTIONS if name in entry}
         defaults = DIS_DEFAULTS if entry["backend"] == "dis" else {}
         flow = FlowRecipe.resolve(defaults | entry, context)
         if flow.roles or set(flow.reads) - set(flow.frames.needed):
@@ -68,7 +75,7 @@ class MotionRecipe(FrameBasedRecipe):
             )
         if flow.stored_size != "frame":
             raise ConfigError("the feature 'motion' does not store flow; remove 'stored_size'")
-        return cls(frames=input_frames_recipe(context), flow=flow)
+        return validate_options(cls, "motion", {"frames": input_frames_recipe(context), "flow": flow, **options})
 
     @property
     def uses_gpu(self) -> bool:
@@ -81,8 +88,12 @@ class MotionRecipe(FrameBasedRecipe):
         return self.flow.threaded
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
-        """Estimate half a byte per cell, since most cells are still and compress well."""
-        return frames * int(np.prod(motion_grid(height, width))) // 2
+        """Estimate half a byte per cell, since most cells are still and compress well, plus the thumbnails."""
+        size = frames * int(np.prod(motion_grid(height, width))) // 2
+        if self.thumbnails:
+            fps = max(self.frames.fps or ASSUMED_FPS / self.frames.every, stored_thumbnails.THUMBNAILS_PER_SECOND)
+            size += stored_thumbnails.estimated_thumbnail_bytes(frames / fps, height, width, self.thumbnails)
+        return size
 
     @property
     def segmentable(self) -> bool:
@@ -91,12 +102,14 @@ class MotionRecipe(FrameBasedRecipe):
 
     def cuts(self, video: VideoInput, machine: Machine) -> Cuts:
         """Declare a state: each frame is compared with the last distinct one, which can be arbitrarily far back."""
-        arrays = THUMBNAILS, THUMBNAIL_FRAMES
+        arrays = THUMBNAILS, THUMBNAIL_FRAMES, stored_thumbnails.DATA, stored_thumbnails.INDEX
         # The video's first row copies the second.
         return Cuts(before=WARM_UP_FRAMES, after=1, untrimmed=arrays, temporary=arrays, stateful=True)
 
     def finish_join(self, video: VideoInput, segments: Sequence[Artifact], out: ArtifactWriter) -> None:
-        """Write `view` from the thumbnails of all segments. A correction precedes the segment that it corrects."""
+        """Write the thumbnails and `view` from all segments. A correction precedes the segment that it corrects."""
+        if self.thumbnails:
+            stored_thumbnails.join_thumbnails(segments, out)
         thumbnails, frames = (
             np.concatenate([segment[name][:] for segment in segments]) for name in (THUMBNAILS, THUMBNAIL_FRAMES)
         )
@@ -113,7 +126,7 @@ class MotionExtractor(Extractor):
         self.backend = backend
 
     def extract(self, video: VideoInput, out: ArtifactWriter, progress: Progress) -> None:
-        """Write `motion` (frames, 2, rows, columns) and `view` (72, 96).
+        """Write `motion` (frames, 2, rows, columns), `view` (72, 96), and the thumbnails if the recipe has them.
 
         motion  mean (x, y) velocity of each cell since the previous frame, in shorter frame sides per second, using
                 true timestamps. The first frame copies the second
@@ -154,7 +167,7 @@ class MotionExtractor(Extractor):
         segment, view_frames = video.segment, _view_frames(video)
         states: dict[int, np.ndarray] = {}
         checkpoints = {segment.position(frame): frame for frame in segment.checkpoints} if segment else {}
-        frames = (frame for block in video.blocks(self.machine.batch) for frame in size.frames(block))
+        frames = (frame for block in self._blocks(video, out) for frame in size.frames(block))
         for number, frame in enumerate(frames):
             step = estimator.to(frame, seconds[number])
             if number in view_frames:
@@ -163,6 +176,30 @@ class MotionExtractor(Extractor):
                 states[checkpoints[number + 1]] = segment.frames[estimator.state]
                 out.note(**{STATES: states})
             yield step
+
+    def _blocks(self, video: VideoInput, out: ArtifactWriter) -> Iterator[np.ndarray]:
+        """Yield the video's blocks of frames, and write their thumbnails on the way."""
+        blocks, side = video.blocks(self.machine.batch), self.recipe.thumbnails
+        if side is None:
+            yield from blocks
+            return
+        writer, chosen, done = stored_thumbnails.ThumbnailWriter(out), _thumbnail_frames(video), 0
+        for block in blocks:
+            for position, frame in enumerate(block, done):
+                if position in chosen:
+                    writer.append(chosen[position], stored_thumbnails.encode_thumbnail(frame, side))
+            done += len(block)
+            yield block
+
+
+def _thumbnail_frames(video: VideoInput) -> dict[int, int]:
+    """Return position among the extractor's frames -> index in the whole video, for frames that get a thumbnail."""
+    segment = video.segment
+    whole = video if segment is None else replace(video, segment=None)
+    chosen = stored_thumbnails.thumbnail_frames(exact_seconds(whole.index)[whole.numbers]).tolist()
+    if segment is None:
+        return {frame: frame for frame in chosen}
+    return {segment.position(frame): frame for frame in chosen if segment.start <= frame < segment.stop}
 
 
 def _view_frames(video: VideoInput) -> set[int]:
