@@ -11,6 +11,7 @@ from features.datasets.keypoints import COCO17
 from features.exchange.export.tables import Columns
 from features.extract.frames.stored import StoredFrames
 from features.extract.maps.stored import read_maps
+from features.extract.motion import thumbnails
 from features.extract.objects.motion import DIRECTIONS
 from features.extract.objects.recipe import POSTURE, VELOCITY
 from features.extract.poses.table import IDS
@@ -123,6 +124,24 @@ def _frame_contents(_: Library, artifact: Artifact) -> ArtifactContents:
     return ArtifactContents(table, {"frames": images})
 
 
+def _motion_contents(_: Library, artifact: Artifact) -> ArtifactContents:
+    """Return the velocities and the background image, and any thumbnails, decoded, with their frame indices."""
+    arrays = {name: _block_array(artifact[name]) for name in ("motion", "view")}
+    if not thumbnails.has_thumbnails(artifact):
+        return ArtifactContents(arrays=arrays)
+    frames = artifact[thumbnails.INDEX][:, 0]
+
+    def read(start: int, stop: int) -> np.ndarray:
+        return thumbnails.read_thumbnails(artifact, slice(int(frames[start]), int(frames[stop - 1]) + 1))[1]
+
+    shape, axes = (len(frames), *read(0, 1).shape[1:]), ("thumbnail", "y", "x", "channel")
+    arrays["thumbnails"] = BlockArray(shape, np.dtype(np.uint8), axes, read)
+    arrays["thumbnail_frames"] = BlockArray(
+        frames.shape, frames.dtype, axes[:1], lambda start, stop: frames[start:stop]
+    )
+    return ArtifactContents(arrays=arrays)
+
+
 def _map_contents(_: Library, artifact: Artifact) -> ArtifactContents:
     """Return the feature maps, dequantised from int8 to float32."""
     frames, channels, rows, columns = artifact["maps"].shape
@@ -141,5 +160,6 @@ def _map_contents(_: Library, artifact: Artifact) -> ArtifactContents:
 CONTENT_READERS: Mapping[str, Callable[[Library, Artifact], ArtifactContents]] = {
     "tracks": _track_contents,
     "frames": _frame_contents,
+    "motion": _motion_contents,
     "maps": _map_contents,
 }

@@ -5,7 +5,6 @@ They let a model see what does not move, such as an abandoned bag or a covered l
 
 from collections.abc import Iterator, Sequence
 
-import cv2
 import numpy as np
 
 from features.extract.frames.stored import decode_jpeg, encode_jpeg
@@ -64,6 +63,8 @@ def estimated_thumbnail_bytes(seconds: float, height: int, width: int, side: int
 
 def encode_thumbnail(frame: np.ndarray, side: int) -> np.ndarray:
     """Shrink an RGB frame, uint8 (height, width, 3), and encode it as JPEG bytes."""
+    import cv2  # imported lazily: most readers of this module resize nothing
+
     size = thumbnail_shape(frame.shape[0], frame.shape[1], side)[::-1]
     return encode_jpeg(cv2.resize(frame, size, interpolation=cv2.INTER_AREA), JPEG_QUALITY)
 

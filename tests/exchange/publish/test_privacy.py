@@ -20,7 +20,7 @@ from tests.support.lab import Lab, write_video
 pytestmark = pytest.mark.integration
 
 MARKER = "PRIVATE"
-FEATURES = {"frames": {"max_side": 640}, "motion": "dis"}
+FEATURES = {"frames": {"max_side": 640}, "motion": {"backend": "dis", "thumbnails": 32}}
 
 
 @pytest.fixture(scope="module")
@@ -87,6 +87,13 @@ def test_published_dataset_leaks_no_other_names(workspace: Path, tmp_path: Path,
     (config,) = (tmp_path / "set").glob("*.yaml")
     dataset = {"name": "folder", "as": "lobby", "normal": "NORMAL"}
     assert yaml.safe_load(config.read_text()) == {"dataset": dataset, "root": "VIDEOS", "features": FEATURES}
+
+
+def test_publishing_names_the_features_with_images(
+    workspace: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    run(workspace, "publish", tmp_path / "set", "lobby")
+    assert "images of the videos, and of anyone in them, are part of: motion" in capsys.readouterr().err
 
 
 def test_a_scored_file_is_published_without_the_training_videos_of_its_model(workspace: Path, tmp_path: Path) -> None:

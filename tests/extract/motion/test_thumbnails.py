@@ -8,12 +8,14 @@ import pytest
 
 from features.config.defaults import choices_to_keep, default_features
 from features.errors import ConfigError
+from features.exchange.export.contents import read_contents
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.motion.recipe import MotionRecipe
 from features.extract.motion.thumbnails import has_thumbnails, read_thumbnails
 from features.recipe import Context
 from features.store.artifact import Artifact
+from features.store.library import Library
 from features.store.store import Store
 from tests.extract.conformance import ArrayVideo, panned
 
@@ -41,6 +43,15 @@ def test_thumbnails_show_the_first_frame_of_each_half_second(tmp_path: Path) -> 
         assert cv2.absdiff(image, cv2.resize(FRAMES[frame], (72, 48), interpolation=cv2.INTER_AREA)).mean() < 8
     assert read_thumbnails(artifact)[0].tolist() == [0, 13, 25, 38]
     assert read_thumbnails(artifact, slice(1, 13))[1].shape == (0, 48, 72, 3)
+
+
+def test_thumbnails_are_exported_as_images(tmp_path: Path) -> None:
+    artifact = extract(tmp_path, resolve(thumbnails=48))
+    contents = read_contents(Library(tmp_path), artifact)
+    assert not contents.table and set(contents.arrays) == {"motion", "view", "thumbnails", "thumbnail_frames"}
+    for name, expected in zip(("thumbnail_frames", "thumbnails"), read_thumbnails(artifact), strict=True):
+        assert contents.arrays[name].shape == expected.shape
+        assert np.array_equal(contents.arrays[name].read(1, 3), expected[1:3])
 
 
 def test_the_option_is_validated_and_counts_in_the_key_and_the_estimate_only_if_set() -> None:
