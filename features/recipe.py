@@ -67,6 +67,18 @@ class Recipe(BaseModel):
         module, name = self.worker.split(":")
         return getattr(import_module(module), name)(self, machine)
 
+    @classmethod
+    def of_version(cls, version: int) -> "type[Recipe] | None":
+        """Find the class that rebuilds a stored recipe.
+
+        Args:
+            version: The version that the recipe was stored with.
+
+        Returns:
+            By default this class for its own version, and None for any other.
+        """
+        return cls if version == cls.version else None
+
     def content(self) -> dict[str, Any]:
         """Return the recipe as JSON, including defaults. This is what the digest covers and an artifact records."""
         content: dict[str, Any] = _json(self, places=False)

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, Self
 
-from pydantic import SerializeAsAny, ValidationError
+from pydantic import Field, SerializeAsAny, ValidationError
 
 from features.errors import ConfigError
 from features.extract.feature import FeatureRecipe
@@ -29,6 +29,7 @@ class ScoresRecipe(Recipe):
     kind = "scores"
     backend = "model"
     model: SerializeAsAny[Recipe]
+    revision: int = Field(default=0, exclude_if=lambda revision: not revision)
 
 
 @dataclass(frozen=True)
@@ -56,7 +57,7 @@ class ModelStage:
     @cached_property
     def scores(self) -> ScoresRecipe:
         """The recipe of this model's scores."""
-        return ScoresRecipe(model=self.recipe)
+        return ScoresRecipe(model=self.recipe, revision=self.recipe.scoring_revision)
 
 
 @dataclass(frozen=True)
@@ -208,9 +209,9 @@ def unfreeze_recipe(value: Any) -> Any:
         return value
     if value.keys() != {"kind", "backend", "version", "parameters"}:
         return {name: unfreeze_recipe(entry) for name, entry in value.items()}
-    recipe = _recipe_class(value["kind"], value["backend"])
+    recipe = _recipe_class(value["kind"], value["backend"]).of_version(value["version"])
     parameters = {name: unfreeze_recipe(entry) for name, entry in value["parameters"].items()}
-    if recipe.version == value["version"]:
+    if recipe is not None:
         with suppress(ValidationError):
             return recipe(**parameters)
     raise ConfigError(f"the code for {recipe.kind} changed since the run was planned; restart snakemake")

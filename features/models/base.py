@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ClassVar, Generic, Literal, Self, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Generic, Literal, Protocol, Self, TypeVar
 
 import numpy as np
 from pydantic import Field
@@ -104,6 +104,8 @@ class ModelRecipe(Recipe):
     """
 
     kind: ClassVar[str] = "model"
+    # Incremented instead of `version` when a stored model stays valid, but its scores change.
+    scoring_revision: ClassVar[int] = 0
 
     @classmethod
     def resolve(cls, choice: Mapping[str, Any], context: Context) -> Self:
@@ -246,6 +248,32 @@ def preset_settings(
     return presets[preset]
 
 
+@dataclass(frozen=True)
+class VideoScores:
+    """A model's results for one video.
+
+    Attributes:
+        arrays: Named arrays, such as the frame scores. Any of them may have no rows.
+        facts: Further results that JSON can hold.
+    """
+
+    arrays: Mapping[str, np.ndarray]
+    facts: Mapping[str, Any]
+
+
+class ScoreCache(Protocol):
+    """Keeps one trained model's results video by video, so that scoring costs only as much as is new.
+
+    `context` lists, in order, all videos that a result depends on, including the video itself.
+    """
+
+    def load(self, video: Features, context: Sequence[Features]) -> VideoScores | None:
+        """Return the stored results for a video in this context, or None."""
+
+    def save(self, video: Features, context: Sequence[Features], scores: VideoScores) -> None:
+        """Store the results for a video in this context."""
+
+
 ModelRecipeT = TypeVar("ModelRecipeT", bound=ModelRecipe)
 
 
@@ -255,7 +283,12 @@ class Model(ABC, Generic[ModelRecipeT]):
     Args:
         recipe: The model's recipe, available as `self.recipe`.
         machine: The execution environment. Its device is available as `self.device`.
+
+    Attributes:
+        cache: Per-video results of earlier runs, which `score` may use. None outside the pipeline.
     """
+
+    cache: ScoreCache | None = None
 
     def __init__(self, recipe: ModelRecipeT, machine: Machine) -> None:
         self.recipe, self.device = recipe, machine.device

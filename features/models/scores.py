@@ -15,6 +15,7 @@ OBJECT_OFFSETS = "object_offsets"
 OBJECT_IDS = "object_ids"
 OBJECT_REASONS = "object_reasons"
 OBJECT_TIMES = "object_times"
+OBJECT_VALUES = "object_values"
 SNAPSHOT_SCORES = "snapshot_scores"
 CELL_SCORES = "cell_scores"
 CELL_ATTENTION = "cell_attention"
@@ -33,6 +34,7 @@ class ScoresWriter:
     - `object_ids`: int64 (objects,), with `identified`.
     - `object_reasons`: float32 (objects, reasons), with `reasons`: each reason's contribution to the score.
     - `object_times`: float32 (objects,), with `times`.
+    - `object_values`: float32 (objects,), with `values`.
     - `snapshot_scores`: float32 (frames, snapshots), with `snapshots`. The last column is the final model.
     - `cell_scores`, `cell_attention`: float16, with `cells`: the cells of all frames, flattened in row-major order.
     - `cell_grids`: int64 (videos, 2), with `cells`: the rows and columns of each video's grid.
@@ -46,6 +48,7 @@ class ScoresWriter:
         reasons: Names of the reasons that explain an object's score, such as "too fast".
         cells: Names of the per-cell arrays to write: "cell_scores" and, optionally, "cell_attention".
         times: Whether objects have a speed, as a multiple of the usual speed.
+        values: Whether objects have a number for their description, such as the seconds that they have been there.
     """
 
     def __init__(
@@ -56,10 +59,11 @@ class ScoresWriter:
         reasons: Sequence[str] = (),
         cells: Sequence[str] = (),
         times: bool = False,
+        values: bool = False,
     ) -> None:
         self._out = out
         self._cells = tuple(cells)
-        self._times = times
+        self._times, self._values = times, values
         self._reasons = tuple(reasons)
         self._identified = identified
         self._snapshots = snapshots
@@ -75,6 +79,8 @@ class ScoresWriter:
             out.add(ArraySpec(OBJECT_REASONS, "float32", (len(reasons),), 4096, dims, columns=self._reasons))
         if times:
             out.add(ArraySpec(OBJECT_TIMES, "float32", (), 4096, ("object",)))
+        if values:
+            out.add(ArraySpec(OBJECT_VALUES, "float32", (), 4096, ("object",)))
         if snapshots:
             out.add(ArraySpec(SNAPSHOT_SCORES, "float32", (snapshots,), 4096, ("frame", "snapshot")))
         for name in cells:
@@ -94,6 +100,7 @@ class ScoresWriter:
         reasons: np.ndarray | None = None,
         cells: Mapping[str, np.ndarray] = MappingProxyType({}),
         times: np.ndarray | None = None,
+        values: np.ndarray | None = None,
     ) -> None:
         """Append the scores of one video. Pass the optional arrays that were enabled in the constructor.
 
@@ -106,6 +113,7 @@ class ScoresWriter:
             reasons: Contribution of each reason to each object's score, (n, reasons).
             cells: One array (frames, rows, columns) for each name in the constructor's `cells`.
             times: Speed of each object as a multiple of the usual speed, (n,).
+            values: The number for each object's description, or NaN, (n,).
         """
         object_rows = np.zeros((0, 6), np.float32) if objects is None else objects
         self._out.append(SCORES, scores)
@@ -116,6 +124,8 @@ class ScoresWriter:
             self._out.append(OBJECT_REASONS, np.zeros((0, len(self._reasons))) if reasons is None else reasons)
         if self._times:
             self._out.append(OBJECT_TIMES, np.empty(0) if times is None else times)
+        if self._values:
+            self._out.append(OBJECT_VALUES, np.empty(0) if values is None else values)
         if self._snapshots:
             assert snapshots is not None
             self._out.append(SNAPSHOT_SCORES, snapshots)

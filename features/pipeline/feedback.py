@@ -107,7 +107,7 @@ def apply_marks(store: Store, learned: FeedbackModel, marks: Sequence[Mark]) -> 
     Returns False if the config file is the user's own, in which case it is left unchanged.
     """
     parameters = {name: getattr(learned.recipe, name) for name in UnusualRecipe.model_fields}
-    recipe = validate_options(UnusualRecipe, f"model {DEFAULT_MODEL}", {**parameters, "normal": tuple(marks)})
+    recipe = validate_options(type(learned.recipe), f"model {DEFAULT_MODEL}", {**parameters, "normal": tuple(marks)})
     with store.open("model", learned.key) as model:
         key = _updated_key(model, learned, recipe)
         if not store.has("model", key):

@@ -26,10 +26,12 @@ def imported_modules(path: Path) -> Iterator[str]:
 
 @pytest.mark.parametrize("layer", LAYERS)
 def test_layer_imports_only_from_lower_layers(project: Path, layer: str) -> None:
+    """The subpackages of `_compat` are exempt: they hold released functions, and only the alias hook imports them."""
     above = LAYERS[: LAYERS.index(layer)]
     upward = [
         f"{path.relative_to(project)} imports {module}"
         for path in (project / "features" / layer).rglob("*.py")
+        if not path.parent.is_relative_to(project / "features/_compat") or path.parent.name == "_compat"
         for module in imported_modules(path)
         if module.startswith(tuple(f"features.{name}" for name in above))
     ]

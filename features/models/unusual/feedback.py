@@ -1,76 +1,41 @@
 """Conversion of a false alarm into a mark that suppresses similar events."""
 
-from collections.abc import Iterator
+from collections.abc import Sequence
+from typing import Any
 
 import numpy as np
 
-from features.models.base import Features
-from features.models.unusual.camera_model import CameraModel
-from features.models.unusual.marks import CameraFeedback, Mark, cover_with_areas
-from features.models.unusual.person_cue import read_kinematics, relative_foot_positions
-from features.models.unusual.speed_cue import CHUNK_FRAMES, own_pace_weight, speed_histograms
-from features.models.unusual.speeds import relative_pace, usual_speeds, window_speeds
-
-# Fraction of the alarm threshold above which activity is marked as normal. Lower scores raise no alarm and are left
-# unchanged, because they may still be of interest later.
-MARK_THRESHOLD_FRACTION = 0.8
+from features.models.unusual.marks import Mark, cover_with_areas
+from features.models.unusual.recipe import cue_class
+from features.models.unusual.scorer import Detector, FrameScores
 
 
-def build_mark(video: Features, place: CameraModel, normal: CameraFeedback, frames: slice, alarm: float) -> Mark | None:
-    """Build a mark from the activity in `frames` that scores near or above the threshold `alarm`, or return None.
-
-    normal  earlier feedback for this camera
-    """
-    speed_ratio, positions, speeds = _fast_motion(video, place, normal, frames, MARK_THRESHOLD_FRACTION * alarm)
-    feet, rarity = _unusual_people(video, place, normal, frames, MARK_THRESHOLD_FRACTION * alarm)
-    if not len(positions) and not len(feet):
+def mark_from_evidence(detector: Detector, parts: Sequence[FrameScores], start: int, stop: int) -> Mark | None:
+    """Build a mark from the activity that scores near or above the threshold in a range of frames, or return None."""
+    camera = next((part.camera for part in parts if part.evidence and part.stop > start), None)
+    parts = [part for part in parts if part.camera == camera]
+    fields: dict[str, Any] = {}
+    cues = []
+    for name in sorted({name for part in parts for name in part.evidence}):
+        rows = np.concatenate([part.evidence[name] for part in parts if name in part.evidence])
+        rows = rows[(rows[:, 0] >= start) & (rows[:, 0] < stop)]
+        if not len(rows):
+            continue
+        areas = cover_with_areas(rows[:, 1:3], rows[:, 3:])
+        if field := cue_class(name).mark_field:
+            fields[field] = areas
+        else:
+            cues.append((name, areas))
+    if camera is None or not (fields or cues):
         return None
-    camera = next(iter(place.numbers))
-    return Mark(
-        camera=camera,
-        speeds=cover_with_areas(positions, speeds),
-        persons=cover_with_areas(feet, rarity),
-        times=speed_ratio,
-    )
+    times = _peak_speed(parts, start, stop) if "speeds" in fields else 0.0
+    return Mark(camera=detector.cameras[camera].sources[0], cues=tuple(cues), times=times, **fields)
 
 
-def _fast_motion(
-    video: Features, model: CameraModel, feedback: CameraFeedback, frames: slice, least: float
-) -> tuple[float, np.ndarray, np.ndarray]:
-    """Find motion that scores above `least`. Returns the peak speed ratio, positions (n, 2) and speeds (n, 1)."""
-    if model.passages is None:
-        return 0.0, np.zeros((0, 2)), np.zeros((0, 1))
-    usual = usual_speeds(model.passages, by_place=model.seconds > 0)
-    # Long clips are also normalised by their own pace. Allow for that, so that the mark holds in any clip.
-    usual = usual * min(1.0, relative_pace(speed_histograms(video), usual)) ** own_pace_weight(model.seconds)
-    max_ratio, max_speeds = 0.0, np.zeros(usual.shape)
-    for speeds in _speed_chunks(video, frames):
-        ratios = feedback.times(speeds / usual, speeds)
-        rare = model.rarity["speed"](ratios) > least
-        max_ratio = max(max_ratio, float(ratios[rare].max(initial=0)))
-        max_speeds = np.maximum(max_speeds, np.where(rare, speeds, 0).max(axis=0))
-    row, column = np.nonzero(max_speeds)
-    positions = (np.column_stack([column, row]) + 0.5) / np.array(max_speeds.shape)[::-1]
-    return max_ratio, positions, max_speeds[row, column][:, None]
-
-
-def _speed_chunks(video: Features, frames: slice) -> Iterator[np.ndarray]:
-    """Yield the window speeds of `frames` in chunks."""
-    with video.open("motion") as motion:
-        starts = range(frames.start, frames.stop, CHUNK_FRAMES)
-        parts = (motion["motion"][start : min(start + CHUNK_FRAMES, frames.stop)] for start in starts)
-        yield from (speeds for speeds, _ in window_speeds(parts))
-
-
-def _unusual_people(
-    video: Features, model: CameraModel, feedback: CameraFeedback, frames: slice, least: float
-) -> tuple[np.ndarray, np.ndarray]:
-    """Find people who score above `least`. Returns their foot positions (n, 2) and scores (n, reasons)."""
-    if model.persons is None:
-        return np.zeros((0, 2)), np.zeros((0, 3))
-    persons = read_kinematics(video)
-    feet = relative_foot_positions(persons, video)
-    rarity = feedback.rarity(model.persons.rarity(persons, model.numbers.get(video.source)), feet)
-    rare = model.rarity["persons"](np.linalg.norm(rarity, axis=1)) > least
-    rows = rare & (persons.frames >= frames.start) & (persons.frames < frames.stop)
-    return feet[rows], rarity[rows]
+def _peak_speed(parts: Sequence[FrameScores], start: int, stop: int) -> float:
+    """Return the highest multiple of the usual speed. It is the value of the objects whose first reason scores."""
+    peaks = [0.0]
+    for objects in (part.objects for part in parts):
+        rows = (objects.frames >= start) & (objects.frames < stop) & (objects.reasons[:, 0] > 0)
+        peaks.append(float(np.nanmax(objects.values[rows], initial=0)))
+    return max(peaks)

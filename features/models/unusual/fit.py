@@ -1,103 +1,217 @@
-"""Fitting of the per-camera models of normal activity, one video at a time."""
+"""Fitting and calibration of the per-camera models of normal activity, in bounded memory."""
 
-from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import replace
+from collections import deque
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property, reduce
+from itertools import chain, groupby
 
 import numpy as np
 
 from features.models.base import Features
-from features.models.unusual import speed_cue, time_of_day
-from features.models.unusual.camera_model import CameraModel, CameraSignature, match_camera
-from features.models.unusual.marks import CameraFeedback
-from features.models.unusual.person_cue import PersonBank, measure_person_cue, read_kinematics
-from features.models.unusual.recipe import CueName
+from features.models.unusual.alignment import Alignment
+from features.models.unusual.blocks import Block
+from features.models.unusual.camera_model import CameraModel
+from features.models.unusual.camera_signature import CameraSignature, read_signature
+from features.models.unusual.cue import CueContext, Statistics
+from features.models.unusual.cue_stream import CueStream
+from features.models.unusual.hour_cue import covers_a_day, learn_daily_profile
+from features.models.unusual.recipe import cue_class, cue_features
 from features.models.unusual.return_period import ReturnPeriodModel, per_second_maxima
-from features.models.unusual.speeds import SpeedHistograms
+from features.models.unusual.scorer import SCORED_STATES, split_by_stretch
+from features.models.unusual.speed_cue import SpeedCue
+from features.models.unusual.timeline import Timeline, find_timelines
+from features.models.unusual.view_monitor import VIEW_STATES, Stretch, View, ViewMonitor, recognise_camera
 
+FOLDS = 5
 MAX_CALIBRATION_SECONDS = 24 * 3600.0  # per camera; more video does not improve the return period estimate
+LEARN_SECONDS = 120.0  # cues learn from stretches of about this length, which are held in memory
+# A fold that is part of a longer timeline is measured with this much footage before and after it, as in scoring.
+WARM_UP_SECONDS, LOOK_AHEAD_SECONDS = 90.0, 5.0
+
+CameraStatistics = dict[str, Statistics]
 
 
-def fit_cameras(videos: Iterable[Features], looks: Sequence[CueName], normal: bool) -> list[CameraModel]:
-    """Fit one model per camera. `normal` is False if the videos may contain anomalies."""
-    cameras = group_by_camera(videos, looks)
-    models = [_fit_camera(camera, camera_videos, looks, normal) for camera, camera_videos in cameras]
-    pairs = [(model, camera_videos) for model, (_, camera_videos) in zip(models, cameras, strict=True)]
-    if normal:
-        return [
-            replace(model, rarity=_fit_return_periods([(model, camera_videos)], looks))
-            for model, camera_videos in pairs
-        ]
-    # Share one scale across cameras; otherwise every camera's top event would get about the same score.
-    return_periods = _fit_return_periods(pairs, looks)
-    return [replace(model, rarity=return_periods) for model in models]
+@dataclass(frozen=True)
+class Span:
+    """The frames from `start` to `stop` - 1 of a timeline."""
+
+    timeline: Timeline
+    start: int
+    stop: int
 
 
-def fit_unseen_camera(video: Features, looks: Sequence[CueName]) -> CameraModel:
-    """Fit a model for an unseen camera from the video itself."""
-    model = _fit_camera(read_camera_signature(video, looks), [video], looks, normal=False)
-    return replace(model, rarity=_fit_return_periods([(model, [video])], looks))
+@dataclass(frozen=True)
+class CameraFootage:
+    """The videos of one camera.
+
+    alignments  SHA-256 of each video -> its map to the view in `camera`
+    kinds       the features to read
+    states      the states of the view in which footage is used
+    """
+
+    camera: CameraSignature
+    videos: Sequence[Features]
+    alignments: Mapping[str, Alignment]
+    kinds: Collection[str]
+    states: Collection[str] = SCORED_STATES
+
+    @cached_property
+    def timelines(self) -> list[Timeline]:
+        """The videos, with consecutive ones joined."""
+        return find_timelines(self.videos, lambda earlier, later: 1.0)
+
+    def stretches(self, span: Span) -> Iterator[Iterator[Block]]:
+        """Yield the aligned blocks of each uninterrupted stretch of a span. Outages are left out."""
+        for usable, parts in groupby(self._states(span), lambda part: part[0].state in self.states):
+            if usable:
+                yield (block.aligned(self.alignments[block.source]) for _, block in parts)
+
+    def _states(self, span: Span) -> Iterator[tuple[Stretch, Block]]:
+        first = span.timeline.videos[span.timeline.rows(span.start, span.stop).start]
+        monitor, undecided = ViewMonitor([self.camera], View(0, self.alignments[first.source])), deque[Block]()
+        for block in span.timeline.blocks(self.kinds, span.start, span.stop):
+            undecided.append(block)
+            yield from split_by_stretch(undecided, monitor.push(block))
+        yield from split_by_stretch(undecided, monitor.finish())
 
 
-def read_camera_signature(video: Features, looks: Sequence[CueName]) -> CameraSignature:
-    """Return the signature that identifies a video's camera."""
-    shape = (video.height, video.width)
-    if "speed" not in looks:
-        return CameraSignature(video.camera, None, shape)
-    with video.open("motion") as motion:
-        return CameraSignature(video.camera, motion["view"][:], shape)
-
-
-def group_by_camera(
-    videos: Iterable[Features], looks: Sequence[CueName]
-) -> list[tuple[CameraSignature, list[Features]]]:
-    """Group videos by camera. Each group has the signature of its first video."""
-    groups: list[tuple[CameraSignature, list[Features]]] = []
+def group_footage(videos: Iterable[Features], kinds: Collection[str]) -> list[CameraFootage]:
+    """Group videos by camera. Each group has the view of its first video."""
+    cameras: list[CameraSignature] = []
+    groups: list[list[tuple[Features, Alignment]]] = []
     for video in videos:
-        camera = read_camera_signature(video, looks)
-        index = match_camera(camera, [known for known, _ in groups])
-        if index is None:
-            groups.append((camera, [video]))
+        signature = read_signature(video, kinds)
+        if view := recognise_camera(signature, cameras):
+            groups[view.camera].append((video, view.alignment))
         else:
-            groups[index][1].append(video)
-    return groups
+            cameras.append(signature)
+            groups.append([(video, Alignment(signature.shape, signature.shape))])
+    return [
+        CameraFootage(camera, [video for video, _ in group], {video.source: each for video, each in group}, kinds)
+        for camera, group in zip(cameras, groups, strict=True)
+    ]
 
 
-def _fit_camera(
-    camera: CameraSignature, videos: Sequence[Features], looks: Sequence[CueName], normal: bool
-) -> CameraModel:
-    """Fit one camera's speed histograms, person bank and time-of-day profile, as the enabled cues require."""
-    passages, persons = None, None
-    if "speed" in looks:
-        passages = SpeedHistograms.none()
-        for video in videos:
-            passages += speed_cue.speed_histograms(video)
-    if "persons" in looks:
-        persons = PersonBank.of((read_kinematics(video) for video in videos), normal)
-    seconds = sum(video.frames / video.rate for video in videos) if normal else 0.0
-    video_indices = {video.source: number for number, video in enumerate(videos)}
-    hours = time_of_day.fit_daily_profile(videos, passages) if normal and passages is not None else None
-    return CameraModel(camera, passages, persons, {}, seconds, video_indices, hours)
+def fit_camera_models(videos: Iterable[Features], cues: Sequence[str], normal: bool) -> list[CameraModel]:
+    """Fit one model per camera. Unless the videos are `normal`, nothing is calibrated, and cues use their priors."""
+    return [_fit_camera(footage, sorted(cues), normal) for footage in group_footage(videos, cue_features(cues))]
 
 
-def _fit_return_periods(
-    cameras: Iterable[tuple[CameraModel, Sequence[Features]]], looks: Sequence[CueName]
+def _fit_camera(footage: CameraFootage, cues: Sequence[str], normal: bool) -> CameraModel:
+    folds = split_into_folds(footage.timelines, FOLDS if normal else 1)
+    learned = [_learn(footage, spans, cues, normal) for spans in folds]
+    if footage.states != VIEW_STATES and not any(seconds for _, seconds in learned):
+        # The view is covered throughout. The cues still need statistics, but such a camera cannot raise alarms.
+        return _fit_camera(replace(footage, states=VIEW_STATES), cues, normal=False)
+    statistics = reduce(_merge, (each for each, _ in learned))
+    seconds = sum(seconds for _, seconds in learned) if normal else 0.0
+    model = CameraModel(footage.camera, statistics, seconds, list(footage.alignments))
+    if not seconds:
+        return model
+    rarity = _calibrate(footage, folds, learned, model)
+    if "speed" in cues and covers_a_day(footage.videos):
+        blocks = chain.from_iterable(each for span in chain(*folds) for each in footage.stretches(span))
+        usual = SpeedCue(statistics["speed"], CueContext(seconds)).usual
+        statistics = {"hours": learn_daily_profile(blocks, usual), **statistics}
+    return replace(model, statistics=statistics, rarity=rarity)
+
+
+def split_into_folds(timelines: Sequence[Timeline], count: int) -> list[list[Span]]:
+    """Divide footage into up to `count` folds of about equal length. Only long timelines are cut."""
+    total, done = sum(timeline.frames for timeline in timelines), 0
+    folds: list[list[Span]] = [[] for _ in range(count)]
+    for timeline in (timeline for timeline in timelines if timeline.frames):
+        parts = min(max(1, round(timeline.frames * count / total)), timeline.frames)
+        for part in range(parts):
+            start, stop = (timeline.frames * each // parts for each in (part, part + 1))
+            folds[(2 * done + start + stop) * count // (2 * total)].append(Span(timeline, start, stop))
+        done += timeline.frames
+    return [spans for spans in folds if spans] or [[]]
+
+
+def _learn(
+    footage: CameraFootage, spans: Sequence[Span], cues: Sequence[str], normal: bool
+) -> tuple[CameraStatistics, float]:
+    """Return the statistics of one fold, and its seconds of usable footage."""
+    statistics: CameraStatistics = {name: {} for name in cues}
+    seconds = 0.0
+    for stretch in (stretch for span in spans for stretch in footage.stretches(span)):
+        for blocks in _bounded_parts(stretch):
+            statistics = _merge(statistics, {name: cue_class(name).learn(blocks, normal) for name in cues})
+            seconds += sum(block.frames / block.fps for block in blocks)
+    return statistics, seconds
+
+
+def _bounded_parts(blocks: Iterable[Block]) -> Iterator[list[Block]]:
+    """Collect consecutive blocks into lists of about `LEARN_SECONDS` at most."""
+    part: list[Block] = []
+    for block in blocks:
+        if part and block.seconds[0] - part[0].seconds[0] >= LEARN_SECONDS:
+            yield part
+            part = []
+        part.append(block)
+    yield part
+
+
+def _merge(one: CameraStatistics, other: CameraStatistics) -> CameraStatistics:
+    return {
+        name: cue_class(name).merge(one[name], other[name]) if one[name] and other[name] else one[name] or other[name]
+        for name in one
+    }
+
+
+def _calibrate(
+    footage: CameraFootage,
+    folds: Sequence[Sequence[Span]],
+    learned: Sequence[tuple[CameraStatistics, float]],
+    model: CameraModel,
 ) -> dict[str, ReturnPeriodModel]:
-    """Fit the return period model of each cue, pooled over the given cameras and their videos."""
-    maxima: dict[str, list[np.ndarray]] = {look: [] for look in looks}
-    for model, videos in cameras:
-        for video in _limit_duration(videos, MAX_CALIBRATION_SECONDS):
-            if model.passages is not None:
-                maxima["speed"] += speed_cue.calibration_maxima(video, model.passages, model.seconds)
-            if model.persons is not None:
-                cue = measure_person_cue(video, model.persons, model.numbers[video.source], CameraFeedback())
-                maxima["persons"].append(per_second_maxima(cue.amounts, video.rate))
-    return {look: ReturnPeriodModel.of(values) for look, values in maxima.items()}
+    """Fit each cue's tail by cross-validation: every fold is measured with the statistics of the others."""
+    maxima: dict[str, list[np.ndarray]] = {name: [] for name in model.statistics}
+    for number, spans in enumerate(folds):
+        others = [each for index, each in enumerate(learned) if index != number and each[1]] or [learned[number]]
+        statistics = reduce(_merge, (each for each, _ in others))
+        context = CueContext(sum(seconds for _, seconds in others))
+        for span in _limit_duration(spans, MAX_CALIBRATION_SECONDS / len(folds)):
+            for name, values in _held_out_maxima(footage, span, statistics, context):
+                maxima[name].append(values)
+    return {name: ReturnPeriodModel.of(values, cue_class(name).prior) for name, values in maxima.items()}
 
 
-def _limit_duration(videos: Iterable[Features], seconds: float) -> Iterator[Features]:
-    """Yield videos until their total duration reaches `seconds`."""
-    for video in videos:
-        if seconds <= 0:
+def _held_out_maxima(
+    footage: CameraFootage, span: Span, statistics: CameraStatistics, context: CueContext
+) -> Iterator[tuple[str, np.ndarray]]:
+    """Yield each cue's per-second maxima in each uninterrupted stretch of a span."""
+    widened = Span(span.timeline, *span.timeline.around(span.start, span.stop, WARM_UP_SECONDS, LOOK_AHEAD_SECONDS))
+    for blocks in footage.stretches(widened):
+        first = next(blocks)
+        cues = {name: cue_class(name)(each, context) for name, each in statistics.items()}
+        streams = [CueStream(name, cue, first.first, first.fps, first.shape) for name, cue in cues.items()]
+        inside = slice(max(0, span.start - first.first), max(0, span.stop - first.first))
+        for name, amounts in _measure(streams, chain([first], blocks)).items():
+            yield name, per_second_maxima(amounts[inside], first.fps)
+
+
+def _measure(streams: Sequence[CueStream], blocks: Iterable[Block]) -> dict[str, np.ndarray]:
+    """Return each cue's final measurement in each frame of a stretch."""
+    amounts: dict[str, list[np.ndarray]] = {stream.name: [] for stream in streams}
+    for block in chain(blocks, [None]):
+        for stream in streams:
+            if block is None:
+                stream.finish()
+            else:
+                stream.push(block)
+            amounts[stream.name].append(stream.take(stream.ready).amounts)
+    return {name: np.concatenate(parts) for name, parts in amounts.items()}
+
+
+def _limit_duration(spans: Iterable[Span], seconds: float) -> Iterator[Span]:
+    """Yield the first `seconds` of the spans."""
+    for span in spans:
+        video = span.timeline.videos[0]
+        frames = min(span.stop - span.start, round(seconds * video.rate))
+        if frames <= 0:
             return
-        yield video
-        seconds -= video.frames / video.rate
+        yield replace(span, stop=span.start + frames)
+        seconds -= frames / video.rate

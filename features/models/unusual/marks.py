@@ -3,8 +3,8 @@
 Coordinates are fractions of the frame's width and height, so a mark applies at any resolution.
 """
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 from itertools import groupby
 from typing import Annotated, Any
 
@@ -27,6 +27,7 @@ class Mark(RecipePart):
     camera   SHA-256 of one of this camera's training videos
     speeds   areas: x1, y1, x2, y2, and the speed that is normal there, in shorter frame sides per second
     persons  areas of foot positions: x1, y1, x2, y2, and the score that is normal there for each of the three reasons
+    cues     for each other cue, its name and areas of box centres: x1, y1, x2, y2, and the measurement that is normal
 
     The other fields are informational and do not affect scores:
 
@@ -38,6 +39,9 @@ class Mark(RecipePart):
     camera: str
     speeds: tuple[Annotated[Area, Field(min_length=5, max_length=5)], ...] = ()
     persons: tuple[Annotated[Area, Field(min_length=7, max_length=7)], ...] = ()
+    cues: tuple[tuple[str, tuple[Annotated[Area, Field(min_length=5, max_length=5)], ...]], ...] = Field(
+        default=(), exclude_if=lambda cues: not cues
+    )
     name: str = Field(default="", exclude=True)
     since: float = Field(default=0.0, exclude=True)
     until: float = Field(default=0.0, exclude=True)
@@ -68,25 +72,38 @@ def merge_marks(marks: Sequence[Mark]) -> Mark:
         update={
             "speeds": _merge_areas([area for mark in marks for area in mark.speeds], 1),
             "persons": _merge_areas([area for mark in marks for area in mark.persons], 3),
+            "cues": tuple((cue, _merge_areas(areas, 1)) for cue, areas in _areas_by_cue(marks).items()),
             "times": max(mark.times for mark in marks),
         }
     )
 
 
+def _areas_by_cue(marks: Iterable[Mark]) -> dict[str, tuple[Area, ...]]:
+    areas: dict[str, tuple[Area, ...]] = {}
+    for cue, more in sorted(entry for mark in marks for entry in mark.cues):
+        areas[cue] = (*areas.get(cue, ()), *more)
+    return areas
+
+
 @dataclass(frozen=True)
 class CameraFeedback:
-    """All feedback for one camera: `speeds` and `persons` as in `Mark`."""
+    """All feedback for one camera: `speeds`, `persons` and `cues` as in `Mark`."""
 
     speeds: tuple[Area, ...] = ()
     persons: tuple[Area, ...] = ()
+    cues: Mapping[str, tuple[Area, ...]] = field(default_factory=dict)
 
     @classmethod
     def before(cls, sources: Collection[str], marks: Iterable[Mark]) -> "CameraFeedback":
         """Collect the marks for the camera that recorded the videos `sources` (SHA-256)."""
         matching = [mark for mark in marks if mark.camera in sources]
-        return cls(
-            tuple(a for mark in matching for a in mark.speeds), tuple(a for mark in matching for a in mark.persons)
-        )
+        speeds = tuple(area for mark in matching for area in mark.speeds)
+        return cls(speeds, tuple(area for mark in matching for area in mark.persons), _areas_by_cue(matching))
+
+    def covers(self, cue: str, centres: np.ndarray, amounts: np.ndarray) -> np.ndarray:
+        """Return whether a cue's measurements `amounts` (n,) are marked as normal at the positions `centres` (n, 2)."""
+        limits = _limits_at(self.cues.get(cue, ()), centres[:, 0], centres[:, 1], 1)[:, 0]
+        return np.asarray((limits > 0) & (amounts <= limits * TOLERANCE_FACTOR))
 
     def times(self, times: np.ndarray, speeds: np.ndarray) -> np.ndarray:
         """Cap the speed ratios `times` (n, rows, columns) at 1 wherever `speeds` are marked as normal."""
@@ -153,6 +170,8 @@ def summarise_mark(mark: Mark) -> str:
         maxima = np.array(mark.persons)[:, 4:].max(axis=0)
         behaviours = [name for name, amount in zip(PERSON_PHRASES, maxima, strict=True) if amount >= maxima.max() / 2]
         parts.append(f"people who {' or '.join(behaviours)}")
-    sides = np.array([area[:4] for area in (*mark.speeds, *mark.persons)])
+    parts += [f"this much of the cue '{cue}'" for cue, _ in mark.cues]
+    others = (area for _, areas in mark.cues for area in areas)
+    sides = np.array([area[:4] for area in (*mark.speeds, *mark.persons, *others)])
     x1, y1, x2, y2 = (f"{100 * side:.0f}%" for side in (*sides[:, :2].min(axis=0), *sides[:, 2:].max(axis=0)))
     return f"{', '.join(parts)}; in the area from {x1},{y1} to {x2},{y2} of the frame"

@@ -1,120 +1,161 @@
 """Training and scoring of the `unusual` model."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from itertools import groupby
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 
-from features.models.base import Features, Model, ProgressCallback
+from features.models.base import Features, Model, ProgressCallback, VideoScores
 from features.models.scores import ScoresWriter
-from features.models.unusual import camera_model, speed_cue
-from features.models.unusual.camera_model import CameraModel, match_camera
-from features.models.unusual.cues import CueMeasurements, merge_cues
-from features.models.unusual.feedback import build_mark
-from features.models.unusual.fit import fit_cameras, fit_unseen_camera, read_camera_signature
-from features.models.unusual.marks import CameraFeedback, Mark
-from features.models.unusual.person_cue import measure_person_cue
-from features.models.unusual.recipe import CueName, UnusualRecipe
+from features.models.unusual.alignment import Alignment
+from features.models.unusual.camera_model import read_camera_models, write_camera_models
+from features.models.unusual.camera_signature import read_signature
+from features.models.unusual.cue import MEMORY_SECONDS
+from features.models.unusual.feedback import mark_from_evidence
+from features.models.unusual.fit import fit_camera_models
+from features.models.unusual.marks import Mark
+from features.models.unusual.recipe import UnusualRecipe
 from features.models.unusual.return_period import return_period_threshold
-from features.models.unusual.speed_cue import MIN_CLIP_SECONDS
-from features.models.unusual.time_of_day import TimeOfDayScorer
+from features.models.unusual.score_scale import below_threshold
+from features.models.unusual.scorer import SCORED_STATES, Detector
+from features.models.unusual.statistics import describe_sensitivity, scores_statistics
+from features.models.unusual.timeline import Timeline, find_timelines
+from features.models.unusual.video_scores import LOOK_AHEAD_SECONDS, context_range, score_videos, stream_scores
+from features.models.unusual.view_monitor import View, recognise_camera
 from features.store.artifact import Artifact, ArtifactWriter
 from features.utils.formatting import format_count
-
-
-def measure_cues(video: Features, place: CameraModel, said: CameraFeedback) -> dict[CueName, CueMeasurements]:
-    """Measure each enabled cue in a video. `said` is the user feedback for this camera."""
-    cues: dict[CueName, CueMeasurements] = {}
-    if place.passages is not None:
-        cues["speed"] = speed_cue.measure_speed_cue(video, place.passages, place.seconds, said)
-    if place.persons is not None:
-        cues["persons"] = measure_person_cue(video, place.persons, place.numbers.get(video.source), said)
-    return cues
-
 
 NO_NORMAL_VIDEOS_REMARK = (
     "no normal videos: events are ranked against what is usual in these videos, and no alarms are raised; "
     "every video has a top event, even if nothing unusual happens"
 )
-# Pose estimation errors look anomalous, so this is subtracted from the person cue's log return period when the speed
-# cue is also used.
-PERSON_CUE_PENALTY = 1.0
-UNSEEN_CAMERA_REMARK = "no normal footage from this camera; the video is compared only with itself"
 
 
 class UnusualModel(Model[UnusualRecipe]):
-    """Models what is usual for each camera: the speed at each location, and the motion and pose of people."""
+    """Models what is usual for each camera, cue by cue, and scores a frame by its rarest cue."""
 
     def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: ProgressCallback) -> None:
         """Fit and write the camera models and the alarm threshold. Without normal videos, fit on the test videos."""
         normal = all(video.split == "train" for video in videos)
         # Sort by digest, so that the model, like its key, does not depend on the video names.
-        models = fit_cameras(sorted(videos, key=lambda video: video.source), self.recipe.use, normal)
-        camera_model.write_camera_models(out, models)
+        models = fit_camera_models(sorted(videos, key=lambda video: video.source), self.recipe.use, normal)
+        write_camera_models(out, models)
         progress(f"{format_count(len(videos), 'video')} from {format_count(len(models), 'camera')}")
         if not normal:
             out.note(remarks=[NO_NORMAL_VIDEOS_REMARK])
             return
         per_hour, hours = self.recipe.false_alarms, sum(model.seconds for model in models) / 3600
-        calibration = {
-            "value": return_period_threshold(per_hour),
-            "quantile": 1 - per_hour / 3600,
-            "per_hour": per_hour,
-            "hours": hours,
-        }
-        calibration["estimated"] = True
-        out.note(threshold=calibration)
+        threshold = return_period_threshold(per_hour)
+        rule = {"quantile": 1 - per_hour / 3600, "per_hour": per_hour, "hours": hours, "estimated": True}
+        out.note(threshold={"value": threshold, **rule}, sensitivity=describe_sensitivity(Detector(models, threshold)))
+
+    def detector(self, model: Artifact) -> Detector:
+        """Load a trained model."""
+        threshold = model.meta["statistics"].get("threshold")
+        return Detector(read_camera_models(model), threshold["value"] if threshold else None, self.recipe.normal)
 
     def score(
         self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: ProgressCallback
     ) -> None:
-        """Score each frame by its rarest cue, and each moving region and person individually."""
-        models, statistics = camera_model.read_camera_models(model), model.meta["statistics"]
-        days = TimeOfDayScorer(place.hours for place in models)
-        writer = ScoresWriter(out, reasons=days.reasons, times=True)
-        remarks = {}
-        for number, video in enumerate(videos, start=1):
-            remarks[video.source] = self._score(video, models, writer, days)
+        """Score each frame by its rarest cue, and each object individually. Consecutive videos form one timeline."""
+        detector, timelines = self.detector(model), find_timelines(videos, self._similarity)
+        writer = ScoresWriter(out, reasons=detector.reasons, times=True, values=True)
+        facts: dict[str, dict[str, Any]] = {}
+        for number, (video, scored) in enumerate(self._in_order(detector, timelines, videos), start=1):
+            scores, objects, reasons, values = (scored.arrays[n] for n in ("scores", "objects", "reasons", "values"))
+            times = np.where(reasons[:, 0] > 0, values, np.nan)
+            writer.video(video.source, scores, objects, reasons=reasons, times=times, values=values)
+            facts[video.source] = dict(scored.facts)
             progress(f"video {number} of {len(videos)}: {video.frames} frames")
-        out.note(**days.noted())
         writer.close()
-        unseen = [source for source, notes in remarks.items() if UNSEEN_CAMERA_REMARK in notes]
-        out.note(of_videos={source: notes for source, notes in remarks.items() if notes}, strangers=unseen)
+        statistics = model.meta["statistics"]
+        out.note(**scores_statistics(detector, timelines, facts))
         out.note(**{name: statistics[name] for name in ("remarks", "threshold") if name in statistics})
 
     def mark(self, model: Artifact, video: Features, frames: slice, alarm: float) -> Mark | None:
         """Build the feedback that keeps `frames` below the alarm threshold."""
-        models = camera_model.read_camera_models(model)
+        detector = replace(self.detector(model), mark_above=alarm)
         if not video.camera:  # the store does not keep the dataset's camera names
-            models = [replace(place, camera=replace(place.camera, name="")) for place in models]
-        place, _ = self._camera_model(video, models)
-        return build_mark(video, place, CameraFeedback.before(place.numbers, self.recipe.normal), frames, alarm)
+            unnamed = [replace(each, camera=replace(each.camera, name="")) for each in detector.cameras]
+            detector = replace(detector, cameras=unnamed)
+        timeline = Timeline([video])
+        start, stop, _ = frames.indices(video.frames)
+        span = timeline.around(start, stop, MEMORY_SECONDS, LOOK_AHEAD_SECONDS)
+        parts = list(stream_scores(detector, timeline, self.recipe.reads, span, self._own_view(detector, video)))
+        if not any(part.state in SCORED_STATES for part in parts):
+            detector, view = self._fit_on_itself(detector, video)
+            parts = list(stream_scores(detector, timeline, self.recipe.reads, span, view))
+        return mark_from_evidence(detector, parts, start, stop)
 
-    def _score(
-        self, video: Features, models: Sequence[CameraModel], writer: ScoresWriter, days: TimeOfDayScorer
-    ) -> list[str]:
-        """Write the scores of one video, and return the remarks to show with them."""
-        model, known = self._camera_model(video, models)
-        cues = measure_cues(video, model, CameraFeedback.before(model.numbers, self.recipe.normal))
-        scored = [
-            cue.rare(model.rarity[name], PERSON_CUE_PENALTY if name == "persons" and len(cues) > 1 else 0.0)
-            for name, cue in cues.items()
-        ]
-        scored += days.look(video, model.hours, model.passages, [cue.amounts for cue in scored])
-        frames, objects, reasons, times = merge_cues(scored, video.frames)
-        if not known:  # without normal footage from this camera, stay below the alarm threshold
-            frames = np.minimum(frames, 0.99 * return_period_threshold(self.recipe.false_alarms))
-        writer.video(video.source, frames, objects, reasons=days.widened(reasons), times=times)
-        return [*([] if known else [UNSEEN_CAMERA_REMARK]), *(cue.remark for cue in cues.values() if cue.remark)]
+    def _in_order(
+        self, detector: Detector, timelines: Sequence[Timeline], videos: Sequence[Features]
+    ) -> Iterator[tuple[Features, VideoScores]]:
+        """Yield the videos with their scores, in the given order. Only those that come early are held in memory."""
+        owners = {id(video): index for index, timeline in enumerate(timelines) for video in timeline.videos}
+        streams = [self._score_timeline(detector, timeline) for timeline in timelines]
+        early: dict[int, VideoScores] = {}
+        for video in videos:
+            while id(video) not in early:
+                scored, scores = next(streams[owners[id(video)]])
+                early[id(scored)] = scores
+            yield video, early.pop(id(video))
 
-    def _camera_model(self, video: Features, models: Sequence[CameraModel]) -> tuple[CameraModel, bool]:
-        """Return the model for the video's camera, and whether that camera was seen in training.
+    def _score_timeline(self, detector: Detector, timeline: Timeline) -> Iterator[tuple[Features, VideoScores]]:
+        """Yield each video's scores, from the cache if it has them. Missing videos in a row are scored in one pass."""
+        # A model that is fitted on the scored videos changes with every new one, so its scores are never reused.
+        cache = None if detector.threshold is None else self.cache
+        videos, assumed = timeline.videos, self._own_view(detector, timeline.videos[0])
 
-        A short clip cannot serve as its own reference, so it uses the most similar known camera.
-        """
-        camera, cameras = read_camera_signature(video, self.recipe.use), [model.camera for model in models]
-        index = match_camera(camera, cameras)
-        if index is None and video.frames / video.rate < MIN_CLIP_SECONDS:
-            index = match_camera(camera, cameras, least=-0.99)
-        return (fit_unseen_camera(video, self.recipe.use), False) if index is None else (models[index], True)
+        def context(row: int) -> list[Features]:
+            return [videos[each] for each in timeline.rows(*context_range(timeline, range(row, row + 1)))]
+
+        stored = ((row, cache.load(video, context(row)) if cache else None) for row, video in enumerate(videos))
+        for missing, group in groupby(stored, lambda entry: entry[1] is None):
+            if not missing:
+                yield from ((videos[row], scores) for row, scores in group if scores)
+                continue
+            rows = [row for row, _ in group]
+            computed = score_videos(detector, timeline, range(rows[0], rows[-1] + 1), self.recipe.reads, assumed)
+            for row, scores in zip(rows, computed, strict=True):
+                complete = self._rank_unrecognised(detector, videos[row], scores)
+                if cache:
+                    cache.save(videos[row], context(row), complete)
+                yield videos[row], complete
+
+    def _rank_unrecognised(self, detector: Detector, video: Features, scored: VideoScores) -> VideoScores:
+        """Compare a video with itself if its camera is not recognised anywhere in it. That ranks, but never alarms."""
+        unscored = [outage for outage in scored.facts["outages"] if outage[2] not in SCORED_STATES]
+        complete = sum(last - first + 1 for first, last, _ in unscored) == video.frames
+        if not complete or all(state == "covered" for *_, state in unscored):
+            return scored
+        own, view = self._fit_on_itself(detector, video)
+        (ranked,) = score_videos(own, Timeline([video]), range(1), self.recipe.reads, view)
+        reasons = np.zeros((len(ranked.arrays["reasons"]), len(detector.reasons)), np.float32)
+        reasons[:, [detector.reasons.index(reason) for reason in own.reasons]] = ranked.arrays["reasons"]
+        scores = ranked.arrays["scores"]
+        if detector.threshold is None:  # otherwise its cues are capped already
+            scores = below_threshold(scores, return_period_threshold(self.recipe.false_alarms))
+        arrays = {**ranked.arrays, "scores": scores, "reasons": reasons}
+        return VideoScores(arrays, {**scored.facts, "cues": ranked.facts["cues"], "unrecognised": True})
+
+    def _fit_on_itself(self, detector: Detector, video: Features) -> tuple[Detector, View]:
+        shape = (video.height, video.width)
+        cameras = fit_camera_models([video], self.recipe.use, normal=False)
+        return replace(detector, cameras=cameras), View(0, Alignment(shape, shape))
+
+    def _own_view(self, detector: Detector, video: Features) -> View | None:
+        """Return the camera of a video that the model was fitted on without normal footage, else None."""
+        for index, model in enumerate(detector.cameras if detector.threshold is None else ()):
+            if video.source in model.sources:
+                signature = read_signature(video, self.recipe.reads)
+                view = recognise_camera(signature, [model.camera])
+                return View(index, view.alignment if view else Alignment(signature.shape, model.camera.shape))
+        return None
+
+    def _similarity(self, earlier: Features, later: Features) -> float:
+        """Return the similarity of two videos' views, or -1 if they show different cameras."""
+        one, other = (read_signature(video, self.recipe.reads) for video in (earlier, later))
+        return other.alike(one) if recognise_camera(other, [one]) else -1.0

@@ -1,258 +1,86 @@
 """The person cue: how unusual a person's speed, limb motion and pose are at their location."""
 
-from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass, fields
-from functools import cached_property
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
+from dataclasses import replace
 
 import numpy as np
 
-from features.datasets.people import NO_TRACK_ID
-from features.extract.poses.table import read_people
-from features.models.base import Features
-from features.models.unusual.cues import CueMeasurements
-from features.models.unusual.kinematics import Kinematics, TrackWindows, measure_kinematics
-from features.models.unusual.marks import CameraFeedback
-from features.models.unusual.return_period import smooth_measurements
+from features.datasets.people import NO_TRACK_ID, People
+from features.models.unusual.blocks import Block
+from features.models.unusual.cue import Cue, CueContext, Detections, Measurements, Statistics
+from features.models.unusual.kinematics import measure_kinematics
+from features.models.unusual.person_bank import REASONS, PersonBank, max_person_score
+from features.models.unusual.return_period import ReturnPeriodModel
 
-if TYPE_CHECKING:
-    from scipy.spatial import KDTree
-
-REASONS = ("too fast", "unusual movement", "unusual posture")
-MAX_BANK_SIZE = 6000
-NUM_NEIGHBOURS = 100  # number of nearest reference samples that define what is usual at a location
-WHOLE_FRAME_WEIGHT = 0.2  # weight of the whole-frame statistics, since a location may have few samples
-# Camera-independent priors, in body heights: the RMS horizontal and vertical speed, then the median, 90th percentile
-# and mean excess over it for each reason. They are the means of five cameras, which differ little.
-PRIOR_PACE = np.array([0.70, 0.22])
-PRIOR_SUMMARY = np.array([[1.14, 0.72, 0.35], [1.84, 1.37, 0.44], [0.75, 0.70, 0.08]])
-PRIOR_TRACKS = 100  # weight of the prior, in normal tracks
-UNLABELLED_TRACK_WEIGHT = 0.2  # weight of a track from a video that may contain anomalies
-SMOOTHING_SECONDS = 2.0  # seconds over which a person's scores are averaged
-FULL_WEIGHT_SECONDS = 1.0  # seconds after which a track has full weight; many shorter ones are false detections
-PART_SECONDS, MIN_PARTS = 60.0, 4  # a single video is split into parts: maximum seconds, minimum number
-BATCH_SIZE = 4096  # number of poses scored at a time
+MARGIN_SECONDS = 3.0  # a pose's score depends on its track for this long before and after it
+TRACKS_PER_CUT = 2**32
 
 
-@dataclass(frozen=True)
-class PersonBank:
-    """A memory bank of poses from normal videos: a uniform reservoir sample of bounded size.
+class PersonCue(Cue):
+    """Compares each tracked person with the nearest samples in a memory bank of normal poses."""
 
-    places   float32 (m, 2): foot position (bottom centre of the box) in pixels
-    heights  float32 (m,): body height in pixels
-    sizes    float32 (m, 4): as in `Kinematics`
-    videos   int64 (m,): video index, in order of insertion
-    tracks   int64 (m,): track ID within the video
-    seconds  float64 (m,): time within the video
-    trust    float32 (m,): weight of the track
-    draws    float64 (m,): random priority; the samples with the smallest values are kept
-    count    int64 (1,): number of videos
-    """
+    reasons = REASONS
+    prior = ReturnPeriodModel(2.5, 1.0, 0.0)
+    share = 0.5
+    mark_field = "persons"
 
-    places: np.ndarray
-    heights: np.ndarray
-    sizes: np.ndarray
-    videos: np.ndarray
-    tracks: np.ndarray
-    seconds: np.ndarray
-    trust: np.ndarray
-    draws: np.ndarray
-    count: np.ndarray
+    def __init__(self, statistics: Statistics, context: CueContext) -> None:
+        super().__init__(statistics, context)
+        self._bank = PersonBank.from_arrays(statistics)
+        self._blocks: list[Block] = []
+        self._cuts, self._next = 0, -1
 
     @classmethod
-    def of(cls, videos: Iterable[Kinematics], normal: bool = True) -> "PersonBank":
-        """Build the bank one video at a time. `normal` is False if the videos may contain anomalies."""
-        numbers, times = np.empty(0, np.int64), np.empty(0)
-        places, sizes, heights = np.empty((0, 2), np.float32), np.empty((0, 4), np.float32), np.empty(0, np.float32)
-        empty = cls(places, heights, sizes, numbers, numbers, times, heights, times, np.zeros(1, np.int64))
-        return empty.with_more(videos, normal)
-
-    def with_more(self, videos: Iterable[Kinematics], normal: bool = True) -> "PersonBank":
-        """Return the bank with more videos added. The result equals that of building it from all videos at once."""
-        bank = self
-        for persons in videos:
-            bank = bank._add_video(persons, 1 if normal else UNLABELLED_TRACK_WEIGHT)
-        return bank
-
-    def arrays(self) -> dict[str, np.ndarray]:
-        """Return the fields as arrays, for `from_arrays`."""
-        return {field.name: getattr(self, field.name) for field in fields(self)}
+    def learn(cls, blocks: Sequence[Block], normal: bool) -> Statistics:
+        """Sample the poses into a memory bank."""
+        cuts = np.cumsum([block.follows_cut for block in blocks]).tolist()
+        separate = [_with_own_tracks(block, cut) for block, cut in zip(blocks, cuts, strict=True)]
+        return PersonBank.of([measure_kinematics(*_join_people(separate))], normal).arrays()
 
     @classmethod
-    def from_arrays(cls, arrays: Mapping[str, np.ndarray]) -> "PersonBank":
-        """Rebuild the bank from the result of `arrays`."""
-        return cls(**{field.name: np.asarray(arrays[field.name]) for field in fields(cls)})
+    def merge(cls, one: Statistics, other: Statistics) -> Statistics:
+        """Join two memory banks."""
+        return PersonBank.from_arrays(one).joined(PersonBank.from_arrays(other)).arrays()
 
-    def rarity(self, persons: Kinematics, video: int | None = None) -> np.ndarray:
-        """Score each pose for each of `REASONS`, float32 (n, 3), as roughly -ln(local tail probability).
+    def measure(self, block: Block) -> Measurements:
+        """Score the poses whose tracks are known far enough ahead."""
+        self._cuts += block.follows_cut
+        self._next = self._next if self._blocks else block.first
+        self._blocks.append(_with_own_tracks(block, self._cuts))
+        margin = round(MARGIN_SECONDS * block.fps)
+        measured = self._score(max(self._next, block.first + block.frames - margin))
+        while self._blocks[0].first + self._blocks[0].frames <= self._next - margin:
+            del self._blocks[0]
+        return measured
 
-        Typical values and untracked people score 0. Scores are averaged over 2 seconds of the same track.
+    def finish(self) -> Measurements:
+        """Score the last poses."""
+        return self._score(self._blocks[-1].first + self._blocks[-1].frames) if self._blocks else super().finish()
 
-        video  index of the video if it is in the bank, so that it is excluded from its own reference. If it is the only
-               video, each part is scored against the other parts
-        """
-        scores = np.zeros((len(persons), len(REASONS)))
-        for reference, rows in self._leave_one_out(persons, video):
-            for batch in np.split(rows, range(BATCH_SIZE, len(rows), BATCH_SIZE)):
-                scores[batch] = reference._score_rows(persons, batch)
-        tracks = TrackWindows(persons.tracks, persons.seconds)
-        track_weight = np.minimum(tracks.lasting(SMOOTHING_SECONDS) / FULL_WEIGHT_SECONDS, 1)
-        smoothed = np.nan_to_num(tracks.mean(scores, SMOOTHING_SECONDS)) * track_weight[:, None]
-        return np.asarray(smoothed, np.float32)
-
-    def _add_video(self, persons: Kinematics, trust: float) -> "PersonBank":
-        """Return a bank that includes a video's tracked persons, subsampled to `MAX_BANK_SIZE` rows."""
-        video = int(self.count[0])
-        valid = np.isfinite(persons.sizes).all(axis=1) & (persons.heights > 0) & (persons.tracks != NO_TRACK_ID)
-        new = {
-            "places": _foot_positions(persons.boxes),
-            "heights": persons.heights,
-            "sizes": persons.sizes,
-            "videos": np.full(len(persons), video),
-            "tracks": persons.tracks,
-            "seconds": persons.seconds,
-            "trust": np.full(len(persons), trust, np.float32),
-            "draws": np.random.default_rng(video).random(len(persons)),
-        }
-        merged = {
-            name: np.concatenate([column, new[name][valid]]) for name, column in self._per_person_arrays().items()
-        }
-        kept = np.sort(np.argsort(merged["draws"], kind="stable")[:MAX_BANK_SIZE])
-        return PersonBank(**{name: column[kept] for name, column in merged.items()}, count=self.count + 1)
-
-    def _per_person_arrays(self) -> dict[str, np.ndarray]:
-        return {name: column for name, column in self.arrays().items() if name != "count"}
-
-    def _select_rows(self, rows: np.ndarray) -> "PersonBank":
-        return PersonBank(
-            **{name: column[rows] for name, column in self._per_person_arrays().items()}, count=self.count
-        )
-
-    def _leave_one_out(self, persons: Kinematics, video: int | None) -> Iterator[tuple["PersonBank", np.ndarray]]:
-        """Yield leave-one-out pairs: a reference bank, and the rows of `persons` to score against it."""
-        all_rows = np.arange(len(persons))
-        if video is None or not len(self.videos):
-            yield self, all_rows
-            return
-        own = self.videos == video
-        if not own.all():
-            yield self._select_rows(~own), all_rows
-            return
-        first, last = float(self.seconds.min()), float(self.seconds.max())
-        part = min(PART_SECONDS, (last - first) / MIN_PARTS + 1e-3)
-        query_parts, bank_parts = ((seconds - first) // part for seconds in (persons.seconds, self.seconds))
-        for number in np.unique(query_parts):
-            yield self._select_rows(bank_parts != number), np.flatnonzero(query_parts == number)
-
-    @cached_property
-    def _location_tree(self) -> "KDTree":
-        """A k-d tree of the persons' foot positions."""
-        from scipy.spatial import KDTree  # slow to import, and only needed with poses
-
-        return KDTree(self.places)
-
-    @cached_property
-    def _bank_weight(self) -> float:
-        """The weight of the bank relative to the prior, from 0 (no tracks) towards 1."""
-        _, first = np.unique(np.stack([self.videos, self.tracks]), axis=1, return_index=True)
-        persons = float(self.trust[first].sum())
-        return persons / (persons + PRIOR_TRACKS)
-
-    @cached_property
-    def _relative_sizes(self) -> np.ndarray:
-        """The kinematic measurements divided by each person's height."""
-        return np.asarray(self.sizes / self.heights[:, None], np.float64)
-
-    @cached_property
-    def _whole_frame(self) -> tuple[np.ndarray, np.ndarray]:
-        """Whole-frame statistics: the mean squared speeds (2,) and the distribution summary (3, 3)."""
-        squares = (self._relative_sizes[:, :2] ** 2).mean(axis=0)
-        return squares, _summarise(
-            _reason_values(self._relative_sizes, np.sqrt(self._blend(squares, squares, PRIOR_PACE**2)))
-        )
-
-    def _blend(self, local: np.ndarray, whole_frame: np.ndarray, prior: np.ndarray) -> np.ndarray:
-        """Blend a local statistic with its whole-frame value and the camera-independent prior."""
-        observed = (1 - WHOLE_FRAME_WEIGHT) * local + WHOLE_FRAME_WEIGHT * whole_frame
-        return np.asarray(self._bank_weight * observed + (1 - self._bank_weight) * prior)
-
-    def _score_rows(self, persons: Kinematics, rows: np.ndarray) -> np.ndarray:
-        """Score the poses at `rows` without temporal smoothing, float64 (k, 3)."""
-        heights, sizes = np.maximum(persons.heights[rows], 1), persons.sizes[rows]
-        if not len(self.places):
-            return _surprisal(_reason_values(sizes / heights[:, None], PRIOR_PACE), PRIOR_SUMMARY)
-        neighbours = self._location_tree.query(
-            _foot_positions(persons.boxes[rows]), range(1, min(NUM_NEIGHBOURS, len(self.places)) + 1)
-        )[1]
-        # A truncated body looks too small, and therefore too fast.
-        full_heights = np.maximum(heights, np.median(self.heights[neighbours], axis=1))
-        heights = np.where(persons.cut[rows], full_heights, heights)
-        local, (squares, spread) = self._relative_sizes[neighbours], self._whole_frame
-        pace = np.sqrt(self._blend((local[..., :2] ** 2).mean(axis=1), squares, PRIOR_PACE**2))
-        usual = self._blend(_summarise(_reason_values(local, pace[:, None])), spread[:, None], PRIOR_SUMMARY[:, None])
-        return _surprisal(_reason_values(sizes / heights[:, None], pace), usual)
+    def _score(self, stop: int) -> Measurements:
+        start, self._next = self._next, stop
+        persons = measure_kinematics(*_join_people(self._blocks))
+        frames, (height, width) = persons.frames + self._blocks[0].first, self._blocks[0].shape
+        x1, _, x2, y2 = persons.boxes.astype(np.float64).T
+        feet = np.nan_to_num(np.column_stack([(x1 + x2) / 2 / width, y2 / height]))
+        rarity = self.context.feedback.rarity(self._bank.rarity(persons), feet)
+        rows = np.flatnonzero(rarity.any(axis=1) & (frames >= start) & (frames < stop))
+        objects = Detections.of(frames[rows], persons.boxes[rows], rarity[rows])
+        evidence = np.column_stack([frames, feet, rarity])[rows[objects.amounts > self.context.mark_level]]
+        return Measurements(max_person_score(rarity[rows], frames[rows] - start, stop - start), objects, evidence)
 
 
-def max_person_score(rarity: np.ndarray, frames: np.ndarray, count: int) -> np.ndarray:
-    """Score each frame by its most unusual person, using the L2 norm over reasons. Returns float64 (count,).
-
-    rarity  (n, 3): scores of the poses in `frames` (n,)
-    """
-    maxima = np.zeros(count)
-    np.maximum.at(maxima, frames, np.sqrt((rarity.astype(np.float64) ** 2).sum(axis=1)))
-    return maxima
+def _with_own_tracks(block: Block, cuts: int) -> Block:
+    """Give the tracks of each video or chunk their own IDs."""
+    assert block.people is not None
+    ids = np.where(block.people.ids == NO_TRACK_ID, NO_TRACK_ID, block.people.ids + cuts * TRACKS_PER_CUT)
+    return replace(block, people=replace(block.people, ids=ids))
 
 
-def _foot_positions(boxes: np.ndarray) -> np.ndarray:
-    """Return the foot position of each box, float32 (n, 2). Missing boxes give (0, 0) and are not scored."""
-    return np.asarray(np.nan_to_num(np.column_stack([(boxes[:, 0] + boxes[:, 2]) / 2, boxes[:, 3]])))
-
-
-def _reason_values(measures: np.ndarray, pace: np.ndarray) -> np.ndarray:
-    """Convert measures (..., 4) to one value per reason, float64 (..., 3). `pace` (..., 2) is the usual speed.
-
-    Vertical motion weighs more than horizontal motion, because a camera that looks down foreshortens it.
-    """
-    speed = np.sqrt(((measures[..., :2] / pace) ** 2).sum(axis=-1))
-    return np.concatenate([speed[..., None], measures[..., 2:]], axis=-1)
-
-
-def _summarise(amounts: np.ndarray) -> np.ndarray:
-    """Summarise values (..., m, 3) by median, 90th percentile and mean excess over it, float64 (3, ..., 3)."""
-    ordered = np.sort(amounts, axis=-2)
-    count = ordered.shape[-2]
-    tail = ordered[..., int(0.9 * count) :, :]
-    return np.stack([ordered[..., count // 2, :], tail[..., 0, :], tail.mean(axis=-2) - tail[..., 0, :]])
-
-
-def _surprisal(amounts: np.ndarray, usual: np.ndarray) -> np.ndarray:
-    """Estimate -ln(tail probability), float64 (k, 3), with an exponential tail above the 90th percentile.
-
-    `usual` is a distribution summary. The result is 0 up to the median, and NaN for missing values.
-    """
-    median, high, excess = usual
-    below = np.log(2) + np.log(5) * (amounts - median) / (high - median)
-    above = np.log(10) + (amounts - high) / excess
-    return np.where(amounts <= median, 0, np.where(amounts < high, below, above))
-
-
-def read_kinematics(video: Features) -> Kinematics:
-    """Read a video's poses and tracks, and measure their kinematics."""
-    with video.open("poses") as poses, video.open("tracks") as tracks:
-        return measure_kinematics(read_people(poses, tracks), video.seconds)
-
-
-def relative_foot_positions(persons: Kinematics, video: Features) -> np.ndarray:
-    """Return the foot positions as fractions of the frame's width and height, float64 (n, 2)."""
-    x1, _, x2, y2 = persons.boxes.astype(np.float64).T
-    return np.asarray(np.nan_to_num(np.column_stack([(x1 + x2) / 2 / video.width, y2 / video.height])))
-
-
-def measure_person_cue(video: Features, usual: PersonBank, number: int | None, said: CameraFeedback) -> CueMeasurements:
-    """Measure the person cue in a video. `number` is its index in the bank, if any; `said` is the user feedback."""
-    persons = read_kinematics(video)
-    rarity = said.rarity(usual.rarity(persons, number), relative_foot_positions(persons, video))
-    amounts = smooth_measurements(max_person_score(rarity, persons.frames, video.frames), video.rate)
-    rows = np.flatnonzero(rarity.any(axis=1))
-    objects = np.column_stack([persons.frames, persons.boxes])[rows].astype(np.float64)
-    return CueMeasurements(amounts, objects, rarity[rows], np.full(len(rows), np.nan, np.float32))
+def _join_people(blocks: Sequence[Block]) -> tuple[People, np.ndarray]:
+    """Return the people of consecutive blocks, with frames counted from the first block, and the frames' times."""
+    parts = [
+        replace(b.people, frames=b.people.frames + b.first - blocks[0].first) for b in blocks if b.people is not None
+    ]
+    columns = zip(*((p.frames, p.ids, p.keypoints, p.scores, p.boxes) for p in parts), strict=True)
+    return People(*map(np.concatenate, columns)), np.concatenate([block.seconds for block in blocks])

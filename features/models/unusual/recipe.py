@@ -1,9 +1,12 @@
-"""The recipe of `unusual`."""
+"""The recipe of `unusual`, and the table of its cues."""
 
-from collections.abc import Mapping
-from typing import Any, ClassVar, Literal, Self
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from functools import cache
+from importlib import import_module
+from typing import TYPE_CHECKING, Any, ClassVar, Self
 
-from pydantic import Field
+from pydantic import Field, field_validator
 
 from features.errors import ConfigError
 from features.extract.parameters import validate_options
@@ -11,21 +14,61 @@ from features.models.base import ModelRecipe, entry_parameters
 from features.models.unusual.marks import Mark
 from features.recipe import Context
 
-CueName = Literal["speed", "persons"]
-CUE_FEATURES: dict[CueName, tuple[str, ...]] = {"speed": ("motion",), "persons": ("poses", "tracks")}
+if TYPE_CHECKING:
+    from features.models.unusual.cue import Cue
+
+
+@dataclass(frozen=True)
+class CueEntry:
+    """A cue's class, as `module:Class` in this package, and its inputs. Planning needs no more than this.
+
+    features  the features that it reads
+    option    an option that the first of them must have, such as `thumbnails`
+    """
+
+    path: str
+    features: tuple[str, ...]
+    option: str = ""
+
+    def is_available(self, recipes: Mapping[str, Any]) -> bool:
+        """Return whether the configured features provide the cue's inputs."""
+        present = all(kind in recipes for kind in self.features)
+        return present and (not self.option or bool(getattr(recipes[self.features[0]], self.option)))
+
+
+CUES = {
+    "speed": CueEntry("speed_cue:SpeedCue", ("motion",)),
+    "persons": CueEntry("person_cue:PersonCue", ("poses", "tracks")),
+}
+HOUR_CUE = "hour_cue:HourCue"  # not an option: a camera gets it if its normal footage covers a day
+CUE_FEATURES = {name: entry.features for name, entry in CUES.items()}
+CueName = str
+
+
+@cache
+def cue_class(name: str) -> "type[Cue]":
+    """Import the class of a cue."""
+    module, _, class_name = (HOUR_CUE if name == "hours" else CUES[name].path).partition(":")
+    cue: type[Cue] = getattr(import_module(f"{__package__}.{module}"), class_name)
+    return cue
+
+
+def cue_features(cues: Iterable[str]) -> tuple[str, ...]:
+    """Return the features that these cues read."""
+    return tuple(dict.fromkeys(kind for name in cues for kind in CUES[name].features))
 
 
 class UnusualRecipe(ModelRecipe):
     """Scores a frame by how rarely its measurements occur at that location in normal video. The rarest cue wins.
 
-    use           cues to use: `speed` (the speed of anything that moves) and `persons` (the motion and pose of people);
-                  by default all that the configured features allow
-    false_alarms  false alarms per hour of normal video that the alarm threshold allows
+    use           names of the cues to use, such as `speed` and `persons`; by default all that the configured features
+                  allow
+    false_alarms  false alarms per hour of normal video that the alarm threshold aims at
     normal        events that users marked as normal; written by `features normal`
     """
 
     backend: ClassVar[str] = "unusual"
-    version: ClassVar[int] = 2
+    version: ClassVar[int] = 3
     uses_gpu: ClassVar[bool] = False
     by_camera: ClassVar[bool] = True
     by_hour: ClassVar[bool] = True
@@ -35,13 +78,21 @@ class UnusualRecipe(ModelRecipe):
     false_alarms: float = Field(1.0, gt=0, le=1000)
     normal: tuple[Mark, ...] = Field((), exclude_if=lambda marks: not marks)
 
+    @field_validator("use")
+    @classmethod
+    def _known_cues(cls, names: tuple[str, ...]) -> tuple[str, ...]:
+        for name in names:
+            if name not in CUES:
+                raise ValueError(f"unknown cue {name!r}; the cues are {', '.join(CUES)}")
+        return names
+
     @classmethod
     def resolve(cls, choice: Mapping[str, Any], context: Context) -> Self:
         """Build the recipe from a config entry. By default it uses every cue that the configured features allow.
 
         Raises ConfigError if a required feature is missing.
         """
-        available = [cue for cue, kinds in CUE_FEATURES.items() if all(kind in context.recipes for kind in kinds)]
+        available = [name for name, cue in CUES.items() if cue.is_available(context.recipes)]
         entry = entry_parameters(choice)
         if not available and "use" not in entry:
             raise ConfigError(
@@ -49,18 +100,31 @@ class UnusualRecipe(ModelRecipe):
                 "'features'"
             )
         recipe = validate_options(cls, "model unusual", {"use": available, **entry})
-        for cue in recipe.use:
-            if cue not in available:
-                needed = " and ".join(CUE_FEATURES[cue])
-                raise ConfigError(f"model 'unusual': the cue {cue!r} needs {needed}; add them under 'features'")
+        for name in recipe.use:
+            if name not in available:
+                cue = CUES[name]
+                needed = " and ".join(cue.features) + (f" with the option '{cue.option}'" if cue.option else "")
+                raise ConfigError(f"model 'unusual': the cue {name!r} needs {needed}; add them under 'features'")
         return recipe
+
+    @classmethod
+    def of_version(cls, version: int) -> "type[UnusualRecipe] | None":
+        """Return the class for recipes of a version. Stored models of version 2 still score."""
+        return {cls.version: cls, UnusualRecipeV2.version: UnusualRecipeV2}.get(version)
 
     @property
     def reads(self) -> tuple[str, ...]:
         """The features that the selected cues need."""
-        return tuple(kind for look in self.use for kind in CUE_FEATURES[look])
+        return cue_features(self.use)
 
     @property
     def else_trains_on(self) -> tuple[str, ...]:
         """The test split: without normal videos, whatever is usual in the test videos counts as normal."""
         return ("test",)
+
+
+class UnusualRecipeV2(UnusualRecipe):
+    """The recipe of a stored model of version 2. It keeps the model's key, but is scored by the current code."""
+
+    version: ClassVar[int] = 2
+    scoring_revision: ClassVar[int] = 1

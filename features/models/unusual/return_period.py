@@ -9,9 +9,6 @@ TAIL_QUANTILE = 0.8  # quantile of the per-second maxima at which the exponentia
 # A few exceedances give a poor estimate of the tail, so it has a prior: the mean excess as a fraction of the tail's
 # start, and the weight of the prior in samples.
 PRIOR_EXCESS, PRIOR_SAMPLES = 0.1, 3
-# Real anomalies persist, while flow errors and scene cuts last a frame or two. A median filter of this width removes
-# them, and a Gaussian with this sigma smooths the rest. Both are in seconds.
-DESPIKE_SECONDS, SIGMA_SECONDS = 0.5, 0.4
 
 
 @dataclass(frozen=True)
@@ -30,11 +27,11 @@ class ReturnPeriodModel:
     seconds: float
 
     @classmethod
-    def of(cls, amounts: Iterable[np.ndarray]) -> "ReturnPeriodModel":
-        """Fit the model to the per-second maxima of several videos."""
+    def of(cls, amounts: Iterable[np.ndarray], prior: "ReturnPeriodModel | None" = None) -> "ReturnPeriodModel":
+        """Fit the model to the per-second maxima of several videos. `prior` is the cue's tail for any camera."""
         maxima = np.concatenate([np.zeros(0), *amounts])
         if not maxima.any():
-            return cls(1.0, PRIOR_EXCESS, float(len(maxima)))
+            return cls(*((prior.high, prior.excess) if prior else (1.0, PRIOR_EXCESS)), float(len(maxima)))
         high = max(float(np.quantile(maxima, TAIL_QUANTILE)), float(maxima.max()) / 10)
         exceedances = maxima[maxima > high] - high
         excess = (exceedances.sum() + PRIOR_SAMPLES * PRIOR_EXCESS * high) / (len(exceedances) + PRIOR_SAMPLES)
@@ -51,14 +48,6 @@ class ReturnPeriodModel:
 def return_period_threshold(per_hour: float) -> float:
     """Return the alarm threshold, as a log return period, for `per_hour` false alarms per hour."""
     return float(np.log(3600 / per_hour))
-
-
-def smooth_measurements(amounts: np.ndarray, fps: float) -> np.ndarray:
-    """Smooth per-frame measurements (frames,): a median filter to remove spikes, then a Gaussian filter."""
-    from scipy.ndimage import gaussian_filter1d, median_filter
-
-    despiked = median_filter(np.asarray(amounts, np.float64), 2 * round(DESPIKE_SECONDS * fps / 2) + 1, mode="nearest")
-    return np.asarray(gaussian_filter1d(despiked, SIGMA_SECONDS * fps, mode="nearest"))
 
 
 def per_second_maxima(amounts: np.ndarray, fps: float) -> np.ndarray:

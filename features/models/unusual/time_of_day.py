@@ -1,18 +1,11 @@
-"""The time-of-day cue: hourly activity profiles, and scores for motion during normally quiet hours."""
+"""Hourly activity profiles of a camera, for the time-of-day cue and the report."""
 
-from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 
 import numpy as np
 
 from features.models.base import Features
-from features.models.events import median_smooth
-from features.models.unusual.cues import CueMeasurements
-from features.models.unusual.person_cue import REASONS
-from features.models.unusual.return_period import smooth_measurements
-from features.models.unusual.speed_cue import iter_video_speeds, peak_region
-from features.models.unusual.speeds import SpeedHistograms, usual_speeds
 
 HOUR_REASON = "unusual hour"
 HOUR, DAY = 3600, 86400
@@ -77,42 +70,6 @@ class HourlyActivity:
         return np.asarray(np.minimum(by_hour[early], by_hour[late]))
 
 
-def fit_daily_profile(videos: Sequence[Features], passages: SpeedHistograms) -> HourlyActivity | None:
-    """Fit a camera's daily profile from its normal videos and speed histograms; None if too few hours are covered."""
-    dated = [video for video in videos if video.began]
-    coverage = HourlyActivity.none()
-    for video in dated:
-        coverage += _hourly_activity(_seconds_since_midnight(video), np.zeros((2, video.frames)), video.rate)
-    if not coverage.known:
-        return None
-    usual, profile = _usual_speeds(passages), HourlyActivity.none()
-    for video in dated:
-        profile += _hourly_activity(_seconds_since_midnight(video), _frame_activity(video, usual), video.rate)
-    return profile
-
-
-def build_hour_cue(
-    video: Features, amounts: np.ndarray, usual: np.ndarray, moving: np.ndarray, others: np.ndarray
-) -> CueMeasurements:
-    """Build the time-of-day cue, with a box around the fastest motion in each affected frame.
-
-    amounts  (frames,): log return period of the motion in each frame
-    usual    float64 (rows, columns): usual speed at each location
-    moving   (frames,): whether each frame has motion
-    others   (frames,): scores of the other cues. The reason gets at least this score, so it is always reported
-    """
-    cell_size = np.array([video.width, video.height] * 2) / np.array([usual.shape[1], usual.shape[0]] * 2)
-    rows, first = [np.zeros((0, 5))], 0
-    for speeds, _ in iter_video_speeds(video) if amounts.any() else ():
-        for frame in np.flatnonzero((moving * amounts)[first : first + len(speeds)]).tolist():
-            rows.append(np.array([[first + frame, *(peak_region(speeds[frame] / usual) * cell_size)]]))
-        first += len(speeds)
-    objects = np.concatenate(rows)
-    reasons = np.zeros((len(objects), len(REASONS) + 1), np.float32)
-    reasons[:, -1] = np.maximum(amounts, others)[objects[:, 0].astype(np.int64)]
-    return CueMeasurements(amounts, objects, reasons, np.full(len(objects), np.nan, np.float32))
-
-
 def find_visits(video: Features, there: np.ndarray, way: np.ndarray) -> list[tuple[float, float]]:
     """Group motion at unusual hours into visits: (time of peak motion in the video, duration), in seconds.
 
@@ -129,17 +86,17 @@ def find_visits(video: Features, there: np.ndarray, way: np.ndarray) -> list[tup
 
 def activity_by_date(video: Features, movement: np.ndarray) -> dict[str, HourlyActivity]:
     """Split a video's activity into one hourly profile per date, such as `2026-12-24`."""
-    seconds, midnight = _seconds_since_midnight(video), _start_of_day(datetime.fromisoformat(video.began))
+    seconds, midnight = frame_times_of_day(video), _start_of_day(datetime.fromisoformat(video.began))
     day = (seconds // DAY).astype(np.int64)
     return {
-        f"{midnight + timedelta(days=number):%Y-%m-%d}": _hourly_activity(
+        f"{midnight + timedelta(days=number):%Y-%m-%d}": hourly_activity(
             seconds[day == number], movement[:, day == number], video.rate
         )
         for number in np.unique(day).tolist()
     }
 
 
-def _seconds_since_midnight(video: Features) -> np.ndarray:
+def frame_times_of_day(video: Features) -> np.ndarray:
     """Return each frame's time in seconds since midnight on the video's start date, float64 (frames,)."""
     start = datetime.fromisoformat(video.began)
     return np.asarray(video.seconds + (start - _start_of_day(start)).total_seconds())
@@ -149,70 +106,10 @@ def _start_of_day(time: datetime) -> datetime:
     return time.replace(hour=0, minute=0, second=0, microsecond=0)
 
 
-def _usual_speeds(histograms: SpeedHistograms) -> np.ndarray:
-    """Return the usual speed at each location, float64 (rows, columns), with a floor for static scenes."""
-    return np.asarray(np.maximum(usual_speeds(histograms), MIN_USUAL_SPEED))
-
-
-def _frame_activity(video: Features, usual: np.ndarray) -> np.ndarray:
-    """Return a motion flag and the mean speed of each flagged frame, float64 (2, frames)."""
-    max_ratios, mean_speeds = [np.zeros(0)], [np.zeros(0)]
-    for speeds, _ in iter_video_speeds(video):
-        max_ratios.append((speeds / usual).max(axis=(1, 2)))
-        mean_speeds.append(speeds.mean(axis=(1, 2)))
-    # Median-filter the speed, because compressed video jumps at every keyframe.
-    moving = median_smooth(np.concatenate(max_ratios), video.rate) > MIN_SPEED_RATIO
-    return np.stack([moving, moving * np.concatenate(mean_speeds)])
-
-
-def _hourly_activity(seconds: np.ndarray, movement: np.ndarray, fps: float) -> HourlyActivity:
+def hourly_activity(seconds: np.ndarray, movement: np.ndarray, fps: float) -> HourlyActivity:
     """Accumulate per-frame activity into an hourly profile. `seconds` is each frame's time since midnight."""
     hour = (seconds // HOUR % 24).astype(np.int64)
     return HourlyActivity(*(np.bincount(hour, each, 24) / fps for each in (np.ones(len(hour)), *movement)))
-
-
-class TimeOfDayScorer:
-    """Scores the time-of-day cue video by video, and collects each camera's activity for the report.
-
-    `reasons` lists the model's reasons, which include "unusual hour" if any camera has a daily profile.
-    """
-
-    def __init__(self, known: Iterable[HourlyActivity | None]) -> None:
-        self._cameras = [CameraActivity(hours) for hours in known if hours is not None]
-        self.reasons = (*REASONS, HOUR_REASON) if self._cameras else REASONS
-
-    def look(
-        self,
-        video: Features,
-        hours: HourlyActivity | None,
-        passages: SpeedHistograms | None,
-        others: Sequence[np.ndarray],
-    ) -> list[CueMeasurements]:
-        """Score one video. Returns a list with the cue, or [] if the daily profile or the start time is unknown.
-
-        others  per-frame scores of the other cues
-        """
-        if hours is None or passages is None or not video.began:
-            return []
-        usual = _usual_speeds(passages)
-        movement = _frame_activity(video, usual)
-        amounts = hours.rarity(_seconds_since_midnight(video)) * smooth_measurements(movement[0], video.rate)
-        camera = next(each for each in self._cameras if each.usual is hours)
-        for date, activity in activity_by_date(video, movement).items():
-            camera.dates[date] = camera.dates.get(date, HourlyActivity.none()) + activity
-        camera.example = camera.example or video.source
-        if video_visits := find_visits(video, np.flatnonzero(amounts * movement[0]), movement[1]):
-            camera.visits[video.source] = {"began": video.began, "at": video_visits}
-        return [build_hour_cue(video, amounts, usual, movement[0], np.max(others, axis=0))]
-
-    def widened(self, reasons: np.ndarray) -> np.ndarray:
-        """Zero-pad a cue's reasons (n, r) to one column for each entry of `reasons`."""
-        return np.pad(reasons, ((0, 0), (0, len(self.reasons) - reasons.shape[1])))
-
-    def noted(self) -> dict[str, object]:
-        """Return the `days` statistic for the report, or {} if no video was scored by time of day."""
-        days = [camera.noted() for camera in self._cameras if camera.dates]
-        return {"days": days} if days else {}
 
 
 @dataclass

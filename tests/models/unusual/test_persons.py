@@ -6,9 +6,9 @@ import numpy as np
 import pytest
 
 from features.datasets.people import NO_TRACK_ID, People, make_people
-from features.models.unusual import person_cue
+from features.models.unusual import person_bank
 from features.models.unusual.kinematics import Kinematics, measure_kinematics
-from features.models.unusual.person_cue import PersonBank, max_person_score
+from features.models.unusual.person_bank import PersonBank, max_person_score
 
 RATE = 25
 # A body of height 1 standing at (0, 0): x and y of the joints in COCO order.
@@ -188,7 +188,7 @@ def test_video_is_excluded_from_its_own_reference() -> None:
 
 
 def test_incremental_fit_equals_a_single_fit(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(person_cue, "MAX_BANK_SIZE", 1000)
+    monkeypatch.setattr(person_bank, "MAX_BANK_SIZE", 1000)
     videos = [walkers(seed=seed) for seed in range(4)]
     at_once, later = PersonBank.of(iter(videos)), PersonBank.of(videos[:1]).with_more(videos[1:])
     for name, column in at_once.arrays().items():

@@ -1,0 +1,201 @@
+"""Blocks: the features of a few consecutive frames, in memory. They are the only input of the cues."""
+
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import ExitStack
+from dataclasses import dataclass, field, replace
+from datetime import datetime
+from functools import cached_property
+from typing import NamedTuple
+
+import numpy as np
+
+from features.datasets.people import People
+from features.extract.motion.recipe import motion_grid
+from features.extract.motion.thumbnails import has_thumbnails, read_thumbnails
+from features.extract.poses.table import read_people
+from features.models.base import Features
+from features.models.unusual.alignment import Alignment
+from features.models.unusual.speeds import window_speeds
+from features.store.artifact import Artifact
+
+BLOCK_FRAMES = 250
+
+
+class Samples(NamedTuple):
+    """A feature that only some frames have: their indices in the block, int64 (k,), and their values, (k, ...)."""
+
+    frames: np.ndarray
+    values: np.ndarray
+
+
+@dataclass(frozen=True)
+class Block:
+    """The features of n consecutive frames of one video or chunk. Features that the model does not read are None.
+
+    first        index of the first frame on the timeline
+    seconds      float64 (n,): time of each frame on the timeline
+    fps          frames per second
+    shape        frame height and width in pixels
+    source       SHA-256 of the video
+    camera       the dataset's identifier of the camera, or ""
+    follows_cut  whether the block is the first of its video or chunk, where track IDs start again
+    clock        float64 (n,): seconds since midnight before the video began; None if the start time is unknown
+    view         the video's background image from the `motion` feature; it is not aligned
+    motion       float32 (n, 2, rows, columns): velocities, in shorter frame sides per second
+    people       tracked poses, with frames counted from the start of the block
+    samples      name -> feature that only some frames have. Each value covers the frame, with rows and columns first
+    """
+
+    first: int
+    seconds: np.ndarray
+    fps: float
+    shape: tuple[int, int]
+    source: str = ""
+    camera: str = ""
+    follows_cut: bool = False
+    clock: np.ndarray | None = None
+    view: np.ndarray | None = None
+    motion: np.ndarray | None = None
+    people: People | None = None
+    samples: Mapping[str, Samples] = field(default_factory=dict)
+
+    @property
+    def frames(self) -> int:
+        """The number of frames."""
+        return len(self.seconds)
+
+    @property
+    def thumbnails(self) -> Samples | None:
+        """Small RGB frames, uint8 (k, height, width, 3), two per second; None if the `motion` feature has none."""
+        return self.samples.get("thumbnails")
+
+    @property
+    def speeds(self) -> np.ndarray:
+        """Window-averaged speeds without camera motion, (n, rows, columns), in shorter frame sides per second."""
+        return self._speeds[0]
+
+    @property
+    def camera_speeds(self) -> np.ndarray:
+        """The speed of the camera's own motion, (n,), in shorter frame sides per second."""
+        return self._speeds[1]
+
+    @cached_property
+    def _speeds(self) -> tuple[np.ndarray, np.ndarray]:
+        assert self.motion is not None
+        return next(window_speeds([self.motion]))
+
+    def cell_boxes(self, cells: np.ndarray, grid: tuple[int, ...]) -> np.ndarray:
+        """Convert boxes (k, 4) on a grid or an image of shape `grid` that covers the frame to pixels."""
+        return np.asarray(np.reshape(cells, (-1, 4)) * np.tile(np.divide(self.shape, grid[:2])[::-1], 2))
+
+    def part(self, start: int, stop: int) -> "Block":
+        """Return the frames from `start` to `stop` - 1, counted from the start of the block."""
+        if start == 0 and stop >= self.frames:
+            return self
+        samples = {}
+        for name, (frames, values) in self.samples.items():
+            rows = slice(*np.searchsorted(frames, (start, stop)).tolist())
+            samples[name] = Samples(frames[rows] - start, values[rows])
+        return replace(
+            self,
+            first=self.first + start,
+            seconds=self.seconds[start:stop],
+            follows_cut=self.follows_cut and start == 0,
+            clock=None if self.clock is None else self.clock[start:stop],
+            motion=None if self.motion is None else self.motion[start:stop],
+            people=None if self.people is None else _people_between(self.people, start, stop),
+            samples=samples,
+        )
+
+    def aligned(self, alignment: Alignment) -> "Block":
+        """Return the block as the camera's model would have seen it."""
+        if alignment.is_identity:
+            return self
+        motion = self.motion
+        if motion is not None:
+            same_size = alignment.source == alignment.target
+            grid = (motion.shape[2], motion.shape[3]) if same_size else motion_grid(*alignment.target)
+            motion = alignment.velocities(motion, grid)
+        return replace(
+            self,
+            shape=alignment.target,
+            motion=motion,
+            people=None if self.people is None else _aligned_people(self.people, alignment),
+            samples={name: _aligned_samples(samples, alignment) for name, samples in self.samples.items()},
+        )
+
+
+def read_blocks(
+    video: Features, kinds: Collection[str], frames: slice = slice(None), first: int = 0, start: float = 0.0
+) -> Iterator[Block]:
+    """Yield the features `kinds` of a range of a video's frames, block by block.
+
+    first, start  the index and the time on the timeline of the first frame of that range
+    """
+    begin, end, _ = frames.indices(video.frames)
+    if begin >= end:
+        return
+    seconds, shape = video.seconds, (video.height, video.width)
+    clock = seconds + seconds_since_midnight(video.began) if video.began else None
+    people = _read_people(video) if "poses" in kinds else None
+    with ExitStack() as stack:
+        motion = stack.enter_context(video.open("motion")) if "motion" in kinds else None
+        view = None if motion is None else np.asarray(motion["view"][:])
+        for position in range(begin, end, BLOCK_FRAMES):
+            rows = slice(position, min(position + BLOCK_FRAMES, end))
+            yield Block(
+                first + position - begin,
+                seconds[rows] - seconds[begin] + start,
+                video.rate,
+                shape,
+                video.source,
+                video.camera,
+                follows_cut=position == begin,
+                clock=None if clock is None else clock[rows],
+                view=view,
+                motion=None if motion is None else np.asarray(motion["motion"][rows]),
+                people=None if people is None else _people_between(people, rows.start, rows.stop),
+                samples=_read_samples(motion, rows),
+            )
+
+
+def seconds_since_midnight(began: str) -> float:
+    """Return the time of day of a start time such as `2026-12-24T08:53:00`, in seconds."""
+    time = datetime.fromisoformat(began)
+    return (time - time.replace(hour=0, minute=0, second=0, microsecond=0)).total_seconds()
+
+
+def _read_people(video: Features) -> People:
+    with video.open("poses") as poses, video.open("tracks") as tracks:
+        return read_people(poses, tracks)
+
+
+def _read_samples(motion: Artifact | None, rows: slice) -> dict[str, Samples]:
+    if motion is None or not has_thumbnails(motion):
+        return {}
+    frames, images = read_thumbnails(motion, rows)
+    return {"thumbnails": Samples(frames - rows.start, images)}
+
+
+def _people_between(people: People, start: int, stop: int) -> People:
+    part = people.only(np.arange(*np.searchsorted(people.frames, (start, stop))))
+    return replace(part, frames=part.frames - start)
+
+
+def _aligned_people(people: People, alignment: Alignment) -> People:
+    keypoints, boxes = people.keypoints.copy(), people.boxes.copy()
+    keypoints[..., :2] = np.where(keypoints[..., 2:] > 0, alignment.points(keypoints[..., :2]), 0)
+    boxes[:, :4] = alignment.boxes(boxes[:, :4])
+    return replace(people, keypoints=keypoints, boxes=boxes)
+
+
+def _aligned_samples(samples: Samples, alignment: Alignment) -> Samples:
+    """Warp each sample to the model's aspect ratio, keeping the length of its shorter side."""
+    height, width = samples.values.shape[1:3]
+    if alignment.source != alignment.target:
+        scale = min(height, width) / min(alignment.target)
+        height, width = (round(side * scale) for side in alignment.target)
+    warped = np.zeros((len(samples.frames), height, width, *samples.values.shape[3:]), samples.values.dtype)
+    for row, image in enumerate(samples.values):
+        warped[row] = alignment.image(image, (height, width))
+    return Samples(samples.frames, warped)

@@ -1,0 +1,66 @@
+"""What the `unusual` model records beside its scores: outages, timelines, sensitivity and remarks."""
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import numpy as np
+
+from features.models.unusual.hour_cue import daily_activity
+from features.models.unusual.recipe import cue_class
+from features.models.unusual.score_scale import can_alarm, score_scales
+from features.models.unusual.scorer import Detector
+from features.models.unusual.timeline import Timeline
+from features.utils.formatting import format_rough_duration
+
+UNSEEN_CAMERA_REMARK = "camera not recognised, so alarms are off; the video is compared only with itself"
+
+
+def describe_sensitivity(detector: Detector) -> list[str]:
+    """Say where alarms begin for each camera, and which cues lack the normal footage to raise any."""
+    if detector.threshold is None:
+        return []
+    sentences = []
+    for number, camera in enumerate(detector.cameras, start=1):
+        prefix = f"camera {number}: " if len(detector.cameras) > 1 else ""
+        for name, scale in score_scales(camera, detector.threshold).items():
+            cue, amount = cue_class(name), scale.amount_at(detector.threshold)
+            if not can_alarm(camera, name):
+                needed = format_rough_duration(max(cue.min_normal_seconds, 1))
+                sentences.append(f"{prefix}alarms for '{cue.reasons[0]}' need at least {needed} of normal footage")
+            elif np.isfinite(amount) and (sentence := cue.sensitivity(amount)):
+                sentences.append(prefix + sentence)
+    return sentences
+
+
+def reason_phrases(detector: Detector) -> dict[str, str]:
+    """Return reason -> the words for its objects' values, for the reasons that have any."""
+    cues = [cue_class(name) for camera in detector.cameras for name in camera.statistics]
+    return {reason: cue.phrase for cue in cues for reason in cue.reasons if cue.phrase}
+
+
+def scores_statistics(
+    detector: Detector, timelines: Sequence[Timeline], facts: Mapping[str, Mapping[str, Any]]
+) -> dict[str, Any]:
+    """Return the statistics of a `scores` artifact. `facts` holds the facts of each video, by its SHA-256."""
+    unrecognised = [source for source, each in facts.items() if each.get("unrecognised")]
+    cameras = {source: each["camera"] for source, each in facts.items() if each["camera"] is not None}
+    remarks = {source: _remarks(each) for source, each in facts.items()}
+    days = daily_activity(
+        detector.cameras, cameras, {source: each["cues"].get("hours") for source, each in facts.items()}
+    )
+    return {
+        "of_videos": {source: each for source, each in remarks.items() if each},
+        "strangers": unrecognised,
+        "outages": {source: each["outages"] for source, each in facts.items() if each["outages"]},
+        "timelines": [[video.source for video in each.videos] for each in timelines if len(each.videos) > 1],
+        "cameras": cameras,
+        "normal_seconds": {source: detector.cameras[camera].seconds for source, camera in cameras.items()},
+        "sensitivity": describe_sensitivity(detector),
+        "phrases": reason_phrases(detector),
+        **({"days": days} if days else {}),
+    }
+
+
+def _remarks(facts: Mapping[str, Any]) -> list[str]:
+    of_cues = [remark for each in facts["cues"].values() for remark in each.get("remarks", ())]
+    return [*([UNSEEN_CAMERA_REMARK] if facts.get("unrecognised") else []), *of_cues]

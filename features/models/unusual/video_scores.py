@@ -1,0 +1,120 @@
+"""The scores of stored videos: a timeline is streamed through the scorer, and its scores are cut at the files."""
+
+from collections import deque
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import replace
+from itertools import groupby
+from typing import Any
+
+import numpy as np
+
+from features.models.base import Features, VideoScores
+from features.models.unusual.cue import MEMORY_SECONDS, Detections
+from features.models.unusual.recipe import cue_class
+from features.models.unusual.score_scale import below_threshold
+from features.models.unusual.scorer import Detector, FrameScores, TimelineScorer
+from features.models.unusual.timeline import Timeline
+from features.models.unusual.view_monitor import View
+
+BACKDATE_SECONDS = 60.0  # an object that is recognised within this time also scores from the frame where it appeared
+LOOK_AHEAD_SECONDS = BACKDATE_SECONDS + 10  # the scorer lags by a few seconds
+
+
+def context_range(timeline: Timeline, rows: range) -> tuple[int, int]:
+    """Return the range of frames that the scores of these videos depend on."""
+    return timeline.around(
+        timeline.offsets[rows.start], timeline.offsets[rows.stop], MEMORY_SECONDS, LOOK_AHEAD_SECONDS
+    )
+
+
+def stream_scores(
+    detector: Detector, timeline: Timeline, kinds: Collection[str], frames: tuple[int, int], assumed: View | None
+) -> Iterator[FrameScores]:
+    """Score a range of a timeline's frames, reading the features `kinds`."""
+    scorer = TimelineScorer(detector, assumed)
+    for block in timeline.blocks(kinds, *frames):
+        yield from scorer.push(block)
+    yield from scorer.finish()
+
+
+def score_videos(
+    detector: Detector, timeline: Timeline, rows: range, kinds: Collection[str], assumed: View | None
+) -> Iterator[VideoScores]:
+    """Yield the scores of consecutive videos of a timeline."""
+    stream = stream_scores(detector, timeline, kinds, context_range(timeline, rows), assumed)
+    parts: deque[FrameScores] = deque()
+    for row in rows:
+        start, stop = timeline.offsets[row : row + 2]
+        _, needed = timeline.around(start, stop, 0, BACKDATE_SECONDS)
+        while (not parts or parts[-1].stop < needed) and (part := next(stream, None)):
+            parts.append(part)
+        while parts and parts[0].stop <= start:
+            parts.popleft()
+        yield _video_scores(detector, timeline.videos[row], start, parts)
+
+
+def _video_scores(detector: Detector, video: Features, start: int, parts: Sequence[FrameScores]) -> VideoScores:
+    """Cut a video's scores out of the stream's `parts`, which reach further for the sake of backdating."""
+    stop = start + video.frames
+    own = [part for part in parts if part.first < stop]
+    scores = _cut(own, [part.scores for part in own], start, stop)
+    found = Detections.joined([Detections.none(len(detector.reasons)), *(part.objects for part in parts)])
+    found = replace(found, frames=found.frames - start, since=found.since - start)
+    earlier = _backdated(found, scores, round(BACKDATE_SECONDS * video.rate), detector.threshold)
+    scores[earlier.frames] = earlier.amounts
+    objects = Detections.joined([found.only((found.frames >= 0) & (found.frames < video.frames)), earlier])
+    arrays = {"scores": scores, **object_arrays(objects)}
+    return VideoScores(arrays, _facts(video, start, own))
+
+
+def object_arrays(objects: Detections) -> dict[str, np.ndarray]:
+    """Return the `objects` (k, 6), `reasons` and `values` of a `scores` artifact."""
+    table = np.column_stack([objects.frames, objects.boxes, objects.amounts])
+    columns = {"objects": table, "reasons": objects.reasons, "values": objects.values}
+    return {name: values.astype(np.float32) for name, values in columns.items()}
+
+
+def _cut(parts: Sequence[FrameScores], values: Sequence[np.ndarray], start: int, stop: int) -> np.ndarray:
+    """Concatenate per-frame `values` of consecutive parts, and return those from `start` to `stop` - 1."""
+    first = parts[0].first if parts else start
+    return np.concatenate([np.zeros(0), *values])[start - first : stop - first]
+
+
+def _backdated(found: Detections, scores: np.ndarray, horizon: int, threshold: float | None) -> Detections:
+    """Copy objects that were recognised late to the frames since they appeared, wherever that raises the score.
+
+    The copies stay below the alarm threshold, so that alarms are the same as on a live stream, which cannot go back.
+    """
+    late = found.only((found.since < found.frames) & (found.frames - found.since <= horizon) & (found.frames > 0))
+    amounts = late.amounts if threshold is None else below_threshold(late.amounts, threshold)
+    best = np.full(len(scores), -1)
+    for row in np.argsort(amounts, kind="stable").tolist():
+        best[max(0, late.since[row]) : late.frames[row]] = row
+    frames = np.flatnonzero((best >= 0) & (np.append(amounts, 0)[best] > scores))
+    copies = late.only(best[frames])
+    scale = amounts[best[frames]] / copies.amounts
+    return replace(copies, frames=frames, since=frames, reasons=copies.reasons * scale[:, None])
+
+
+def _facts(video: Features, start: int, parts: Sequence[FrameScores]) -> dict[str, Any]:
+    """Return a video's `camera`, its `outages`, and what each cue has to say about it in `cues`."""
+    stop, outages = start + video.frames, []
+    for state, group in groupby(parts, lambda part: part.state):
+        same = list(group)
+        if state != "ok":
+            outages.append([max(same[0].first, start) - start, min(same[-1].stop, stop) - start - 1, state])
+    cues = {}
+    for name in sorted({name for part in parts for name in part.series}):
+        series = {
+            key: _cut(parts, [_series(part, name, key) for part in parts], start, stop)
+            for key in {key for part in parts for key in part.series.get(name, ())}
+        }
+        if facts := cue_class(name).summarise(video, series):
+            cues[name] = facts
+    cameras = [part.camera for part in parts if part.camera is not None]
+    return {"camera": cameras[0] if cameras else None, "outages": outages, "cues": cues}
+
+
+def _series(part: FrameScores, cue: str, key: str) -> np.ndarray:
+    """Return one series of a cue; zeros for frames that it did not measure."""
+    return part.series.get(cue, {}).get(key, np.zeros(len(part.scores)))
