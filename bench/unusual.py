@@ -182,7 +182,8 @@ def run(config: Path, cores: int, target: str = "all") -> None:
 def system_row(evaluation: Evaluation, system: str, ms: Mapping[str, float], features: Iterable[str]) -> SystemRow:
     """Build the row of one system. `ms` holds each step's CPU time per frame."""
     raw, smoothed = (evaluation.row(system, protocol) for protocol in PROTOCOLS)
-    read = BASELINES[system].reads if system in BASELINES else (*MODEL_INPUTS[system], *MODEL_STEPS)
+    baseline = BASELINES.get(system.removesuffix(" (smoothed)"))
+    read = baseline.reads if baseline else (*MODEL_INPUTS[system], *MODEL_STEPS)
     steps = with_dependencies(read) & {*features, *MODEL_STEPS}
     spent = round(sum(ms[step] for step in steps), 1) if steps <= ms.keys() else None
     micro = (percent(row, "micro_auc") for row in (raw, smoothed))

@@ -11,6 +11,7 @@ from features.extract.flow.recipe import FlowRecipe
 from features.extract.parameters import validate_options
 from features.models.base import Features, Model, ModelRecipe, ProgressCallback
 from features.models.scores import ScoresWriter
+from features.models.smoothing import Smoothing
 from features.recipe import Context, Recipe, Weights
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
@@ -37,6 +38,7 @@ __all__ = [
     "ProgressCallback",
     "Recipe",
     "ScoresWriter",
+    "Smoothing",
     "Video",
     "VideoInput",
     "Weights",

@@ -1,6 +1,6 @@
 """Training-free baselines that are evaluated alongside every model. A useful model must beat them."""
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -16,8 +16,9 @@ from features.store.table import OFFSETS
 
 FLOW_CHUNK_FRAMES = 16
 MOTION_CHUNK_FRAMES = 500
-NOMINAL_FPS = 10  # frames treated as one second in the speed histograms
+NOMINAL_FPS = 10  # assumed if the frame rate is unknown
 CONSTANT_BASELINE = "everything abnormal"
+BY_PLACE_BASELINE = "mean flow in a window, by place"
 
 Artifacts = Mapping[str, Any]
 
@@ -156,29 +157,21 @@ def window_speed(artifacts: Artifacts, frames: int) -> np.ndarray:
 
     The window's side is an eighth of the shorter frame side. Camera motion is removed.
     """
-    return np.concatenate([np.zeros(0), *(speeds.max(axis=(1, 2)) for speeds in _window_speeds(artifacts))])
+    from features.evaluate.by_place import iter_window_speeds  # slow to import, and not needed for planning
+
+    chunks = iter_window_speeds(artifacts["motion"]["motion"])
+    return np.concatenate([np.zeros(0), *(speeds.max(axis=(1, 2)) for speeds in chunks)])
 
 
 def relative_window_speed(artifacts: Artifacts, frames: int) -> np.ndarray:
-    """Score each frame by its highest window speed relative to that location's usual speed in the same video."""
-    from features.models.unusual.speeds import SpeedHistograms, usual_speeds
+    """Score each frame by its highest window speed relative to that location's usual speed in the same video.
 
-    histograms = SpeedHistograms.none()
-    for speeds in _window_speeds(artifacts):
-        histograms += SpeedHistograms.of(speeds, NOMINAL_FPS)
-    if not histograms.rows.size:
-        return np.zeros(frames)
-    usual = usual_speeds(histograms)
-    return np.concatenate([(speeds / usual).max(axis=(1, 2)) for speeds in _window_speeds(artifacts)])
-
-
-def _window_speeds(artifacts: Artifacts) -> Iterator[np.ndarray]:
-    """Yield the window speeds (n, rows, columns) in chunks, so that memory use is independent of video length."""
-    from features.models.unusual.speeds import window_speeds  # slow to import, and not needed for planning
+    An evaluation knows the frame rate and the training footage, and uses `by_place.PlaceBaseline` instead.
+    """
+    from features.evaluate.by_place import fit_usual_speeds, speed_ratios
 
     motion = artifacts["motion"]["motion"]
-    chunks = (motion[start : start + MOTION_CHUNK_FRAMES] for start in range(0, motion.shape[0], MOTION_CHUNK_FRAMES))
-    return (speeds for speeds, _ in window_speeds(chunks))
+    return speed_ratios(motion, fit_usual_speeds([motion], NOMINAL_FPS))
 
 
 def frame_number(nothing: Artifacts, frames: int) -> np.ndarray:
@@ -243,10 +236,10 @@ BASELINES: dict[str, Baseline] = {
             window_speed,
         ),
         Baseline(
-            "mean flow in a window, by place",
-            1,
+            BY_PLACE_BASELINE,
+            2,
             ("motion",),
-            "highest ratio of a window's mean speed to the usual speed at that location in the same video",
+            "highest ratio of a window's mean speed to the usual speed at that location in the training footage",
             relative_window_speed,
         ),
         Baseline(
@@ -280,6 +273,15 @@ def available_baselines(kinds: Iterable[str], annotated: bool = False) -> tuple[
         for baseline in BASELINES.values()
         if features.issuperset(baseline.reads) and (annotated or not baseline.annotated)
     )
+
+
+def smoothed_name(baseline: str, smoothing: str) -> str:
+    """Return the name of a baseline whose scores got a model's smoothing.
+
+    >>> smoothed_name("widest box", "5-clip mean")
+    'widest box (5-clip mean)'
+    """
+    return f"{baseline} ({smoothing})"
 
 
 def baseline_scores(

@@ -25,7 +25,10 @@ class ScoreCurves:
 def write_curves(
     out: ArtifactWriter, systems: Sequence[System], labels: Mapping[str, np.ndarray | None], frames: Mapping[str, int]
 ) -> None:
-    """Write `labels`, int8 (frames,), and `curves`, float32 (frames, systems), with all videos concatenated."""
+    """Write `labels`, int8 (frames,), and `curves`, float32 (frames, systems), with all videos concatenated.
+
+    A system's curve is NaN for the videos that it did not score.
+    """
     out.add(ArraySpec(LABELS, "int8", (), 4096, ("frame",)))
     if systems:
         names = tuple(system.name for system in systems)
@@ -37,7 +40,7 @@ def write_curves(
             LABELS, np.full(count, UNKNOWN_LABEL, np.int8) if video_labels is None else video_labels.astype(np.int8)
         )
         if systems:
-            curves = np.stack([system.scores[video] for system in systems], axis=1)
+            curves = np.stack([system.scores.get(video, np.full(count, np.nan)) for system in systems], axis=1)
             out.append(CURVES, curves.astype(np.float32))
     out.append(VIDEO_OFFSETS, np.cumsum([0, *frames.values()], dtype=np.int64))
 

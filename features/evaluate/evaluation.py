@@ -49,6 +49,7 @@ class System:
         snapshots: Video ID -> scores (frames, snapshots) of the training snapshots, the final model last. May be empty.
         objects: Maps a video ID to scored objects (n, 6): frame, x1, y1, x2, y2, score. None if only frames are scored.
         maps: Maps a video ID to its per-cell scores. None if there are none.
+        baselines: Names of the baselines that got the same smoothing as this model. If empty, all are comparable.
     """
 
     name: str
@@ -59,6 +60,7 @@ class System:
     snapshots: ScoresByVideo = field(default_factory=dict)
     objects: Callable[[str], np.ndarray] | None = None
     maps: Callable[[str], ScoreMaps] | None = None
+    baselines: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -73,6 +75,7 @@ class ResultRow:
     notes       caveats for this row
     classes     anomaly class -> its AUCs, if there are several classes
     cameras     camera -> AUC of its frames, if there are several cameras
+    baselines   for a model, the baselines that got the same smoothing; if empty, all are comparable
     """
 
     system: str
@@ -85,6 +88,7 @@ class ResultRow:
     notes: tuple[str, ...] = ()
     classes: Mapping[str, ClassAuc] = field(default_factory=dict)
     cameras: Mapping[str, MetricValue] = field(default_factory=dict)
+    baselines: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -278,7 +282,8 @@ def _evaluate_with_protocol(
         by_class = class_aucs(videos, classes, NORMAL)
     fpr, tpr = roc_points(pool_frames(videos))
     notes = (*notes, *(f"{name}: {metric.note}" for name, metric in metrics.items() if metric.note))
-    return ResultRow(system.name, system.role, protocol.name, metrics, video_auc, fpr, tpr, notes, by_class, by_camera)
+    results = (metrics, video_auc, fpr, tpr, notes, by_class, by_camera)
+    return ResultRow(system.name, system.role, protocol.name, *results, system.baselines)
 
 
 def best_snapshot(snapshots: ScoresByVideo, labels: LabelsByVideo) -> tuple[ScoresByVideo, str] | None:

@@ -1,19 +1,23 @@
 """The recipe of an evaluation: its protocols, baselines and oracles, with their versions."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import ClassVar
 
-from features.evaluate.baselines import BASELINES, available_baselines
+from pydantic import Field
+
+from features.evaluate.baselines import BASELINES, available_baselines, smoothed_name
 from features.evaluate.oracles import ORACLES
 from features.evaluate.protocols import find_protocols
 from features.extract.tracks.recipe import TracksRecipe
 from features.recipe import Recipe
+from features.store.parts import PART_KIND
 
 
 class EvaluationRecipe(Recipe):
     """The recipe of an evaluation: its protocols, and the baselines and oracles that models are compared with.
 
     protocols, baselines, oracles   name -> version
+    smoothings                      the models' own filters, each of which is also applied to the baselines
     """
 
     kind: ClassVar[str] = "evaluation"
@@ -24,11 +28,13 @@ class EvaluationRecipe(Recipe):
     protocols: dict[str, int]
     baselines: dict[str, int]
     oracles: dict[str, int]
+    smoothings: tuple[str, ...] = Field((), exclude_if=lambda names: not names)
 
     @property
     def beside(self) -> frozenset[str]:
         """The names of the baselines and oracles, which models may not use."""
-        return frozenset((*self.baselines, *self.oracles))
+        smoothed = (smoothed_name(name, smoothing) for name in self.baselines for smoothing in self.smoothings)
+        return frozenset((*self.baselines, *smoothed, *self.oracles))
 
     @property
     def reads(self) -> tuple[str, ...]:
@@ -36,13 +42,24 @@ class EvaluationRecipe(Recipe):
         return tuple(dict.fromkeys(kind for name in self.baselines for kind in BASELINES[name].reads))
 
 
+class BaselineRecipe(Recipe):
+    """The recipe of one baseline's scores for one video. `revision` is the baseline's version."""
+
+    kind: ClassVar[str] = PART_KIND
+    backend: ClassVar[str] = "baseline"
+
+    name: str
+    revision: int
+
+
 def build_evaluation_recipe(
-    protocols: Sequence[str], features: Mapping[str, Recipe], annotated: bool = False
+    protocols: Sequence[str], features: Mapping[str, Recipe], annotated: bool = False, smoothings: Iterable[str] = ()
 ) -> EvaluationRecipe:
     """Build the evaluation recipe for a config's protocols, with every baseline that its features allow.
 
-    features   feature name -> recipe
-    annotated  whether the dataset has video-level labels, which oracles require
+    features    feature name -> recipe
+    annotated   whether the dataset has video-level labels, which oracles require
+    smoothings  names of the filters that the models apply to their own scores
 
     Raises ConfigError for an unknown protocol.
     """
@@ -52,6 +69,7 @@ def build_evaluation_recipe(
         protocols={protocol.name: protocol.version for protocol in find_protocols(protocols)},
         baselines={baseline.name: baseline.version for baseline in available_baselines(kinds, annotated)},
         oracles={oracle.name: oracle.version for oracle in ORACLES.values()} if annotated else {},
+        smoothings=tuple(sorted(set(smoothings))),
     )
 
 

@@ -13,6 +13,7 @@ from pydantic import Field
 from features.datasets.base import Annotation
 from features.extract.feature import Machine
 from features.extract.parameters import validate_options
+from features.models.smoothing import Smoothing
 from features.recipe import Context, Recipe
 from features.store.artifact import Artifact, ArtifactWriter
 from features.validation import require_known
@@ -173,6 +174,11 @@ class ModelRecipe(Recipe):
     def window(self) -> int:
         """Temporal window of the model, in frames. People who are tracked for fewer frames are not scored."""
         return 1
+
+    @property
+    def smoothing(self) -> Smoothing | None:
+        """The filter over time that the model applies to its scores. It is compared with baselines that get it too."""
+        return None
 
     @property
     def uses_gpu(self) -> bool:

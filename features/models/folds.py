@@ -17,6 +17,7 @@ from features.extract.feature import Machine
 from features.extract.parameters import validate_options
 from features.models.base import Features, Model, ModelRecipe, ProgressCallback, Supervision
 from features.models.scores import ConcatScoresWriter
+from features.models.smoothing import Smoothing
 from features.store.arrays import Array, ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
 from features.store.lazy import LazyArray
@@ -78,6 +79,11 @@ class FoldsRecipe(ModelRecipe):
     def uses_gpu(self) -> bool:
         """Whether the wrapped model benefits from a GPU."""
         return self.model.uses_gpu
+
+    @property
+    def smoothing(self) -> Smoothing | None:
+        """The wrapped model's smoothing."""
+        return self.model.smoothing
 
     @property
     def on_test(self) -> str:

@@ -25,12 +25,13 @@ from features.extract.clips.imported import KNOWN_RELEASES, ClipImportRecipe
 from features.extract.clips.network import NetworkRecipe
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.clips.segments import l2_normalise
-from features.extract.clips.table import Clips
+from features.extract.clips.table import Clips, read_clips
 from features.extract.clips.transformers import TransformersClipsRecipe
 from features.extract.parameters import validate_options
 from features.extract.pretrained.weights import RANDOM_WEIGHTS, find_weights
 from features.models.base import Features, Model, ModelRecipe, ProgressCallback, entry_parameters
 from features.models.clip_scoring import clip_to_frame_scores, score_clip_videos
+from features.models.smoothing import Smoothing
 from features.recipe import Context, Weights
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
@@ -135,6 +136,20 @@ class SentencesRecipe(ModelRecipe):
     def untrained(self) -> bool:
         """Whether the network is randomly initialised."""
         return self.weights is None if self.source is None else self.source.untrained
+
+    @property
+    def smoothing(self) -> Smoothing | None:
+        """The moving average over clips."""
+        return Smoothing(f"{self.smooth}-clip mean", self._smooth_frames) if self.smooth > 1 else None
+
+    def _smooth_frames(self, scores: np.ndarray, video: Features) -> np.ndarray:
+        """Average frame scores (frames,) within each clip, then smooth them as the model smooths its clip scores."""
+        with video.open("clips") as artifact:
+            clips = read_clips(artifact)
+            start, stop = clips.start, clips.stop
+        sums = np.concatenate([[0.0], np.cumsum(scores, dtype=np.float64)])
+        means = moving_average((sums[stop] - sums[start]) / (stop - start), self.smooth)
+        return clip_to_frame_scores(means, start, stop, len(scores))
 
     def vectors(self, device: str) -> np.ndarray:
         """Embed the prompts, anomalous ones first. Returns float32 (sentences, channels)."""

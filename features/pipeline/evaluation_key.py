@@ -8,6 +8,7 @@ from features.config.stages import Stages
 from features.datasets.base import Video
 from features.errors import ConfigError
 from features.evaluate.recipe import EvaluationRecipe, build_evaluation_recipe
+from features.pipeline.baseline_footage import training_footage
 from features.pipeline.run import Run, VideoSelection
 from features.store.digest import artifact_key, digest
 
@@ -19,7 +20,8 @@ def resolve_evaluation(config: Config, stages: Stages, videos: Sequence[Video]) 
 
     Raises ConfigError for an unknown protocol, or for a model that has the name of a baseline.
     """
-    recipe = build_evaluation_recipe(config.protocols, stages.features, all_test_videos_annotated(videos))
+    smoothings = [smoothing.name for stage in stages.models if (smoothing := stage.recipe.smoothing)]
+    recipe = build_evaluation_recipe(config.protocols, stages.features, all_test_videos_annotated(videos), smoothings)
     for stage in stages.models:
         if stage.label in recipe.beside:
             raise ConfigError(f"model {stage.label!r} has the same name as a baseline; give it another 'label'")
@@ -62,6 +64,7 @@ def evaluation_inputs(recipe: EvaluationRecipe, run: Run) -> dict[str, list[str]
             else {}
         ),
         **({"cameras": [digest("cameras", [list(by_camera.values()), sources])]} if by_camera else {}),
+        **({"footage": [digest("footage", footage)]} if (footage := training_footage(run)) else {}),
         **{kind: [run.keys[kind][row] for row in rows] for kind in recipe.reads},
     }
 

@@ -142,8 +142,10 @@ def _with_input_groups(run: Run, rule: str, step: Batch, groups: Mapping[str, se
     if rule in ("train", "score"):
         stage = run.stages.model(step.name)
         splits = run.trained_splits(stage) if rule == "train" else stage.recipe.scores_on
+    elif rule == "evaluate":  # a baseline on `motion` learns from the training videos
+        splits = (*EVALUATED_SPLITS, *(("train",) if "motion" in run.keys else ()))
     else:
-        splits = EVALUATED_SPLITS if rule == "evaluate" else ()
+        splits = ()
     return replace(step, input_groups=sorted({group for split in splits for group in groups.get(split, ())}))
 
 

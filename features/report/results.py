@@ -41,7 +41,7 @@ class ResultTable(Generic[AnyRow]):
 
     def short_of(self, row: AnyRow, metric: MetricColumn) -> str:
         """Return the name of the best baseline on this metric if the model does not beat it, otherwise ""."""
-        rival = best_baseline(self.compared, metric) if row.role == "model" and metric.compared else None
+        rival = best_baseline(self.compared, metric, row) if row.role == "model" and metric.compared else None
         value = metric_value(row, metric)
         if rival is None or value is None or is_better(value, metric_value(rival, metric) or 0.0, metric):
             return ""
@@ -49,7 +49,7 @@ class ResultTable(Generic[AnyRow]):
 
     def verdict(self, row: AnyRow) -> tuple[bool | None, str]:
         """Return whether a model beats the best baseline, and a description that includes the oracle bound."""
-        beats, description = compare_to_baseline(row, best_baseline(self.compared, HEADLINE_METRIC))
+        beats, description = compare_to_baseline(row, best_baseline(self.compared, HEADLINE_METRIC, row))
         return beats, description + _oracle_note(row, self.compared)
 
 
@@ -131,7 +131,10 @@ def protocol_tables(data: ReportData) -> list[ResultTable[ResultRow]]:
 def summary_table(data: ReportData) -> ResultTable[ResultRow] | None:
     """Build the summary table of models and best baselines under the first protocol; None without results."""
     for table in protocol_tables(data)[:1]:
-        best = [row for row in table.rows if row.role == "baseline"][:MAX_SUMMARY_BASELINES]
+        models = [row for row in table.rows if row.role == "model"]
+        groups = [comparable_rows(table.rows, model) for model in models or [None]]
+        each = max(1, MAX_SUMMARY_BASELINES // len({model.baselines for model in models} or {()}))
+        best = [row for group in groups for row in group[:each]]
         return replace(table, rows=[replace(row, notes=()) for row in table.rows if row.role == "model" or row in best])
     return None
 
@@ -184,10 +187,18 @@ def _ranking_key(row: ResultRow | LocalisationResult, metric: MetricColumn = HEA
     return 1.0 if value is None else -value
 
 
-def best_baseline(rows: Sequence[AnyRow], metric: MetricColumn) -> AnyRow | None:
-    """Return the best baseline on a metric (the first in a tie), or None if no baseline has a value."""
+def comparable_rows(rows: Sequence[AnyRow], model: ResultRow | LocalisationResult | None) -> list[AnyRow]:
+    """Return the rows of the baselines that got the same smoothing as a model; of all baselines if it is None."""
+    names = model.baselines if isinstance(model, ResultRow) else ()
+    return [row for row in rows if row.role == "baseline" and (not names or row.system in names)]
+
+
+def best_baseline(
+    rows: Sequence[AnyRow], metric: MetricColumn, model: ResultRow | LocalisationResult | None = None
+) -> AnyRow | None:
+    """Return the best baseline on a metric (the first in a tie) among those comparable with `model`, or None."""
     candidates = [
-        (value, row) for row in rows if row.role == "baseline" and (value := metric_value(row, metric)) is not None
+        (value, row) for row in comparable_rows(rows, model) if (value := metric_value(row, metric)) is not None
     ]
     choose = max if metric.more_is_better else min
     return choose(candidates, key=lambda pair: pair[0])[1] if candidates else None
@@ -221,8 +232,8 @@ def _oracle_note(row: ResultRow | LocalisationResult, compared: Sequence[ResultR
 def no_model_beats_baseline(data: ReportData) -> bool:
     """Return whether no model beats the best baseline under the first protocol. Seeds are averaged."""
     rows = headline_rows(data.evaluation)
-    baseline = best_baseline(rows, HEADLINE_METRIC)
-    outcomes = [compare_to_baseline(family.mean, baseline)[0] for family in group_by_seed(rows, data.models)]
+    means = [family.mean for family in group_by_seed(rows, data.models)]
+    outcomes = [compare_to_baseline(mean, best_baseline(rows, HEADLINE_METRIC, mean))[0] for mean in means]
     return False in outcomes and True not in outcomes
 
 
@@ -235,7 +246,8 @@ def curves_to_show(evaluation: Evaluation, models: Sequence[ModelInfo]) -> list[
     """Return the scorers to plot: the config's first model, the best other model and the best baseline."""
     names = [model.name for model in models]
     best = [family.mean.system for family in ranked_families(evaluation, models)] or names
-    baseline = best_baseline(headline_rows(evaluation), HEADLINE_METRIC)
+    rows = headline_rows(evaluation)
+    baseline = best_baseline(rows, HEADLINE_METRIC, next((row for row in rows if row.system in names[:1]), None))
     return [*list(dict.fromkeys([*names[:1], *best]))[:MAX_MODEL_CURVES], *([baseline.system] if baseline else [])]
 
 
@@ -260,8 +272,8 @@ def format_headline(data: ReportData) -> str:
             return f"{videos} scored by {', '.join(data.scorers)}; there are no metrics because {reason[0]}."
         return f"Features were extracted from {videos}; nothing was scored."
     protocol, rows = group_by_protocol(data.evaluation)[0]
-    baseline = best_baseline(rows, HEADLINE_METRIC)
     ranked = ranked_families(data.evaluation, data.models)
+    baseline = best_baseline(rows, HEADLINE_METRIC, ranked[0].mean if ranked else None)
     if ranked and metric_value(ranked[0].mean, HEADLINE_METRIC) is not None:
         return _model_headline(ranked, baseline, [*data.models, *data.baselines], protocol.name)
     if baseline is not None:
@@ -284,7 +296,7 @@ def format_auc_summary(data: ReportData, label: str = "") -> str:
     value = metric_value(model, HEADLINE_METRIC) if model else None
     if model is None or value is None:
         return ""
-    baseline = best_baseline(rows, HEADLINE_METRIC)
+    baseline = best_baseline(rows, HEADLINE_METRIC, model)
     baseline_value = (metric_value(baseline, HEADLINE_METRIC) or 0.0) if baseline else 0.0
     digits = 1 if f"{100 * value:.1f}" != f"{100 * baseline_value:.1f}" else 2
     sentence = f"{_with_untrained(model.system, data.models)} has an AUC of {100 * value:.{digits}f} %"

@@ -79,7 +79,7 @@ class RunEntry:
     def baseline(self, metric: MetricColumn) -> ResultRow | None:
         """Return the best baseline on a metric, or None if the metric is not compared with baselines."""
         rows = [row for row in self.run.result.rows if row.protocol == self.protocol]
-        return best_baseline(rows, metric) if metric.compared else None
+        return best_baseline(rows, metric, self.family.mean) if metric.compared else None
 
     def short_of(self, metric: MetricColumn) -> bool:
         """Return whether the run fails to beat the best baseline on a metric."""

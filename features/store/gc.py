@@ -9,6 +9,7 @@ from features.errors import StoreError
 from features.store.commit import DAY, delete_file
 from features.store.layout import ArtifactFile
 from features.store.manifest import is_superseded, manifest_path
+from features.store.parts import parts_in_use
 from features.store.segments import abandoned_segments, delete_segments
 from features.store.store import Store
 
@@ -63,10 +64,10 @@ def _manifest_file(store: Store, name: str) -> Path:
 
 
 def _referenced_keys(store: Store, names: Collection[str]) -> set[str]:
-    """Return the keys that the named manifests refer to."""
+    """Return the keys that the named manifests refer to, and those of the parts of their scores."""
     try:
-        used = (root.keys() for root in map(store.root, names))
-        return {key for keys in used for _, key in keys}
+        roots = [store.root(name) for name in names]
+        return {key for root in roots for _, key in root.keys()} | {key for *_, key in parts_in_use(store, roots)}  # noqa: SIM118
     except (StoreError, OSError) as error:
         raise StoreError(f"cannot tell which artifacts are in use, so nothing is deleted: {error}") from error
 

@@ -7,6 +7,8 @@ from pathlib import Path
 
 from features.store.layout import SEGMENTS_FOLDER, iter_artifacts, kind_of
 from features.store.manifest import Manifest
+from features.store.parts import PART_KIND, parts_in_use
+from features.store.store import Store
 
 UNCLAIMED = "(in no project)"
 
@@ -31,6 +33,8 @@ def disk_usage(store: Path, roots: Sequence[Manifest]) -> list[DiskUsage]:
     for dataset, project, kind, keys in sorted(_references(roots), key=lambda reference: reference[:3]):
         for key in keys:
             owners.setdefault((kind, key), (dataset, project))
+    for root, name, key in sorted(parts_in_use(Store(store), roots), key=lambda part: part[1]):
+        owners.setdefault((PART_KIND, key), (name, root.path))
     totals: dict[tuple[str, str, str], list[int]] = defaultdict(lambda: [0, 0])
     for stored in iter_artifacts(store):
         total = totals[*owners.get((stored.kind, stored.key), (UNCLAIMED, "")), stored.kind]

@@ -11,7 +11,9 @@ from pydantic import Field, field_validator
 from features.errors import ConfigError
 from features.extract.parameters import validate_options
 from features.models.base import ModelRecipe, entry_parameters
+from features.models.smoothing import Smoothing
 from features.models.unusual.marks import Mark
+from features.models.unusual.return_period import smooth_measurements
 from features.recipe import Context
 
 if TYPE_CHECKING:
@@ -116,6 +118,11 @@ class UnusualRecipe(ModelRecipe):
     def reads(self) -> tuple[str, ...]:
         """The features that the selected cues need."""
         return cue_features(self.use)
+
+    @property
+    def smoothing(self) -> Smoothing:
+        """The filter that removes spikes from the cues' measurements."""
+        return Smoothing("smoothed", lambda scores, video: smooth_measurements(scores, video.rate))
 
     @property
     def else_trains_on(self) -> tuple[str, ...]:

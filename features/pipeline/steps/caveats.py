@@ -4,7 +4,7 @@ from collections.abc import Iterable
 
 import numpy as np
 
-from features.evaluate.baselines import BASELINES
+from features.evaluate.baselines import BASELINES, smoothed_name
 from features.evaluate.evaluation import Evaluation
 from features.extract.boxes.backend import DETECTOR
 from features.extract.boxes.onnx import OnnxDetectorRecipe
@@ -41,13 +41,15 @@ def ground_truth_inputs(run: Run, names: Iterable[str]) -> tuple[str, ...]:
 def baseline_infos(run: Run, evaluation: Evaluation) -> list[ModelInfo]:
     """Return the untrained and ground-truth inputs of each evaluated baseline."""
     evaluated = {row.system for row in evaluation.rows if row.role == "baseline"}
+    smoothings = {smoothing.name for stage in run.stages.models if (smoothing := stage.recipe.smoothing)}
     return [
         ModelInfo(
             name,
             untrained=untrained_features(run, baseline.reads),
             ground_truth=ground_truth_inputs(run, baseline.reads),
         )
-        for name, baseline in BASELINES.items()
+        for plain, baseline in BASELINES.items()
+        for name in (plain, *(smoothed_name(plain, smoothing) for smoothing in sorted(smoothings)))
         if name in evaluated
     ]
 

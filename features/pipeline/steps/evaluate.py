@@ -8,7 +8,6 @@ from dataclasses import replace
 import numpy as np
 
 from features.errors import StoreError
-from features.evaluate.baselines import BASELINES, baseline_scores
 from features.evaluate.cells import ScoreMaps
 from features.evaluate.curves import write_curves
 from features.evaluate.evaluation import System, evaluate
@@ -32,9 +31,12 @@ from features.pipeline.failed_models import run_without_failed_models
 from features.pipeline.ground_truth import frame_labels, frame_masks
 from features.pipeline.job import Job
 from features.pipeline.job_logging import LOGGER
+from features.pipeline.manifest import write_manifest
+from features.pipeline.part_store import PartStore
 from features.pipeline.receipts import Receipt
 from features.pipeline.run import Run, VideoSelection
 from features.pipeline.run_loader import open_dataset
+from features.pipeline.steps.baseline_systems import BaselineSystems, comparable_baselines
 from features.pipeline.steps.repair import repairs_damaged
 from features.store.artifact import Artifact, ArtifactWriter
 from features.store.digest import artifact_key
@@ -54,21 +56,26 @@ def evaluate_scores(job: Job) -> Receipt:
     videos = select_evaluated_videos(recipe, run)
     failed = require_artifacts(run, videos, evaluated_features(recipe, run.stages))
     receipt = job.receipt(recipe=recipe.digest, failed=failed)
-    start = time.perf_counter()
+    parts, start = PartStore(run.store), time.perf_counter()
     with artifact_lock(run.store, "evaluation", key) as must_compute:
         if must_compute:
             names = [run.videos[row].id for row in videos.used]
             with run.store.create("evaluation", key, recipe=recipe, inputs=inputs, names=names) as out:
-                _write_evaluation(run, recipe, videos, out)
+                _write_evaluation(run, recipe, videos, out, parts)
+                parts.list_in(out)
                 if evaluation_inputs(recipe, replace(run, dataset=open_dataset(run.config))) != inputs:
                     raise StoreError("the labels changed while being read; run snakemake again")
             receipt.seconds = round(time.perf_counter() - start, 3)
             receipt.bytes = run.store.size("evaluation", key)
+    write_manifest(run, key)  # so that the evaluation can be opened by name without a report
+    receipt.repaired += parts.repaired
     (receipt.computed if must_compute else receipt.reused).append(run.dataset.name)
     return receipt
 
 
-def _write_evaluation(run: Run, recipe: EvaluationRecipe, videos: VideoSelection, out: ArtifactWriter) -> None:
+def _write_evaluation(
+    run: Run, recipe: EvaluationRecipe, videos: VideoSelection, out: ArtifactWriter, parts: PartStore
+) -> None:
     rows = {run.videos[row].id: row for row in videos.used}
     frames = {video: run.frames(row) for video, row in rows.items()}
     labels = {video: frame_labels(run, row) for video, row in rows.items()}
@@ -77,13 +84,10 @@ def _write_evaluation(run: Run, recipe: EvaluationRecipe, videos: VideoSelection
     notes = [*run.dataset.notes(), *_failure_notes(run, videos.failed), *_untrained_notes(run)]
     listed = [run.videos[row] for row in videos.used]
 
-    def read(video: str, kind: str) -> Artifact:
-        return run.store.open(kind, run.keys[kind][rows[video]])
-
     with ExitStack() as stack:
         systems = [
-            *_models(run, rows, stack, snapshots=any(protocol.picks for protocol in protocols)),
-            *(_build_baseline_system(name, frames, read) for name in recipe.baselines),
+            *_models(run, recipe, rows, stack, snapshots=any(protocol.picks for protocol in protocols)),
+            *_baselines(run, recipe, rows, labelled, parts),
             *(_oracle(name, frames, labels) for name in recipe.oracles),
         ]
         notes += [*_variant_notes(run), *_remarks(run)]
@@ -103,7 +107,9 @@ def _write_evaluation(run: Run, recipe: EvaluationRecipe, videos: VideoSelection
     )
 
 
-def _models(run: Run, rows: Mapping[str, int], stack: ExitStack, snapshots: bool) -> Iterator[System]:
+def _models(
+    run: Run, recipe: EvaluationRecipe, rows: Mapping[str, int], stack: ExitStack, snapshots: bool
+) -> Iterator[System]:
     """Yield the models with their scores, which stay open as long as `stack`."""
     sources = {video: run.videos.digests[row] for video, row in rows.items()}
     for stage in run.stages.models:
@@ -117,6 +123,7 @@ def _models(run: Run, rows: Mapping[str, int], stack: ExitStack, snapshots: bool
             snapshots=scores.snapshots_by_video(sources) if snapshots else {},
             objects=_object_score_reader(scores, sources) if scores.objects_in_all else None,
             maps=_score_map_reader(scores, sources) if scores.has_cells else None,
+            baselines=comparable_baselines(list(recipe.baselines), stage) if recipe.smoothings else (),
         )
 
 
@@ -128,14 +135,14 @@ def _score_map_reader(scores: Scores, sources: Mapping[str, str]) -> Callable[[s
     return lambda video: scores.maps(sources[video])
 
 
-def _build_baseline_system(name: str, frames: Mapping[str, int], read: ArtifactOpener) -> System:
-    baseline = BASELINES[name]
-    scores = baseline_scores(baseline, frames, read)
-    if (objects := baseline.objects) is None:
-        return System(name, "baseline", scores)
-    return System(
-        name, "baseline", scores, objects=lambda video: objects({kind: read(video, kind) for kind in baseline.reads})
-    )
+def _baselines(
+    run: Run, recipe: EvaluationRecipe, rows: Mapping[str, int], labelled: Collection[str], parts: PartStore
+) -> list[System]:
+    """Compute the baselines for the labelled videos. Without a model, the report plots one for every video."""
+    names = list(recipe.baselines)
+    if not run.stages.models:
+        return BaselineSystems(run, rows, parts).build(names if labelled else names[:1])
+    return BaselineSystems(run, {video: rows[video] for video in labelled}, parts).build(names) if labelled else []
 
 
 def _oracle(name: str, frames: Mapping[str, int], labels: Mapping[str, np.ndarray | None]) -> System:

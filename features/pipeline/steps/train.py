@@ -4,7 +4,6 @@ import shutil
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import partial
 from typing import Any
 
 from features.config.stages import ModelStage
@@ -12,9 +11,9 @@ from features.errors import StoreError
 from features.extract.runtime.devices import configure_machine
 from features.models.base import Features, Model
 from features.pipeline.artifact_wait import artifact_lock, require_artifacts
-from features.pipeline.ground_truth import load_ground_truth
 from features.pipeline.job import Job
 from features.pipeline.job_logging import LOGGER
+from features.pipeline.model_inputs import open_features
 from features.pipeline.receipts import Receipt
 from features.pipeline.run import Run, VideoSelection
 from features.pipeline.run_loader import open_job_run
@@ -106,7 +105,7 @@ def _compute_output(job: Job, run: Run, stage: ModelStage, output: StepOutput, w
             machine = configure_machine(job.config.device if stage.recipe.uses_gpu else "cpu", job.threads)
             cameras = run.cameras(stage)
             videos = [
-                replace(_features(run, row, stage, output.taught), camera=cameras.get(row, ""))
+                replace(open_features(run, row, stage, output.taught), camera=cameras.get(row, ""))
                 for row in output.videos.used
             ]
             if output.kind == "model" and run.trains_on_labelled_test(stage):  # they serve as the training split
@@ -130,25 +129,3 @@ def _compute_output(job: Job, run: Run, stage: ModelStage, output: StepOutput, w
 
 def _input_keys(run: Run, stage: ModelStage, rows: Sequence[int]) -> dict[str, list[str]]:
     return {kind: [run.keys[name][row] for row in rows] for kind, name in stage.reads.items()}
-
-
-def _features(run: Run, row: int, stage: ModelStage, taught: bool) -> Features:
-    """Open a video's features. With `taught`, include the part of the annotation that this model may see."""
-    keys = {kind: run.keys[name][row] for kind, name in stage.reads.items()}
-
-    def open_kind(keys: Mapping[str, str], kind: str) -> object:
-        return run.store.open(kind, keys[kind])
-
-    return Features(
-        source=run.videos.digests[row],
-        frames=run.frames(row),
-        height=run.size(row)[0],
-        width=run.size(row)[1],
-        split=run.videos[row].split,
-        annotation=run.annotation(stage, row) if taught else None,
-        truth=load_ground_truth(run, row) if taught and stage.recipe.taught == "pixels" else None,
-        open=partial(open_kind, keys),  # type: ignore[arg-type]
-        id=run.videos[row].id,
-        clock=partial(run.seconds, row),
-        began=run.began(stage, row),
-    )

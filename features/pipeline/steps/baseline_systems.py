@@ -1,0 +1,112 @@
+"""The baselines of an evaluation, with the frame rate, training footage and smoothing that its models have."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from functools import cached_property, partial
+from typing import TYPE_CHECKING
+
+import numpy as np
+
+from features.config.stages import ModelStage
+from features.evaluate.baselines import BASELINES, BY_PLACE_BASELINE, Baseline, baseline_scores, smoothed_name
+from features.evaluate.evaluation import System
+from features.evaluate.recipe import BaselineRecipe
+from features.pipeline.baseline_footage import training_footage
+from features.pipeline.model_inputs import open_features
+from features.pipeline.part_store import Part, PartStore
+from features.pipeline.run import Run
+from features.store.artifact import Artifact
+from features.store.digest import digest
+from features.utils.formatting import format_count
+
+if TYPE_CHECKING:
+    from features.evaluate.by_place import PlaceBaseline
+
+# Baselines that read these features take about as long as a model, so their scores are stored per video.
+DENSE_FEATURES = frozenset(("flow", "motion"))
+
+
+def comparable_baselines(names: Sequence[str], stage: ModelStage) -> tuple[str, ...]:
+    """Return the names of the baselines that are smoothed as this model is, or that no smoothing would improve."""
+    smoothing = stage.recipe.smoothing
+    return tuple(smoothed_name(name, smoothing.name) if smoothing and BASELINES[name].reads else name for name in names)
+
+
+class BaselineSystems:
+    """Computes baselines for the videos `rows` (video ID -> row of the run)."""
+
+    def __init__(self, run: Run, rows: Mapping[str, int], parts: PartStore) -> None:
+        self._run, self._rows, self._parts = run, rows, parts
+
+    def build(self, names: Sequence[str]) -> list[System]:
+        """Return the named baselines, followed by a smoothed copy of each for every smoothing that a model has."""
+        plain = [self._system(BASELINES[name]) for name in names]
+        return [*plain, *self._smoothed([system for system in plain if BASELINES[system.name].reads])]
+
+    def _smoothed(self, systems: Sequence[System]) -> Iterator[System]:
+        smoothings = {each.name: (each, stage) for stage in self._run.stages.models if (each := stage.recipe.smoothing)}
+        for smoothing, stage in smoothings.values() if systems else ():
+            videos = {video: open_features(self._run, row, stage) for video, row in self._rows.items()}
+            for system in systems:
+                scores = {video: smoothing.apply(values, videos[video]) for video, values in system.scores.items()}
+                yield System(smoothed_name(system.name, smoothing.name), "baseline", scores, system.training)
+
+    def _system(self, baseline: Baseline) -> System:
+        score = self._stored_scores if DENSE_FEATURES.intersection(baseline.reads) else self._scores
+        return System(
+            baseline.name,
+            "baseline",
+            {video: score(baseline, video) for video in self._rows},
+            self._footage_note() if baseline.name == BY_PLACE_BASELINE else "",
+            objects=partial(self._objects, baseline) if baseline.objects else None,
+        )
+
+    def _stored_scores(self, baseline: Baseline, video: str) -> np.ndarray:
+        row = self._rows[video]
+        inputs = {kind: self._run.keys[kind][row] for kind in baseline.reads}
+        if baseline.name == BY_PLACE_BASELINE:
+            inputs["context"] = digest("context", [self._footage_digest, self._camera(row)])
+        part = Part(BaselineRecipe(name=baseline.name, revision=baseline.version), inputs, video)
+        if stored := self._parts.load(part):
+            return stored[0]["scores"]
+        scores = self._scores(baseline, video)
+        self._parts.save(part, {"scores": scores}, {})
+        return scores
+
+    def _scores(self, baseline: Baseline, video: str) -> np.ndarray:
+        run, row = self._run, self._rows[video]
+        if baseline.name == BY_PLACE_BASELINE:
+            from features.evaluate.by_place import MotionVideo
+
+            return self._by_place.scores(MotionVideo(run.keys["motion"][row], self._camera(row)), run.fps(row))
+        return baseline_scores(baseline, {video: run.frames(row)}, self._read)[video]
+
+    def _objects(self, baseline: Baseline, video: str) -> np.ndarray:
+        assert baseline.objects is not None
+        return baseline.objects({kind: self._read(video, kind) for kind in baseline.reads})
+
+    def _read(self, video: str, kind: str) -> Artifact:
+        return self._run.store.open(kind, self._run.keys[kind][self._rows[video]])
+
+    def _camera(self, row: int) -> str:
+        """Return a video's camera name. The names of another dataset's training videos are unknown, so "" for those."""
+        return "" if any(stage.learned for stage in self._run.stages.models) else self._run.videos[row].camera
+
+    @cached_property
+    def _footage(self) -> list[tuple[str, str]]:
+        return training_footage(self._run)
+
+    @cached_property
+    def _footage_digest(self) -> str:
+        return digest("footage", self._footage)
+
+    @cached_property
+    def _by_place(self) -> "PlaceBaseline":
+        from features.evaluate.by_place import MotionVideo, PlaceBaseline  # slow to import, and often not needed
+
+        return PlaceBaseline([MotionVideo(*each) for each in self._footage], partial(self._run.store.open, "motion"))
+
+    def _footage_note(self) -> str:
+        if not self._footage:
+            return "no training footage is available, so the usual speeds come from each video itself"
+        videos = format_count(len(self._footage), "training video")
+        return f"usual speeds from the model's {videos}; for other cameras, from each video itself"
