@@ -8,7 +8,7 @@ from typing import Any
 import numpy as np
 
 from features.evaluate.baselines import MOTION_CHUNK_FRAMES
-from features.models.unusual.camera_model import CameraSignature, match_camera
+from features.models.unusual.camera_signature import CameraSignature, match_camera
 from features.models.unusual.speeds import SpeedHistograms, usual_speeds, window_speeds
 from features.store.artifact import Artifact
 

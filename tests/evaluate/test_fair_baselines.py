@@ -17,7 +17,7 @@ from features.evaluate.evaluation import Evaluation, ResultRow
 from features.evaluate.metrics import MetricValue
 from features.models import sentences
 from features.models.base import Features
-from features.models.unusual.return_period import smooth_measurements
+from features.models.unusual.smoothing import smooth_measurements
 from features.report.columns import HEADLINE_METRIC
 from features.report.results import ResultTable, best_baseline
 from features.store.parts import PART_KIND

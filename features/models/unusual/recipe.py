@@ -13,7 +13,7 @@ from features.extract.parameters import validate_options
 from features.models.base import ModelRecipe, entry_parameters
 from features.models.smoothing import Smoothing
 from features.models.unusual.marks import Mark
-from features.models.unusual.return_period import smooth_measurements
+from features.models.unusual.smoothing import smooth_measurements
 from features.recipe import Context
 
 if TYPE_CHECKING:
@@ -122,7 +122,7 @@ class UnusualRecipe(ModelRecipe):
     @property
     def smoothing(self) -> Smoothing:
         """The filter that removes spikes from the cues' measurements."""
-        return Smoothing("smoothed", lambda scores, video: smooth_measurements(scores, video.rate))
+        return Smoothing("smoothed", lambda scores, video: smooth_measurements(scores, round(video.rate, 2)))
 
     @property
     def else_trains_on(self) -> tuple[str, ...]:

@@ -14,9 +14,11 @@ from features.pipeline.artifact_wait import artifact_lock, require_artifacts
 from features.pipeline.job import Job
 from features.pipeline.job_logging import LOGGER
 from features.pipeline.model_inputs import open_features
+from features.pipeline.part_store import PartStore
 from features.pipeline.receipts import Receipt
 from features.pipeline.run import Run, VideoSelection
 from features.pipeline.run_loader import open_job_run
+from features.pipeline.score_cache import StoredScoreCache
 from features.pipeline.steps.repair import repairs_damaged
 from features.recipe import Recipe
 from features.store.artifact import ArtifactWriter
@@ -65,20 +67,29 @@ def train_model(job: Job) -> Receipt:
 
 @repairs_damaged
 def score_model(job: Job) -> Receipt:
-    """Score with the job's model, unless the store has the scores."""
+    """Score with the job's model, unless the store has the scores. The model may reuse those of single videos."""
     run = open_job_run(job)
     stage = run.stages.model(job.name)
     selection = run.scored(stage)
     _require_any(selection, stage.recipe.scores_on)
-    model_key = run.model_key(stage)
+    model_key, parts = run.model_key(stage), PartStore(run.store)
+    reused = False
 
     def score(model: Model[Any], videos: Sequence[Features], out: ArtifactWriter) -> None:
+        nonlocal reused
         with run.store.open("model", model_key) as trained:
+            model.cache = cache = StoredScoreCache(run, stage, trained, parts)
             model.score(trained, videos, out, LOGGER.info)
+        parts.list_in(out)
+        reused = cache.reused
 
     more: dict[str, str | list[str]] = {"model": model_key, **_metadata_inputs(run, stage, selection)}
     output = StepOutput("scores", run.scores_key(stage), stage.scores, selection, more)
-    return _compute_output(job, run, stage, output, score)
+    receipt = _compute_output(job, run, stage, output, score)
+    receipt.repaired += parts.repaired
+    # The speed of scoring is measured only without reuse, which would make it look faster than it is.
+    receipt.frames = 0 if reused else receipt.frames
+    return receipt
 
 
 def _metadata_inputs(run: Run, stage: ModelStage, videos: VideoSelection) -> dict[str, list[str]]:
