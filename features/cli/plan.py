@@ -12,6 +12,7 @@ from features.pipeline.checks.required_weights import describe_missing_weights, 
 from features.pipeline.estimates.forecast import Forecast
 from features.pipeline.estimates.measurements import measured_rates
 from features.pipeline.estimates.sizes import free_bytes
+from features.pipeline.estimates.steps import StepsEstimate, estimate_steps
 from features.pipeline.inspection import inspect_run
 from features.pipeline.run import Run
 from features.utils.formatting import format_count, format_duration, format_rough_duration, format_size, printable
@@ -33,8 +34,12 @@ def run(args: argparse.Namespace) -> int:
     if not args.config:
         args.config_file = configs.config_to_run(args)
     planned = inspect_run(check_config({**configs.config_file_keys(args), **configs.parse_overrides(args.config)}))
-    result = {"dataset": planned.called, "free": _free_store_bytes(planned), "features": list(plan_rows(planned))}
+    forecast = Forecast(planned, measured_rates(planned.config.work, update_cache=False))
+    result = {"dataset": planned.called, "free": _free_store_bytes(planned), "features": list(_forecast_rows(forecast))}
+    steps = estimate_steps(forecast)
     result |= {
+        "other_seconds": steps.seconds,
+        "untimed_models": steps.untimed,
         "skipped_models": planned.stages.skipped,
         "missing_weights": [weights.name for weights in required_weights(planned)],
     }
@@ -70,11 +75,11 @@ def _forecast_rows(forecast: Forecast) -> Iterator[dict[str, Any]]:
 
 
 def _remaining_work(forecast: Forecast, rule: str) -> dict[str, Any]:
-    """Return the videos, frames and estimated seconds that a rule has left, and whether its speed was measured."""
+    """Return the videos, sampled frames and seconds that a rule has left, and whether its speed was measured."""
     wanted = forecast.wanted[rule]
     return {
         "to_do": int(np.count_nonzero(wanted)),
-        "frames": int(forecast.frames("index")[wanted].sum()),
+        "frames": int(forecast.frames(rule)[wanted].sum()),
         "seconds": float(forecast.seconds(rule)[wanted].sum()),
         "measured": forecast.measured(rule),
     }
@@ -102,6 +107,8 @@ def format_plan(run: Run) -> str:
     ]
     if run.stages.models:
         lines.append(f"models: {', '.join(stage.label for stage in run.stages.models)}")
+    if (steps := estimate_steps(forecast)).seconds:
+        lines.append(f"models, report and start-up: about {format_rough_duration(steps.seconds)}{_untimed(steps)}")
     return "\n".join([*lines, *_collect_warnings(run)])
 
 
@@ -110,11 +117,20 @@ def brief_plan(run: Run) -> str:
     forecast = Forecast(run, measured_rates(run.config.work, update_cache=False))
     rows = [row for row in _forecast_rows(forecast) if row["to_do"]]
     seconds, needed = (sum(row[name] for row in rows) for name in ("seconds", "bytes"))
-    cost = f"about {format_rough_duration(seconds)} of work, {format_size(needed)}"
-    work = f"computing {', '.join(row['feature'] for row in rows)} ({cost})" if rows else "no features to compute"
+    steps = estimate_steps(forecast)
+    seconds += steps.seconds + _remaining_work(forecast, "index")["seconds"]
+    cost = f"about {format_rough_duration(seconds)} of work{_untimed(steps)}"
+    if rows:
+        work = f"computing {', '.join(row['feature'] for row in rows)} ({cost}, {format_size(needed)})"
+    else:
+        work = f"no features to compute ({cost})" if steps.seconds else "no features to compute"
     return "\n".join(
         [printable(f"{run.called}: {format_count(len(run.videos), 'video')}, {work}"), *_collect_warnings(run)]
     )
+
+
+def _untimed(steps: StepsEstimate) -> str:
+    return f" plus the time of {' and '.join(steps.untimed)}" if steps.untimed else ""
 
 
 def _collect_warnings(run: Run) -> list[str]:

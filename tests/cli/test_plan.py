@@ -51,6 +51,10 @@ def test_before_indexing_everything_is_pending_and_lengths_come_from_the_files(p
         assert row["bytes"] > 0
 
 
+def test_frames_are_counted_after_sampling(plan: PlanCommand) -> None:
+    assert plan.rows("--config", "features={frames: {every: 2}, flow: dis}")["flow"]["frames"] == 4 * 7
+
+
 def test_table_shows_estimates_and_disk_space(plan: PlanCommand) -> None:
     code, out, _ = plan()
     assert code == 0

@@ -12,6 +12,9 @@ import pytest
 from features.evaluate.recipe import BaselineRecipe
 from features.models.base import Features, VideoScores
 from features.models.unusual import video_scores
+from features.pipeline.estimates import steps
+from features.pipeline.estimates.forecast import Forecast
+from features.pipeline.estimates.measurements import MeasuredRates
 from features.pipeline.inspection import inspect_run
 from features.pipeline.model_inputs import open_features
 from features.pipeline.part_store import Part, PartStore
@@ -181,3 +184,20 @@ def test_a_key_depends_on_the_context_and_its_order_but_not_on_names(scored_arch
     assert len({key(first, *context) for context in contexts} | {key(second, first, second)}) == 6
     assert key(first, first, id="renamed") == key(first, first) != key(first, first, camera="a")
     assert key(first, first, camera="a") == key(first, first, camera="b"), "an untrained camera's ID is arbitrary"
+
+
+@pytest.mark.integration
+def test_the_plan_counts_the_scoring_of_new_videos_only(lab: Lab) -> None:
+    def pending(**changes: Any) -> tuple[dict[str, int], float]:
+        with chdir(lab.folder):
+            run = inspect_run(lab.config(**(CONFIG | changes)))
+            rules = steps._pending_steps(run, run.stages.models[0])
+            seconds = steps.estimate_steps(Forecast(run, MeasuredRates([]))).seconds
+        return {rule: len(rows) for rule, rows in rules.items()}, seconds
+
+    score(lab)
+    assert pending() == ({}, 0)
+    record(lab, "090006")
+    added, retrained = pending(), pending(models=[{"name": "unusual", "false_alarms": 2}])
+    assert (added[0], retrained[0]) == ({"score": 1}, {"train": 1, "score": 5})
+    assert steps.FIXED_JOBS * steps.JOB_START_SECONDS < added[1] < retrained[1]

@@ -1,0 +1,87 @@
+"""The time that a run spends besides its features: on models, the report and starting its jobs."""
+
+from contextlib import suppress
+from dataclasses import dataclass
+
+import numpy as np
+
+from features.config.stages import ModelStage
+from features.errors import StoreError
+from features.extract.runtime.gpus import resolves_to_gpu
+from features.pipeline.estimates.forecast import Forecast
+from features.pipeline.run import Run
+from features.store.parts import PARTS
+from features.video.rate import DEFAULT_FPS
+
+# CPU seconds on one server core, rounded from `bench.commands` and `bench.incremental`.
+JOB_START_SECONDS = 1.0
+FIXED_JOBS = 6  # the command, Snakemake, the index, the survey, the evaluation and the report
+SECONDS_PER_LISTED_VIDEO = 0.02  # assembling the scores and the page, even if nothing about the video is new
+PREVIEW_SECONDS_PER_FRAME = 0.002  # drawing and encoding
+MAX_PREVIEW_SECONDS = 2 * 3600.0  # as in `steps.previews`, which is too slow to import for a plan
+# Frames per second of a model without a network, until a run has measured it.
+DEFAULT_RATES = {"train": 300.0, "score": 1000.0}
+
+
+@dataclass(frozen=True)
+class StepsEstimate:
+    """The estimated seconds, and the labels of the networks that are left out because they were never timed."""
+
+    seconds: float = 0.0
+    untimed: tuple[str, ...] = ()
+
+
+def estimate_steps(forecast: Forecast) -> StepsEstimate:
+    """Estimate the time of everything except the features. It is 0 if the store has all features and scores."""
+    run = forecast.run
+    steps = [(rule, stage, rows) for stage in run.stages.models for rule, rows in _pending_steps(run, stage).items()]
+    features = sum(bool(forecast.wanted[name].any()) for name in run.stages.features)
+    if not steps and not features:
+        return StepsEstimate()
+    frames = forecast.frames("score")
+    rates = [_rate(forecast, rule, stage) for rule, stage, _ in steps]
+    seconds = sum(frames[rows].sum() / rate for (*_, rows), rate in zip(steps, rates, strict=True) if rate)
+    previewed = sorted({row for rule, _, rows in steps if rule == "score" for row in rows})
+    seconds += _preview_seconds(forecast, previewed) + SECONDS_PER_LISTED_VIDEO * len(run.videos)
+    seconds += JOB_START_SECONDS * (FIXED_JOBS + features + len(steps))
+    untimed = (stage.label for (_, stage, _), rate in zip(steps, rates, strict=True) if not rate)
+    return StepsEstimate(float(seconds), tuple(dict.fromkeys(untimed)))
+
+
+def _pending_steps(run: Run, stage: ModelStage) -> dict[str, list[int]]:
+    """Return `train` and `score`, if they have to run, with the rows of the videos that they process."""
+    known, training = run.videos.known, run.training_rows(stage)
+    scored = [row for row, video in enumerate(run.videos) if video.split in stage.recipe.scores_on]
+    if not stage.learned and not (known[training].all() and run.store.has("model", run.model_key(stage))):
+        return {"train": training, "score": scored}
+    if known[scored].all() and run.store.has("scores", run.scores_key(stage)):
+        return {}
+    stored = _sources_with_stored_scores(run, stage)
+    return {"score": [row for row in scored if run.videos.digests[row] not in stored]}
+
+
+def _sources_with_stored_scores(run: Run, stage: ModelStage) -> set[str]:
+    """Return the videos whose scores the dataset's last run with the same model stored one by one."""
+    name, model = f"{run.called}/{stage.label}", run.model_key(stage)
+    for manifest in run.store.roots():
+        if manifest.named.get("model", {}).get(name) == model and name in manifest.named.get("scores", {}):
+            # The scores of an interrupted run are missing.
+            with suppress(StoreError), run.store.open("scores", manifest.named["scores"][name]) as scores:
+                statistics = scores.meta["statistics"]
+                return set(statistics["sources"]) if PARTS in statistics else set()
+    return set()
+
+
+def _rate(forecast: Forecast, rule: str, stage: ModelStage) -> float:
+    """Return the frames per second of training or scoring; 0 for a network that was never timed."""
+    recipe, network = stage.recipe if rule == "train" else stage.scores, stage.recipe.uses_gpu
+    device = "cuda" if network and resolves_to_gpu(forecast.run.config.device) else "cpu"
+    return forecast.rates.of(rule, recipe.digest, 0.0 if network else DEFAULT_RATES[rule], device)
+
+
+def _preview_seconds(forecast: Forecast, rows: list[int]) -> float:
+    """Estimate the time of these videos' previews. The report shows a limited duration, whatever the dataset's."""
+    videos = forecast.footage.videos
+    duration = float((videos.frames[rows] / np.where(videos.rates[rows] > 0, videos.rates[rows], DEFAULT_FPS)).sum())
+    seconds = forecast.modelled("index")[rows].sum() + PREVIEW_SECONDS_PER_FRAME * forecast.frames("score")[rows].sum()
+    return float(seconds * min(1.0, MAX_PREVIEW_SECONDS / max(duration, 1.0)))
