@@ -3349,7 +3349,7 @@ NAMES: dict[str, dict[str, str]] = {
         "Filming": "PreviewBuilder",
         "HIGHEST": "features.pipeline.steps.scored_events:TOP_EVENTS",
         "MOST": "MAX_OVERVIEW_FRAMES",
-        "MOST_MOMENTS": "features.pipeline.steps.scored_events:MAX_EVENTS_PER_VIDEO",
+        "MOST_MOMENTS": "features.report.predictions:MAX_EVENTS_PER_VIDEO",
         "REACH_SECONDS": "MAX_PEAK_DISTANCE_SECONDS",
         "Scorer": "features.pipeline.steps.scored_events:ModelScores",
         "VERSION": "PREVIEW_VERSION",

@@ -11,12 +11,13 @@ locally or on a cluster.
 """
 
 import argparse
+import json
 from collections.abc import Sequence
 from pathlib import Path
 
 from features.cli.shared import arguments, configs
 from features.cli.shared.run_setup import DEFAULT_WEIGHT_DIRS, prepare_config, uses_defaults
-from features.cli.shared.runner import run_config
+from features.cli.shared.runner import read_events, run_config, text_output
 from features.utils.system import usable_cores
 
 EXAMPLE = """
@@ -56,16 +57,20 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--cores", type=arguments.positive, default=usable_cores(), help="number of CPU cores to use (default: all)"
     )
+    arguments.add_json(parser)
     arguments.add_config(parser)
     arguments.add_store(parser)
 
 
 def run(args: argparse.Namespace) -> int:
     """Generate a config if needed, run it, and print the results."""
-    file, values = prepare_config(args)
-    status = run_config(file, values, args.cores, args.get_weights)
-    if uses_defaults(args) and values and "features" not in configs.parse_overrides(args.config):
-        print(end=_weights_tip(args.weights) if "motion" in values["features"] else "")
+    with text_output(args.json):
+        file, values = prepare_config(args)
+        status = run_config(file, values, args.cores, args.get_weights)
+        if uses_defaults(args) and values and "features" not in configs.parse_overrides(args.config):
+            print(end=_weights_tip(args.weights) if "motion" in values["features"] else "")
+    if args.json:
+        print(json.dumps(read_events(file), indent=1))
     return status
 
 

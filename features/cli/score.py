@@ -5,13 +5,14 @@ video, an annotated clip is written next to the report.
 """
 
 import argparse
+import json
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
 from features.cli.shared import arguments, configs, stores
 from features.cli.shared.run_setup import location_keys
-from features.cli.shared.runner import run_config
+from features.cli.shared.runner import read_events, run_config, text_output
 from features.cli.shared.trained_model import select_trained_model
 from features.datasets.base import Video
 from features.store.library import Library
@@ -33,6 +34,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--cores", type=arguments.positive, default=usable_cores(), help="number of CPU cores to use (default: all)"
     )
     parser.add_argument("--get-weights", action="store_true", help="download missing weight files without asking")
+    arguments.add_json(parser)
     arguments.add_store(parser)
 
 
@@ -48,11 +50,19 @@ def run(args: argparse.Namespace) -> int:
         configs.config_values(Path(model) if Path(model).is_file() else Path("work", model, "config.yaml"))
     )
     values |= {"learned": model, **inherit_labeler_keys(training_config)}
-    status = run_config(Path(values["work"], "config.yaml"), values, args.cores, args.get_weights)
-    if not args.videos.is_dir():
-        # Reopen the library, so that it sees the new scores.
-        print(f"Annotated clip: {_write_clip(Library(library.store), args.videos, values)}")
-    print(f"Scored with the model trained on {model}")
+    file = Path(values["work"], "config.yaml")
+    with text_output(args.json):
+        status = run_config(file, values, args.cores, args.get_weights)
+        if not args.videos.is_dir():
+            # Reopen the library, so that it sees the new scores.
+            print(f"Annotated clip: {_write_clip(Library(library.store), args.videos, values)}")
+        events = read_events(file)
+        if events["status"] != "off" or events["threshold"] is None:
+            print(f"Scored with the model trained on {model}")
+        else:
+            print(f"The model trained on {model} could not check any of this footage")
+    if args.json:
+        print(json.dumps(events, indent=1))
     return status
 
 

@@ -1,27 +1,32 @@
 """Event-level evaluation of an alarm threshold: false alarms per hour, detection rate and delay."""
 
+import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
+from itertools import groupby
 
 import numpy as np
 
 from features.datasets.annotations.clip_labels import labels_to_intervals
+from features.evaluate.alarms import find_alarms
 from features.evaluate.metrics import MetricValue
 from features.models.events import (
     MAX_EVENT_EXTENT_SECONDS,
+    MIN_EVENT_GAP_SECONDS,
     AnomalyEvent,
     find_events,
-    lowest_threshold,
     median_smooth,
 )
+
+REPEAT_SECONDS = 60.0  # a false alarm counts again after this long, so that a permanent one does not look good
 
 
 @dataclass(frozen=True)
 class AlarmMetrics:
     """Event-level metrics of an alarm threshold.
 
-    An alarm is an event above the threshold, at most one minute long. It is false if all its frames are normal.
+    Alarms are those of `features.evaluate.alarms`; `LabelledScores.false_alarms` defines which are false.
 
     false_alarms  false alarms per hour of normal video
     found         fraction of anomalies that overlap an alarm
@@ -36,7 +41,7 @@ class AlarmMetrics:
 
 @dataclass(frozen=True)
 class LabelledScores:
-    """One video's smoothed scores and labels, (frames,) each, and its frame rate."""
+    """One video's or timeline's smoothed scores and labels, (frames,) each, and its frame rate."""
 
     scores: np.ndarray
     labels: np.ndarray
@@ -56,6 +61,30 @@ class LabelledScores:
             AnomalyEvent(start, min(start + longest, frames) - 1, start, float(self.scores[start])) for start in starts
         ]
 
+    def false_alarms(self, threshold: float) -> int:
+        """Count the false alarms. One that has only normal frames counts once for each minute that it begins."""
+        return sum(map(self._count_false, find_alarms(self.scores, self.fps, threshold)))
+
+    def _count_false(self, alarm: AnomalyEvent) -> int:
+        """Count how often one alarm is false.
+
+        An alarm for an anomaly may start early and end late. It counts for each full minute of normal frames, and for
+        a normal stretch that it covers from end to end, so that one anomaly does not excuse a permanent alarm.
+        """
+        labels, minute = self.labels[alarm.first : alarm.last + 1], REPEAT_SECONDS * self.fps
+        if not labels.any():
+            return math.ceil(len(labels) / minute)
+        count = 0
+        for start, stop in self._normal_stretches:
+            covered = max(0, min(stop, alarm.last + 1) - max(start, alarm.first))
+            is_whole = covered == stop - start and covered > MIN_EVENT_GAP_SECONDS * self.fps
+            count += math.ceil(covered / minute) if is_whole else int(covered / minute)
+        return count
+
+    @cached_property
+    def _normal_stretches(self) -> list[tuple[int, int]]:
+        return [(start, stop) for start, stop in labels_to_intervals((self.labels == 0).astype(np.int8))]
+
     def delays(self, threshold: float) -> list[tuple[float, bool]]:
         """Return (seconds until the alarm, whether there was one) for each anomaly."""
         alarms = self.scores > threshold
@@ -70,47 +99,70 @@ class AlarmEvaluator:
 
     scores, labels   video -> (frames,); labels are 1 (anomalous), 0 (normal) or -1 (unknown)
     fps              video -> frame rate
+    timelines        series of consecutive videos; an alarm that crosses them is one alarm
     """
 
     def __init__(
-        self, scores: Mapping[str, np.ndarray], labels: Mapping[str, np.ndarray], fps: Mapping[str, float]
+        self,
+        scores: Mapping[str, np.ndarray],
+        labels: Mapping[str, np.ndarray],
+        fps: Mapping[str, float],
+        timelines: Sequence[Sequence[str]] = (),
     ) -> None:
-        self._videos = [
-            LabelledScores(median_smooth(scores[video], fps[video]), video_labels, fps[video])
-            for video, video_labels in labels.items()
-            if len(video_labels)
-        ]
+        self._scores, self._fps = scores, fps
+        self._labels = {video: video_labels for video, video_labels in labels.items() if len(video_labels)}
+        joined = {video for timeline in timelines for video in timeline}
+        self._timelines = [*timelines, *([video] for video in self._labels if video not in joined)]
+        self._videos = self._join(set(self._labels))
+
+    def _join(self, videos: set[str]) -> list[LabelledScores]:
+        """Return the scores and labels of these videos, joined where they follow each other in a timeline."""
+        series = (list(run) for each in self._timelines for kept, run in groupby(each, videos.__contains__) if kept)
+        joined = []
+        for run in series:
+            fps = float(np.median([self._fps[video] for video in run]))
+            scores, labels = (np.concatenate([rows[video] for video in run]) for rows in (self._scores, self._labels))
+            joined.append(LabelledScores(median_smooth(scores, fps), labels, fps))
+        return joined
 
     @cached_property
     def has_normal_videos(self) -> bool:
         """Whether any video is entirely normal. If none is, false alarms are counted in all videos."""
-        return any(not video.labels.any() for video in self._videos)
+        return any(not labels.any() for labels in self._labels.values())
 
     @cached_property
     def _videos_for_false_alarm_rate(self) -> Sequence[LabelledScores]:
         """The videos without abnormal frames, or all videos if there are no normal ones."""
-        return [video for video in self._videos if not (self.has_normal_videos and video.labels.any())]
+        return self._join({video for video, labels in self._labels.items() if not labels.any()}) or self._videos
 
     @cached_property
     def hours(self) -> float:
         """Duration of the normal frames in which false alarms are counted, in hours."""
         return sum(int((video.labels == 0).sum()) / video.fps for video in self._videos_for_false_alarm_rate) / 3600
 
-    @cached_property
-    def _false_peaks(self) -> list[float]:
-        """The peak scores of all events that would be false alarms."""
-        return [peak for video in self._videos_for_false_alarm_rate for peak in video.false_peaks]
+    def _count_false_alarms(self, threshold: float) -> int:
+        return sum(video.false_alarms(threshold) for video in self._videos_for_false_alarm_rate)
 
     def threshold(self, per_hour: float) -> float:
-        """Return the lowest alarm threshold with at most `per_hour` false alarms per hour, from normal frames only."""
-        if not self._false_peaks:  # fall back to the highest median score of any video
-            return max((float(np.median(video.scores)) for video in self._videos_for_false_alarm_rate), default=0.0)
-        return lowest_threshold(self._false_peaks, int(per_hour * self.hours + 1e-6))
+        """Return the lowest alarm threshold with at most `per_hour` false alarms per hour, from normal frames only.
+
+        Alarms merge as the threshold falls, so it descends from peak to peak and stops before the first excess.
+        """
+        videos, allowed = self._videos_for_false_alarm_rate, int(per_hour * self.hours + 1e-6)
+        peaks = sorted({peak for video in videos for peak in video.false_peaks}, reverse=True)
+        if not peaks:  # fall back to the highest median score of any video
+            return max((float(np.median(video.scores)) for video in videos), default=0.0)
+        lowest = max(float(video.scores[video.labels == 0].max(initial=-np.inf)) for video in videos)
+        for peak in peaks:
+            if self._count_false_alarms(peak) > allowed:
+                break
+            lowest = peak
+        return lowest
 
     def figures(self, threshold: float) -> AlarmMetrics:
         """Compute the event-level metrics of a threshold."""
         delays = [delay for video in self._videos for delay in video.delays(threshold)]
-        alarms = sum(peak > threshold for peak in self._false_peaks)
+        alarms = self._count_false_alarms(threshold)
         undefined = MetricValue(None, "no anomaly")
         return AlarmMetrics(
             MetricValue(alarms / self.hours) if self.hours else MetricValue(None, "no normal frame"),

@@ -1,4 +1,7 @@
-"""Online alarm detection in a stream of scores. An alarm is an event above the alarm threshold."""
+"""The one rule for an alarm, for a stream of scores and for a whole timeline.
+
+An alarm lasts while the median-smoothed score is above the threshold. Dips of up to a second do not end it.
+"""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -66,3 +69,19 @@ class AlarmDetector:
         elif alarm is not None and frame - alarm.last > MIN_EVENT_GAP_SECONDS * self.fps:
             self._alarm = None
             yield alarm, True
+
+
+def find_alarms(smoothed: np.ndarray, fps: float, threshold: float) -> list[AnomalyEvent]:
+    """Return the alarms in a timeline's smoothed scores (frames,), in order of time.
+
+    They are those that `AlarmDetector` finds in the raw scores, without its loop over frames.
+    """
+    above = np.flatnonzero(smoothed > threshold)
+    breaks = np.flatnonzero(np.diff(above) - 1 > MIN_EVENT_GAP_SECONDS * fps) + 1
+    return [span_event(smoothed, int(run[0]), int(run[-1])) for run in np.split(above, breaks) if len(run)]
+
+
+def span_event(smoothed: np.ndarray, first: int, last: int) -> AnomalyEvent:
+    """Return the event that covers the frames `first` to `last`, inclusive, of smoothed scores (frames,)."""
+    peak = first + int(smoothed[first : last + 1].argmax())
+    return AnomalyEvent(first, last, peak, float(smoothed[peak]))

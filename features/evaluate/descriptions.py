@@ -14,10 +14,12 @@ NOTHING_UNUSUAL = "nothing unusual"
 COMMON_LOG_PERIOD = np.log(600)  # events with a shorter log return period are not called unusual
 
 
-def describe_measurement(reasons: Sequence[str], times: float, score: float, normal: float) -> str:
+def describe_measurement(
+    reasons: Sequence[str], times: float, score: float, normal: float, alarm: bool | None = None
+) -> str:
     """Describe what is unusual about an event, and by how much.
 
-    A speed is called "too fast" only if there are normal videos and it is rare in them.
+    A speed is called "too fast" only in an alarm or, if `alarm` is not known, when it is rare in the normal videos.
 
     >>> describe_measurement(["too fast"], 3.14, score=9, normal=240)
     'too fast: 3.1 times the usual speed here'
@@ -27,9 +29,9 @@ def describe_measurement(reasons: Sequence[str], times: float, score: float, nor
     'nothing unusual'
     """
     if TOO_FAST not in reasons or np.isnan(times):
-        return NOTHING_UNUSUAL if is_common(score, normal) else ", ".join(reasons)
+        return NOTHING_UNUSUAL if not alarm and is_common(score, normal) else ", ".join(reasons)
     speed = f"{times:.{1 if times < 9.95 else 0}f} times the usual speed here"
-    if normal and not is_common(score, normal):
+    if alarm or (alarm is None and normal and not is_common(score, normal)):
         return f"{', '.join(reasons)}: {speed}"
     return ", ".join([speed, *(reason for reason in reasons if reason != TOO_FAST)])
 

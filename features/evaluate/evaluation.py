@@ -50,6 +50,7 @@ class System:
         objects: Maps a video ID to scored objects (n, 6): frame, x1, y1, x2, y2, score. None if only frames are scored.
         maps: Maps a video ID to its per-cell scores. None if there are none.
         baselines: Names of the baselines that got the same smoothing as this model. If empty, all are comparable.
+        timelines: Series of IDs of consecutive videos, across which an alarm continues.
     """
 
     name: str
@@ -61,6 +62,7 @@ class System:
     objects: Callable[[str], np.ndarray] | None = None
     maps: Callable[[str], ScoreMaps] | None = None
     baselines: tuple[str, ...] = ()
+    timelines: Sequence[Sequence[str]] = ()
 
 
 @dataclass(frozen=True)
@@ -227,7 +229,7 @@ def evaluate(
         tuple(dict.fromkeys([*notes, *_missing_snapshot_notes(systems, protocols)])),
         (*_one_class_warnings(labels), *_below_chance_warnings(rows)),
         tuple(
-            evaluate_threshold(each.name, each.threshold, each.scores, labels, fps)
+            evaluate_threshold(each.name, each.threshold, each.scores, labels, fps, each.timelines)
             for each in systems
             if each.threshold
         ),
@@ -240,10 +242,11 @@ def evaluate_threshold(
     scores: ScoresByVideo,
     labels: LabelsByVideo,
     fps: Mapping[str, float] | None = None,
+    timelines: Sequence[Sequence[str]] = (),
 ) -> ThresholdResult:
     """Evaluate an alarm threshold on the labelled videos."""
     frames = pool_frames({video: LabelledFrames.known(values, scores[video]) for video, values in labels.items()})
-    event_metrics = AlarmEvaluator(scores, labels, fps).figures(threshold.value) if fps else AlarmMetrics()
+    event_metrics = AlarmEvaluator(scores, labels, fps, timelines).figures(threshold.value) if fps else AlarmMetrics()
     return ThresholdResult(system, threshold, *rates_above(frames, threshold.value), event_metrics)
 
 

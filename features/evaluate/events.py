@@ -1,6 +1,7 @@
 """The top events of scored videos, with their reasons and locations, for the report, the commands and alarms."""
 
 import math
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from itertools import islice
 
@@ -8,9 +9,11 @@ import numpy as np
 
 from features.evaluate.descriptions import NOTHING_UNUSUAL, describe_frequency, describe_measurement, is_common
 from features.evaluate.scores import Scores, SpeedMeasures
-from features.models.events import AnomalyEvent, find_events, median_smooth
+from features.evaluate.timelines import EventPart, ScoredFile, Timeline
+from features.models.events import MIN_EVENT_GAP_SECONDS, AnomalyEvent, find_events
 
 MAX_EVENTS_PER_VIDEO = 10
+BLIND_STATES = ("covered", "frozen")  # outages in which the frames show nothing to rank
 REASON_RADIUS_SECONDS = 0.25  # objects within this time of the peak determine the reason
 SPEED_WINDOW_SECONDS = 1.0  # the reported speed is averaged over this window around the peak
 SECOND_REASON_FRACTION = 0.5  # a second reason is named if it reaches this fraction of the first reason's score
@@ -25,6 +28,9 @@ class DescribedEvent:
     amount  the measurement in words, such as `too fast: 3.1 times the usual speed here`; "" if there is none
     rarity  how often this occurs in normal video, in words; "" if unknown
     common  whether it occurs too often in normal video to be called unusual
+    name    the object's name, such as `a bicycle`; "" if it is unknown
+    parts   for an alarm that crosses consecutive files, its part in each of them, of which `moment` is one
+    continued  whether this is such a part and the alarm peaks in another one, which represents it in lists and counts
     """
 
     moment: AnomalyEvent
@@ -34,6 +40,9 @@ class DescribedEvent:
     amount: str = ""
     rarity: str = ""
     common: bool = False
+    name: str = ""
+    parts: tuple[EventPart, ...] = ()
+    continued: bool = False
 
     @property
     def told(self) -> str:
@@ -48,16 +57,38 @@ class DescribedEvent:
         if not name or self.amount == NOTHING_UNUSUAL:
             return self
         amount = self.amount and f"{name}, {self.amount}"
-        return replace(self, amount=amount, reason=", ".join(filter(None, (name, self.reason))))
+        return replace(self, amount=amount, reason=", ".join(filter(None, (name, self.reason))), name=name)
 
 
 def top_events(scores: Scores, source: str, fps: float, most: int = MAX_EVENTS_PER_VIDEO) -> list[DescribedEvent]:
     """Return up to `most` events of a video, highest first. `source` is its SHA-256, `fps` its scored frame rate."""
-    events = islice(find_events(median_smooth(scores.frames(source), fps), fps), most)
-    objects = scores.objects(source)
-    reasons = scores.object_reasons(source) if scores.reasons else objects[:, 5:]
-    measures = scores.measures(source)
-    return [describe_event(event, objects, reasons, scores.reasons, fps, measures) for event in events]
+    file = ScoredFile(source, source, fps)
+    return file_events(scores, Timeline.read(scores, [file]), file, most)[:most]
+
+
+def file_events(scores: Scores, timeline: Timeline, file: ScoredFile, ranked: int) -> list[DescribedEvent]:
+    """Return the events in one file of a timeline, highest first: every alarm, and up to `ranked` other events."""
+    alarms = timeline.alarms_in(file.video)
+    blind = [outage for outage in scores.outages(file.source) if outage.state in BLIND_STATES]
+    taken = [(span.first, span.last) for span in (*(part.moment for part, _ in alarms), *blind)]
+    gap = MIN_EVENT_GAP_SECONDS * file.fps
+    others = (
+        event
+        for event in find_events(timeline.smoothed(file.video), file.fps)
+        if not any(event.first - gap <= last and first <= event.last + gap for first, last in taken)
+    )
+    objects, measures = scores.objects(file.source), scores.measures(file.source)
+    reasons = scores.object_reasons(file.source) if scores.reasons else objects[:, 5:]
+
+    def describe(event: AnomalyEvent, parts: Sequence[EventPart] = ()) -> DescribedEvent:
+        described = describe_event(event, objects, reasons, scores.reasons, file.fps, measures, alarm=bool(parts))
+        if len(parts) < 2:
+            return described
+        highest = max(parts, key=lambda part: part.moment.score)
+        return replace(described, parts=tuple(parts), continued=highest.video != file.video)
+
+    events = [*(describe(part.moment, parts) for part, parts in alarms), *map(describe, islice(others, ranked))]
+    return sorted(events, key=lambda event: -event.moment.score)
 
 
 def describe_event(
@@ -67,12 +98,14 @@ def describe_event(
     names: tuple[str, ...],
     fps: float,
     measures: SpeedMeasures | None = None,
+    alarm: bool | None = None,
 ) -> DescribedEvent:
     """Find an event's reasons and its most anomalous object.
 
     objects   (n, 6): frame, x1, y1, x2, y2, score; sorted by frame
     reasons   (n, r): each reason's contribution to each object's score; `names` (r,) is empty if the model gives none
     measures  measurements of the same objects; None if the model has none
+    alarm     whether the event is an alarm, if that is known
     """
     radius = max(1, round(REASON_RADIUS_SECONDS * fps))
     near = slice(*np.searchsorted(objects[:, 0], (moment.peak - radius, moment.peak + radius + 1)).tolist())
@@ -98,9 +131,9 @@ def describe_event(
     compared = moment.score, measures.normal
     return replace(
         event,
-        amount=describe_measurement(top_reasons, times, *compared),
+        amount=describe_measurement(top_reasons, times, *compared, alarm=alarm),
         rarity=describe_frequency(*compared),
-        common=is_common(*compared),
+        common=not alarm and is_common(*compared),
     )
 
 

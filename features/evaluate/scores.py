@@ -1,7 +1,8 @@
 """Reader for `scores` artifacts. `features.models.scores` writes them."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from functools import cached_property
 from typing import Any
 
 import numpy as np
@@ -26,6 +27,9 @@ from features.store.artifact import Artifact
 from features.utils.formatting import format_duration, format_rough_duration
 from features.utils.safe_read import from_record
 
+# Footage supports a false-alarm rate once that rate would give this many alarms in it (the rule of three).
+MIN_EXPECTED_ALARMS = 3
+
 
 @dataclass(frozen=True)
 class AlarmThreshold:
@@ -33,7 +37,7 @@ class AlarmThreshold:
 
     quantile   fraction of the normal frames below the threshold
     per_hour   allowed false alarms per hour; None if the threshold was set by quantile only
-    hours      duration of the normal videos
+    hours      duration of the normal videos; with several cameras, of the scored one that has the least
     estimated  whether scores are log return periods in seconds. The threshold is then computed analytically, and its
                return period may exceed the duration of the normal videos
     """
@@ -51,10 +55,11 @@ class AlarmThreshold:
             return f"{100 * self.quantile:g} % of the scores of normal training data are below it"
         if self.estimated:
             period = format_rough_duration(3600 / self.per_hour).removeprefix("1 ")
-            return (
-                f"reached about once every {period}, estimated from "
-                f"{format_rough_duration(3600 * self.hours)} of normal footage"
-            )
+            rate = "one false alarm per hour" if self.per_hour == 1 else f"one false alarm every {period}"
+            normal = f"{format_rough_duration(3600 * self.hours)} of normal footage"
+            if self.per_hour * self.hours < MIN_EXPECTED_ALARMS:
+                return f"the target is {rate}; {normal} cannot confirm that, so there may be more"
+            return f"about {rate}, estimated from {normal}"
         footage = f"in {format_duration(3600 * self.hours)} of held-out normal footage"
         if self.per_hour * self.hours < 1:
             return f"no false alarms {footage}; that is too short to guarantee at most {self.per_hour:g} per hour"
@@ -71,6 +76,18 @@ class SpeedMeasures:
 
     times: np.ndarray
     normal: float = 0.0
+
+
+@dataclass(frozen=True)
+class Outage:
+    """Frames `first` to `last`, inclusive, in which no alarm can be raised.
+
+    state  `covered`, `frozen`, `moved` (the camera was recognised earlier) or `unknown` (it never was)
+    """
+
+    first: int
+    last: int
+    state: str
 
 
 class Scores:
@@ -210,9 +227,62 @@ class Scores:
         """
         if not self.measured:
             return None
-        threshold, unseen = self.threshold, self._artifact.meta["statistics"].get("strangers", ())
-        normal = 3600 * threshold.hours if threshold and threshold.estimated and source not in unseen else 0.0
+        normal = self.normal_seconds(source)
         return SpeedMeasures(self._video_rows(OBJECT_TIMES, self._objects, source), normal)
+
+    def normal_seconds(self, source: str) -> float:
+        """Return how much normal footage of a video's own camera its log return periods are based on.
+
+        Args:
+            source: SHA-256 of the video.
+
+        Returns:
+            Seconds; 0 if there is none, or if the scores are not log return periods.
+        """
+        threshold, statistics = self.threshold, self._artifact.meta["statistics"]
+        if not (threshold and threshold.estimated) or source in statistics.get("strangers", ()):
+            return 0.0
+        return float(statistics.get("normal_seconds", {}).get(source, 3600 * threshold.hours))
+
+    def outages(self, source: str) -> list[Outage]:
+        """Return the stretches of one video in which the model could not raise an alarm.
+
+        Args:
+            source: SHA-256 of the video.
+
+        Returns:
+            The outages in order of time. Low scores in them do not mean that nothing happened.
+
+        Raises:
+            NotStored: The video was not scored.
+        """
+        row, statistics = self._video_index(source), self._artifact.meta["statistics"]
+        outages = [Outage(*entry) for entry in statistics.get("outages", {}).get(source, ())]
+        if not outages and source in statistics.get("strangers", ()):
+            return [Outage(0, int(self._frames[row + 1] - self._frames[row]) - 1, "unknown")]
+        return outages
+
+    def camera(self, source: str) -> int | None:
+        """Return which of the model's cameras recorded a video.
+
+        Args:
+            source: SHA-256 of the video.
+
+        Returns:
+            The camera's index, or None if it was not recognised or the model does not tell cameras apart.
+        """
+        index = self._artifact.meta["statistics"].get("cameras", {}).get(source)
+        return None if index is None or index < 0 else int(index)
+
+    @property
+    def timelines(self) -> tuple[tuple[str, ...], ...]:
+        """The SHA-256 of the files in each series of consecutive recorder files that was scored as one."""
+        return tuple(map(tuple, self._artifact.meta["statistics"].get("timelines", ())))
+
+    @property
+    def sensitivity(self) -> tuple[str, ...]:
+        """Sentences on what it takes to raise an alarm, such as "alarms begin at about 2.1 times the usual speed"."""
+        return tuple(self._artifact.meta["statistics"].get("sensitivity", ()))
 
     @property
     def has_cells(self) -> bool:
@@ -277,11 +347,15 @@ class Scores:
         """The total number of objects in all videos."""
         return int(self._objects[-1])
 
-    @property
+    @cached_property
     def threshold(self) -> AlarmThreshold | None:
         """The model's alarm threshold, or None if it has none."""
-        record = self._artifact.meta["statistics"].get("threshold")
-        return from_record(AlarmThreshold, record) if record else None
+        statistics = self._artifact.meta["statistics"]
+        if not statistics.get("threshold"):
+            return None
+        threshold = from_record(AlarmThreshold, statistics["threshold"])
+        least = min(filter(None, statistics.get("normal_seconds", {}).values()), default=0.0)
+        return replace(threshold, hours=least / 3600) if least else threshold
 
     @property
     def days(self) -> tuple[Mapping[str, Any], ...]:

@@ -2,16 +2,13 @@
 
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
-from itertools import islice
-
-import numpy as np
 
 from features.errors import ConfigError
-from features.evaluate.alarms import AlarmDetector
-from features.evaluate.events import MAX_EVENTS_PER_VIDEO
+from features.evaluate.events import top_events
 from features.evaluate.scores import Scores
+from features.evaluate.timelines import ScoredFile, Timeline, group_timelines
 from features.models.base import Features
-from features.models.events import MIN_EVENT_GAP_SECONDS, find_events, median_smooth
+from features.models.events import MIN_EVENT_GAP_SECONDS
 from features.pipeline.source_frames import SourceFrames
 from features.registry import nearest
 from features.store.artifact import Artifact
@@ -133,10 +130,7 @@ def find_alarm_span(
     if seconds > end + MIN_EVENT_GAP_SECONDS:
         raise ConfigError(f"{judged.video} ends at {clock(end)}; there is no {clock(seconds)}")
     with library.read_named(f"{judged.dataset}/{label}", "scores") as artifact:
-        scores = Scores(artifact)
-        spans = _alarm_spans(
-            scores.frames(judged.source), facts.fps, scores.threshold.value if scores.threshold else None
-        )
+        spans = _alarm_spans(Scores(artifact), judged, facts.fps)
     times = [(float(facts.seconds[span.first]), float(facts.seconds[span.last])) for span in spans]
     for span, (start, stop) in zip(spans, times, strict=True):
         if start - MIN_EVENT_GAP_SECONDS <= seconds <= stop + MIN_EVENT_GAP_SECONDS:
@@ -147,16 +141,13 @@ def find_alarm_span(
     )
 
 
-def _alarm_spans(scores: np.ndarray, fps: float, threshold: float | None) -> list[AlarmSpan]:
-    """Return the events that the report shows, highest first, each extended to the alarm around it."""
-    events = list(islice(find_events(median_smooth(scores, fps), fps), MAX_EVENTS_PER_VIDEO))
-    if threshold is None:
+def _alarm_spans(scores: Scores, judged: ScoredVideo, fps: float) -> list[AlarmSpan]:
+    """Return a video's parts of the alarms in its timeline or, without a threshold, its events; highest first."""
+    if scores.threshold is None:
+        events = [event.moment for event in top_events(scores, judged.source, fps)]
         return [AlarmSpan(event.first, event.last, event.score / 2) for event in events]
-    alarms = [alarm for alarm, over in AlarmDetector(threshold, fps).add(scores, last=True) if over]
-    spans = (
-        AlarmSpan(min(event.first, alarm.first), max(event.last, alarm.last), threshold)
-        for event in events
-        for alarm in alarms
-        if alarm.first <= event.peak <= alarm.last
-    )
-    return list(dict.fromkeys(spans))
+    sources = judged.root.datasets[judged.dataset]
+    videos = next((each for each in group_timelines(scores, sources) if judged.video in each), [judged.video])
+    timeline = Timeline.read(scores, [ScoredFile(video, sources[video], fps) for video in videos])
+    alarms = sorted((part.moment for part, _ in timeline.alarms_in(judged.video)), key=lambda alarm: -alarm.score)
+    return [AlarmSpan(alarm.first, alarm.last, scores.threshold.value) for alarm in alarms]

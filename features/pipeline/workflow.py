@@ -184,7 +184,7 @@ class Workflow(JobResources):
         self._apply_options()
         receipts = self._receipts_of_jobs(self._dependencies.final)
         current = self.plan.report and read_report_digest(Path(self.report)) == self.plan.report
-        if current and not receipts:
+        if current and not receipts and (self.plan.config.work / "events.json").exists():
             return []
         if self._unsaved:  # there is no plan file; the scratch store is just as new
             return receipts or [str(scratch_store() / "format")]

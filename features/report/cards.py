@@ -1,16 +1,18 @@
 """The video sections of the report: the top events across all videos, and one card per video."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import numpy as np
 from markupsafe import Markup
 
 from features.evaluate.events import DescribedEvent
 from features.report import charts
+from features.report.alarm_status import describe_outages
 from features.report.charts import ChartLine, LineStyle
 from features.report.colours import score_colour_indices, upper_fence
 from features.report.data import PersonTimeline, Preview, ReportData, ReportVideo
+from features.report.event_table import EventTable, ListedOutage, Span, Stretch, build_event_table, event_span
 from features.report.framecharts import downsample_min_max, plot_score_curves, plot_timelines, time_ticks
 from features.utils import formatting
 
@@ -30,6 +32,9 @@ class EventView:
     at              time of the peak in the video's preview, in seconds
     film            preview clip of this event, or None
     amount, rarity  as in `DescribedEvent`; shown instead of the score when present
+    clock           date and time of day at which it starts; "" if unknown
+    remark          how it continues in other videos; "" if it does not
+    unchecked       whether alarms were off at its peak, so that the lack of one means nothing
     """
 
     video: str
@@ -41,6 +46,9 @@ class EventView:
     film: Preview | None
     amount: str = ""
     rarity: str = ""
+    clock: str = ""
+    remark: str = ""
+    unchecked: bool = False
 
 
 @dataclass(frozen=True)
@@ -52,6 +60,7 @@ class TopEvents:
     alarms     number of alarms in all videos
     alarmed    number of videos with at least one alarm
     remarks    caveats from a model that reports measurements
+    outages    where and why alarms were off; "" if they never were
     """
 
     model: str
@@ -61,6 +70,7 @@ class TopEvents:
     alarms: int
     alarmed: int
     remarks: Sequence[str] = ()
+    outages: str = ""
 
 
 @dataclass(frozen=True)
@@ -75,6 +85,7 @@ class VideoCard:
     persons  per-person score timelines; None without people
     names    track IDs of the timelines
     which    description of the subset of people shown; "" if all are shown
+    outages  the stretches in which no alarm could be raised
     """
 
     video: ReportVideo
@@ -87,6 +98,7 @@ class VideoCard:
     persons: Markup | None
     names: Sequence[str]
     which: str
+    outages: Sequence[ListedOutage] = ()
 
 
 def highlighted_events(
@@ -95,10 +107,12 @@ def highlighted_events(
     """Return the top events across videos, at most `of_each` per video.
 
     Each video's best event comes first, sorted by score, then each video's second best, and so on. This keeps one video
-    with many high scores from crowding out the others.
+    with many high scores from crowding out the others. An alarm that crosses files belongs to that of its peak.
     """
     candidates = [
-        (rank, video, event) for video in videos for rank, event in enumerate(video.moments.get(scorer, ())[:of_each])
+        (rank, video, event)
+        for video in videos
+        for rank, event in enumerate([each for each in video.moments.get(scorer, ()) if not each.continued][:of_each])
     ]
     candidates.sort(key=lambda candidate: (candidate[0], -candidate[2].moment.score))
     return [(video, event) for _, video, event in candidates[:MAX_TOP_EVENTS]]
@@ -121,6 +135,18 @@ class CardBuilder:
         self._data, self._styles = data, drawn
         self._lead = data.scorers[0] if data.scorers else ""
         self._score_ranges = _score_ranges(data)
+        self._videos = {video.id: video for video in data.videos}
+        self._tables = {name: build_event_table(data, name) for name in {self._lead, *data.scorers}}
+
+    @property
+    def table(self) -> EventTable:
+        """All events and outages of the first scorer."""
+        return self._tables[self._lead]
+
+    @property
+    def score_range(self) -> tuple[float, float]:
+        """The range of the first scorer's axis."""
+        return self._score_ranges.get(self._lead, (0.0, 1.0))
 
     def scenes(self) -> list[TopEvents]:
         """Return the top events of each scorer that has any, in scorer order."""
@@ -153,26 +179,39 @@ class CardBuilder:
         alarms = [self._count_alarms(video, scorer) for video in self._data.videos]
         return TopEvents(
             scorer,
-            [self._event_view(video, event, scorer) for video, event in events],
+            [self._whole_event_view(video, event, scorer) for video, event in events],
             formatting.format_score(threshold.value, *self._score_ranges[scorer]) if threshold else "",
             threshold.rule if threshold else "",
-            sum(alarms),
+            len(self._tables[scorer].alarms),
             sum(map(bool, alarms)),
             self._data.remarks.get(scorer, ()),
+            describe_outages(self._tables[scorer]),
         )
 
     def _event_view(self, video: ReportVideo, event: DescribedEvent, scorer: str) -> EventView:
-        """Build the display data of one event, including its position in the video's preview."""
-        interval = event.moment
-        score = formatting.format_score(interval.score, *self._score_ranges[scorer])
-        at = 0.0
-        if video.film:
-            at = (
-                video.film.seconds * interval.peak / video.frames if video.times is None else video.times[interval.peak]
-            )
-        alarm, preview = self._is_alarm(event, scorer), video.clips.get((scorer, interval.peak))
-        when = _format_interval(video, interval.first, interval.last)
-        return EventView(video.id, when, float(at), score, event.reason, alarm, preview, event.amount, event.rarity)
+        """Build the display data of an event's part in one video, including its position in the video's preview."""
+        interval, own = event.moment, Span([Stretch(video, event.moment.first, event.moment.last)])
+        outages = self._tables[scorer].outages_by_video.get(video.id, ())
+        off = [each for outage in outages if outage.is_located for each in outage.span.stretches]
+        return EventView(
+            video.id,
+            own.interval,
+            video.preview_seconds(interval.peak),
+            formatting.format_score(interval.score, *self._score_ranges[scorer]),
+            event.reason,
+            self._is_alarm(event, scorer),
+            video.clips.get((scorer, interval.peak)),
+            event.amount,
+            event.rarity,
+            own.clock,
+            f"part of one alarm across {len(event.parts):,} files" if event.parts else "",
+            any(each.first <= interval.peak <= each.last for each in off),
+        )
+
+    def _whole_event_view(self, video: ReportVideo, event: DescribedEvent, scorer: str) -> EventView:
+        """Build the display data of an event from its start to its end, which may be in other videos."""
+        span, view = event_span(self._videos, video, event), self._event_view(video, event, scorer)
+        return replace(view, video=span.video.id, when=span.interval, clock=span.clock, remark=span.continuation)
 
     def _build_card(self, video: ReportVideo) -> VideoCard:
         lead, events = self._lead, video.moments.get(self._lead, ())
@@ -190,7 +229,11 @@ class CardBuilder:
             self._render_timelines(video, persons) if persons else None,
             [str(person.person) for person in persons],
             subset,
+            self._outages(video),
         )
+
+    def _outages(self, video: ReportVideo) -> list[ListedOutage]:
+        return self.table.outages_by_video.get(video.id, []) if self._lead else []
 
     def _chart(self, video: ReportVideo) -> Markup | None:
         """Plot the video's first curves, each in its scorer's range, with the lead scorer's events and threshold."""
@@ -208,7 +251,9 @@ class CardBuilder:
         events = video.moments.get(self._lead, ())
         marked = [(event.moment, self._is_alarm(event, self._lead)) for event in reversed(events)]
         label = f"Scores of video {video.id} over {formatting.format_count(video.frames, 'frame')}; {format_auc(video)}"
-        return plot_score_curves(video, curves, marked, levels, formatting.printable(label))
+        return plot_score_curves(
+            video, curves, marked, levels, formatting.printable(label), video.outages.get(self._lead, ())
+        )
 
     def _render_timelines(self, video: ReportVideo, persons: Sequence[PersonTimeline]) -> Markup:
         lanes = []
@@ -242,14 +287,6 @@ def _score_ranges(data: ReportData) -> dict[str, tuple[float, float]]:
 
 def _threshold_style(style: LineStyle) -> LineStyle:
     return LineStyle(style.colour, (2, 3), 1.25)
-
-
-def _format_interval(video: ReportVideo, first: int, last: int) -> str:
-    """Format the start and end of an event as times, or as frame numbers without timestamps."""
-    if video.times is None:
-        return f"frames {video.source_frame(first):,} to {video.source_frame(last):,}"
-    start, end = formatting.format_timestamp(video.times[first]), formatting.format_timestamp(video.times[last])
-    return f"{start} to {end}" if start != end else start
 
 
 def format_auc(video: ReportVideo) -> str:

@@ -10,7 +10,7 @@ import numpy as np
 from features.evaluate.evaluation import Evaluation
 from features.evaluate.events import DescribedEvent
 from features.evaluate.metrics import MetricValue
-from features.evaluate.scores import AlarmThreshold
+from features.evaluate.scores import AlarmThreshold, Outage
 from features.report.feature_data import FeatureSection
 from features.report.legacy import LegacyProtocol, LegacyResult, evaluation_from_legacy
 
@@ -90,6 +90,13 @@ class ReportVideo:
         trouble: Why the video was not evaluated, or only in part; "" if there is no problem.
         remarks: Caveats, such as that nothing moved.
         numbers: Zero-based source frame numbers, int64 (frames,), or None if no frame was skipped.
+        file: Path of the source, relative to the dataset's folder.
+        began: Local start time, such as `2026-12-24T08:53:00`; "" if unknown.
+        camera: Name of the camera; "" if it is unknown.
+        scale: Source pixels per pixel of the sampled frames, in which boxes are given.
+        follows: ID of the recorder file that this one continues; "" if there is none.
+        outages: The stretches in which no alarm could be raised, by scorer name.
+        defect: Why some frames could not be read; "" if all could.
 
     Raises:
         ValueError: The labels or a curve do not have one value per frame.
@@ -110,6 +117,19 @@ class ReportVideo:
     trouble: str = ""
     remarks: Sequence[str] = ()
     numbers: np.ndarray | None = None
+    file: str = ""
+    began: str = ""
+    camera: str = ""
+    scale: float = 1.0
+    follows: str = ""
+    outages: Mapping[str, Sequence[Outage]] = field(default_factory=dict)
+    defect: str = ""
+
+    def preview_seconds(self, frame: int) -> float:
+        """Return the time of a sampled frame in the video's preview; 0 if it has none."""
+        if self.film is None:
+            return 0.0
+        return float(self.film.seconds * frame / self.frames if self.times is None else self.times[frame])
 
     def source_frame(self, frame: int) -> int:
         """Return the source frame number of a sampled frame, which is the number shown to users."""
@@ -244,6 +264,8 @@ class ReportData:
         failed_models: Training or scoring errors, by label.
         caveats: Caveats about the results, each as "Topic: sentence".
         features: The Features section. Without `models`, it replaces the sections on scores.
+        unreadable: Test videos that could not be read at all. They have no frames, and the reason in `trouble`.
+        sensitivity: Sentences on what it takes for the first scorer to raise an alarm.
     """
 
     dataset: str
@@ -276,6 +298,8 @@ class ReportData:
     failed_models: Mapping[str, str] = field(default_factory=dict)
     caveats: Sequence[str] = ()
     features: FeatureSection | None = None
+    unreadable: Sequence[ReportVideo] = ()
+    sensitivity: Sequence[str] = ()
 
     @property
     def features_only(self) -> bool:

@@ -11,6 +11,7 @@ import numpy as np
 from markupsafe import Markup
 
 from features.evaluate.metrics import UNKNOWN_LABEL
+from features.evaluate.scores import Outage
 from features.models.events import AnomalyEvent
 from features.report.charts import ChartLine, LineStyle
 from features.report.colours import HEAT_COLOURS, to_hex
@@ -65,14 +66,17 @@ def plot_score_curves(
     marked: Sequence[tuple[AnomalyEvent, bool]],
     levels: Sequence[tuple[float, LineStyle]],
     label: str,
+    outages: Sequence[Outage] = (),
 ) -> Markup:
     """Plot a video's scores (x in frames, y from 0 to 1), with the ground truth shaded and events marked.
 
     marked  events, and whether each is an alarm
     levels  horizontal lines such as thresholds, clipped to 0..1
+    outages  stretches in which no alarm could be raised
     """
     at = frame_edges(video)
     parts = [*_ground_truth_bars(video.labels, at)]
+    parts += [_bar("outage", at[outage.first], at[outage.last + 1]) for outage in outages]
     for event, alarm in marked:
         parts.append(_bar("alarm" if alarm else "moment", at[event.first], at[event.last + 1], FLOOR))
     for level, style in levels:

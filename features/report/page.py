@@ -10,7 +10,7 @@ import numpy as np
 from markupsafe import Markup
 
 from features.evaluate.evaluation import Evaluation, LocalisationResult, ResultRow
-from features.report import cards, charts, feature_graph, results
+from features.report import alarm_status, camera_timeline, cards, charts, feature_graph, results
 from features.report.charts import ChartLine, LineStyle
 from features.report.columns import (
     HEADLINE_METRIC,
@@ -22,6 +22,7 @@ from features.report.columns import (
 )
 from features.report.data import ReportData, ReportVideo, WorkStats
 from features.report.day import day_charts
+from features.report.event_table import EventTable
 from features.report.results import ResultTable
 from features.report.summary import total_work
 from features.report.templates import render_template
@@ -50,12 +51,19 @@ def render_page(data: ReportData) -> str:
     tables, localisation = results.protocol_tables(data), results.localisation_table(data.evaluation)
     metrics = metric_columns(data.evaluation)
     linked = {path for path in media_paths(data) if path not in data.files}
+    table = builder.table
+    has_model = any(table.model in video.moments for video in data.videos) or bool(data.models or data.failed_models)
+    timelines = camera_timeline.camera_timelines(table, builder.score_range) if has_model else []
     return render_template(
         "report.html",
         data=data,
         evaluation=data.evaluation,
         facts=_subtitle(data),
         failed=len({failure.video for failure in data.failures}),
+        status=_status(table) if has_model else None,
+        timelines=timelines,
+        score_bins=camera_timeline.SCORE_BINS,
+        hidden_cameras=len({video.camera for video in table.videos}) - len(timelines),
         scenes=builder.scenes(),
         cards=builder.cards(),
         days=day_charts(data.days),
@@ -97,6 +105,16 @@ def render_page(data: ReportData) -> str:
         node_size=(feature_graph.NODE_WIDTH, feature_graph.NODE_HEIGHT),
         clock=formatting.format_timestamp,
     )
+
+
+def _status(table: EventTable) -> dict[str, str]:
+    """Return the texts at the top of the page: the alarms, the outages, and the note on alarms without a clip."""
+    return {
+        "state": table.status,
+        "alarms": alarm_status.describe_alarms(table),
+        "outages": alarm_status.describe_outages(table),
+        "clips": alarm_status.describe_missing_clips(table),
+    }
 
 
 def preview_paths(videos: Sequence[ReportVideo]) -> list[str]:

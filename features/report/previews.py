@@ -8,7 +8,7 @@ import re
 import time
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, nullcontext, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from fractions import Fraction
 from functools import cached_property
 from pathlib import Path
@@ -24,6 +24,7 @@ from features.report.colours import score_range
 from features.report.data import PersonTimeline, Preview
 from features.report.footage import Footage
 from features.report.overlays import Overlay, skeletons_overlay
+from features.store.digest import digest
 from features.utils.atomic import ABANDONED_SECONDS, atomic_write
 from features.utils.safe_read import error_text
 
@@ -61,6 +62,42 @@ def make_previews(footage: Footage, takes: Sequence[PreviewSpec], folder: Path) 
     if missing := [spec for spec in takes if not _touch_cached(folder / f"{spec.name}.mp4")]:
         _encode_previews(footage, missing, folder)
     return [_preview_record(footage, spec, folder.name) for spec in takes]
+
+
+def join_previews(parts: Sequence[Preview], peak: Preview, folder: Path) -> Preview:
+    """Join the clips of consecutive videos into one with the poster and size of `peak`, which is among them.
+
+    Raises SourceError if a clip cannot be read.
+    """
+    import av
+
+    parts = [part for part in parts if part.mp4]
+    path = folder / f"{digest('joined', [[part.mp4 for part in parts], peak.jpeg])[:32]}.mp4"
+    starts = np.cumsum([0.0, *(part.seconds for part in parts)]).tolist()
+    if peak not in parts or len(parts) < 2:
+        return peak
+    _touch_cached(path)
+    try:
+        if not path.exists():
+            _encode_joined([folder / Path(part.mp4).name for part in parts], starts, path, (peak.height, peak.width))
+    except av.FFmpegError as error:
+        raise SourceError(f"cannot join the previews ({error_text(error)})") from error
+    start = starts[parts.index(peak)] + peak.start
+    return replace(peak, mp4=f"{folder.name}/{path.name}", seconds=starts[-1], start=start)
+
+
+def _encode_joined(clips: Sequence[Path], starts: Sequence[float], path: Path, size: tuple[int, int]) -> None:
+    """Encode clips one after another, each from its time in `starts`. Their sizes and frame rates may differ."""
+    import av
+
+    height, width = size
+    with av.open(str(clips[0])) as first:
+        rate = float(first.streams.video[0].average_rate or 1)
+    with _encoder(path, height, width, rate) as encode:
+        for clip, start in zip(clips, starts, strict=False):
+            with av.open(str(clip)) as file:
+                for frame in file.decode(video=0):
+                    encode(start + (frame.time or 0.0), frame.to_ndarray(width=width, height=height, format="rgb24"))
 
 
 def _touch_cached(clip: Path) -> bool:

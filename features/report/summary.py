@@ -1,14 +1,17 @@
-"""The plain-text summary of a run, for the terminal and `format_summary.txt`."""
+"""The plain-text summary of a run, for the terminal and `summary.txt`."""
 
 from collections.abc import Mapping, Sequence
 
 from features.evaluate.events import DescribedEvent
 from features.evaluate.scores import AlarmThreshold
+from features.report import alarm_status
 from features.report.cards import highlighted_events
 from features.report.data import ReportData, VideoFailure, WorkStats
+from features.report.event_table import EventTable, Span, event_span
 from features.utils.formatting import format_count, format_duration, format_size, format_timestamp, printable
 
 COLUMNS = ("feature", "videos", "computed", "reused", "failed", "time", "bytes")
+MAX_LISTED_OUTAGES = 5
 MAX_VIDEOS_PER_REMARK = 3  # videos listed per remark; the report shows the remark on each video's card
 
 
@@ -22,19 +25,23 @@ def format_summary(
     skipped_models: Mapping[str, str] | None = None,
     failed_models: Mapping[str, str] | None = None,
     closing: Sequence[str] = (),
+    status: Sequence[str] = (),
+    unchecked: bool = False,
 ) -> str:
     """Format the summary of a run, results first.
 
-    The order is: the top events (`moments`); the first model's metric (`figure`) and the `closing` lines; skipped
-    models, failures and `notes`; the table of work per feature and step. Lines of `closing` after an empty one are
-    suggestions for what to do next, and come last.
+    The order is: the `status` of the alarms; the top events (`moments`); the first model's metric (`figure`) and the
+    `closing` lines; skipped models, failures and `notes`; the table of work per feature and step. Lines of `closing`
+    after an empty one are suggestions for what to do next, and come last. If some footage went `unchecked`, the summary
+    does not say that nothing failed.
     """
     events = ["Most unusual events:", *(f"  {printable(moment)}" for moment in moments)] if moments else []
     gap = closing.index("") if "" in closing else len(closing)
     metrics = [*filter(None, [figure]), *closing[:gap]]
-    failed = [*_failure_lines(failures), *_model_lines("failed", failed_models or {})] or ["Nothing failed."]
+    failed = [*_failure_lines(failures), *_model_lines("failed", failed_models or {})]
+    failed = failed or ([] if unchecked else ["Nothing failed."])
     outcome = [*_model_lines("skipped", skipped_models or {}), *failed]
-    paragraphs = [[title], events, metrics, [*outcome, *notes], work_table(work), closing[gap + 1 :]]
+    paragraphs = [[title], status, events, metrics, [*outcome, *notes], work_table(work), closing[gap + 1 :]]
     return "\n\n".join("\n".join(map(printable, lines)) for lines in paragraphs if lines) + "\n"
 
 
@@ -57,20 +64,47 @@ def describe_top_events(data: ReportData, most: int = 3) -> list[str]:
     """
     model = data.scorers[0] if data.scorers else ""
     threshold = data.thresholds.get(model)
-    lines = []
+    videos, lines = {video.id: video for video in data.videos}, []
     for video, event in highlighted_events(data.videos, model, of_each=1)[:most]:
-        ends = (event.moment.first, event.moment.last)
-        when = [
-            format_timestamp(float(video.times[end]))
-            if video.times is not None
-            else f"frame {video.source_frame(end):,}"
-            for end in ends
-        ]
-        lines.append(
-            "  ".join(filter(None, [video.id, f"{when[0]} to {when[1]}", *_event_fields(event, model, threshold)]))
-        )
-    searched = any(model in video.moments for video in data.videos)  # a baseline has curves, but no events
-    return lines or (["nothing stands out"] if searched else [])
+        span = event_span(videos, video, event)
+        fields = [span.video.id, _format_interval(span), *_event_fields(event, model, threshold), _format_when(span)]
+        lines.append("  ".join(filter(None, fields)))
+    # A baseline has curves, but no events. Where alarms were off, the lack of events means nothing.
+    searched = any(model in video.moments for video in data.videos)
+    blind = any(video.outages.get(model) for video in data.videos)
+    return lines or (["nothing stands out"] if searched and not blind else [])
+
+
+def _format_interval(span: Span) -> str:
+    """Format a span's start and end in the form that `features normal` accepts."""
+    ends = [
+        f"frame {video.source_frame(frame):,}" if seconds is None else format_timestamp(seconds)
+        for video, frame in (span.start, span.end)
+        for seconds in [span.seconds(video, frame)]
+    ]
+    return " to ".join(ends)
+
+
+def _format_when(span: Span) -> str:
+    """Format a span's time of day and the video in which it ends, in parentheses; "" if neither applies."""
+    facts = ", ".join(filter(None, (span.clock, span.continuation)))
+    return f"({facts})" if facts else ""
+
+
+def describe_status(data: ReportData, table: EventTable) -> list[str]:
+    """Return the opening lines: how many alarms there are, where alarms were off, and how sensitive the model is."""
+    outages = alarm_status.outages_to_list(table)
+    lines = [
+        "  " + "  ".join(filter(None, (each.span.video.id, each.interval, each.cause, _format_when(each.span))))
+        for each in outages[:MAX_LISTED_OUTAGES]
+    ]
+    if len(outages) > len(lines):
+        lines.append(f"  and {len(outages) - len(lines):,} more in outages.csv")
+    if table.status != "off":
+        lines += [f"{sentence[:1].upper()}{sentence[1:]}." for sentence in data.sensitivity]
+        lines.append(f"Alarm threshold: {data.thresholds[table.model].rule}.")
+    headlines = (alarm_status.describe_alarms(table), alarm_status.describe_outages(table))
+    return [*filter(None, headlines), *lines]
 
 
 def _event_fields(event: DescribedEvent, model: str, threshold: AlarmThreshold | None) -> tuple[str, str]:

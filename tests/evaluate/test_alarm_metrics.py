@@ -66,3 +66,20 @@ def test_the_threshold_is_the_lowest_that_normal_videos_allow(per_hour: float, t
 def test_undefined_metrics_give_a_reason() -> None:
     assert make_evaluator({"calm": row()}, {}).figures(0.5).delay.reason == "no anomaly"
     assert make_evaluator({"a": row()}, {"a": (0, 60)}).figures(0.5).false_alarms.reason == "no normal frame"
+
+
+def test_an_alarm_with_two_peaks_counts_once() -> None:
+    calm = row((10, 30, 1.0), (12, 14, 9.0), (25, 27, 8.0))
+    assert make_evaluator({"calm": calm}, {}).figures(0.5).false_alarms.value == pytest.approx(60)
+
+
+def test_an_anomaly_does_not_excuse_a_permanent_alarm() -> None:
+    assert make_evaluator({"a": np.ones(MINUTE)}, {"a": (20, 30)}).figures(0.5).false_alarms.value == pytest.approx(144)
+
+
+@pytest.mark.parametrize(("timelines", "per_hour"), [((), 60), ([["a", "b"]], 30)])
+def test_an_alarm_across_consecutive_files_counts_once(timelines: list[list[str]], per_hour: float) -> None:
+    scores = {"a": row((55, 60, 1.0)), "b": row((0, 5, 1.0))}
+    labels = {video: np.zeros(MINUTE, np.int8) for video in scores}
+    evaluator = AlarmEvaluator(scores, labels, dict.fromkeys(scores, FPS), timelines)
+    assert evaluator.figures(0.5).false_alarms.value == pytest.approx(per_hour)

@@ -47,4 +47,19 @@ def test_event_without_a_measurement_gives_only_its_reason() -> None:
 
 def test_estimated_threshold_states_the_amount_of_footage() -> None:
     rule = AlarmThreshold(0.999, 8.2, per_hour=1.0, hours=1 / 15, estimated=True).rule
-    assert rule == "reached about once every 60 minutes, estimated from 4 minutes of normal footage"
+    assert rule == (
+        "the target is one false alarm per hour; 4 minutes of normal footage cannot confirm that, so there may be more"
+    )
+
+
+def test_a_rate_is_stated_only_with_enough_footage() -> None:
+    rule = AlarmThreshold(0.999, 8.2, per_hour=1.0, hours=4, estimated=True).rule
+    assert rule == "about one false alarm per hour, estimated from 4 hours of normal footage"
+    assert AlarmThreshold(0.999, 10.5, per_hour=0.1, hours=4, estimated=True).rule.startswith("the target is")
+
+
+@pytest.mark.parametrize("alarm", [True, False])
+def test_only_an_alarm_is_called_too_fast(alarm: bool) -> None:
+    reasons, measures = np.tile((9.0, 0.0), (len(OBJECTS), 1)), SpeedMeasures(TIMES, 240)
+    event = describe_event(AnomalyEvent(10, 20, 15, 8.0), OBJECTS, reasons, REASONS, FPS, measures, alarm=alarm)
+    assert event.amount.startswith("too fast") == alarm

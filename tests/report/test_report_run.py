@@ -1,5 +1,6 @@
 """The report of a run: every readable video is on the page, and a second report reuses the previews."""
 
+import json
 import os
 from collections.abc import Iterator
 from dataclasses import replace
@@ -58,6 +59,12 @@ def test_unscored_video_has_a_preview_and_a_reason(lab):
     assert "1 video could not be fully processed" in html
 
 
+def test_unscored_video_is_an_outage_in_the_event_files(lab):
+    outages = json.loads((lab.folder / "work/events.json").read_text(encoding="utf-8"))["outages"]
+    (failed,) = [outage for outage in outages if outage["state"] == "failed"]
+    assert failed["video"] == "test/läufer" and failed["description"].endswith("too dark to see any motion")
+
+
 def test_frame_numbers_are_shown_without_timestamps(lab):
     assert "test/images</bdi>, frames " in page(lab)
 
@@ -98,11 +105,11 @@ def test_calibrated_scores_show_only_outstanding_events(monkeypatch):
         DescribedEvent(AnomalyEvent(0, 9, 5, score), box=box)
         for score, box in ((8, BOX), (5, BOX), (3, BOX), (2, None))
     ]
-    monkeypatch.setattr(scored_events, "top_events", lambda *_: events)
+    monkeypatch.setattr(scored_events, "file_events", lambda *_: events)
     events.insert(1, replace(events[0], common=True))
     for measured, limit, shown in ((True, 9.0, [8, 5]), (False, 9.0, [8, 8, 5]), (True, 1.0, [8, 8, 5, 3, 2])):
         scores = SimpleNamespace(measured=measured, threshold=AlarmThreshold(0.99, limit))
-        assert [each.moment.score for each in scored_events._events_to_show(scores, "source", 10)] == shown
+        assert [each.moment.score for each in scored_events._events_to_show(scores, None, None)] == shown
 
 
 @pytest.mark.parametrize(("seconds", "fps"), [(20, OVERVIEW_FPS), (7200, MAX_OVERVIEW_FRAMES / 7200)])

@@ -1,13 +1,18 @@
 """Running a config through Snakemake and printing its results."""
 
+import json
 import sys
 from collections.abc import Mapping
+from contextlib import AbstractContextManager, nullcontext, redirect_stdout
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from features.cli.shared import configs
 from features.cli.shared.progress import show_progress
 from features.errors import ConfigError, FeaturesError
+
+if TYPE_CHECKING:
+    from features.pipeline.run import Run
 
 
 def run_config(file: Path, values: Mapping[str, Any] | None, cores: int, get_weights: bool = False) -> int:
@@ -56,12 +61,34 @@ def run_config(file: Path, values: Mapping[str, Any] | None, cores: int, get_wei
         return run_config(file, values, cores, get_weights)
     if not receipt_path(folder, "report", "report").exists():
         update_summary(planned)
-    next_step = "".join(f"\n{line}" for line in getattr(planned.dataset, "next_step", ()))  # the demo ends with it
-    print((config.work / "summary.txt").read_text(encoding="utf-8").removesuffix(f"{next_step}\n" if next_step else ""))
-    print(f"Report: {config.work / 'report.html'}")
+    _print_results(planned)
+    return int(bool(failed_videos(folder) or failed_models(folder)))
+
+
+def _print_results(run: "Run") -> None:
+    """Print the summary and the paths of the results."""
+    work = run.config.work
+    next_step = "".join(f"\n{line}" for line in getattr(run.dataset, "next_step", ()))  # the demo ends with it
+    print((work / "summary.txt").read_text(encoding="utf-8").removesuffix(f"{next_step}\n" if next_step else ""))
+    if run.stages.models:
+        print(f"Events: {work / 'events.csv'}")
+    print(f"Report: {work / 'report.html'}")
     if next_step:
         print(next_step)
-    return int(bool(failed_videos(folder) or failed_models(folder)))
+
+
+def text_output(as_json: bool) -> AbstractContextManager[object]:
+    """Return the context for a command's text. With --json it goes to stderr, which leaves stdout to the JSON."""
+    return redirect_stdout(sys.stderr) if as_json else nullcontext()
+
+
+def read_events(file: Path) -> dict[str, Any]:
+    """Read the `events.json` of the config in `file`, and add the `folder` that its clip paths start from."""
+    from features.config.schema import read_config_keys
+    from features.pipeline.checks.config_errors import check_config
+
+    work = check_config(read_config_keys(file)).work
+    return {"folder": str(work.absolute()), **json.loads((work / "events.json").read_text(encoding="utf-8"))}
 
 
 def _must_replan(folder: Path) -> bool:

@@ -17,6 +17,7 @@ from features.evaluate.oracles import ORACLES
 from features.evaluate.protocols import find_protocols
 from features.evaluate.recipe import EvaluationRecipe
 from features.evaluate.scores import Scores
+from features.evaluate.timelines import group_timelines
 from features.pipeline.artifact_wait import artifact_lock, require_artifacts
 from features.pipeline.evaluation_key import (
     all_test_videos_annotated,
@@ -124,6 +125,7 @@ def _models(
             objects=_object_score_reader(scores, sources) if scores.objects_in_all else None,
             maps=_score_map_reader(scores, sources) if scores.has_cells else None,
             baselines=comparable_baselines(list(recipe.baselines), stage) if recipe.smoothings else (),
+            timelines=group_timelines(scores, sources),
         )
 
 

@@ -4,6 +4,7 @@ Its detections are cached in a small file next to the report, so a rebuilt repor
 """
 
 import json
+import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
@@ -120,21 +121,26 @@ def events_to_label(
 ) -> Iterator[tuple[ReportVideo, DescribedEvent]]:
     """Yield the events with an object that the report describes, most prominent first, without duplicates.
 
-    Videos ranked too low for a preview are skipped, because each would have to be decoded.
+    Apart from their alarms, videos ranked too low for a preview are skipped, because each would have to be decoded.
     """
     seen = set()
-    for video, event in _described_events(videos, [scorer.name for scorer in scorers]):
+    threshold = scorers[0].scores.threshold if scorers else None
+    names, limit = [scorer.name for scorer in scorers], threshold.value if threshold else math.inf
+    for video, event in _described_events(videos, names, limit):
         if event.box and (video.id, event) not in seen:
             seen.add((video.id, event))
             yield video, event
 
 
 def _described_events(
-    videos: Sequence[ReportVideo], scorers: Sequence[str]
+    videos: Sequence[ReportVideo], scorers: Sequence[str], threshold: float
 ) -> Iterator[tuple[ReportVideo, DescribedEvent]]:
-    """Yield the (video, event) pairs that the report shows: the highlighted events, then those on video cards."""
+    """Yield the (video, event) pairs that the report shows: the highlighted events, other alarms, then the cards."""
     for scorer in scorers:
         yield from highlighted_events(videos, scorer)
+    events = [(video, event) for video in videos for name in scorers[:1] for event in video.moments.get(name, ())]
+    alarms = [(video, event) for video, event in events if event.moment.score > threshold and not event.continued]
+    yield from sorted(alarms, key=lambda alarm: -alarm[1].moment.score)
     seconds = 0.0
     for video in videos_with_cards(videos, scorers[0]) if scorers else ():
         if seconds <= MAX_PREVIEW_SECONDS:

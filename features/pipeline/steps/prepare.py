@@ -4,6 +4,7 @@ from features.datasets.precomputed.boxes import check_boxes
 from features.errors import SourceError
 from features.pipeline.checks.required_weights import require_weights
 from features.pipeline.estimates.sizes import check_disk_space
+from features.pipeline.evaluation_key import evaluation_key
 from features.pipeline.ground_truth import video_metadata_json
 from features.pipeline.job import Job
 from features.pipeline.job_logging import LOGGER
@@ -29,7 +30,10 @@ def prepare(job: Job) -> Receipt:
 def survey(job: Job) -> Receipt:
     """Validate all videos and write the manifest. Raises the errors of `validate_videos`."""
     run, receipt = validate_videos(job)
-    write_manifest(run, "", video_metadata_json(run))
+    # A stored evaluation gets no job that would name it. Its key is known only if all scores are stored.
+    scored = all(run.store.has("scores", run.scores_key(stage)) for stage in run.stages.models)
+    key = evaluation_key(run) if scored else ""
+    write_manifest(run, key if key and run.store.has("evaluation", key) else "", video_metadata_json(run))
     return receipt
 
 

@@ -1,6 +1,6 @@
-"""Preview videos for the report: an overview of each video, and a clip of each event at the top of the page."""
+"""Preview videos for the report: an overview of each video, and a clip of each alarm and top event."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
@@ -18,12 +18,13 @@ from features.pipeline.ground_truth import frame_masks
 from features.pipeline.job_logging import LOGGER
 from features.pipeline.progress import BatchProgress
 from features.pipeline.run import Run
+from features.pipeline.steps.alarm_clips import ClipPart, plan_alarm_clips
 from features.pipeline.steps.scored_events import ModelScores
 from features.report import overlays
 from features.report.cards import highlighted_events, videos_with_cards
 from features.report.data import ReportVideo
 from features.report.footage import Footage
-from features.report.previews import PreviewSpec, make_previews
+from features.report.previews import PreviewSpec, join_previews, make_previews
 from features.store.digest import digest
 
 PREVIEW_VERSION = 3  # of the previews; increment it when the drawing changes
@@ -43,16 +44,17 @@ def render_previews(
 ) -> list[ReportVideo]:
     """Render previews into `folder` for the videos that the report shows. Each video is decoded at most once."""
     rows = {video.id: row for row, video in enumerate(run.videos)}
-    events = [(scorer, video, event) for scorer in scorers for video, event in highlighted_events(videos, scorer.name)]
     shown = videos_with_cards(videos, scorers[0].name if scorers else "")
+    alarm_clips = _plan_alarm_clips(run, videos, scorers)
+    wanted = _clips_by_video(videos, scorers, alarm_clips)
     progress = BatchProgress({video.id: video.frames for video in shown})
     rendered: dict[str, ReportVideo] = {}
     seconds = 0.0
     for video in shown:
         builder = PreviewBuilder(run, rows[video.id], threads)
-        clips = [(scorer, event) for scorer, source, event in events if source.id == video.id]
+        clips = list(wanted.get(video.id, {}).values())
         takes = [builder.whole(video, scorers[:1], short=seconds > MAX_PREVIEW_SECONDS)]
-        takes += [builder.moment(scorer, event) for scorer, event in clips]
+        takes += [builder.moment(*clip) for clip in clips]
         try:
             whole, *parts = make_previews(builder.footage, takes, folder)
         except SourceError as error:
@@ -66,12 +68,55 @@ def render_previews(
             progress.end(video.id)
             continue
         event_clips = {
-            (scorer.name, event.moment.peak): part for (scorer, event), part in zip(clips, parts, strict=True)
+            (scorer.name, event.moment.peak): part for (scorer, event, _), part in zip(clips, parts, strict=True)
         }
         rendered[video.id] = replace(video, film=whole, clips=event_clips)
         seconds += whole.seconds
         progress.count(video.id, video.frames, video.frames)
+    for parts_of_clip in alarm_clips:
+        rendered |= _join_alarm_clip(rendered, scorers[0].name, parts_of_clip, folder)
     return [rendered.get(video.id, video) for video in videos]
+
+
+def _plan_alarm_clips(run: Run, videos: Sequence[ReportVideo], scorers: Sequence[ModelScores]) -> list[list[ClipPart]]:
+    """Return the parts of the clip of each of the first model's alarms, as far as the budget allows."""
+    threshold = scorers[0].scores.threshold if scorers else None
+    if threshold is None:
+        return []
+    rows = {video.id: row for row, video in enumerate(run.videos)}
+    return plan_alarm_clips(videos, scorers[0].name, threshold.value, lambda video: run.fps(rows[video]))
+
+
+def _clips_by_video(
+    videos: Sequence[ReportVideo], scorers: Sequence[ModelScores], alarm_clips: Sequence[Sequence[ClipPart]]
+) -> dict[str, dict[tuple[str, int], tuple[ModelScores, DescribedEvent, range | None]]]:
+    """Return video ID -> (model, peak) -> the arguments of `PreviewBuilder.moment`, for top events and alarms."""
+    clips: dict[str, dict[tuple[str, int], tuple[ModelScores, DescribedEvent, range | None]]] = {}
+    for scorer in scorers:
+        for video, event in highlighted_events(videos, scorer.name):
+            clips.setdefault(video.id, {})[scorer.name, event.moment.peak] = scorer, event, None
+    for part in (part for parts in alarm_clips for part in parts):
+        clips.setdefault(part.video, {})[scorers[0].name, part.event.moment.peak] = scorers[0], part.event, part.frames
+    return clips
+
+
+def _join_alarm_clip(
+    videos: Mapping[str, ReportVideo], scorer: str, parts: Sequence[ClipPart], folder: Path
+) -> dict[str, ReportVideo]:
+    """Join the previews of an alarm that crosses files. Returns the video of its peak with that clip, by ID."""
+    previews = {
+        part: videos[part.video].clips[scorer, part.event.moment.peak] for part in parts if part.video in videos
+    }
+    peak = next((part for part in previews if not part.event.continued), None)
+    if peak is None or len(previews) < 2:
+        return {}
+    try:
+        joined = join_previews(list(previews.values()), previews[peak], folder)
+    except SourceError as error:
+        LOGGER.warning("the clip of an alarm shows only its part in %s: %s", peak.video, error)
+        return {}
+    video = videos[peak.video]
+    return {video.id: replace(video, clips={**video.clips, (scorer, peak.event.moment.peak): joined})}
 
 
 @dataclass(frozen=True)
@@ -96,9 +141,9 @@ class PreviewBuilder:
         poster = events[0].peak if events and not short else 0
         return self._build_spec("whole", scorer, numbers, poster, partial(self._overlay, scorer, numbers.tolist()))
 
-    def moment(self, scorer: ModelScores, found: DescribedEvent) -> PreviewSpec:
+    def moment(self, scorer: ModelScores, found: DescribedEvent, frames: range | None = None) -> PreviewSpec:
         """Specify the clip of one event at the full frame rate, with its anomalous object highlighted."""
-        numbers = event_frames(found.moment, self.footage.fps, self.footage.count)
+        numbers = frames or event_frames(found.moment, self.footage.fps, self.footage.count)
 
         def drawing() -> overlays.Overlay:
             if scorer.scores.has_cells:
@@ -106,7 +151,7 @@ class PreviewBuilder:
             background = self._overlay(scorer, numbers) if scorer.persons else None
             return overlays.event_overlay(scorer.scores.objects(self._source_digest), found, background)
 
-        poster = found.frame if found.box else found.moment.peak
+        poster = min(max(found.frame if found.box else found.moment.peak, numbers[0]), numbers[-1])
         return self._build_spec("moment", scorer, np.array(numbers), poster, drawing)
 
     @property

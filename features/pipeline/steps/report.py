@@ -9,12 +9,19 @@ from pathlib import Path
 import numpy as np
 
 from features.config.stages import ModelStage
+from features.datasets.discovery.start_time import read_start_time
 from features.datasets.discovery.videos import skipped_image_notes
 from features.errors import StoreError
 from features.evaluate.curves import read_curves
 from features.evaluate.evaluation import Evaluation
 from features.evaluate.metrics import MetricValue
-from features.pipeline.evaluation_key import evaluation_key, report_digest, resolve_evaluation, select_evaluated_videos
+from features.pipeline.evaluation_key import (
+    EVALUATED_SPLITS,
+    evaluation_key,
+    report_digest,
+    resolve_evaluation,
+    select_evaluated_videos,
+)
 from features.pipeline.failed_models import run_without_failed_models
 from features.pipeline.job import Job
 from features.pipeline.job_logging import LOGGER
@@ -28,24 +35,28 @@ from features.pipeline.steps.previews import render_previews
 from features.pipeline.steps.repair import repairs_damaged
 from features.pipeline.steps.scored_events import open_scorers, with_events
 from features.pipeline.steps.start_times import start_time_notes
+from features.report.alarm_status import describe_missing_clips, outages_to_list
 from features.report.data import ModelInfo, ProvenanceEntry, ReportData, ReportVideo, VideoFailure, WorkStats, family_id
 from features.report.day import parse_camera_day
+from features.report.event_files import write_event_files
+from features.report.event_table import build_event_table
 from features.report.page import MAX_LISTED_VIDEOS, media_paths, preview_paths, write_page
 from features.report.previews import read_embedded_files, remove_unused_previews
 from features.report.results import curves_to_show, format_auc_summary
-from features.report.summary import describe_remarks, describe_top_events, format_summary
+from features.report.summary import describe_remarks, describe_status, describe_top_events, format_summary
 from features.store.artifact import Artifact
 from features.store.store import software_versions
 from features.utils.atomic import write_text
 from features.utils.system import usable_cores
 from features.video.index import VideoIndex, describe_defects, describe_gaps
+from features.video.sampling import frame_size
 
 PREVIEW_FOLDER = "films"  # the folder of previews, next to the report
 
 
 @repairs_damaged
 def write_report(job: Job) -> Receipt:
-    """Write `report.html` and `format_summary.txt` into the work folder, and log the summary.
+    """Write `report.html`, the event files and `summary.txt` into the work folder, and log the summary.
 
     The receipt lists all videos that lack a feature, including those that failed in earlier runs.
     """
@@ -64,6 +75,8 @@ def write_report(job: Job) -> Receipt:
     data = replace(
         data, work=work, failures=failures, features=feature_section(run, work, run_receipts, folder / PREVIEW_FOLDER)
     )
+    table = build_event_table(data)
+    write_event_files(folder, data, table)
     write_page(
         folder / "report.html", replace(data, files=read_embedded_files(folder / PREVIEW_FOLDER, media_paths(data)))
     )
@@ -72,7 +85,7 @@ def write_report(job: Job) -> Receipt:
     gaps = [f"{video}: {text}" for video, index in _indexes(run).items() if (text := describe_gaps(index))]
     repairs = [f"{name} was damaged in the store and has been recomputed" for name in repaired]
     notes = [*run.dataset.notes(), *skipped_image_notes(video.path for video in run.videos), *gaps, *repairs]
-    notes += [*start_time_notes(run), *describe_remarks(data)]
+    notes += [*start_time_notes(run), *describe_remarks(data), *filter(None, [describe_missing_clips(table)])]
     summary_text = format_summary(
         f"dataset {job.plan.called}",
         work,
@@ -83,6 +96,8 @@ def write_report(job: Job) -> Receipt:
         data.skipped_models,
         data.failed_models,
         closing_lines(data, getattr(run.dataset, "next_step", ())),
+        describe_status(data, table) if data.models or data.failed_models else (),
+        bool(outages_to_list(table)),
     )
     write_text(folder / "summary.txt", summary_text)
     LOGGER.info("\n%s", summary_text)
@@ -137,6 +152,8 @@ def report_data(run: Run, artifact: Artifact, films: Path, threads: int = 1) -> 
             skipped_models=run.stages.skipped,
             failed_models=run.stages.failed,
             caveats=collect_caveats(run),
+            unreadable=list(_unreadable_videos(run)),
+            sensitivity=scorers[0].scores.sensitivity if scorers else (),
         )
 
 
@@ -179,7 +196,33 @@ def video_entry(run: Run, row: int) -> ReportVideo:
     if index.clock != "none":
         timestamps = np.array(index.seconds)
         seconds, times = index.length + 1 / index.fps, timestamps[numbers]
-    return ReportVideo(run.videos[row].id, len(numbers), "test", seconds, times, numbers=index.whole[numbers])
+    return replace(
+        _bare_entry(run, row),
+        frames=len(numbers),
+        seconds=seconds,
+        times=times,
+        numbers=index.whole[numbers],
+        scale=frame_size(index, run.stages.sampling)[2],
+        defect=describe_defects(index),
+    )
+
+
+def _unreadable_videos(run: Run) -> Iterator[ReportVideo]:
+    """Yield the test videos that could not be indexed."""
+    for row, problem in enumerate(run.videos.problems):
+        if problem and run.videos[row].split in EVALUATED_SPLITS:
+            yield replace(_bare_entry(run, row), trouble=problem)
+
+
+def _bare_entry(run: Run, row: int) -> ReportVideo:
+    """Build the report entry of a test video from what is known without reading its frames."""
+    video, root = run.videos[row], run.config.root
+    inside = root is not None and root != video.path and video.path.is_relative_to(root)
+    file = video.path.relative_to(root).as_posix() if root and inside else video.path.name
+    # Start times are looked up with the videos only if a model needs them.
+    looked_up = any(stage.recipe.by_hour for stage in run.stages.models)
+    began = read_start_time(video.path) if run.dataset.own and not looked_up else video.began
+    return ReportVideo(video.id, 0, "test", file=file, began=began, camera=video.camera)
 
 
 def work_rows(run: Run, done: Sequence[Receipt], evaluation: str) -> list[WorkStats]:

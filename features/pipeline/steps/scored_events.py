@@ -1,6 +1,6 @@
 """The scores of a run's models, and the events in them that the report shows."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
 
@@ -8,8 +8,9 @@ import numpy as np
 
 from features.config.defaults import person_detection_advice
 from features.config.stages import ModelStage
-from features.evaluate.events import DescribedEvent, top_events
+from features.evaluate.events import DescribedEvent, file_events
 from features.evaluate.scores import Scores
+from features.evaluate.timelines import ScoredFile, Timeline, group_timelines
 from features.models.events import median_smooth
 from features.pipeline.run import Run
 from features.report.data import ReportVideo
@@ -17,7 +18,6 @@ from features.report.previews import PersonTimelines
 
 TOP_EVENTS = 3  # events per video that are shown even if they are not alarms
 MIN_RELATIVE_SCORE = 0.5  # fraction of the top event's score that the other events need
-MAX_EVENTS_PER_VIDEO = 100  # per video
 
 
 @dataclass(frozen=True)
@@ -50,25 +50,53 @@ def open_scorers(run: Run) -> Iterator[list[ModelScores]]:
 
 
 def with_events(run: Run, videos: Sequence[ReportVideo], scorers: Sequence[ModelScores]) -> list[ReportVideo]:
-    """Add each model's events to the videos, with the first model's remarks and the first per-person scores.
+    """Add each model's events and outages to the videos, with the first model's remarks and per-person scores.
 
     Score curves are replaced by the smoothed ones in which events are detected. A video that was not evaluated gets the
     curves of the models that scored it.
     """
     rows = {video.id: row for row, video in enumerate(run.videos)}
+    files = {
+        video.id: ScoredFile(video.id, run.videos.digests[rows[video.id]], run.fps(rows[video.id]))
+        for video in sorted(videos, key=lambda video: video.began)
+    }
+    timelines = {scorer.name: _read_timelines(scorer.scores, files) for scorer in scorers}
     updated = []
     for video in videos:
-        source, fps = run.videos.digests[rows[video.id]], run.fps(rows[video.id])
-        scored_by = [scorer for scorer in scorers if source in scorer.sources]
-        events = {scorer.name: _events_to_show(scorer.scores, source, fps) for scorer in scored_by}
-        curves = video.curves or {scorer.name: scorer.scores.frames(source) for scorer in scored_by}
-        curves = {
-            name: np.where(np.isfinite(curve), median_smooth(curve, fps), np.nan) for name, curve in curves.items()
-        }
-        persons = next((scorer.persons.timelines(source) for scorer in scored_by if scorer.persons), [])
-        remarks = _video_remarks(run, scored_by[0].scores, source) if scored_by else ()
-        updated.append(replace(video, curves=curves, moments=events, persons=persons, remarks=remarks))
+        file = files[video.id]
+        scored_by = [scorer for scorer in scorers if file.source in scorer.sources]
+        own = {scorer.name: timelines[scorer.name][video.id] for scorer in scored_by}
+        events = {scorer.name: _events_to_show(scorer.scores, own[scorer.name], file) for scorer in scored_by}
+        curves = video.curves or {scorer.name: scorer.scores.frames(file.source) for scorer in scored_by}
+        curves = {name: _smooth_curve(curve, own.get(name), file) for name, curve in curves.items()}
+        persons = next((scorer.persons.timelines(file.source) for scorer in scored_by if scorer.persons), [])
+        remarks = _video_remarks(run, scored_by[0].scores, file.source) if scored_by else ()
+        outages = {scorer.name: scorer.scores.outages(file.source) for scorer in scored_by}
+        shown = replace(video, curves=curves, moments=events, persons=persons, remarks=remarks, outages=outages)
+        lead = next((scorer for scorer in scorers[:1] if scorer.name in own), None)
+        updated.append(_with_camera(shown, lead.scores, own[lead.name], file) if lead else shown)
     return updated
+
+
+def _read_timelines(scores: Scores, files: Mapping[str, ScoredFile]) -> dict[str, Timeline]:
+    """Return video ID -> its timeline, for the videos that were scored."""
+    timelines: dict[str, Timeline] = {}
+    for videos in group_timelines(scores, {video: file.source for video, file in files.items()}):
+        timelines |= dict.fromkeys(videos, Timeline.read(scores, [files[video] for video in videos]))
+    return timelines
+
+
+def _smooth_curve(curve: np.ndarray, timeline: Timeline | None, file: ScoredFile) -> np.ndarray:
+    """Smooth a model's curve along its timeline, or a baseline's by itself. Unscored frames stay NaN."""
+    smoothed = timeline.smoothed(file.video) if timeline else median_smooth(curve, file.fps)
+    return np.where(np.isfinite(curve), smoothed, np.nan)
+
+
+def _with_camera(video: ReportVideo, scores: Scores, timeline: Timeline, file: ScoredFile) -> ReportVideo:
+    """Add what the first model knows about a video's camera: which it is, and which file precedes the video."""
+    index = scores.camera(file.source)
+    camera = video.camera or ("" if index is None else f"camera {index + 1}")
+    return replace(video, camera=camera, follows=timeline.before(file.video))
 
 
 def _video_remarks(run: Run, scores: Scores, source: str) -> tuple[str, ...]:
@@ -78,10 +106,10 @@ def _video_remarks(run: Run, scores: Scores, source: str) -> tuple[str, ...]:
     return (*remarks, advice) if advice else remarks
 
 
-def _events_to_show(scores: Scores, source: str, fps: float) -> list[DescribedEvent]:
+def _events_to_show(scores: Scores, timeline: Timeline, file: ScoredFile) -> list[DescribedEvent]:
     """Return a video's top events, and all other events that are alarms."""
     threshold = scores.threshold.value if scores.threshold else np.inf
-    events = top_events(scores, source, fps, MAX_EVENTS_PER_VIDEO)
+    events = file_events(scores, timeline, file, TOP_EVENTS)
     highest = _prominent_events(events[:TOP_EVENTS]) if scores.measured else events[:TOP_EVENTS]
     return [event for event in events if event in highest or event.moment.score > threshold]
 

@@ -1,0 +1,42 @@
+"""The headline on alarms and outages, in the same words for the terminal, the page and the JSON."""
+
+from features.report.event_table import EventTable, ListedOutage
+from features.utils.formatting import format_count
+
+
+def describe_alarms(table: EventTable) -> str:
+    """Return the number of alarms. It is "" if there is none and anything went unchecked: that is no all-clear."""
+    videos = format_count(len(table.videos), "video")
+    if table.alarms:
+        alarmed = {stretch.video.id for alarm in table.alarms for stretch in alarm.span.stretches}
+        return f"{format_count(len(table.alarms), 'alarm')} in {len(alarmed):,} of {videos}."
+    return f"No alarms in {videos}." if table.status == "clear" else ""
+
+
+def describe_outages(table: EventTable) -> str:
+    """Say where alarms were off, and why; "" if they never were."""
+    causes = "; ".join(dict.fromkeys(outage.cause for outage in table.outages))
+    if table.status == "off":
+        return f"Alarms are OFF ({causes or 'there is no video to score'}). This is not an all-clear."
+    if not table.outages:
+        return ""
+    affected = f"{len(table.outages_by_video):,} of {format_count(len(table.videos), 'video')}"
+    rest = "" if table.alarms else " Nothing was found in the remaining footage."
+    return f"Alarms were OFF for all or part of {affected} ({causes}).{rest}"
+
+
+def describe_status(table: EventTable) -> str:
+    """Return the whole headline in one line."""
+    return " ".join(filter(None, (describe_alarms(table), describe_outages(table))))
+
+
+def outages_to_list(table: EventTable) -> list[ListedOutage]:
+    """Return the outages that are worth a line each. A missing threshold is the same for all videos."""
+    return [outage for outage in table.outages if outage.state != "uncalibrated"]
+
+
+def describe_missing_clips(table: EventTable) -> str:
+    """Say how many alarms have no clip; "" if all have one."""
+    missing = sum(not alarm.clip for alarm in table.alarms)
+    causes = "the highest-scoring alarms used up the preview budget, or the frames could not be read"
+    return f"no clip for {missing:,} of {format_count(len(table.alarms), 'alarm')}: {causes}" if missing else ""
