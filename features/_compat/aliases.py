@@ -293,7 +293,7 @@ NAMES: dict[str, dict[str, str]] = {
         "Log": "features.live.alarm_log:AlarmLog",
         "SAY_SECONDS": "features.live.alarm_log:STATUS_INTERVAL_SECONDS",
         "UNITS": "SIZE_UNITS",
-        "heard": "log_interruptions",
+        "heard": "features._compat.watch:log_interruptions",
         "room": "parse_size",
         "say": "features.live.alarm_log:print_status",
         "source_began": "source_start_time",

@@ -1,15 +1,15 @@
 """Monitor a camera, stream or growing file, and raise alarms with a model trained on normal videos.
 
 SOURCE is a URL such as rtsp://..., a device such as /dev/video0, or a file. Each alarm prints one JSON line to stdout
-when it starts and another when it ends, and saves an image and a clip in --out. Throughput, dropped video and
-interruptions of the source are logged to stderr.
+when it starts and another when it ends, and saves an image and a clip in --out. A line with "status" instead of
+"alarm" tells when the camera is offline, covered, frozen, moved or not recognised, and when it is back. Throughput and
+dropped video are logged to stderr.
 
 To keep a password off the command line, write ${NAME} in the URL, in single quotes; it is read from the environment.
 """
 
 import argparse
 import re
-from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from datetime import datetime, timedelta
 from itertools import chain
@@ -20,13 +20,11 @@ from features.cli.shared.trained_model import select_trained_model
 from features.errors import ConfigError, SourceError
 from features.live.alarm_archive import AlarmFolder
 from features.live.alarm_hook import AlarmCommand
-from features.live.alarm_log import AlarmLog, print_status
+from features.live.alarm_log import print_status
 from features.live.chunks import Chunk, read_chunks
 from features.live.history import StreamHistory
 from features.utils.credentials import variable_names
-from features.utils.formatting import format_duration
 from features.video.ignore_regions import fill_ignored, ignored_pixels, outline_ignored, parse_region
-from features.video.stream import ConnectionEvent
 
 EXAMPLE = """
 features watch rtsp://camera.local/stream --model lobby
@@ -75,7 +73,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--run",
         metavar="COMMAND",
-        help="shell command to run at each alarm, with its JSON on stdin and its image path in $ALARM_PICTURE",
+        help="shell command to run at each alarm and change of status, with the JSON on stdin and either the image "
+        "path in $ALARM_PICTURE or the status in $WATCH_STATUS",
+    )
+    parser.add_argument(
+        "--alarms-only", action="store_true", help="report changes of status only on stderr, not as JSON or to --run"
     )
     parser.add_argument("--cores", type=arguments.positive, default=1, help="number of CPU cores to use (default: 1)")
     parser.add_argument(
@@ -97,6 +99,8 @@ def run(args: argparse.Namespace) -> int:
     from features.config.trained import load_trained_stages
     from features.extract.runtime.devices import configure_machine
     from features.live.scorer import LiveScorer
+    from features.live.stream_scorer import stream_scorer
+    from features.live.watcher import Watcher
     from features.store.library import Library
 
     regions = [parse_region(text) for text in args.ignore]
@@ -104,34 +108,35 @@ def run(args: argparse.Namespace) -> int:
     library = Library(store)
     model = select_trained_model(library, args.model)
     stages = load_trained_stages(library, model)
-    watcher = LiveScorer(stages, store, configure_machine(args.device, args.cores))
-    threshold = watcher.threshold if args.threshold is None else args.threshold
+    scorer = LiveScorer(stages, store, configure_machine(args.device, args.cores))
+    threshold = scorer.threshold if args.threshold is None else args.threshold
     if threshold is None:
         raise ConfigError(
             "this model was trained without normal videos, so it has no threshold; pass --threshold SCORE"
         )
     live = args.paced or not Path(args.source).is_file()
     args.out.mkdir(parents=True, exist_ok=True)
-    parts = log_interruptions(
-        read_chunks(args.source, stages.sampling, max(args.piece, watcher.shortest), live, args.paced)
-    )
+    parts = read_chunks(args.source, stages.sampling, max(args.piece, scorer.shortest), live, args.paced)
     first = next((part for part in parts if isinstance(part, Chunk)), None)
     if first is None:
         raise SourceError(f"{args.source}: the source ended before there were enough frames to score")
     ignored = ignored_pixels(regions, *first.size)
-    recent = StreamHistory(watcher.label, first.fps, threshold)
+    recent = StreamHistory(scorer.label, first.fps, threshold)
     folder = AlarmFolder(args.out, args.keep, print_status)
     hook = AlarmCommand(args.run, print_status, hidden=variable_names(args.source))
-    with hook as command, AlarmLog(recent, folder, command, model) as log:
+    stream = stream_scorer(scorer, threshold)
+    print_status(
+        f"connected: {first.size[1]} x {first.size[0]} pixels; " + "; ".join([f"model {model}", *stream.sensitivity])
+    )
+    with hook as command, Watcher(stream, recent, folder, command, model, args.alarms_only) as watcher:
         for part in chain([first], parts):
             if isinstance(part, Chunk):
                 masked = replace(
                     part, pictures=fill_ignored(part.pictures, ignored), began=source_start_time(args.source, part)
                 )
-                scores = watcher.judge(masked, threshold)
-                log.add(replace(part, pictures=outline_ignored(part.pictures, ignored)), scores)
+                watcher.add(masked, outline_ignored(part.pictures, ignored))
             else:
-                log.pause(part)
+                watcher.interrupt(part)
     return 0
 
 
@@ -142,13 +147,3 @@ def source_start_time(source: str, last: Chunk) -> str:
     if Path(source).is_file():
         return read_start_time(Path(source))
     return (datetime.now() - timedelta(seconds=float(last.times[-1]))).isoformat(timespec="seconds")
-
-
-def log_interruptions(parts: Iterable[Chunk | ConnectionEvent]) -> Iterator[Chunk | ConnectionEvent]:
-    """Pass the chunks through, logging each interruption as soon as it is detected."""
-    for part in parts:
-        if isinstance(part, ConnectionEvent):
-            back = part.seconds is not None and f"is back after {format_duration(part.seconds)}"
-            status = back or "was lost; reconnecting"
-            print_status(f"{part.at:%Y-%m-%d %H:%M:%S}: the source {status}")
-        yield part

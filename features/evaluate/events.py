@@ -129,6 +129,8 @@ def describe_event(
         else _mean_speed_ratio(objects[:, 0], measures.times, moment.peak, fps)
     )
     compared = moment.score, measures.normal
+    if phrase := measures.phrase(top_reasons[0], row) if top_reasons else "":
+        top_reasons = [f"{top_reasons[0]}: {phrase}"]
     return replace(
         event,
         amount=describe_measurement(top_reasons, times, *compared, alarm=alarm),

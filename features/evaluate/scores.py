@@ -1,7 +1,8 @@
 """Reader for `scores` artifacts. `features.models.scores` writes them."""
 
+import re
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Any
 
@@ -19,6 +20,7 @@ from features.models.scores import (
     OBJECT_REASONS,
     OBJECT_SCORES,
     OBJECT_TIMES,
+    OBJECT_VALUES,
     SCORES,
     SNAPSHOT_SCORES,
     VIDEO_OFFSETS,
@@ -72,10 +74,26 @@ class SpeedMeasures:
 
     times   (n,): each object's speed as a multiple of the usual speed at its location; NaN if it was not measured
     normal  seconds of normal video behind the scores, which are log return periods. If it is 0, scores only rank events
+    values  (n,): each object's number for `phrases`, or NaN; None if the model records none
+    phrases  reason -> format string that describes an object by its value, such as "here for {:.0f} s"
     """
 
     times: np.ndarray
     normal: float = 0.0
+    values: np.ndarray | None = None
+    phrases: Mapping[str, str] = field(default_factory=dict)
+
+    def only(self, rows: np.ndarray) -> "SpeedMeasures":
+        """Select objects by a boolean mask or by index."""
+        return replace(self, times=self.times[rows], values=None if self.values is None else self.values[rows])
+
+    def phrase(self, reason: str, row: int) -> str:
+        """Describe an object by its value; "" if the reason has no phrase or the object no value."""
+        value = np.nan if self.values is None else float(self.values[row])
+        if np.isnan(value):
+            return ""
+        # Not `str.format`, because a stored phrase is untrusted.
+        return re.sub(r"\{:(\.\d[f%])\}", lambda match: format(value, match[1]), self.phrases.get(reason, ""))
 
 
 @dataclass(frozen=True)
@@ -227,8 +245,11 @@ class Scores:
         """
         if not self.measured:
             return None
-        normal = self.normal_seconds(source)
-        return SpeedMeasures(self._video_rows(OBJECT_TIMES, self._objects, source), normal)
+        times = self._video_rows(OBJECT_TIMES, self._objects, source)
+        has_values = OBJECT_VALUES in self._artifact.names
+        values = self._video_rows(OBJECT_VALUES, self._objects, source) if has_values else None
+        phrases = self._artifact.meta["statistics"].get("phrases", {})
+        return SpeedMeasures(times, self.normal_seconds(source), values, phrases)
 
     def normal_seconds(self, source: str) -> float:
         """Return how much normal footage of a video's own camera its log return periods are based on.

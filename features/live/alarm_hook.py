@@ -17,14 +17,24 @@ TIMEOUT_SECONDS = 60.0  # per invocation
 MAX_QUEUED_CALLS = 10  # maximum number of queued alarms
 STDERR = 2  # stdout is reserved for alarms
 IMAGE_VARIABLE = "ALARM_PICTURE"  # environment variable with the image path
+STATUS_VARIABLE = "WATCH_STATUS"  # environment variable with the camera's new state; empty for an alarm
 
 
 class HookCall(NamedTuple):
-    """One invocation of the command: the alarm's number, its JSON line, and the path of its image."""
+    """One invocation of the command: the alarm's number, its JSON line, and the path of its image.
+
+    status  the camera's new state, if the call reports that instead of an alarm
+    """
 
     alarm: int
     line: str
     picture: str | None
+    status: str = ""
+
+    @property
+    def subject(self) -> str:
+        """What the call reports, for messages."""
+        return f"status '{self.status}'" if self.status else f"alarm {self.alarm}"
 
 
 class AlarmCommand:
@@ -69,7 +79,7 @@ class AlarmCommand:
         except queue.Full:
             self._tell(
                 f"--run: {format_count(MAX_QUEUED_CALLS, 'alarm')} are already queued; "
-                f"skipping the command for alarm {call.alarm}"
+                f"skipping the command for {call.subject}"
             )
 
     def _run_queued_calls(self) -> None:
@@ -79,16 +89,17 @@ class AlarmCommand:
             except OSError as error:  # out of memory, or no shell
                 problem = f"could not be started ({error.strerror})"
             if problem and not self._ended:
-                self._tell(f"--run: the command {problem} at alarm {call.alarm}")
+                self._tell(f"--run: the command {problem} at {call.subject}")
 
     def _run(self, call: HookCall) -> str:
         """Run the command once. Return a description of the failure, or "" on success."""
         inherited = {name: value for name, value in os.environ.items() if name not in self._hidden}
+        image = str(Path(call.picture).absolute()) if call.picture else ""
         process = subprocess.Popen(
             ["/bin/sh", "-c", str(self._command)],
             stdin=subprocess.PIPE,
             stdout=STDERR,
-            env={**inherited, IMAGE_VARIABLE: str(Path(call.picture).absolute()) if call.picture else ""},
+            env={**inherited, IMAGE_VARIABLE: image, STATUS_VARIABLE: call.status},
             start_new_session=True,  # so that its child processes can be killed too
         )
         self._process = process

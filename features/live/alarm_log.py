@@ -3,7 +3,7 @@
 import json
 import sys
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from datetime import datetime
 from typing import Any
 
@@ -32,7 +32,15 @@ def print_status(line: str) -> None:
 class AlarmLog:
     """A reporter of alarms and throughput. On exit, it also reports the alarm in progress."""
 
-    def __init__(self, recent: StreamHistory, folder: AlarmFolder, command: AlarmCommand, learned: str) -> None:
+    def __init__(
+        self,
+        recent: StreamHistory,
+        folder: AlarmFolder,
+        command: AlarmCommand,
+        learned: str,
+        caveat: Callable[[], str] = str,
+    ) -> None:
+        self._caveat = caveat  # returns the end of the last line
         self._recent, self._folder, self._command = recent, folder, command
         self._alarms, self._recorder = AlarmDetector(recent.threshold, recent.fps), ClipRecorder(recent.fps)
         self._start = self._last_status = time.monotonic()
@@ -48,7 +56,7 @@ class AlarmLog:
         if kind is None or not issubclass(kind, Exception):
             self._flush_alarms()
             end = "the source has ended" if kind is None else "stopped"
-            print_status(f"{end}: {self.speed()}, {format_count(self._count, 'alarm')}")
+            print_status(f"{end}: {self.speed()}, {format_count(self._count, 'alarm')}{self._caveat()}")
 
     def add(self, piece: Chunk, judged: ChunkScores) -> None:
         """Process the scores of one chunk."""

@@ -65,13 +65,13 @@ class StreamHistory:
     def seconds(self, frame: int) -> float:
         """Return the time of a frame, in seconds since the start of the source."""
         number, piece, _ = self._locate(frame)
-        return round(piece.seconds + number / self.fps, 2)
+        return round(float(piece.times[number + 1]), 2)
 
     def sight(self, alarm: AnomalyEvent) -> AlarmSnapshot:
         """Describe and locate the anomaly at an alarm's peak, which must be in a recent chunk."""
         number, piece, judged = self._locate(alarm.peak)
         moment = replace(alarm, first=number, last=number, peak=number)
-        event = describe_event(moment, judged.objects, judged.reasons, judged.names, self.fps, judged.measures)
+        event = describe_event(moment, judged.objects, judged.reasons, judged.names, self.fps, judged.measures, True)
         score = float("nan") if event.amount else alarm.score  # a description replaces the score
         detection = FrameDetection(event.box, score=score, reason=event.reason, unusual=True)
         now = max(0, len(self._scores) - (self.frames - alarm.peak))

@@ -2,6 +2,7 @@
 
 import tempfile
 from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 from pathlib import Path
@@ -76,7 +77,7 @@ class CachedModel:
 class LiveScorer:
     """A scorer of chunks that uses the first model of `stages`, already trained and saved in `store`.
 
-    `shortest` is the minimum chunk length that the model needs, in seconds.
+    `model` is the model's worker, `trained` its artifact, and `shortest` its minimum chunk length in seconds.
 
     Raises ConfigError if the model needs precomputed features, which a live source does not have.
     """
@@ -90,12 +91,12 @@ class LiveScorer:
         self.shortest = 2 * stage.recipe.window / stages.sampling.fps if stages.sampling.fps else 0.0
         self.label, self._features = stage.label, stages.below(stage)
         self._extractors = {kind: recipe.load(machine) for kind, recipe in self._features.items()}
-        self._model, self._learned = stage.recipe.load(machine), CachedModel(store.open("model", stage.learned))
+        self.model, self.trained = stage.recipe.load(machine), CachedModel(store.open("model", stage.learned))
 
     @cached_property
     def threshold(self) -> float | None:
         """The model's alarm threshold, or None if it was trained without normal videos."""
-        recorded = self._learned.meta["statistics"].get("threshold")
+        recorded = self.trained.meta["statistics"].get("threshold")
         return float(recorded["value"]) if recorded else None
 
     def judge(self, piece: Chunk, alarm: float = np.inf) -> ChunkScores:
@@ -103,35 +104,37 @@ class LiveScorer:
 
         alarm  score above which a mark is prepared, in case the user reports a false positive
         """
-        with tempfile.TemporaryDirectory(
-            prefix="features-watch-", dir=RAM_DISK if RAM_DISK.is_dir() else None
-        ) as folder:
-            store = Store(Path(folder) / "store", create=True)
-            self._extract_features(piece, store)
-            height, width = piece.pictures.shape[1:3]
-            video = Features(
-                _placeholder_key(0),
-                len(piece.pictures),
-                height,
-                width,
-                "test",
-                partial(_open_chunk_artifact, store),
-                clock=lambda: piece.times,
-            )
-            if self._model.recipe.by_hour:
-                video = replace(video, began=piece.began)
-            with store.create("scores", _placeholder_key(0), recipe=self._model.recipe, inputs={}) as out:
-                self._model.score(self._learned, [video], out, _silent)
+        with self._scratch_store(piece) as (store, video):
+            with store.create("scores", _placeholder_key(0), recipe=self.model.recipe, inputs={}) as out:
+                self.model.score(self.trained, [video], out, _silent)
             scores = Scores(store.open("scores", _placeholder_key(0)))
             result = _trim_context(scores, len(piece.pictures) - 2)
             if not (result.frames > alarm).any():
                 return result
             everything = slice(0, len(piece.pictures))
-            return replace(result, normal=self._model.mark(self._learned, video, everything, alarm))
+            return replace(result, normal=self.model.mark(self.trained, video, everything, alarm))
+
+    @contextmanager
+    def features(self, piece: Chunk) -> Iterator[Features]:
+        """Compute a chunk's features as for a stored video. They are discarded on exit."""
+        with self._scratch_store(piece) as (_, video):
+            yield video
+
+    @contextmanager
+    def _scratch_store(self, piece: Chunk) -> Iterator[tuple[Store, Features]]:
+        parent = RAM_DISK if RAM_DISK.is_dir() else None
+        with tempfile.TemporaryDirectory(prefix="features-watch-", dir=parent) as folder:
+            store = Store(Path(folder) / "store", create=True)
+            self._extract_features(piece, store)
+            count, height, width, _ = piece.pictures.shape
+            opener = partial(_open_chunk_artifact, store)
+            video = Features(_placeholder_key(0), count, height, width, "test", opener, clock=lambda: piece.times)
+            yield store, replace(video, began=piece.began) if self.model.recipe.by_hour else video
 
     def _extract_features(self, piece: Chunk, store: Store) -> None:
         count, height, width, _ = piece.pictures.shape
-        seconds = tuple((piece.times - piece.times[0]).tolist())
+        # Keep the fraction of a second, so that the same frames get thumbnails as in a recording of the source.
+        seconds = tuple((piece.times - np.floor(piece.times[0])).tolist())
         # Some cameras give timestamps only in milliseconds.
         index = VideoIndex(
             _placeholder_key(0), "none", count, height, width, 0, seconds, (), clock="frame rate", time_base=(1, 1000)
@@ -171,5 +174,5 @@ def _trim_context(scores: Scores, count: int) -> ChunkScores:
         objects[inner] - np.array([1, 0, 0, 0, 0, 0]),
         reasons[inner],
         scores.reasons,
-        replace(measures, times=measures.times[inner]) if measures else None,
+        measures.only(inner) if measures else None,
     )

@@ -218,10 +218,12 @@ class ConnectionEvent:
 
     seconds  length of the outage on reconnection; None on disconnection
     at       when the event was detected
+    cause    why reconnecting failed; "" for the disconnection itself
     """
 
     seconds: float | None = None
     at: datetime = field(default_factory=datetime.now, compare=False)
+    cause: str = ""
 
 
 def reconnecting_frames(source: str, sampling: Sampling, paced: bool = False) -> Iterator[LiveFrame | ConnectionEvent]:
@@ -229,7 +231,7 @@ def reconnecting_frames(source: str, sampling: Sampling, paced: bool = False) ->
 
     Raises SourceError if the source fails before its first frame.
     """
-    start, last, delay = None, 0.0, INITIAL_BACKOFF
+    start, last, delay, cause = None, 0.0, INITIAL_BACKOFF, ""
     while True:
         offset, uptime = None, 0.0  # time offset of this connection's first frame, and its uptime
         try:
@@ -245,10 +247,14 @@ def reconnecting_frames(source: str, sampling: Sampling, paced: bool = False) ->
                 last, uptime = offset + frame.seconds, now - first
                 yield frame._replace(seconds=last)
             return
-        except SourceError:
+        except SourceError as error:
             if start is None:
                 raise
+            if offset is None and str(error) != cause:  # such as a changed password, which waiting does not fix
+                cause = str(error)
+                yield ConnectionEvent(cause=cause)
         if offset is not None:
+            cause = ""
             yield ConnectionEvent()
             if uptime > delay:  # keep backing off if the source disconnects again immediately
                 delay = INITIAL_BACKOFF

@@ -140,12 +140,18 @@ def test_camera_reconnects_until_interrupted(lobby: Lab, features: Run, monkeypa
     address, store = serve(Path("run.ts").read_bytes(), 2), lobby.folder / "store"
     status, output, progress = features("watch", address, "--store", store, "--threshold", 0.05)
     assert status == 130
-    assert [line.partition(": ")[2] for line in progress.splitlines()][:2] == [
-        "the source was lost; reconnecting",
+    assert [line.partition(": ")[2] for line in progress.splitlines()][:4] == [
+        "96 x 72 pixels; model lobby",
+        "the source was lost, so alarms are OFF; reconnecting",
         "the source is back after 0.001 s",
+        "the camera's view is back; alarms are on",
     ]
-    assert "stopped: 7.6 s scored" in progress and progress.count("was lost") == 2
-    alarms = [json.loads(line) for line in output.splitlines()]
+    assert "stopped: 7.6 s scored" in progress and "alarms were OFF for" in progress
+    lines = [json.loads(line) for line in output.splitlines()]
+    alarms, statuses = ([line for line in lines if field in line] for field in ("alarm", "status"))
+    assert [status["status"] for status in statuses][:3] == ["offline", "ok", "offline"]
+    assert set(statuses[0]) & set(alarms[0]) == {"at"}
+    assert "cannot be opened" in statuses[-1]["message"]  # why reconnecting fails
     assert [(alarm["alarm"], alarm["over"]) for alarm in alarms] == [(1, False), (1, True), (2, False), (2, True)]
     assert alarms[1]["to"] < alarms[2]["from"]
 

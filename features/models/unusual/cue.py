@@ -116,7 +116,7 @@ class Cue(ABC):
     Its results must not depend on where a block ends. Add a new cue to `CUES` in `recipe.py`.
 
     reasons             names of what it can find, such as "too fast"
-    phrase              words for an object's value, such as "here for {:.0f} s"; "" if there is no value
+    phrase              words for an object's value, with `{:.Nf}` or `{:.N%}` in its place; "" if there is no value
     prior               its tail for any camera. It ranks events without normal footage, and is the calibration's prior
     share               its weight in the false-alarm budget, which all cues share
     min_normal_seconds  with less normal footage the cue ranks events, but raises no alarm

@@ -23,7 +23,13 @@ from features.models.unusual.score_scale import below_threshold
 from features.models.unusual.scorer import SCORED_STATES, Detector
 from features.models.unusual.statistics import describe_sensitivity, scores_statistics
 from features.models.unusual.timeline import Timeline, find_timelines
-from features.models.unusual.video_scores import LOOK_AHEAD_SECONDS, context_range, score_videos, stream_scores
+from features.models.unusual.video_scores import (
+    LOOK_AHEAD_SECONDS,
+    context_range,
+    score_videos,
+    speed_ratios,
+    stream_scores,
+)
 from features.models.unusual.view_monitor import View, recognise_camera
 from features.store.artifact import Artifact, ArtifactWriter
 from features.utils.formatting import format_count
@@ -66,7 +72,7 @@ class UnusualModel(Model[UnusualRecipe]):
         facts: dict[str, dict[str, Any]] = {}
         for number, (video, scored) in enumerate(self._in_order(detector, timelines, videos), start=1):
             scores, objects, reasons, values = (scored.arrays[n] for n in ("scores", "objects", "reasons", "values"))
-            times = np.where(reasons[:, 0] > 0, values, np.nan)
+            times = speed_ratios(scored.arrays)
             writer.video(video.source, scores, objects, reasons=reasons, times=times, values=values)
             facts[video.source] = dict(scored.facts)
             progress(f"video {number} of {len(videos)}: {video.frames} frames")
@@ -79,8 +85,7 @@ class UnusualModel(Model[UnusualRecipe]):
         """Build the feedback that keeps `frames` below the alarm threshold."""
         detector = replace(self.detector(model), mark_above=alarm)
         if not video.camera:  # the store does not keep the dataset's camera names
-            unnamed = [replace(each, camera=replace(each.camera, name="")) for each in detector.cameras]
-            detector = replace(detector, cameras=unnamed)
+            detector = detector.without_camera_names()
         timeline = Timeline([video])
         start, stop, _ = frames.indices(video.frames)
         span = timeline.around(start, stop, MEMORY_SECONDS, LOOK_AHEAD_SECONDS)

@@ -38,6 +38,10 @@ class Detector:
     marks: Sequence[Mark] = ()
     mark_above: float | None = None
 
+    def without_camera_names(self) -> "Detector":
+        """Return a copy that recognises cameras by their view, for footage without the dataset's camera names."""
+        return replace(self, cameras=[replace(each, camera=replace(each.camera, name="")) for each in self.cameras])
+
     @property
     def reasons(self) -> tuple[str, ...]:
         """The reasons of all cues, which are the columns of the objects' scores."""

@@ -1,7 +1,7 @@
 """The scores of stored videos: a timeline is streamed through the scorer, and its scores are cut at the files."""
 
 from collections import deque
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import groupby
 from typing import Any
@@ -72,6 +72,11 @@ def object_arrays(objects: Detections) -> dict[str, np.ndarray]:
     table = np.column_stack([objects.frames, objects.boxes, objects.amounts])
     columns = {"objects": table, "reasons": objects.reasons, "values": objects.values}
     return {name: values.astype(np.float32) for name, values in columns.items()}
+
+
+def speed_ratios(arrays: Mapping[str, np.ndarray]) -> np.ndarray:
+    """Return each object's multiple of the usual speed, or NaN: the value of those whose first reason scores."""
+    return np.where(arrays["reasons"][:, 0] > 0, arrays["values"], np.nan)
 
 
 def _cut(parts: Sequence[FrameScores], values: Sequence[np.ndarray], start: int, stop: int) -> np.ndarray:

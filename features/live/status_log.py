@@ -1,0 +1,48 @@
+"""Reporting of the times when a live source cannot raise alarms, so that silence means that nothing happened."""
+
+import json
+from datetime import datetime
+
+from features.live.alarm_hook import AlarmCommand, HookCall
+from features.live.alarm_log import print_status
+from features.utils.formatting import format_duration, printable
+
+STATUS_WORDS = {
+    "ok": "the camera's view is back; alarms are on",
+    "offline": "the source was lost, so alarms are OFF; reconnecting",
+    "covered": "the camera is covered or shows no detail, so alarms are OFF",
+    "frozen": "the image is frozen, so nothing new can raise an alarm",
+    "moved": "the camera has moved, so alarms are OFF; turn it back, or train on footage of the new view",
+    "unknown": "the camera is not recognised, so alarms are OFF; train on normal footage from it, or choose another "
+    "--model",
+}
+
+
+class StatusLog:
+    """Reports each change of the camera's state on stderr and, unless `alarms_only`, as a JSON line and to the hook.
+
+    A status line shares no field with an alarm's line that identifies or scores the alarm.
+    """
+
+    def __init__(self, command: AlarmCommand, alarms_only: bool = False) -> None:
+        self._command, self._alarms_only = command, alarms_only
+        self._state, self._cause, self._since, self._off = "ok", "", 0.0, 0.0
+
+    def update(self, state: str, seconds: float, cause: str = "") -> None:
+        """Note the state at a time of the source. `cause` is the error that keeps a source offline."""
+        if (state, cause) == (self._state, self._cause):
+            return
+        self._off += seconds - self._since if self._state != "ok" else 0.0
+        self._state, self._cause, self._since = state, cause, seconds
+        now, words = datetime.now().astimezone(), STATUS_WORDS[state] + (f" ({printable(cause)})" if cause else "")
+        print_status(f"{now:%Y-%m-%d %H:%M:%S}: {words}")
+        if not self._alarms_only:
+            fields = {"status": state, "watching": state == "ok", "since": round(seconds, 2)}
+            line = json.dumps(fields | {"at": now.isoformat("T", "seconds"), "message": words})
+            print(line, flush=True)
+            self._command.add(HookCall(0, line, None, state))
+
+    def summary(self, seconds: float) -> str:
+        """Return how long alarms were off up to a time of the source, as the end of a sentence; "" if never."""
+        off = self._off + (seconds - self._since if self._state != "ok" else 0.0)
+        return f"; alarms were OFF for {format_duration(off)}" if off > 0 else ""

@@ -1,0 +1,138 @@
+"""Scoring of a live source as one timeline, so that its alarms are those of the recorded video."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from typing import Protocol
+
+import numpy as np
+
+from features.evaluate.scores import SpeedMeasures
+from features.live.chunks import Chunk
+from features.live.scorer import ChunkScores, LiveScorer
+from features.models.unusual.blocks import Block, read_blocks
+from features.models.unusual.cue import Detections
+from features.models.unusual.feedback import mark_from_evidence
+from features.models.unusual.model import UnusualModel
+from features.models.unusual.scorer import Detector, FrameScores, TimelineScorer
+from features.models.unusual.statistics import describe_sensitivity, reason_phrases
+from features.models.unusual.video_scores import object_arrays, speed_ratios
+
+
+@dataclass(frozen=True)
+class ViewStatus:
+    """The state of the camera's view from `seconds` on: `ok`, `covered`, `frozen`, `moved` or `unknown`."""
+
+    state: str
+    seconds: float
+
+
+Result = tuple[Chunk, ChunkScores] | ViewStatus
+
+
+class StreamScorer(Protocol):
+    """Turns the chunks of a source into scored chunks, which may come later and be cut differently.
+
+    `sensitivity` describes where the model's alarms begin, if that is known.
+    """
+
+    sensitivity: Sequence[str]
+
+    def push(self, piece: Chunk, shown: np.ndarray) -> Iterator[Result]:
+        """Score the next chunk. The results hold the frames `shown` in place of those that the model saw."""
+
+    def finish(self) -> Iterator[Result]:
+        """Return the remaining results when the source ends or is interrupted."""
+
+
+def stream_scorer(scorer: LiveScorer, threshold: float) -> StreamScorer:
+    """Return the way to score a stream with this model."""
+    if isinstance(scorer.model, UnusualModel):
+        detector = scorer.model.detector(scorer.trained).without_camera_names()
+        return TimelineStream(scorer, replace(detector, mark_above=threshold))
+    return IndependentChunks(scorer, threshold)
+
+
+@dataclass
+class IndependentChunks:
+    """Scores each chunk as a video of its own, for models without state."""
+
+    scorer: LiveScorer
+    threshold: float
+    sensitivity: Sequence[str] = ()
+
+    def push(self, piece: Chunk, shown: np.ndarray) -> Iterator[Result]:
+        """Score the next chunk."""
+        yield ViewStatus("ok", float(piece.times[0]))
+        yield replace(piece, pictures=shown), self.scorer.judge(piece, self.threshold)
+
+    def finish(self) -> Iterator[Result]:
+        """Yield nothing, since no frame is held back."""
+        yield from ()
+
+
+class TimelineStream:
+    """Pushes chunks through the streaming scorer of `unusual`, and holds their frames until they are scored."""
+
+    def __init__(self, scorer: LiveScorer, detector: Detector) -> None:
+        self._scorer, self._detector = scorer, detector
+        self.sensitivity: Sequence[str] = describe_sensitivity(detector)
+        self._timeline = TimelineScorer(detector)
+        self._frames = 0  # pushed to the timeline so far
+        # The frames without a score yet, with one frame of context on each side, and the latest block's last frame.
+        self._waiting: Chunk | None = None
+        self._last: Block | None = None
+
+    def push(self, piece: Chunk, shown: np.ndarray) -> Iterator[Result]:
+        """Score the next chunk, and yield the results that are now final."""
+        if self._waiting is not None and self._waiting.pictures.shape[1:] != shown.shape[1:]:
+            yield from self.finish()
+        # A chunk repeats the last frame of the one before. Only a timeline's first chunk starts with a new frame.
+        start, count = int(self._waiting is not None), len(piece.pictures)
+        self._hold(replace(piece, pictures=shown))
+        with self._scorer.features(piece) as video:
+            kinds, time = self._scorer.model.recipe.reads, float(piece.times[start])
+            blocks = list(read_blocks(video, kinds, slice(start, count), self._frames, time))
+        *blocks, end = (replace(block, fps=piece.fps) for block in blocks)
+        # The next chunk has the last frame too. It is only used if there is none.
+        blocks.append(end.part(0, end.frames - 1))
+        self._last, self._frames = end.part(end.frames - 1, end.frames), self._frames + count - 1 - start
+        yield from self._results([part for block in blocks if block.frames for part in self._timeline.push(block)])
+
+    def finish(self) -> Iterator[Result]:
+        """End the timeline. Later chunks start a new one."""
+        if self._last is not None:
+            parts = [*self._timeline.push(self._last), *self._timeline.finish()]
+            yield from self._results(parts, stop=self._frames)
+        self._timeline, self._frames, self._waiting, self._last = TimelineScorer(self._detector), 0, None, None
+
+    def _hold(self, piece: Chunk) -> None:
+        if (held := self._waiting) is not None:
+            pictures = np.concatenate([held.pictures[:-1], piece.pictures[1:]])
+            times = np.concatenate([held.times[:-1], piece.times[1:]])
+            piece = replace(held, pictures=pictures, times=times, lost=held.lost + piece.lost)
+        self._waiting = piece
+
+    def _results(self, parts: Sequence[FrameScores], stop: int | None = None) -> Iterator[Result]:
+        """Pair final scores with their frames. The timeline's first frame and those from `stop` on are only context."""
+        if not parts or self._waiting is None:
+            return
+        held, first, stop = self._waiting, max(1, parts[0].first), stop or parts[-1].stop
+        for part in (part for part in parts if part.first < stop):
+            yield ViewStatus(part.state, float(held.times[part.first - first + 1]))
+        if (count := stop - first) <= 0:
+            return
+        rest = {"pictures": held.pictures[count:], "times": held.times[count:], "first": held.first + count}
+        self._waiting = replace(held, seconds=float(held.times[count + 1]), lost=0.0, **rest)  # type: ignore[arg-type]
+        scored = replace(held, pictures=held.pictures[: count + 2], times=held.times[: count + 2])
+        yield scored, self._chunk_scores(parts, first, stop)
+
+    def _chunk_scores(self, parts: Sequence[FrameScores], first: int, stop: int) -> ChunkScores:
+        scores = np.concatenate([part.scores for part in parts])[first - parts[0].first : stop - parts[0].first]
+        objects = Detections.joined([part.objects for part in parts])
+        objects = objects.only((objects.frames >= first) & (objects.frames < stop))
+        arrays, detector = object_arrays(replace(objects, frames=objects.frames - first)), self._detector
+        normal = max((detector.cameras[part.camera].seconds for part in parts if part.camera is not None), default=0.0)
+        measures = SpeedMeasures(speed_ratios(arrays), normal, arrays["values"], reason_phrases(detector))
+        mark = mark_from_evidence(detector, parts, first, stop)
+        frames = scores.astype(np.float32)
+        return ChunkScores(frames, arrays["objects"], arrays["reasons"], detector.reasons, measures, mark)
