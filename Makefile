@@ -7,6 +7,8 @@ CORES ?= 2
 DEVICE ?= cuda
 BIN := .venv/bin
 READY := .venv/ready
+# Huge pages, as in a run's jobs, make the tests of networks about a tenth faster.
+PYTEST := GLIBC_TUNABLES=glibc.malloc.hugetlb=1 $(BIN)/python -m pytest -n $(CORES) --dist worksteal
 LOCKS := $(addprefix requirements/,base.lock dev.lock torch-cpu.lock torch-cuda.lock torch-cuda12.lock openmmlab.lock)
 # The build of torch: auto, cpu, cuda, cuda12 or cuda13. See docs/guides/install.md.
 TORCH ?= auto
@@ -38,13 +40,13 @@ demo: $(READY) ## run every stage on synthetic videos and write a report; needs 
 	@$(BIN)/features run --cores $(CORES)
 
 test-fast: $(READY) ## the unit tests
-	@$(BIN)/python -m pytest -n $(CORES) --dist worksteal -m "not slow and not integration"
+	@$(PYTEST) -m "not slow and not integration"
 
 test: check ## all checks, unit tests and integration tests
-	@$(BIN)/python -m pytest -n $(CORES) --dist worksteal -m "not slow"
+	@$(PYTEST) -m "not slow"
 
 test-full: check ## the same, plus the slow tests
-	@$(BIN)/python -m pytest -n $(CORES) --dist worksteal
+	@$(PYTEST)
 
 test-gpu: $(READY) ## compare each network on a GPU with its CPU result, and print throughput
 	@$(BIN)/python -m tests.compare_devices --device $(DEVICE)

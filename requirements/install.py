@@ -4,9 +4,11 @@
 the CPU build.
 """
 
+import os
 import re
 import subprocess
 import sys
+import sysconfig
 import tempfile
 from collections import deque
 from importlib.metadata import PackageNotFoundError, distribution, distributions
@@ -27,7 +29,10 @@ BUILT = ("torch", "torchvision", "onnxruntime", "onnxruntime-gpu")
 FILE = re.compile(
     r" *(?:Downloading|Using cached|Processing) (?:\S*/)?([^/ ]+?)-\d\S*\.(?:whl|gz)(?: \((?:from .*|(\S+) (\w+))\))?$"
 )
-# The appearance backbone that the demo and runs on users' videos use by default.
+# Thousands of modules that are never imported, or only one at a time.
+NOT_PRECOMPILED = r"-packages/(.*/tests?|transformers/models)/"
+MAX_COMPILERS = 8
+# The default backbone of the features `objects` and `maps`. The demo runs without it.
 NETWORK = "mobilenet_v2_imagenet.pt"
 MEGABYTES = {None: 0.0, "kB": 0.001, "MB": 1.0, "GB": 1000.0}
 
@@ -44,11 +49,14 @@ def main(build: str) -> int:
         or install_lock("dev")
         or install_lock("openmmlab")
         or install("this project", 1, "--no-deps", "--no-build-isolation", "--editable", str(HERE.parent))
-        or install_network()
     )
     if error:
         print(error, file=sys.stderr)
-    return bool(error)
+        return 1
+    compile_modules()
+    if warning := install_network():
+        print(warning, file=sys.stderr)
+    return 0
 
 
 def install_torch(build: str) -> str:
@@ -160,7 +168,7 @@ def install_lock(name: str, without: tuple[str, ...] = ()) -> str:
 
 def install(name: str, total: int, *words: str) -> str:
     """Run `pip install` for `total` packages (0 if unknown). Return its last lines on failure, otherwise ""."""
-    command = [*PIP, "install", "--progress-bar", "off", *words]
+    command = [*PIP, "install", "--no-compile", "--progress-bar", "off", *words]
     pip = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     assert pip.stdout
     last: deque[str] = deque(maxlen=20)
@@ -178,13 +186,30 @@ def install(name: str, total: int, *words: str) -> str:
     return ""
 
 
+def compile_modules() -> None:
+    """Write bytecode on several cores. pip uses one, which takes longer than all downloads together.
+
+    The project is included because every job and decoder would compile it anew under PYTHONDONTWRITEBYTECODE. Like
+    pip, this ignores files that do not compile, such as templates.
+    """
+    show("  compiling modules\n")
+    folders = [sysconfig.get_path("purelib"), str(HERE.parent / "features")]
+    options = ["-qq", "-j", str(min(os.cpu_count() or 1, MAX_COMPILERS)), "-x", NOT_PRECOMPILED]
+    subprocess.run([sys.executable, "-m", "compileall", *options, *folders], capture_output=True, check=False)
+
+
 def install_network() -> str:
-    """Download the default backbone for all projects. Return an error message, or "" on success."""
-    command = [str(Path(sys.executable).parent / "features"), "weights", "get", NETWORK, "--everywhere"]
-    process = subprocess.run(command, capture_output=True, text=True, check=False)
-    if not process.returncode:
-        show(f"  pretrained weights: {NETWORK}\n")
-    return process.stderr if process.returncode else ""
+    """Download the default backbone for all projects. Return a warning, or "" on success."""
+    arguments = ["weights", "get", NETWORK, "--everywhere"]
+    program = Path(sys.executable).parent / "features"
+    process = subprocess.run([str(program), *arguments], capture_output=True, text=True, check=False)
+    if process.returncode:
+        return (
+            f"{process.stderr}warning: {NETWORK} was not downloaded. The demo runs without it; "
+            f"if a run asks for it, run: features {' '.join(arguments)}"
+        )
+    show(f"  pretrained weights: {NETWORK}\n")
+    return ""
 
 
 def show(text: str) -> None:
