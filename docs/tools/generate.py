@@ -1,7 +1,8 @@
 """Generate the tables in docs/, config/schema.json and the conda environments in envs/.
 
 A page marks a table with `<!-- generated: make docs, NAME -->` and `<!-- end -->`. NAME is a key of `TABLES`, or
-`options of SELECTOR` (see `docs.tools.options.option_table`).
+`options of SELECTOR` (see `docs.tools.options.option_table`), or `dataset NAME beyond OTHER` for the options that a
+dataset does not share with another.
 
 `python -m docs.tools.generate` writes the files. A test checks that they are up to date.
 """
@@ -17,7 +18,7 @@ from typing import Any, Literal, get_args, get_origin
 from pydantic.fields import FieldInfo
 
 from docs.tools import presets
-from docs.tools.options import NESTED_CLASSES, describe_options, option_table, select_classes
+from docs.tools.options import NESTED_CLASSES, describe_options, further_dataset_options, option_table, select_classes
 from features.cli import GROUPS
 from features.config.schema import Config
 from features.registry import BUILTIN
@@ -146,7 +147,12 @@ def _render_page(page: Path) -> str:
 
 
 def _render_table(name: str) -> str:
-    lines = option_table(name.removeprefix("options of ")) if name.startswith("options of ") else TABLES[name]()
+    if name.startswith("options of "):
+        lines = option_table(name.removeprefix("options of "))
+    elif match := re.fullmatch(r"dataset (\S+) beyond (\S+)", name):
+        lines = further_dataset_options(match[1], match[2])
+    else:
+        lines = TABLES[name]()
     return "".join(f"{line}\n" for line in lines)
 
 
