@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 from functools import cached_property
-from math import prod
+from math import ceil, prod
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -135,9 +135,11 @@ def max_abs_difference(one: LazyArray, other: LazyArray) -> float:
     """Return the maximum absolute difference of two arrays, or infinity if their shapes or NaN positions differ."""
     if one.shape != other.shape:
         return float("inf")
+    # Whole chunks, so that each is decoded once. A row of a vector, such as the bytes of JPEG frames, is one value.
+    block = ceil(COMPARE_BLOCK_ROWS / one.spec.chunk_rows) * one.spec.chunk_rows
     largest = 0.0
-    for start in range(0, len(one), COMPARE_BLOCK_ROWS):
-        rows = slice(start, start + COMPARE_BLOCK_ROWS)
+    for start in range(0, len(one), block):
+        rows = slice(start, start + block)
         first, second = np.asarray(one[rows], np.float64), np.asarray(other[rows], np.float64)
         if not np.array_equal(np.isnan(first), np.isnan(second)):
             return float("inf")

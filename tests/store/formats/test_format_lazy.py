@@ -12,6 +12,7 @@ from hypothesis.extra import numpy as hnp
 from features.errors import Damaged
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact, read_artifact
+from features.store.lazy import max_abs_difference
 from features.store.ranges import LocalRanges, merge_spans
 from tests.store.formats.format_samples import KEY, Write, chunk_offset, flip_byte
 
@@ -109,3 +110,13 @@ def test_a_window_costs_one_read_of_its_own_bytes(write: Write, monkeypatch: pyt
 )
 def test_nearby_ranges_are_merged(spans: list[tuple[int, int]], expected: list[tuple[int, int]]) -> None:
     assert merge_spans(spans, gap=10) == expected
+
+
+def test_comparing_a_long_vector_reads_each_chunk_once(write: Write, monkeypatch: pytest.MonkeyPatch) -> None:
+    spec, zeros, regions = ArraySpec("data", "uint8", (), 1000), np.zeros(2500, np.uint8), []
+    paths = write([(spec, zeros)]), write([(spec, np.append(zeros[1:], np.uint8(7)))], key="0" * 64)
+    with read_artifact(paths[0]) as one, read_artifact(paths[1]) as other:
+        read = one.reader.read
+        monkeypatch.setattr(one.reader, "read", lambda name, region: regions.append(region) or read(name, region))
+        assert max_abs_difference(one["data"], other["data"]) == 7
+    assert regions == [(slice(0, 1000),), (slice(1000, 2000),), (slice(2000, 2500),)]
