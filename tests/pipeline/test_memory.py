@@ -6,19 +6,19 @@ import pytest
 
 from tests.support.memory import MB, Peak, watched, write_long_video
 
-RULES = ("index", "survey", "frames", "flow", "boxes")
+RULES = ("survey", "frames", "flow", "boxes")
 # Runs the jobs up to boxes in a separate process. The block of frames stored at a time can be reduced, because memory
 # grows with video length until that block and the decoder's two-block ring buffer have filled once.
 JOBS = """
 import sys
 from pathlib import Path
 from features.extract.frames import recipe as frames
-from tests.support.lab import Lab, do
+from tests.support.lab import Lab
+from tests.support.memory import run_rules
 
 frames.BLOCK_BYTES = int(sys.argv[2]) or frames.BLOCK_BYTES
 plan = Lab(Path(sys.argv[1])).plan(features={"frames": "lossless", "flow": "dis", "boxes": "motion"}, models=[])
-for rule in sys.argv[3:]:
-    print(rule, do(plan, rule, plan.batches[rule][0].id).frames)
+run_rules(plan, sys.argv[3:])
 """
 
 

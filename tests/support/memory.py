@@ -4,7 +4,7 @@ import os
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -12,7 +12,10 @@ import av
 import numpy as np
 import psutil
 
+from features.pipeline.plan import Plan
+from features.pipeline.receipts import write_receipt
 from features.pipeline.workflow import HUGE_PAGES_ENV
+from tests.support.lab import do
 
 MB = 10**6
 HEIGHT, WIDTH = 120, 160
@@ -31,6 +34,22 @@ def write_long_video(path: Path, frames: int) -> None:
             image[40:80, left : left + 30] = (230, 40, 40)
             container.mux(stream.encode(av.VideoFrame.from_ndarray(image, format="rgb24")))
         container.mux(stream.encode())
+
+
+def run_rules(plan: Plan, rules: Iterable[str]) -> None:
+    """Index the videos, run all jobs of these rules, and print each rule with the frames that its jobs processed.
+
+    A long video has several jobs per feature. It is indexed from packets, so `survey` has the count, not `index`.
+    """
+    for rule in ("index", *rules):
+        frames = 0
+        for batch in plan.batches[rule]:
+            receipt = do(plan, rule, batch.id)
+            assert not receipt.failed, receipt.failed
+            write_receipt(plan, receipt)
+            frames += receipt.frames
+        if rule != "index":
+            print(rule, frames)
 
 
 @dataclass(frozen=True)

@@ -25,12 +25,12 @@ import json
 import sys
 from pathlib import Path
 from features import registry
-from tests.support.lab import Lab, do
+from tests.support.lab import Lab
+from tests.support.memory import run_rules
 
 registry.BUILTIN["clips"]["tiny"] = "tests.extract.clips.tiny:TinyRecipe"
 plan = Lab(Path(sys.argv[1])).plan(features={"clips": json.loads(sys.argv[2])}, models=[])
-for rule in ("index", "survey", "clips"):
-    print(rule, do(plan, rule, plan.batches[rule][0].id).frames)
+run_rules(plan, ("survey", "clips"))
 """
 
 
@@ -38,7 +38,7 @@ def peak_memory(project: Path, folder: Path, frames: int, clips: dict[str, Any])
     """Return the peak memory of the jobs for one video of this length."""
     write_long_video(folder / "videos" / "test" / "long.mp4", frames)
     peak, output = watched(project, JOBS, str(folder), json.dumps(clips))
-    assert output.split() == ["index", str(frames), "survey", str(frames), "clips", str(frames)]
+    assert output.split() == ["survey", str(frames), "clips", str(frames)]
     return peak
 
 
