@@ -56,6 +56,7 @@ def test_two_datasets_are_cross_evaluated(features: Run) -> None:
     assert "best baseline" in output
 
 
+@pytest.mark.slow
 def test_dataset_without_labels_is_named(features: Run) -> None:
     status, output, errors = features("matrix", config("lobby"), config("yard", labelled=False), "--json")
     assert status == 1

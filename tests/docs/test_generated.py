@@ -2,11 +2,13 @@
 
 import json
 import re
+from functools import cache
 from pathlib import Path
 
 import jsonschema
 import pytest
 import yaml
+from jsonschema.protocols import Validator
 
 from docs.tools.generate import generate_files
 from docs.tools.options import NESTED_CLASSES, field_descriptions, option_fields, select_classes
@@ -31,10 +33,12 @@ def anchors(page: Path) -> set[str]:
     return {re.sub(r"[^\w\- ]", "", title.lower()).replace(" ", "-") for title in titles}
 
 
-@pytest.mark.integration
-@pytest.mark.parametrize("path", generate_files(), ids=lambda path: path.name)
+GENERATED = generate_files()
+
+
+@pytest.mark.parametrize("path", GENERATED, ids=lambda path: path.name)
 def test_generated_text_is_current(path: Path) -> None:
-    assert path.read_text(encoding="utf-8") == generate_files()[path], "run `make docs`"
+    assert path.read_text(encoding="utf-8") == GENERATED[path], "run `make docs`"
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: page.name)
@@ -72,11 +76,20 @@ def test_every_key_has_a_description() -> None:
     assert all(field.description for field in Config.model_fields.values())
 
 
+@cache
+def validator(schema: Path) -> Validator:
+    """Check a schema, which takes longer than checking a config, and return its validator."""
+    document = json.loads(schema.read_text(encoding="utf-8"))
+    kind = jsonschema.validators.validator_for(document)
+    kind.check_schema(document)
+    return kind(document)
+
+
 @pytest.mark.parametrize("path", CONFIGS, ids=lambda path: path.name)
 def test_config_references_a_schema_that_it_satisfies(path: Path) -> None:
     text = path.read_text(encoding="utf-8")
     (schema,) = re.findall(r"^# yaml-language-server: \$schema=(.+)$", text, flags=re.MULTILINE)
-    jsonschema.validate(yaml.safe_load(text), json.loads((path.parent / schema).read_text(encoding="utf-8")))
+    validator((path.parent / schema).resolve()).validate(yaml.safe_load(text))
 
 
 # Every recipe that a config can name, and the options of every dataset.

@@ -59,7 +59,7 @@ HIT, MISS, ALARM = (1, 3, 2, 8, 7, 5.0), (1, 20, 12, 26, 18, 5.0), (0, 20, 12, 2
         pytest.param([HIT], 1.0, 1.0, id="found"),
         pytest.param([MISS], 0.0, 0.5, id="another place"),
         pytest.param([HIT, ALARM], 0.5, 0.0, id="a false alarm scores higher"),
-        pytest.param([], 0.0, 0.5, id="nothing said"),
+        pytest.param([], 0.0, 0.5, id="no boxes"),
     ],
 )
 def test_one_anomaly_in_two_frames(rows: list[tuple[float, ...]], rbdc: float, pixel_auc: float) -> None:

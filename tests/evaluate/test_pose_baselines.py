@@ -63,7 +63,7 @@ HERE, THERE, FAR = person((0, 0), (2, 0)), person((4, 4)), person((100, 0))
         pytest.param([(0, 1, HERE), (1, 1, THERE)], [0, 5, 0, 0], id="centre of the joints that are there"),
         pytest.param([(0, 1, HERE), (2, 1, FAR)], [0, 0, 0, 0], id="frames that do not follow each other"),
         pytest.param([(0, 1, HERE), (1, 2, FAR)], [0, 0, 0, 0], id="another person"),
-        pytest.param([(0, -1, HERE), (1, -1, FAR)], [0, 0, 0, 0], id="nobody knows who it is"),
+        pytest.param([(0, -1, HERE), (1, -1, FAR)], [0, 0, 0, 0], id="untracked"),
         pytest.param([(0, 1, HERE), (1, 1, person()), (2, 1, FAR)], [0, 0, 0, 0], id="no joint in between"),
         pytest.param([(2, 1, HERE), (2, 7, HERE), (3, 7, FAR), (3, 1, THERE)], [0, 0, 0, 99], id="the fastest"),
     ],

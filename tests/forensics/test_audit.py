@@ -41,6 +41,12 @@ def sound(labels: Scores) -> Scores:
     return scores
 
 
+@pytest.fixture(scope="module")
+def passed(labels: Scores, sound: Scores) -> Audit:
+    """The audit of those scores, with default options."""
+    return audit(sound, labels)
+
+
 def clips(scores: Scores, count: Callable[[int], int]) -> Scores:
     """Return one score per clip, taken from its first frame."""
     return {video: row[np.minimum(16 * np.arange(count(len(row))), len(row) - 1)] for video, row in scores.items()}
@@ -193,8 +199,8 @@ def test_saturated_scores_fail_the_tie_check(labels: Scores, sound: Scores) -> N
     assert state(result, "ties") == "fail" and "depending on tie-breaking, the AUC is" in message(result, "ties")
 
 
-def test_an_audit_is_plain_json(labels: Scores, sound: Scores) -> None:
-    result = audit(sound, labels).to_json()
+def test_an_audit_is_plain_json(passed: Audit) -> None:
+    result = passed.to_json()
     assert result["passed"] and result["scorers"][0]["figures"]["micro_auc"]["value"] > 0.9
 
 
@@ -246,10 +252,10 @@ def test_padded_frames_repeat_the_last_label() -> None:
     assert labels.tolist() == [0] * 16 + [1] * 16 and scores.tolist() == [0.1] * 16 + [0.9] * 16
 
 
-def test_the_docs_name_every_check(project: Path, labels: Scores, sound: Scores) -> None:
+def test_the_docs_name_every_check(project: Path, passed: Audit) -> None:
     text = (project / "docs/guides/audit.md").read_text(encoding="utf-8")
     assert re.findall(r"^\| ([a-z ]+) \| ", text.split("## Checks")[1], re.MULTILINE)[1:] == [
-        check.name for check in audit(sound, labels).checks
+        check.name for check in passed.checks
     ]
 
 

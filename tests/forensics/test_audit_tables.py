@@ -145,8 +145,8 @@ PERFECT = {
         "video,frame,pred,anomaly_type", lambda v, f, s, y: f"{v},{f},{s},{'fight' if y else ''}"
     ),
     "accents": with_columns("Vidéo,Image,Score", lambda v, f, s, _: f"{v},{f},{s}"),
-    "names of pictures": with_columns("video,filename,score", lambda v, f, s, _: f"{v},{f}.jpg,{s}"),
-    "paths of pictures": with_columns("video,picture,score", lambda v, f, s, _: f"{v},/data/frames/{v}/{f}.png,{s}"),
+    "image names": with_columns("video,filename,score", lambda v, f, s, _: f"{v},{f}.jpg,{s}"),
+    "image paths": with_columns("video,picture,score", lambda v, f, s, _: f"{v},/data/frames/{v}/{f}.png,{s}"),
     "video and frame in one column": with_columns("path,score", lambda v, f, s, _: f"{v}/{f}.jpg,{s}"),
     "video and frame in one name": with_columns("id,picture,score", lambda v, f, s, _: f"{v}{f},{v}_frame_{f}.jpg,{s}"),
     "frames counted through all videos": text(by_score(numbered_through(table(perfect())))),

@@ -90,8 +90,8 @@ def test_suggested_command_names_the_recipe_and_its_weights(
         pytest.param({"mean": (0.0,) * 3, "std": (1.0,) * 3}, "values 0..255", marks=pytest.mark.slow),
         pytest.param({"mean": (0.0,) * 3, "std": (255.0,) * 3}, "values 0..1", marks=pytest.mark.slow),
         ({"mean": (123.675, 116.28, 103.53), "std": (58.395, 57.12, 57.375)}, "ImageNet's mean and std"),
-        ({"colour": "bgr"}, "channels in the order BGR"),
-        ({"crops": "centre-first"}, "crops in centre-first's order"),
+        pytest.param({"colour": "bgr"}, "channels in the order BGR", marks=pytest.mark.slow),
+        pytest.param({"crops": "centre-first"}, "crops in centre-first's order", marks=pytest.mark.slow),
         pytest.param({"fps": 30.0}, "30 frames per second", marks=pytest.mark.slow),
     ],
 )

@@ -109,6 +109,7 @@ def test_suggested_command_includes_the_flow(
     assert "features={flow: {backend: dis}, clips: {preset: moving, stream: flow, flow_weights: flow.pt}}" in command
 
 
+@pytest.mark.slow
 def test_each_half_of_two_streams_is_computed_with_its_weights(
     publish: Publish, videos: Path, weights: dict[str, Path], features: Run
 ) -> None:
@@ -129,6 +130,7 @@ def test_duplicated_flow_component_is_named(
     assert result["changed"][0]["cosine"] == pytest.approx(1, abs=1e-5)
 
 
+@pytest.mark.slow
 def test_flow_is_computed_as_far_as_the_clips_reach(
     publish: Publish, videos: Path, weights: dict[str, Path], features: Run, caplog: pytest.LogCaptureFixture
 ) -> None:

@@ -20,14 +20,21 @@ from tests.support.workflow import command_line, snakemake
 pytestmark = pytest.mark.integration
 
 
-def test_a_run_and_a_second_one_that_has_nothing_to_do(lab: Lab) -> None:
-    first = snakemake(lab, "--cores", "1")
+@pytest.mark.parametrize(
+    "asked",
+    [
+        pytest.param({"features": {"flow": "dis"}, "models": []}, id="one feature"),
+        pytest.param({}, id="features and a network", marks=pytest.mark.slow),
+    ],
+)
+def test_a_run_and_a_second_one_that_has_nothing_to_do(lab: Lab, asked: dict[str, object]) -> None:
+    first = snakemake(lab, "--cores", "1", asked=asked)
     assert first.returncode == 0, first.stderr
     assert "<bdi>config.yaml</bdi>" in (lab.folder / "work" / "report.html").read_text(encoding="utf-8")
-    second = snakemake(lab, "--cores", "1")
+    second = snakemake(lab, "--cores", "1", asked=asked)
     assert second.returncode == 0
     assert "Nothing to be done" in second.stderr + second.stdout
-    shown = snakemake(lab, "--report", "snakemake.html")
+    shown = snakemake(lab, "--report", "snakemake.html", asked=asked)
     assert shown.returncode == 0, shown.stderr
     (results,) = re.findall(r"var results = (\{.*\});", (lab.folder / "snakemake.html").read_text(encoding="utf-8"))
     assert [Path(path).name for path in json.loads(results)] == ["report.html"]
@@ -77,6 +84,7 @@ def test_dry_run_rejects_an_unknown_partition(lab: Lab, monkeypatch: pytest.Monk
     assert named.returncode == 0, named.stderr
 
 
+@pytest.mark.slow
 def test_dry_run_rejects_cuda_on_a_cluster_without_gpus(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     mock_cluster_without_gpus(lab, monkeypatch)
     profile = str(Path(__file__).parents[2] / "profiles" / "slurm")
@@ -86,6 +94,7 @@ def test_dry_run_rejects_cuda_on_a_cluster_without_gpus(lab: Lab, monkeypatch: p
     assert result.stderr.splitlines()[-1] == no_gpu
 
 
+@pytest.mark.slow
 def test_workflow_catalog_snakefile_targets_the_report(lab: Lab) -> None:
     result = snakemake(lab, "--snakefile", str(Path(__file__).parents[2] / "workflow" / "Snakefile"), "--dry-run")
     assert result.returncode == 0, result.stderr
@@ -93,7 +102,7 @@ def test_workflow_catalog_snakefile_targets_the_report(lab: Lab) -> None:
 
 
 @pytest.mark.slow
-def test_braces_in_the_names_of_folders_and_videos_are_no_wildcards(lab: Lab) -> None:
+def test_braces_in_the_names_of_folders_and_videos_are_not_wildcards(lab: Lab) -> None:
     (lab.videos / "test" / "läufer.mp4").rename(lab.videos / "test" / "{batch}.mp4")
     lab.videos.rename(lab.folder / "my{root}")
     result = snakemake(lab, "flow", "--cores", "1", root="my{root}", store="my{store}")

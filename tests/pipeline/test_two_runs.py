@@ -5,6 +5,7 @@ import multiprocessing
 import os
 import subprocess
 import sys
+import time
 from collections import Counter
 from contextlib import ExitStack, suppress
 from pathlib import Path
@@ -88,6 +89,7 @@ def test_batch_killed_mid_video_loses_only_that_video(lab: Lab) -> None:
     batch.start()
     while not ("flow" in map(kind_of, objects(lab)) and is_writing(lab)):
         assert batch.is_alive(), "the second video was not begun"
+        time.sleep(0.005)
     batch.kill()
     batch.join()
     assert [kind_of(path) for path in objects(lab)].count("flow") == 1

@@ -37,6 +37,7 @@ def test_drone_plaza_has_its_own_folder(tmp_path):
     assert flown.folder.name == f"{still.folder.name}-drone"
 
 
+@pytest.mark.slow
 def test_rendering_has_the_requested_size_and_is_reproducible(tmp_path):
     plazas = [Plaza(None, tmp_path / name, **OPTIONS) for name in ("one", "other")]
     for plaza in plazas:

@@ -3,6 +3,7 @@
 import importlib.util
 import os
 import re
+import sys
 import tomllib
 from pathlib import Path
 from types import ModuleType, SimpleNamespace
@@ -141,6 +142,19 @@ def test_switching_builds_uninstalls_the_previous_one(install: Any, version: str
     assert removed == []
     install.install_torch("cuda12" if build == "cpu" else "cpu")
     assert removed == [["torch", "onnxruntime", "nvidia-cudnn-cu13"]]
+
+
+def test_failed_download_of_the_backbone_is_a_warning(install: Any, tmp_path: Path, capsys: Any) -> None:
+    (tmp_path / "features").write_text("#!/bin/sh\necho 'features: no connection' >&2; exit 2\n")
+    (tmp_path / "features").chmod(0o755)
+    install.sys.executable, install.sys.stderr = str(tmp_path / "python"), sys.stderr
+    install.compile_modules = lambda: None
+    assert install.main("cpu") == 0
+    reason, warning = capsys.readouterr().err.splitlines()
+    assert reason == "features: no connection"
+    assert warning.startswith("warning: ") and warning.endswith(f"features weights get {install.NETWORK} --everywhere")
+    install.failing = [len(install.calls) + 1]
+    assert install.main("cpu") == 1, "a missing package is still an error"
 
 
 def test_editable_install_is_visible_to_conda_jobs() -> None:

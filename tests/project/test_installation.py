@@ -77,12 +77,16 @@ def test_wheel_and_sdist_include_the_workflow(built: Path, project: Path, tmp_pa
     assert zipfile.ZipFile(next(tmp_path.glob("*.whl"))).namelist() == names
 
 
-def test_it_runs_from_any_folder(bash: Bash, project: Path, tmp_path: Path) -> None:
+def test_it_runs_from_any_folder(bash: Bash, tmp_path: Path) -> None:
     write_video(tmp_path / "videos" / "walk.mp4", frames=25)
     output = bash("features run videos --cores 2 --config 'features={flow: dis}' 'models=[]'", tmp_path)
     assert re.search(r"^flow +1 of 1 +1 ", output, flags=re.MULTILINE)
     assert (tmp_path / "work" / "videos" / "report.html").is_file()
 
+
+@pytest.mark.slow
+def test_the_installed_workflow_runs_alone_and_as_a_module(bash: Bash, project: Path, tmp_path: Path) -> None:
+    write_video(tmp_path / "videos" / "walk.mp4", frames=25)
     (tmp_path / "elsewhere").mkdir()
     config = f"{{dataset: folder, root: {tmp_path}/videos, store: {tmp_path}/store, features: {{flow: dis}}}}"
     (tmp_path / "elsewhere" / "config.yaml").write_text(config)

@@ -191,6 +191,7 @@ def test_vehicle_absent_from_normal_videos_is_flagged(lab):
     assert "not normally seen here" not in run(lab, {"backend": "red"})[1]  # the normal videos also contain one
 
 
+@pytest.mark.slow
 def test_unreadable_normal_video_does_not_prevent_labels(lab, monkeypatch):
     write_video(lab.videos / "train" / "0.mp4", frames=400, speed=2)
     write_video(lab.videos / "test" / "1.mp4", frames=60, speed=12)

@@ -97,6 +97,7 @@ def test_page_makes_no_further_requests(chromium, tmp_path):
     [(1280, partial(sample, False)), (390, partial(sample, False)), (390, with_persons)],
     ids=["wide", "narrow", "narrow with persons"],
 )
+@pytest.mark.slow
 def test_no_horizontal_overflow(chromium, tmp_path, width, data):
     page = render_with_script(data(), "document.title = 'width ' + document.documentElement.scrollWidth")
     frame = f'<iframe style="width:{width}px;height:900px;border:0" srcdoc="{_quoted(page)}">'
@@ -142,8 +143,10 @@ CHECK_SEEK = """
 """
 
 
-@pytest.mark.parametrize("beside", [False, True], ids=["one file", "films beside the page"])
-@pytest.mark.parametrize("act", [CLICK_CURVE, CLICK_EVENT], ids=["on the curve", "on a moment"])
+@pytest.mark.parametrize(
+    "beside", [False, pytest.param(True, marks=pytest.mark.slow)], ids=["one file", "separate previews"]
+)
+@pytest.mark.parametrize("act", [CLICK_CURVE, CLICK_EVENT], ids=["on the curve", "on an event"])
 def test_click_seeks_the_preview(chromium, tmp_path, beside, act):
     data = sample()
     if beside:
@@ -199,6 +202,7 @@ def _quoted(html: str) -> str:
     return html.replace("&", "&amp;").replace('"', "&quot;")
 
 
+@pytest.mark.slow
 def test_page_renders(chromium, tmp_path):
     write_page(tmp_path / "report.html", sample())
     shot = tmp_path / "shot.png"

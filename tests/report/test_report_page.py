@@ -320,6 +320,7 @@ def test_tiny_videos_render(frames):
     render_page(empty(videos=[ReportVideo("v", frames, labels=labels, curves={"m": np.zeros(frames)})]))
 
 
+@pytest.mark.slow
 def test_a_thousand_videos_stay_below_ten_megabytes():
     rng = np.random.default_rng(0)
     labels = (np.arange(3000) // 100 % 2).astype(np.int8)

@@ -209,7 +209,7 @@ def test_localisation_table_lists_models_before_baselines():
         ([baseline(0.5), baseline(0.8, name="mean flow")], 0, ["mean flow"]),
         ([], 0, []),
     ],
-    ids=["three models", "one model", "no model", "no figures"],
+    ids=["three models", "one model", "no model", "no metrics"],
 )
 def test_curves_show_the_first_model_then_the_best_others(rows, names, shown):
     infos = [ModelInfo(row.system) for row in rows[:names]]

@@ -150,6 +150,7 @@ def test_purged_job_is_checked_by_its_output_files(programs: Path, tmp_path: Pat
 
 
 @pytest.mark.integration
+@pytest.mark.slow
 def test_permanent_submission_error_fails_the_run(programs: Path, tmp_path: Path) -> None:
     result = run(programs, tmp_path, *["sbatch: error: Memory specification can not be satisfied"] * 4)
     assert result.returncode == 1
@@ -177,6 +178,7 @@ def run(programs: Path, folder: Path, *fates: str, accounting: bool = True) -> "
 
 
 @pytest.mark.integration
+@pytest.mark.slow
 def test_a_missing_account_ends_the_run_with_slurms_message(programs: Path, tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setattr(sys.modules[__name__], "SQUEUE", "true")  # the user has no job in the queue
     monkeypatch.setattr(sys.modules[__name__], "SNAKEFILE", SNAKEFILE.replace("FORGOTTEN", "OWN_LIMIT_TIMEOUT"))

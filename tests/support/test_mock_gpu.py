@@ -28,7 +28,7 @@ class Shifted(nn.Module):
 
 MISTAKES: dict[str, Callable[[Tensor], Tensor]] = {
     "a new tensor without its device": lambda x: x * torch.ones(3),
-    "a tensor that is no buffer": Shifted(registered=False).to("meta"),
+    "an unregistered tensor": Shifted(registered=False).to("meta"),
     "a layer that was not moved": nn.Linear(3, 3),
     "a table that was not moved": lambda x: functional.embedding(x.argmax(1), torch.ones(9, 3)),
     "places that were not moved": lambda x: x.gather(1, torch.zeros(2, 1, dtype=torch.int64)),

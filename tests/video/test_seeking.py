@@ -16,6 +16,7 @@ from features.video.index import VideoIndex
 from features.video.reading import make_index, read_blocks, read_frames_at, read_window
 from features.video.sampling import Sampling
 from features.video.scan import ScanCache
+from tests.support.marks import with_slow
 from tests.support.seekable_videos import FRAMES, SEEKABLE, VIDEOS, damage, encoded
 from tests.video.numbered import numbers_of
 
@@ -117,7 +118,12 @@ def test_the_scan_cache_keeps_the_table_outside_the_index(video: Path, tmp_path:
 
 
 @pytest.mark.skipif(not find_spec("decord"), reason="decord has wheels for Linux on x86-64 only")
-@pytest.mark.parametrize("name", ["h264.mp4", "open_gop.mp4", "b_frames.avi", "edit_list.mp4", "h264.ts"])
+@pytest.mark.parametrize(
+    "name",
+    with_slow(
+        ["h264.mp4", "open_gop.mp4", "b_frames.avi", "edit_list.mp4", "h264.ts"], "open_gop.mp4", "edit_list.mp4"
+    ),
+)
 def test_decord_never_returns_a_wrong_window(name: str, tmp_path: Path, caplog: Log) -> None:
     path = VIDEOS[name](tmp_path / name)
     index = make_index(path)

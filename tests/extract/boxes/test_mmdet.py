@@ -84,6 +84,7 @@ class TestMmdet(BoxesConformance):
         return self.load(machine)
 
 
+@pytest.mark.slow
 def test_untrained_network_is_initialised_from_its_seed(folder):
     recipes = [recipe(folder, config="rtmdet_nano.py", weights="random", seed=seed, floor=0) for seed in (1, 1, 2)]
     assert all(one.untrained for one in recipes)
@@ -93,6 +94,7 @@ def test_untrained_network_is_initialised_from_its_seed(folder):
     assert first.shape != other.shape or not np.array_equal(first, other)
 
 
+@pytest.mark.slow
 def test_reference_yolov3_loads_and_runs():
     untrained = recipe(config="yolov3_d53_8xb8-ms-608-273e_coco", weights="random")
     assert sum(p.numel() for p in untrained.load(Machine()).network.model.parameters()) == 61_949_149

@@ -86,6 +86,7 @@ def test_correlation_matches_the_compiled_operator(golden: Path) -> None:
     torch.testing.assert_close(correlation, arrays["corr_out_flownetc"], atol=1e-6, rtol=0)
 
 
+@pytest.mark.slow
 class TestFlowNet2WithRandomWeights(FlowConformance):
     tolerance = 1e-3
 

@@ -49,7 +49,7 @@ class Server(BaseHTTPRequestHandler):
             content = file.getvalue()
         if kind == "other":
             content = CONTENT[::-1]
-        if kind == "lies":  # Content-Length announces only a third of the file
+        if kind == "short":  # Content-Length announces only a third of the file
             return self._send(200, content, length=len(content) // 3)
         if start >= len(content):
             return self.send_error(416)
@@ -85,7 +85,7 @@ def server(monkeypatch: pytest.MonkeyPatch) -> Iterator[type[Server]]:
     monkeypatch.setattr(retry, "INITIAL_BACKOFF", 0.01)
     sha256 = hashlib.sha256(CONTENT).hexdigest()
     url = f"http://127.0.0.1:{httpd.server_port}"
-    kinds = ("whole", "breaks", "ignores-ranges", "busy", "gone", "page", "other", "lies", "later")
+    kinds = ("whole", "breaks", "ignores-ranges", "busy", "gone", "page", "other", "short", "later")
     catalog = {f"{kind}.pt": CatalogEntry(url=f"{url}/{kind}", sha256=sha256[:8]) for kind in kinds}
     catalog["unpublished.pt"] = CatalogEntry(url=f"{url}/whole")
     catalog["archive.pt"] = CatalogEntry(url=f"{url}/archive", member="inside/net.pt", sha256=sha256)
@@ -129,7 +129,7 @@ def test_concurrent_callers_share_one_download(server: type[Server], tmp_path: P
         ("later.pt", r"later is busy \(429 .*\); wait 2 hours, then run the command again"),
         ("page.pt", "is a web page, not a file; download it with a browser"),
         ("other.pt", r"other\.pt: its sha256 is .*, expected .*; the file from http.*/other was discarded"),
-        ("lies.pt", r"lies\.pt: its sha256 is .*, expected .*; the file from http.*/lies was discarded"),
+        ("short.pt", r"short\.pt: its sha256 is .*, expected .*; the file from http.*/short was discarded"),
         ("astray.pt", r"cannot find outside/net\.pt in the archive"),
         ("hole.pt", r"unknown weights 'hole\.pt' \(did you mean 'whole\.pt'\?\)"),
     ],

@@ -39,6 +39,7 @@ def norms(network: nn.Module) -> int:
     ],
     ids=["inception", "resnet50", "r2plus1d", "s3d"],
 )
+@pytest.mark.slow
 def test_video_networks(make: Callable[[], nn.Module]) -> None:
     plain = with_norms(init_random(make, 0))
     fast = optimize_for_inference(plain)

@@ -16,6 +16,7 @@ def test_networks_can_be_built():
     assert hasattr(import_torchvision("torchvision.models.optical_flow"), "raft_large")
 
 
+@pytest.mark.slow
 def test_imports_in_a_fresh_process_with_warnings_as_errors():
     code = "from features.extract.runtime.torchvision_shim import import_torchvision as load; print(load().__name__)"
     result = subprocess.run([sys.executable, "-W", "error", "-c", code], capture_output=True, text=True)

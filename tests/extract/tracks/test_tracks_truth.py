@@ -65,6 +65,7 @@ def test_ground_truth_boxes_are_tracked_almost_perfectly(name):
 
 
 @pytest.mark.parametrize("name", LIBRARY)
+@pytest.mark.slow
 def test_mota_is_limited_by_the_detector(name):
     """With 10 % of boxes missed, the expected MOTA is at most 0.9; 0.05 is allowed for tracker errors."""
     counts = tracking_counts(name, "still", FAIR)
@@ -91,6 +92,7 @@ def test_motion_compensation_preserves_most_identities_in_drone_video(noise):
 
 
 @pytest.mark.shared
+@pytest.mark.slow
 def test_tracking_keeps_most_detections_of_a_small_detector(shared: Path):
     """A tracker cannot find more than its detector; this one loses under 10 % of the ground-truth boxes."""
     context = Context("plaza", (shared / "weights/onnx",), {"frames": FramesRecipe()})

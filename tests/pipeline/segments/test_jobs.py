@@ -172,6 +172,7 @@ def test_gc_deletes_only_abandoned_segments(lab: Lab, capsys: pytest.CaptureFixt
     assert len(find_unused(store).segments) == 1
 
 
+@pytest.mark.slow
 def test_snakemake_resumes_after_a_job_is_killed(tmp_path: Path) -> None:
     lab, store = Lab(tmp_path), tmp_path / "store"
     write_video(lab.videos / "test" / "long.mp4", frames=300, size=(320, 240))

@@ -148,7 +148,7 @@ def test_every_dropped_entry_is_found_despite_a_matching_seal(sound: Path) -> No
         lambda entries: entries.update({"other/c/0": b"x"}),
         lambda entries: entries.update({"zarr.json": entries["zarr.json"].replace(b'"rows"', b'"rowz"')[:-1]}),
     ],
-    ids=["two chunks of the same content", "an empty chunk", "a stranger", "broken metadata"],
+    ids=["two chunks of the same content", "an empty chunk", "an unknown entry", "broken metadata"],
 )
 def test_changed_entries_are_found_despite_a_matching_seal(sound: Path, change: Any) -> None:
     rewrite_zip(sound, change)

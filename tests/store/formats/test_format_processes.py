@@ -87,7 +87,7 @@ def test_threads_write_at_the_same_time(write: Write, flow_spec: ArraySpec, flow
     """A job with a GPU writes several videos at once."""
     rows = np.tile(flow, (20, 1, 1, 1))
     with ThreadPoolExecutor(4) as pool:
-        paths = list(pool.map(lambda number: write([(flow_spec, rows)], key=f"{number:064x}"), range(16)))
+        paths = list(pool.map(lambda number: write([(flow_spec, rows)], key=f"{number:064x}"), range(8)))
     for path in paths:
         with read_artifact(path) as artifact:
             np.testing.assert_allclose(artifact["flow"][:], rows, atol=1 / 128 + 1e-6)

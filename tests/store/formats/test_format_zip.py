@@ -9,6 +9,7 @@ import pytest
 from features.errors import Damaged
 from features.store.ranges import LocalRanges
 from features.store.zipped import ZipReader, ZipWriter
+from tests.support.marks import with_slow
 
 pytestmark = pytest.mark.integration
 
@@ -17,7 +18,7 @@ def reader(path: Path) -> ZipReader:
     return ZipReader(LocalRanges(str(path)), str(path))
 
 
-@pytest.mark.parametrize("count", [0, 1, 2, 65_534, 65_535, 70_000])
+@pytest.mark.parametrize("count", with_slow([0, 1, 2, 65_534, 65_535, 70_000], 65_534, 70_000))
 def test_any_number_of_entries(tmp_path: Path, count: int) -> None:
     path = tmp_path / "many.zip"
     with path.open("wb", buffering=2**20) as file:

@@ -15,6 +15,7 @@ from features.extract.clips.inception import PORT_SETTINGS, I3dVariant, Inceptio
 from features.extract.runtime.accelerate import optimize_for_inference
 from features.extract.runtime.networks import load_parameters
 from tests.extract.clips.networks.closed_form import clip, difference, parameters, sampled
+from tests.support.marks import with_slow
 from tests.support.paths import GOLDEN_DIR
 
 pytestmark = pytest.mark.integration
@@ -61,7 +62,7 @@ def fast(name: str, variant: I3dVariant) -> nn.Module:
 
 
 @pytest.mark.parametrize("variant", PORT_SETTINGS)
-@pytest.mark.parametrize("name", INPUTS)
+@pytest.mark.parametrize("name", with_slow(INPUTS, "rgb_16x112x112"))
 def test_every_layer_matches_the_reference(name: str, variant: I3dVariant) -> None:
     golden, maps = load_golden(name), make_input(name)
     with torch.inference_mode():
@@ -96,7 +97,7 @@ def test_matches_the_reference_at_224_pixels(shared: Path, name: str, variant: I
         assert_heads(maps, golden, variant, name)
 
 
-@pytest.mark.parametrize("variant", PORT_SETTINGS)
+@pytest.mark.parametrize("variant", with_slow(PORT_SETTINGS, "port_head", "port_old"))
 def test_embeddings_and_logits_match_the_reference(variant: I3dVariant) -> None:
     name = "rgb_10x224x224"
     with torch.inference_mode():
@@ -160,6 +161,7 @@ def test_optimised_and_plain_networks_match_for_odd_sizes(variant: I3dVariant, s
         assert difference(fast(inputs), plain(inputs)) < TOLERANCE
 
 
+@pytest.mark.slow
 def test_batched_and_single_results_match() -> None:
     _, fast = network(3, "slash")
     inputs = torch.cat([clip(3, 16, 64, 64).roll(step, 3) for step in range(10)])

@@ -18,6 +18,7 @@ from features.extract.frames.recipe import FramesRecipe
 from features.recipe import Context
 from tests.extract.clips.networks.closed_form import clip, difference
 from tests.extract.clips.networks.recipes import WIDTHS, make_input, recipe
+from tests.support.marks import with_slow
 
 pytestmark = pytest.mark.integration
 
@@ -30,7 +31,7 @@ def backend(choice: Any, folder: Path | None = None) -> NetworkBackend:
     return resolved.source.load(Machine())
 
 
-@pytest.mark.parametrize("preset", WIDTHS)
+@pytest.mark.parametrize("preset", with_slow(WIDTHS, "urdmu", "clip"))
 def test_embedding_has_the_declared_width(preset: str) -> None:
     name, width, size = WIDTHS[preset]
     network = backend(preset)
@@ -145,6 +146,7 @@ def test_clip_loads_the_image_encoder_from_a_full_checkpoint(tmp_path: Path) -> 
     assert difference(network.networks["rgb"](images)[0], expected) < 1e-2
 
 
+@pytest.mark.slow
 def test_clip_rejects_a_file_without_an_image_encoder(tmp_path: Path, parameters: dict[str, Tensor]) -> None:
     save_weights(tmp_path, parameters)
     with pytest.raises(WeightsError, match=r"i3d\.pt has no image encoder"):

@@ -15,6 +15,7 @@ from features.extract.pretrained.weights import find_weights
 from features.extract.runtime.accelerate import optimize_for_inference
 from features.extract.runtime.networks import init_random, load_parameters
 from tests.extract.clips.networks.closed_form import clip, difference, parameters, sampled
+from tests.support.marks import with_slow
 from tests.support.paths import GOLDEN_DIR
 
 pytestmark = pytest.mark.integration
@@ -47,7 +48,7 @@ def check(name: str, folder: Path) -> None:
     assert difference(fast.mean((2, 3, 4))[0], golden["avgpool"]) < TOLERANCE
 
 
-@pytest.mark.parametrize("name", SMALL)
+@pytest.mark.parametrize("name", with_slow(SMALL, "17x230x226"))
 def test_layers_and_optimised_output_match_the_reference(name: str) -> None:
     check(name, GOLDEN)
 
