@@ -1,0 +1,135 @@
+"""Image registration: whether two images show the same scene, and the affine map between them.
+
+All images are squeezed to the shape of the `motion` feature's `view`, so resolution and aspect ratio do not matter. A
+coarse search over rotation, zoom and shift proposes a map, ECC (Evangelidis and Psarakis, 2008) refines it, and
+`similarity` verifies it.
+"""
+
+from collections.abc import Iterator
+from itertools import product
+
+import cv2
+import numpy as np
+
+from features.extract.motion.recipe import VIEW_SHAPE
+
+MIN_SIMILARITY = 0.35  # different scenes reach about 0.2
+MAX_SHIFT = 0.22  # fraction of each side
+ROTATIONS = (0.0, -3.5, 3.5, -7.0, 7.0)  # degrees; ECC bridges the steps
+ZOOMS = (1.0, 0.93, 1.075)
+MAX_DEFORMATION = 0.12  # the most that ECC may change a coefficient of the proposal's linear part
+MIN_ASPECT_CHANGE = 0.05  # from here on, a stream may be cropped or padded instead of squeezed
+MAX_BAR_LEVEL, MAX_BAR_RANGE = 24, 4  # grey levels
+MIN_OVERLAP = 0.5
+TILE = 12  # pixels
+STRONGEST_TILES = 0.2  # the fraction of tiles that `similarity` distrusts
+
+IDENTITY = np.eye(2, 3)
+
+
+def grey_view(image: np.ndarray) -> np.ndarray:
+    """Squeeze an RGB or greyscale image to float32 `VIEW_SHAPE`."""
+    grey = cv2.cvtColor(image, cv2.COLOR_RGB2GRAY) if image.ndim == 3 else image
+    return cv2.resize(grey.astype(np.float32), VIEW_SHAPE[::-1], interpolation=cv2.INTER_AREA)
+
+
+def edge_map(view: np.ndarray) -> np.ndarray:
+    """Return a band-pass image with normalised local contrast, which changes little with lighting and noise."""
+    grey, edges = view.astype(np.float32), np.zeros(view.shape, np.float32)
+    content = _between_bars(grey.max(axis=1), np.ptp(grey, axis=1)), _between_bars(grey.max(axis=0), np.ptp(grey, axis=0))
+    grey = grey[content]
+    detail = cv2.GaussianBlur(grey, (0, 0), 0.7) - cv2.GaussianBlur(grey, (0, 0), 2.5)
+    strength = np.sqrt(cv2.GaussianBlur(detail**2, (0, 0), 4))
+    # The floor keeps blank walls blank. It follows the image's contrast, so that dusk looks like day.
+    edges[content] = detail / (strength + 0.2 * float(strength.mean()) + 0.1)
+    return edges
+
+
+def _between_bars(brightest: np.ndarray, ranges: np.ndarray) -> slice:
+    """Return the rows or columns between black bars, given each one's highest grey level and range of levels."""
+    content = np.flatnonzero((brightest > MAX_BAR_LEVEL) | (ranges > MAX_BAR_RANGE))
+    if len(content) < len(ranges) / 3:
+        return slice(None)
+    # The line next to a bar is partly black.
+    return slice(content[0] + (content[0] > 0), content[-1] + (content[-1] == len(ranges) - 1))
+
+
+def similarity(edges: np.ndarray, reference: np.ndarray, warp: np.ndarray = IDENTITY) -> float:
+    """Return the correlation of two edge maps, without the tiles that contribute most to it.
+
+    A clock or a caption is common to different cameras, but it fills few tiles. `warp` maps pixels of
+    `reference` to pixels of `edges`.
+    """
+    inside = _warp(np.ones_like(edges), warp)
+    if inside.mean() < MIN_OVERLAP:
+        return 0.0
+    first, second = _warp(edges, warp), reference * inside
+    products, *energies = (_tile_means(values) for values in (first * second, first**2, second**2))
+    kept = np.argsort(products)[: round(len(products) * (1 - STRONGEST_TILES * inside.mean()))]
+    return float(products[kept].sum() / (np.sqrt(energies[0][kept].sum() * energies[1][kept].sum()) + 1e-3))
+
+
+def register(
+    edges: np.ndarray, aspect: float, reference: np.ndarray, reference_aspect: float
+) -> tuple[np.ndarray, float]:
+    """Find the affine map (2, 3) from pixels of `reference` to pixels of `edges`, and the similarity under it.
+
+    The aspects are width / height of the frames before they were squeezed.
+    """
+    small, small_reference = _halve(edges), _halve(reference)
+    candidates = []
+    for framing in _framings(aspect / reference_aspect):
+        proposals = (_best_shift(small, small_reference, framing @ turn) for turn in _turns(reference_aspect))
+        proposal, _ = max(proposals, key=lambda each: each[1])
+        warp = _refine(edges, reference, proposal)
+        candidates.append((warp, similarity(edges, reference, warp)))
+    return max(candidates, key=lambda each: each[1])
+
+
+def _framings(ratio: float) -> Iterator[np.ndarray]:
+    """Yield the linear maps to a stream with `ratio` times the aspect: squeezed, of equal height, of equal width."""
+    yield np.eye(2)
+    if abs(np.log(ratio)) > MIN_ASPECT_CHANGE:
+        yield np.diag([1 / ratio, 1.0])
+        yield np.diag([1.0, ratio])
+
+
+def _turns(aspect: float) -> Iterator[np.ndarray]:
+    """Yield the rotations and zooms of a frame with this aspect, as linear maps of its squeezed image."""
+    squeeze = np.diag([VIEW_SHAPE[1] / aspect, VIEW_SHAPE[0]])
+    for degrees, zoom in product(ROTATIONS, ZOOMS):
+        yield squeeze @ cv2.getRotationMatrix2D((0, 0), degrees, zoom)[:, :2] @ np.linalg.inv(squeeze)
+
+
+def _best_shift(small: np.ndarray, reference: np.ndarray, linear: np.ndarray) -> tuple[np.ndarray, float]:
+    """Complete a linear map by the best shift of two halved edge maps. Returns it at full size, and its score."""
+    size = np.array(small.shape[::-1])
+    centre = (size - 1) / 2
+    turned = _warp(small, np.column_stack([linear, centre - linear @ centre]))
+    x, y = np.ceil(MAX_SHIFT * size).astype(int).tolist()
+    scores = cv2.matchTemplate(cv2.copyMakeBorder(turned, y, y, x, x, cv2.BORDER_CONSTANT), reference, cv2.TM_CCORR)
+    _, score, _, position = cv2.minMaxLoc(scores)
+    shift, centre = 2.0 * (np.array(position) - (x, y)), size - 0.5
+    return np.column_stack([linear, centre + linear @ (shift - centre)]), score
+
+
+def _refine(edges: np.ndarray, reference: np.ndarray, proposal: np.ndarray) -> np.ndarray:
+    """Refine a map by ECC. Keeps the proposal if ECC diverges, as it does for different scenes."""
+    criteria = (cv2.TERM_CRITERIA_COUNT | cv2.TERM_CRITERIA_EPS, 15, 1e-3)
+    try:
+        _, warp = cv2.findTransformECC(reference, edges, proposal.astype(np.float32), cv2.MOTION_AFFINE, criteria)
+    except cv2.error:
+        return proposal
+    return warp.astype(np.float64) if np.abs(warp - proposal)[:, :2].max() <= MAX_DEFORMATION else proposal
+
+
+def _warp(image: np.ndarray, warp: np.ndarray) -> np.ndarray:
+    return cv2.warpAffine(image, warp, image.shape[::-1], flags=cv2.INTER_LINEAR | cv2.WARP_INVERSE_MAP)
+
+
+def _halve(image: np.ndarray) -> np.ndarray:
+    return cv2.resize(image, None, fx=0.5, fy=0.5, interpolation=cv2.INTER_AREA)
+
+
+def _tile_means(image: np.ndarray) -> np.ndarray:
+    return cv2.resize(image, None, fx=1 / TILE, fy=1 / TILE, interpolation=cv2.INTER_AREA).ravel()
