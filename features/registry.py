@@ -45,6 +45,7 @@ BUILTIN: dict[str, dict[str, str]] = {
         "things": "features.extract.things.recipe:ThingsRecipe",
         "maps": "features.extract.maps.recipe:MapsRecipe",
         "cells": "features.extract.cells.recipe:CellsRecipe",
+        "patches": "features.extract.patches.recipe:PatchesRecipe",
     },
     "flow": {
         "dis": "features.extract.flow.dis:DisRecipe",

@@ -16,6 +16,7 @@ RULE_TITLES = {
     "flow": "optical flow",
     "boxes": "object boxes",
     "objects": "object attributes",
+    "patches": "appearance embeddings",
     "things": "embeddings for search",
     "poses": "poses",
     "tracks": "tracks",

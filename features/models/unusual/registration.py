@@ -36,7 +36,10 @@ def grey_view(image: np.ndarray) -> np.ndarray:
 def edge_map(view: np.ndarray) -> np.ndarray:
     """Return a band-pass image with normalised local contrast, which changes little with lighting and noise."""
     grey, edges = view.astype(np.float32), np.zeros(view.shape, np.float32)
-    content = _between_bars(grey.max(axis=1), np.ptp(grey, axis=1)), _between_bars(grey.max(axis=0), np.ptp(grey, axis=0))
+    content = (
+        _between_bars(grey.max(axis=1), np.ptp(grey, axis=1)),
+        _between_bars(grey.max(axis=0), np.ptp(grey, axis=0)),
+    )
     grey = grey[content]
     detail = cv2.GaussianBlur(grey, (0, 0), 0.7) - cv2.GaussianBlur(grey, (0, 0), 2.5)
     strength = np.sqrt(cv2.GaussianBlur(detail**2, (0, 0), 4))

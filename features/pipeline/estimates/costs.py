@@ -12,6 +12,7 @@ from typing import Any
 from features.extract.boxes.backend import DETECTOR
 from features.extract.feature import FeatureRecipe
 from features.extract.flow.recipe import FlowRecipe
+from features.extract.patches.recipe import PatchesRecipe
 from features.extract.poses.recipe import TYPICAL_PEOPLE_PER_FRAME
 
 # Decoding, per megapixel of a source frame, by FFmpeg's codec name.
@@ -26,6 +27,7 @@ GPU_SPEEDUP = 20.0
 # Per megabyte of weights and per image. Networks whose file is missing count as the default size.
 DETECTION, POSE, DEFAULT_MEGABYTES = 0.009, 0.001, 30.0
 CLIP = 0.6  # one crop of 16 frames of 224 x 224
+PATCHES = 0.2  # the one image per second of `patches`
 
 
 def decoding_seconds(codec: str, megapixels: Any) -> Any:
@@ -35,6 +37,8 @@ def decoding_seconds(codec: str, megapixels: Any) -> Any:
 
 def computing_seconds(recipe: FeatureRecipe, height: int, width: int, on_gpu: bool = False) -> float:
     """Estimate the seconds per sampled frame of this size, excluding decoding."""
+    if isinstance(recipe, PatchesRecipe):
+        return PATCHES / (recipe.motion.frames.fps or 25) / (GPU_SPEEDUP if on_gpu else 1)
     if not recipe.decodes:
         return WITHOUT_PIXELS
     network = _NETWORKS.get(recipe.kind, _any_network)(recipe, height, width)

@@ -1,0 +1,1 @@
+"""The `patches` feature: patch tokens of a vision transformer, for one image per second."""
