@@ -2961,7 +2961,7 @@ NAMES: dict[str, dict[str, str]] = {
         "ALIKE": "features.models.unusual.camera_signature:MIN_SIMILARITY",
         "Camera": "features.models.unusual.camera_signature:CameraSignature",
         "Place": "features._compat.unusual_v2.cameras:CameraModel",
-        "SHIFT": "features.models.unusual.camera_signature:MAX_SHIFT_PIXELS",
+        "SHIFT": "features._compat.unusual_v2.cameras:MAX_SHIFT_PIXELS",
         "found": "features.models.unusual.camera_signature:match_camera",
         "read": "features._compat.unusual_v2.cameras:read_camera_models",
         "write": "features._compat.unusual_v2.cameras:write_camera_models",

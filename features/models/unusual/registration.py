@@ -20,9 +20,12 @@ ZOOMS = (1.0, 0.93, 1.075)
 MAX_DEFORMATION = 0.12  # the most that ECC may change a coefficient of the proposal's linear part
 MIN_ASPECT_CHANGE = 0.05  # from here on, a stream may be cropped or padded instead of squeezed
 MAX_BAR_LEVEL, MAX_BAR_RANGE = 24, 4  # grey levels
+UNMOVED_FRACTION = 0.9  # a camera has not moved if the identity reaches this fraction of the best similarity
 MIN_OVERLAP = 0.5
 TILE = 12  # pixels
-STRONGEST_TILES = 0.2  # the fraction of tiles that `similarity` distrusts
+STRONGEST_TILES = 0.2  # the fraction of the textured tiles that `similarity` distrusts
+MIN_TILE_ENERGY = 0.05
+MIN_PROPOSAL_SIMILARITY = 0.1  # less is not worth refining
 
 IDENTITY = np.eye(2, 3)
 
@@ -40,12 +43,20 @@ def edge_map(view: np.ndarray) -> np.ndarray:
         _between_bars(grey.max(axis=1), np.ptp(grey, axis=1)),
         _between_bars(grey.max(axis=0), np.ptp(grey, axis=0)),
     )
-    grey = grey[content]
-    detail = cv2.GaussianBlur(grey, (0, 0), 0.7) - cv2.GaussianBlur(grey, (0, 0), 2.5)
+    detail = _band_pass(grey[content])
     strength = np.sqrt(cv2.GaussianBlur(detail**2, (0, 0), 4))
     # The floor keeps blank walls blank. It follows the image's contrast, so that dusk looks like day.
     edges[content] = detail / (strength + 0.2 * float(strength.mean()) + 0.1)
     return edges
+
+
+def detail_fraction(view: np.ndarray, level: float) -> float:
+    """Return the fraction of an image's tiles whose fine detail exceeds `level` grey levels."""
+    return float(np.mean(tile_means(_band_pass(view.astype(np.float32)) ** 2) > level**2))
+
+
+def _band_pass(grey: np.ndarray) -> np.ndarray:
+    return np.asarray(cv2.GaussianBlur(grey, (0, 0), 0.7) - cv2.GaussianBlur(grey, (0, 0), 2.5))
 
 
 def _between_bars(brightest: np.ndarray, ranges: np.ndarray) -> slice:
@@ -67,8 +78,9 @@ def similarity(edges: np.ndarray, reference: np.ndarray, warp: np.ndarray = IDEN
     if inside.mean() < MIN_OVERLAP:
         return 0.0
     first, second = _warp(edges, warp), reference * inside
-    products, *energies = (_tile_means(values) for values in (first * second, first**2, second**2))
-    kept = np.argsort(products)[: round(len(products) * (1 - STRONGEST_TILES * inside.mean()))]
+    products, *energies = (tile_means(values) for values in (first * second, first**2, second**2))
+    textured = np.count_nonzero(np.maximum(*energies) > MIN_TILE_ENERGY)
+    kept = np.argsort(products)[: len(products) - round(STRONGEST_TILES * textured)]
     return float(products[kept].sum() / (np.sqrt(energies[0][kept].sum() * energies[1][kept].sum()) + 1e-3))
 
 
@@ -83,10 +95,21 @@ def register(
     candidates = []
     for framing in _framings(aspect / reference_aspect):
         proposals = (_best_shift(small, small_reference, framing @ turn) for turn in _turns(reference_aspect))
-        proposal, _ = max(proposals, key=lambda each: each[1])
-        warp = _refine(edges, reference, proposal)
-        candidates.append((warp, similarity(edges, reference, warp)))
-    return max(candidates, key=lambda each: each[1])
+        candidates.append(max(proposals, key=lambda each: each[1])[0])
+    warp, score = max(((warp, similarity(edges, reference, warp)) for warp in candidates), key=lambda each: each[1])
+    if score < MIN_PROPOSAL_SIMILARITY:
+        return warp, score
+    warp = _refine(edges, reference, warp)
+    score, unmoved = similarity(edges, reference, warp), similarity(edges, reference)
+    # An exact identity spares a camera that has not moved all resampling.
+    return (IDENTITY, unmoved) if unmoved >= UNMOVED_FRACTION * score else (warp, score)
+
+
+def rough_similarity(edges: np.ndarray, aspect: float, reference: np.ndarray, reference_aspect: float) -> float:
+    """Return a cheap measure that ranks the references worth passing to `register`. It tries no rotation or zoom."""
+    small, small_reference = _halve(edges), _halve(reference)
+    best = max(_best_shift(small, small_reference, framing)[1] for framing in _framings(aspect / reference_aspect))
+    return best / (float(np.linalg.norm(small_reference)) + 1e-3)
 
 
 def _framings(ratio: float) -> Iterator[np.ndarray]:
@@ -134,5 +157,6 @@ def _halve(image: np.ndarray) -> np.ndarray:
     return cv2.resize(image, None, fx=0.5, fy=0.5, interpolation=cv2.INTER_AREA)
 
 
-def _tile_means(image: np.ndarray) -> np.ndarray:
+def tile_means(image: np.ndarray) -> np.ndarray:
+    """Return the mean of each tile of a float32 image, flattened."""
     return cv2.resize(image, None, fx=1 / TILE, fy=1 / TILE, interpolation=cv2.INTER_AREA).ravel()
