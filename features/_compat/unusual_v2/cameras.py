@@ -28,6 +28,8 @@ from features.models.unusual.time_of_day import (
 )
 from features.store.artifact import Artifact, ArtifactWriter
 
+MAX_SHIFT_PIXELS = 6  # tolerated camera shift, in pixels of the background image
+
 
 @dataclass(frozen=True)
 class CameraModel:

@@ -21,7 +21,8 @@ from features.models.unusual.return_period import ReturnPeriodModel, per_second_
 from features.models.unusual.scorer import SCORED_STATES, split_by_stretch
 from features.models.unusual.speed_cue import SpeedCue
 from features.models.unusual.timeline import Timeline, find_timelines
-from features.models.unusual.view_monitor import VIEW_STATES, Stretch, View, ViewMonitor, recognise_camera
+from features.models.unusual.view_monitor import VIEW_STATES, Stretch, ViewMonitor
+from features.models.unusual.view_tracker import View, recognise_camera
 
 FOLDS = 5
 MAX_CALIBRATION_SECONDS = 24 * 3600.0  # per camera; more video does not improve the return period estimate
@@ -95,7 +96,10 @@ def group_footage(videos: Iterable[Features], kinds: Collection[str]) -> list[Ca
 
 def fit_camera_models(videos: Iterable[Features], cues: Sequence[str], normal: bool) -> list[CameraModel]:
     """Fit one model per camera. Unless the videos are `normal`, nothing is calibrated, and cues use their priors."""
-    return [_fit_camera(footage, sorted(cues), normal) for footage in group_footage(videos, cue_features(cues))]
+    cameras = group_footage(videos, cue_features(cues))
+    if normal:  # recordings of a covered lens must not become a camera of their own, for which that is normal
+        cameras = [each for each in cameras if each.camera.name or not each.camera.is_featureless] or cameras
+    return [_fit_camera(footage, sorted(cues), normal) for footage in cameras]
 
 
 def _fit_camera(footage: CameraFootage, cues: Sequence[str], normal: bool) -> CameraModel:

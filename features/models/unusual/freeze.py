@@ -19,6 +19,7 @@ MAX_IDENTICAL_NOISE, MIN_LIVE_NOISE = 0.02, 0.2
 # Numbers of thumbnails, of which there are two per second.
 SETTLING = 3  # an encoder keeps refining a frozen image for this long
 MOTION_HISTORY, NOISE_HISTORY = 4, 20
+MIN_PACE = 0.6  # of the recent maximum; below it, things were coming to rest
 MIN_MOVER_PIXELS, MAX_MOVER_FRACTION = 8, 0.5  # a larger change is one of lighting
 
 
@@ -60,12 +61,12 @@ class FreezeDetector:
 
     def _stopped_in_motion(self) -> bool:
         """Return whether something moved at an undiminished pace until the image stopped, and is still in it."""
-        if len(self._images) < MOTION_HISTORY + 3:
+        if len(self._images) < MOTION_HISTORY + 3 or self._changes[-2].peak < MAX_STILL_CHANGE:
             return False
         # The image stopped at some time within the interval before the latest, so that one is not compared.
         *moving, _, _ = [change.moving for change in self._changes][-MOTION_HISTORY - 2 :]
         *earlier, _, _, still = self._images
-        steady = min(moving) >= MIN_MOVER_PIXELS and moving[-1] >= max(moving) / 2
+        steady = min(moving) >= MIN_MOVER_PIXELS and moving[-1] >= MIN_PACE * max(moving)
         # Where something has left, the image shows what it showed before.
         arrived = np.count_nonzero(np.abs(np.array(earlier) - still).min(axis=0) > MIN_MOVER_CHANGE)
         return steady and max(MIN_MOVER_PIXELS, moving[-1] / 8) <= arrived <= MAX_MOVER_FRACTION * still.size

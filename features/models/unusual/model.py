@@ -30,7 +30,7 @@ from features.models.unusual.video_scores import (
     speed_ratios,
     stream_scores,
 )
-from features.models.unusual.view_monitor import View, recognise_camera
+from features.models.unusual.view_tracker import View, recognise_camera
 from features.store.artifact import Artifact, ArtifactWriter
 from features.utils.formatting import format_count
 

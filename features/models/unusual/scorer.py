@@ -13,7 +13,8 @@ from features.models.unusual.cue_stream import CueStream
 from features.models.unusual.marks import CameraFeedback, Mark
 from features.models.unusual.recipe import cue_class
 from features.models.unusual.score_scale import score_scales
-from features.models.unusual.view_monitor import Stretch, View, ViewMonitor, ViewState
+from features.models.unusual.view_monitor import Stretch, ViewMonitor, ViewState
+from features.models.unusual.view_tracker import View
 
 # Fraction of the alarm threshold above which activity is marked as normal. Lower scores raise no alarm and are left
 # unchanged, because they may still be of interest later.

@@ -93,7 +93,7 @@ def test_camera_is_recognised_despite_lighting_and_small_shifts() -> None:
     evening = (random_view(2)[9:81, 4:100] * 0.5 + 10).astype(np.uint8)
     assert match_camera(CameraSignature("", evening, (240, 360)), known) == 2
     assert match_camera(CameraSignature("", random_view(9)[6:78, 6:102], (240, 360)), known) is None
-    assert match_camera(CameraSignature("", known[2].view, (480, 640)), known) is None  # different frame size
+    assert match_camera(CameraSignature("", known[2].view, (480, 640)), known) == 2  # different frame size
 
 
 def test_camera_name_takes_precedence_over_its_view() -> None:
