@@ -18,7 +18,7 @@ from features.models.unusual.cue_stream import CueStream
 from features.models.unusual.hour_cue import covers_a_day, learn_daily_profile
 from features.models.unusual.recipe import cue_class, cue_features
 from features.models.unusual.return_period import ReturnPeriodModel, per_second_maxima
-from features.models.unusual.scorer import SCORED_STATES, split_by_stretch
+from features.models.unusual.scorer import split_by_stretch
 from features.models.unusual.speed_cue import SpeedCue
 from features.models.unusual.timeline import Timeline, find_timelines
 from features.models.unusual.view_monitor import VIEW_STATES, Stretch, ViewMonitor
@@ -55,7 +55,7 @@ class CameraFootage:
     videos: Sequence[Features]
     alignments: Mapping[str, Alignment]
     kinds: Collection[str]
-    states: Collection[str] = SCORED_STATES
+    states: Collection[str] = ("ok",)
 
     @cached_property
     def timelines(self) -> list[Timeline]:
