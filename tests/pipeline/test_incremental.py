@@ -1,6 +1,7 @@
 """A new video costs only its own scores and its neighbours', and gives the same result as scoring everything."""
 
 import shutil
+from collections.abc import Sequence
 from contextlib import chdir
 from dataclasses import replace
 from pathlib import Path
@@ -20,6 +21,11 @@ from features.pipeline.model_inputs import open_features
 from features.pipeline.part_store import Part, PartStore
 from features.pipeline.receipts import Receipt
 from features.pipeline.score_cache import StoredScoreCache
+from features.pipeline.steps.previews import render_previews
+from features.pipeline.steps.report import video_entry
+from features.pipeline.steps.scored_events import open_scorers, with_events
+from features.report import previews
+from features.report.footage import Footage
 from features.store.copying import copy_named
 from features.store.gc import find_unused
 from features.store.library import Library
@@ -35,7 +41,7 @@ ARCHIVE, NEW = ("090000", "090002", "100000"), "090004"
 
 
 def record(lab: Lab, time: str, split: str = "test") -> None:
-    write_video(lab.videos / split / f"20260302_{time}.mp4", frames=50, speed=1 + int(time) % 7 / 5)
+    write_video(lab.videos / split / f"20260302_{time}.mp4", frames=50, speed=1 + int(time) % 13 / 10)
 
 
 def score(lab: Lab, upto: str = "score", **changes: Any) -> list[Receipt]:
@@ -201,3 +207,31 @@ def test_the_plan_counts_the_scoring_of_new_videos_only(lab: Lab) -> None:
     added, retrained = pending(), pending(models=[{"name": "unusual", "false_alarms": 2}])
     assert (added[0], retrained[0]) == ({"score": 1}, {"train": 1, "score": 5})
     assert steps.FIXED_JOBS * steps.JOB_START_SECONDS < added[1] < retrained[1]
+
+
+@pytest.mark.integration
+def test_the_report_decodes_only_videos_whose_previews_change(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
+    decoded: list[str] = []
+
+    def encode(footage: Footage, specs: Sequence[previews.PreviewSpec], folder: Path) -> None:
+        decoded.append(footage.path.stem[-6:])
+        folder.mkdir(parents=True, exist_ok=True)
+        for spec in specs:
+            for suffix in (".jpg", ".mp4"):
+                (folder / spec.name).with_suffix(suffix).touch()
+
+    def render() -> None:
+        score(lab)
+        with chdir(lab.folder):
+            run = inspect_run(lab.config(**CONFIG))
+        with open_scorers(run) as scorers:
+            videos = with_events(run, [video_entry(run, row) for row in run.scored(scorers[0].stage).used], scorers)
+            render_previews(run, videos, scorers, lab.folder / "films")
+
+    monkeypatch.setattr(previews, "_encode_previews", encode)
+    monkeypatch.setattr(previews, "_encode_joined", lambda *arguments: None)
+    render()
+    assert len(decoded) == 4
+    record(lab, "110000")
+    render()
+    assert decoded[4:] == ["110000"]

@@ -1,5 +1,6 @@
 """Preview videos for the report: an overview of each video, and a clip of each alarm and top event."""
 
+import hashlib
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
@@ -152,7 +153,7 @@ class PreviewBuilder:
             return overlays.event_overlay(scorer.scores.objects(self._source_digest), found, background)
 
         poster = min(max(found.frame if found.box else found.moment.peak, numbers[0]), numbers[-1])
-        return self._build_spec("moment", scorer, np.array(numbers), poster, drawing)
+        return self._build_spec(f"moment {found.frame} {found.box}", scorer, np.array(numbers), poster, drawing)
 
     @property
     def _key_frames(self) -> np.ndarray | None:
@@ -174,10 +175,16 @@ class PreviewBuilder:
         drawing: Callable[[], overlays.Overlay],
     ) -> PreviewSpec:
         """Build the specification of a preview, named by a digest of everything that affects its content."""
-        listed, key = numbers.tolist(), scorer.key if scorer else ""
+        listed, key = numbers.tolist(), self._overlay_key(scorer) if scorer else ""
         key_parts = [PREVIEW_VERSION, kind, self._source_digest, self.footage.sampling.to_json(), key, listed, poster]
         has_attention = scorer is not None and scorer.scores.has_attention
         return PreviewSpec(digest("film", key_parts)[:32], listed, poster, drawing, panels=1 + has_attention)
+
+    def _overlay_key(self, scorer: ModelScores) -> str:
+        """Return a digest of a model's overlay. That of boxes survives a change to the dataset's other videos."""
+        if scorer.scores.has_cells or scorer.persons:
+            return scorer.key
+        return hashlib.sha256(scorer.scores.objects(self._source_digest).tobytes()).hexdigest()
 
     def _overlay(self, scorer: ModelScores | None, numbers: Sequence[int]) -> overlays.Overlay:
         """Return the overlay of a model's output: anomaly maps, skeletons coloured by score, or scored boxes."""
