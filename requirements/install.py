@@ -30,7 +30,7 @@ FILE = re.compile(
     r" *(?:Downloading|Using cached|Processing) (?:\S*/)?([^/ ]+?)-\d\S*\.(?:whl|gz)(?: \((?:from .*|(\S+) (\w+))\))?$"
 )
 # Thousands of modules that are never imported, or only one at a time.
-NOT_PRECOMPILED = r"-packages/(.*/tests?|transformers/models)/"
+NOT_PRECOMPILED = r"site-packages/(.*/tests?|transformers/models)/"
 MAX_COMPILERS = 8
 # The default backbone of the features `objects` and `maps`. The demo runs without it.
 NETWORK = "mobilenet_v2_imagenet.pt"

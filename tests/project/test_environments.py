@@ -157,6 +157,17 @@ def test_failed_download_of_the_backbone_is_a_warning(install: Any, tmp_path: Pa
     assert install.main("cpu") == 1, "a missing package is still an error"
 
 
+def test_packages_and_the_project_are_compiled_without_their_tests(install: Any, tmp_path: Path) -> None:
+    used = ["site-packages/a/b.py", "site-packages/a/testing/b.py", "features/a.py"]
+    for name in (*used, "site-packages/a/tests/b.py", "site-packages/a/template.py"):
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text("{% if %}" if "template" in name else "x = 1")
+    install.sys, install.HERE = sys, tmp_path / "requirements"
+    install.sysconfig = SimpleNamespace(get_path=lambda name: str(tmp_path / "site-packages"))
+    install.compile_modules()
+    assert set(tmp_path.rglob("*.pyc")) == {Path(importlib.util.cache_from_source(tmp_path / name)) for name in used}
+
+
 def test_editable_install_is_visible_to_conda_jobs() -> None:
     """With any other `package-dir`, setuptools installs an import hook, which a job's Python does not load."""
     settings = tomllib.loads((PROJECT / "pyproject.toml").read_text(encoding="utf-8"))
