@@ -16,6 +16,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from features.cli.shared import arguments, configs
+from features.cli.shared.ignore_option import add_ignore
 from features.cli.shared.run_setup import DEFAULT_WEIGHT_DIRS, prepare_config, uses_defaults
 from features.cli.shared.runner import read_events, run_config, text_output
 from features.utils.system import usable_cores
@@ -24,6 +25,7 @@ EXAMPLE = """
 features run /my/videos
 features run /my/videos --normal /my/normal-videos --name lobby
 features run /my/videos --name lobby --search
+features run /my/videos --name lobby --ignore '0%,0% 100%,0% 100%,20% 0%,20%' --json
 features run /my/videos --config-file chain --get-weights
 features run --config-file config/ucsdped2.yaml --config root=/data/ucsd
 """
@@ -57,6 +59,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--cores", type=arguments.positive, default=usable_cores(), help="number of CPU cores to use (default: all)"
     )
+    add_ignore(parser)
     arguments.add_json(parser)
     arguments.add_config(parser)
     arguments.add_store(parser)

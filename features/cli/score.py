@@ -2,24 +2,34 @@
 
 VIDEOS is a video file or a folder. --model is the name that `features run` gave the training videos. For a single
 video, an annotated clip is written next to the report.
+
+--ignore changes the model: it is fitted again from its stored features, and keeps the regions for later commands.
 """
 
 import argparse
+import io
 import json
-from collections.abc import Mapping
+import sys
+from collections.abc import Mapping, Sequence
+from contextlib import redirect_stdout
 from pathlib import Path
 from typing import Any
 
 from features.cli.shared import arguments, configs, stores
+from features.cli.shared.ignore_option import add_ignore, convert_regions
 from features.cli.shared.run_setup import location_keys
 from features.cli.shared.runner import read_events, run_config, text_output
 from features.cli.shared.trained_model import select_trained_model
 from features.datasets.base import Video
+from features.errors import ConfigError
 from features.store.library import Library
+from features.utils.formatting import printable
+from features.utils.quoting import quote_shell
 from features.utils.system import usable_cores
 
 EXAMPLE = """
 features score new.mp4 --model lobby
+features score /my/new-videos --model lobby --json
 """
 
 
@@ -34,6 +44,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--cores", type=arguments.positive, default=usable_cores(), help="number of CPU cores to use (default: all)"
     )
     parser.add_argument("--get-weights", action="store_true", help="download missing weight files without asking")
+    add_ignore(parser)
     arguments.add_json(parser)
     arguments.add_store(parser)
 
@@ -52,6 +63,8 @@ def run(args: argparse.Namespace) -> int:
     values |= {"learned": model, **inherit_labeler_keys(training_config)}
     file = Path(values["work"], "config.yaml")
     with text_output(args.json):
+        if args.ignore:
+            _set_regions(args, library, model, convert_regions(args.ignore, values))
         status = run_config(file, values, args.cores, args.get_weights)
         if not args.videos.is_dir():
             # Reopen the library, so that it sees the new scores.
@@ -64,6 +77,34 @@ def run(args: argparse.Namespace) -> int:
     if args.json:
         print(json.dumps(events, indent=1))
     return status
+
+
+def _set_regions(args: argparse.Namespace, library: Library, model: str, regions: Sequence[str]) -> None:
+    """Run the model's project again with other ignore regions, so that they are left out of training too."""
+    from features.config.defaults import DEFAULT_MODEL, with_regions
+    from features.config.schema import expand_paths
+    from features.config.trained import find_training_manifest
+    from features.config.writer import is_generated_config
+    from features.pipeline.feedback import feedback_model
+
+    manifest = find_training_manifest(library, model)
+    recipes = [recipe for recipe in manifest.frozen["models"].values() if recipe["backend"] == DEFAULT_MODEL]
+    if not recipes:
+        raise ConfigError(f"--ignore works only with the model {DEFAULT_MODEL!r}, which {model} does not have")
+    if list(feedback_model(library, model).recipe.ignore) == list(regions):
+        return
+    file = Path(manifest.path, str(manifest.config))
+    if not (file.is_file() and is_generated_config(file)):
+        raise ConfigError(f"{model} has its own config; set ignore: {json.dumps(regions)} in its model, and run it")
+    values = expand_paths(configs.config_values(file))
+    if values.get("root") and not Path(values["root"]).exists():
+        raise ConfigError(
+            f"--ignore fits {model} again, but {values['root']} is gone; run: features run VIDEOS --normal "
+            f"NORMAL-VIDEOS --name {quote_shell(model)} --ignore REGION"
+        )
+    print(printable(f"fitting {model} again with the new regions; its features are reused"), file=sys.stderr)
+    with redirect_stdout(io.StringIO()):  # the results that matter are those of the new videos
+        run_config(file, {**values, "models": with_regions(values["models"], regions)}, args.cores, args.get_weights)
 
 
 def _write_clip(library: Library, file: Path, values: Mapping[str, Any]) -> Path:

@@ -64,7 +64,7 @@ def choices_to_keep(new: Mapping[str, Any], former: Mapping[str, Any], features_
     # `things` follows --search in each run, and no model reads it.
     old = {kind: choice for kind, choice in former["features"].items() if kind != "things"}
     unchanged = all(new["features"].get(kind) == choice for kind, choice in old.items())
-    models = _entries(former.get("models"))
+    models = with_regions(former.get("models"), [])
     if (unchanged and with_marks(models, []) == new["models"]) or (features_given and not unchanged):
         return {}
     searched = {kind: choice for kind, choice in new["features"].items() if kind == "things"}
@@ -109,18 +109,39 @@ def _first_available(names: Sequence[str], weights: Sequence[Path]) -> str:
 
 def read_marks(values: Mapping[str, Any]) -> list[Any]:
     """Return the false-positive marks of the default model in a config."""
-    entries = _entries(values.get("models"))
-    return next(
-        (entry["normal"] for entry in entries if entry.get("name") == DEFAULT_MODEL and entry.get("normal")), []
-    )
+    return _read_option(values, "normal")
 
 
 def with_marks(models: Any, marks: Sequence[Any]) -> list[Any]:
     """Return a config's `models` with the default model's marks replaced by `marks`."""
+    return _with_option(models, "normal", marks)
+
+
+def read_regions(values: Mapping[str, Any]) -> list[Any]:
+    """Return the ignore regions of the default model in a config."""
+    return _read_option(values, "ignore")
+
+
+def with_regions(models: Any, regions: Sequence[str]) -> list[Any]:
+    """Return a config's `models` with the default model's ignore regions replaced by `regions`."""
+    return _with_option(models, "ignore", regions)
+
+
+def has_default_model(models: Any) -> bool:
+    """Return whether a config's `models` include the default model."""
+    return any(entry.get("name") == DEFAULT_MODEL for entry in _entries(models))
+
+
+def _read_option(values: Mapping[str, Any], option: str) -> list[Any]:
+    entries = _entries(values.get("models"))
+    return next((entry[option] for entry in entries if entry.get("name") == DEFAULT_MODEL and entry.get(option)), [])
+
+
+def _with_option(models: Any, option: str, items: Sequence[Any]) -> list[Any]:
     entries = _entries(models)
     for entry in (entry for entry in entries if entry.get("name") == DEFAULT_MODEL):
-        entry.pop("normal", None)
-        entry |= {"normal": list(marks)} if marks else {}
+        entry.pop(option, None)
+        entry |= {option: list(items)} if items else {}
     return [entry["name"] if entry.keys() == {"name"} else entry for entry in entries]
 
 

@@ -100,7 +100,8 @@ class SpeedMeasures:
 class Outage:
     """Frames `first` to `last`, inclusive, in which no alarm can be raised.
 
-    state  `covered`, `frozen`, `moved` (the camera was recognised earlier) or `unknown` (it never was)
+    state  `covered`, `frozen`, `moved` (the camera was recognised earlier), `unknown` (it never was) or `untrained`
+           (it has too little normal footage)
     """
 
     first: int

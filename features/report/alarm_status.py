@@ -31,8 +31,8 @@ def describe_status(table: EventTable) -> str:
 
 
 def outages_to_list(table: EventTable) -> list[ListedOutage]:
-    """Return the outages that are worth a line each. A missing threshold is the same for all videos."""
-    return [outage for outage in table.outages if outage.state != "uncalibrated"]
+    """Return the outages that are worth a line each."""
+    return [outage for outage in table.outages if not outage.is_general]
 
 
 def describe_missing_clips(table: EventTable) -> str:

@@ -146,10 +146,11 @@ def _descending_score(alarm: ListedEvent) -> float:
 
 
 def _listed_outages(outages: Sequence[ListedOutage]) -> list[ListedOutage]:
-    """Return the outages, with those for a missing threshold merged into one, since that holds for all videos."""
-    uncalibrated = [each for outage in outages if outage.state == "uncalibrated" for each in outage.span.stretches]
-    merged = [ListedOutage(Span(uncalibrated), "uncalibrated")] if uncalibrated else []
-    return [*merged, *(outage for outage in outages if outage.state != "uncalibrated")]
+    """Return the outages, with those of a general cause merged into one."""
+    general = [outage for outage in outages if outage.is_general]
+    stretches = [stretch for outage in general for stretch in outage.span.stretches]
+    merged = [ListedOutage(Span(stretches), outage.state) for outage in general[:1]]
+    return [*merged, *(outage for outage in outages if not outage.is_general)]
 
 
 def _alarm_entry(axis: TimeAxis, alarm: ListedEvent) -> TimelineEntry:
@@ -164,7 +165,7 @@ def _outage_entry(axis: TimeAxis, outage: ListedOutage) -> TimelineEntry:
     span = outage.span
     left, width = axis.extent(span) if outage.is_located else (None, None)
     where = ", ".join(filter(None, (span.video.id, outage.interval, span.continuation)))
-    if outage.state == "uncalibrated":
+    if outage.is_general:
         return TimelineEntry("outage", left, width, span.video.id, 0.0, "", "all videos", outage.cause)
     at = span.video.preview_seconds(span.start[1]) if outage.is_located else 0.0
     return TimelineEntry("outage", left, width, span.video.id, at, span.clock, where, outage.cause)

@@ -49,7 +49,7 @@ def event_document(data: ReportData, table: EventTable) -> dict[str, Any]:
     threshold = data.thresholds.get(table.model)
     return {
         "dataset": data.dataset,
-        "model": table.model or None,
+        "model": table.model if data.models else None,
         "status": table.status,
         "complete": table.status != "off" and not table.outages,
         "headline": describe_status(table),

@@ -23,6 +23,8 @@ OUTAGE_TEXTS = {
     "moved": "camera moved",
     "unknown": "camera not recognised",
     "uncalibrated": "no normal footage to set an alarm threshold",
+    "no_model": "no model scored the videos",
+    "untrained": "too little normal footage from this camera",
     "failed": "video could not be scored",
     "damaged": "part of the video could not be read",
 }
@@ -122,6 +124,11 @@ class ListedOutage:
         return OUTAGE_TEXTS.get(self.state, self.state)
 
     @property
+    def is_general(self) -> bool:
+        """Whether its cause holds for all videos alike, so that it is worth stating only once."""
+        return self.state in ("uncalibrated", "no_model")
+
+    @property
     def is_located(self) -> bool:
         """Whether the frames of the span are those that were not checked. Unreadable frames have no position."""
         return self.state != "damaged" and self.span.video.frames > 0
@@ -210,6 +217,8 @@ def _video_outages(data: ReportData, video: ReportVideo, model: str) -> Iterator
     whole = Span([Stretch(video, 0, video.frames - 1)])
     if model not in video.moments and (video.trouble or model in data.thresholds):
         yield ListedOutage(whole, "failed", video.trouble)
+    elif model not in video.moments and not data.models:  # the scorer is a baseline
+        yield ListedOutage(whole, "no_model")
     elif model not in data.thresholds:
         yield ListedOutage(whole, "uncalibrated")
     else:

@@ -27,9 +27,14 @@ _POINT = re.compile(r"(-?\d+(?:\.\d+)?)(%?),(-?\d+(?:\.\d+)?)(%?)")
 IgnoreRegion = Callable[[int, int], np.ndarray]
 
 
+def is_polygon(text: str) -> bool:
+    """Return whether a region is written as vertices, rather than as the path of a mask."""
+    return bool(_NUMBERS.fullmatch(text))
+
+
 def parse_region(text: str) -> IgnoreRegion:
     """Parse polygon vertices or the path of a mask image. Raises ConfigError if the text is neither."""
-    if not _NUMBERS.fullmatch(text):
+    if not is_polygon(text):
         path = Path(expand_path(text))
         return partial(_fit_mask, path, _read_mask(path))
     points = [_POINT.fullmatch(word) for word in text.split()]

@@ -1,5 +1,7 @@
 """`features run` and `features score` on a plain folder of videos."""
 
+import argparse
+import json
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -7,7 +9,15 @@ import pytest
 import yaml
 
 from features import installation
-from features.config.defaults import default_features, default_model, missing_optional_weights, person_detection_advice
+from features.cli import run
+from features.cli.shared.run_setup import prepare_config
+from features.config.defaults import (
+    default_features,
+    default_model,
+    missing_optional_weights,
+    person_detection_advice,
+    read_regions,
+)
 from features.config.schema import load_config
 from features.pipeline import launcher
 from features.pipeline.planner import make_plan
@@ -39,7 +49,8 @@ def test_run_a_folder_then_score_a_new_file(lab: Lab, features: Run, monkeypatch
     assert status == 0, progress
     assert "training: done" in progress
     assert progress.startswith("lobby: 2 videos, computing motion") and "━" not in progress
-    assert output.split("\n\n")[1].startswith("Most unusual events:")
+    assert "alarm" in output.split("\n\n")[1].lower() and output.split("\n\n")[2].startswith("Most unusual events:")
+    assert "Events: work/lobby/events.csv" in output.replace(f"{lab.folder}/", "")
     assert "Report: work/lobby/report.html" in output.replace(f"{lab.folder}/", "")
     page = (lab.folder / "work" / "lobby" / "report.html").read_text(encoding="utf-8")
     assert "{new}" in page
@@ -58,6 +69,46 @@ def test_run_a_folder_then_score_a_new_file(lab: Lab, features: Run, monkeypatch
     assert "training" not in progress
     assert (lab.folder / "work" / "(b).mp4" / "report.html").is_file()
     assert (lab.folder / "work" / "(b).mp4" / "clip.mp4").is_file()
+
+
+def test_ignored_regions_are_remembered_and_json_is_alone_on_stdout(
+    lab: Lab, features: Run, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def regions() -> object:
+        return read_regions(yaml.safe_load((lab.folder / "work/lobby/config.yaml").read_text(encoding="utf-8")))
+
+    monkeypatch.setattr(launcher, "run_workflow", in_this_process)
+    command = ("run", "lobby", "--normal", "normal", "--cores", 1)
+    status, output, _ = features(*command, "--json", "--ignore", "0,0 48,0 48,18")
+    assert status == 0 and regions() == ["0%,0% 50%,0% 50%,25%"]
+    stored = json.loads((lab.folder / "work/lobby/events.json").read_text(encoding="utf-8"))
+    assert json.loads(output) == {"folder": str(lab.folder / "work/lobby"), **stored}
+    assert "keeps its features" not in features(*command)[1] and regions() == ["0%,0% 50%,0% 50%,25%"]
+
+    status, output, progress = features("score", "normal", "--cores", 1, "--json", "--ignore", "0,0 96,0 96,36 0,36")
+    assert status == 0 and "motion: done" not in progress and regions() == ["0%,0% 100%,0% 100%,50% 0%,50%"]
+    assert any(sentence.endswith("% of the picture is ignored") for sentence in json.loads(output)["sensitivity"])
+    assert prepare_config(parse_run("lobby", "--ignore", "none"))[1]["models"] == ["unusual"]
+
+
+def parse_run(*words: str) -> argparse.Namespace:
+    parser = argparse.ArgumentParser()
+    run.add_arguments(parser)
+    return parser.parse_args(words)
+
+
+@pytest.mark.parametrize(
+    ("region", "reason"),
+    [
+        ("0,0 200,0 0,50", "extends beyond the frame, which is 96 x 72 pixels"),
+        ("0%,0% 100%,0% 100%,100% 0%,100%", "covers the whole frame"),
+        ("0%,0% 9%,9%", "expected 'x,y x,y x,y'"),
+        ("mask.png", "no such file"),
+    ],
+)
+def test_invalid_region_changes_nothing(lab: Lab, features: Run, region: str, reason: str) -> None:
+    status, _, errors = features("run", "lobby", "--ignore", region)
+    assert status == 2 and reason in errors and not (lab.folder / "work").exists()
 
 
 def test_overrides_work_without_a_config_file(lab: Lab, features: Run, monkeypatch: pytest.MonkeyPatch) -> None:

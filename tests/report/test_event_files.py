@@ -113,6 +113,13 @@ def test_unreadable_and_damaged_videos_are_outages(tmp_path):
     ]
 
 
+def test_a_failed_model_is_not_blamed_on_the_footage():
+    data = ReportData("d", "c", "w", videos=[ReportVideo("a", 9)], scorers=["a baseline"], failed_models={"net": "bug"})
+    result = document(data)
+    assert (result["status"], result["model"], result["outages"][0]["state"]) == ("off", None, "no_model")
+    assert "Alarms are OFF (no model scored the videos)" in render_page(data)
+
+
 def test_an_outage_continues_only_into_the_next_file(tmp_path):
     outages = {"a": [[40, 99, "covered"]], "b": [[0, 99, "covered"]], "c": [[0, 9, "covered"]]}
     data = report(tmp_path, dict.fromkeys("abc", curve(100)), timelines=[["a", "b"]], outages=outages)

@@ -2,11 +2,12 @@
 
 import argparse
 import os
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 from features.cli.shared import arguments, configs, stores
+from features.cli.shared.ignore_option import convert_regions
 from features.errors import ConfigError
 from features.utils.paths import escape_path
 
@@ -32,7 +33,7 @@ def prepare_config(args: argparse.Namespace) -> tuple[Path, dict[str, Any] | Non
         )
     if args.weights != DEFAULT_WEIGHT_DIRS and not uses_defaults(args):
         changes = {"weights": [escape_path(str(folder.absolute())) for folder in args.weights], **changes}
-    if videos is None and not changes:
+    if videos is None and not changes and not args.ignore:
         file = configs.config_to_run(args)
         if not file.exists() or _is_utf8(file):  # Snakemake reads only UTF-8
             return file, None
@@ -51,7 +52,21 @@ def prepare_config(args: argparse.Namespace) -> tuple[Path, dict[str, Any] | Non
             values |= _kept_choices(values, expand_paths(configs.config_values(file)), "features" in changes)
     if videos and values.get("models") and not read_marks(values):
         values["models"] = with_marks(values["models"], read_marks(configs.config_values(file)))
-    return file, values
+    return file, values | _ignore_keys(args.ignore, values, file if videos else None)
+
+
+def _ignore_keys(texts: Sequence[str], values: Mapping[str, Any], project: Path | None) -> dict[str, Any]:
+    """Return `models` with the regions of --ignore or else, unless the config has its own, those of the `project`."""
+    from features.config.defaults import DEFAULT_MODEL, has_default_model, read_regions, with_regions
+
+    if not has_default_model(values.get("models")):
+        if texts:
+            raise ConfigError(f"--ignore works only with the model {DEFAULT_MODEL!r}; add it to the config's models")
+        return {}
+    if texts:
+        return {"models": with_regions(values["models"], convert_regions(texts, values))}
+    remembered = read_regions(configs.config_values(project)) if project and not read_regions(values) else []
+    return {"models": with_regions(values["models"], remembered)} if remembered else {}
 
 
 def _kept_choices(values: Mapping[str, Any], previous: Mapping[str, Any], features_given: bool) -> dict[str, Any]:

@@ -16,6 +16,7 @@ from features.models.unusual.camera_signature import CameraSignature, read_signa
 from features.models.unusual.cue import CueContext, Statistics
 from features.models.unusual.cue_stream import CueStream
 from features.models.unusual.hour_cue import covers_a_day, learn_daily_profile
+from features.models.unusual.ignored import without_regions
 from features.models.unusual.recipe import cue_class, cue_features
 from features.models.unusual.return_period import ReturnPeriodModel, per_second_maxima
 from features.models.unusual.scorer import split_by_stretch
@@ -49,6 +50,7 @@ class CameraFootage:
     alignments  SHA-256 of each video -> its map to the view in `camera`
     kinds       the features to read
     states      the states of the view in which footage is used
+    ignore      the regions that the cues do not see
     """
 
     camera: CameraSignature
@@ -56,6 +58,7 @@ class CameraFootage:
     alignments: Mapping[str, Alignment]
     kinds: Collection[str]
     states: Collection[str] = ("ok",)
+    ignore: tuple[str, ...] = ()
 
     @cached_property
     def timelines(self) -> list[Timeline]:
@@ -66,7 +69,8 @@ class CameraFootage:
         """Yield the aligned blocks of each uninterrupted stretch of a span. Outages are left out."""
         for usable, parts in groupby(self._states(span), lambda part: part[0].state in self.states):
             if usable:
-                yield (block.aligned(self.alignments[block.source]) for _, block in parts)
+                aligned = (block.aligned(self.alignments[block.source]) for _, block in parts)
+                yield (without_regions(block, self.ignore) for block in aligned)
 
     def _states(self, span: Span) -> Iterator[tuple[Stretch, Block]]:
         first = span.timeline.videos[span.timeline.rows(span.start, span.stop).start]
@@ -94,12 +98,14 @@ def group_footage(videos: Iterable[Features], kinds: Collection[str]) -> list[Ca
     ]
 
 
-def fit_camera_models(videos: Iterable[Features], cues: Sequence[str], normal: bool) -> list[CameraModel]:
+def fit_camera_models(
+    videos: Iterable[Features], cues: Sequence[str], normal: bool, ignore: tuple[str, ...] = ()
+) -> list[CameraModel]:
     """Fit one model per camera. Unless the videos are `normal`, nothing is calibrated, and cues use their priors."""
     cameras = group_footage(videos, cue_features(cues))
     if normal:  # recordings of a covered lens must not become a camera of their own, for which that is normal
         cameras = [each for each in cameras if each.camera.name or not each.camera.is_featureless] or cameras
-    return [_fit_camera(footage, sorted(cues), normal) for footage in cameras]
+    return [_fit_camera(replace(footage, ignore=ignore), sorted(cues), normal) for footage in cameras]
 
 
 def _fit_camera(footage: CameraFootage, cues: Sequence[str], normal: bool) -> CameraModel:

@@ -47,7 +47,8 @@ class UnusualModel(Model[UnusualRecipe]):
         """Fit and write the camera models and the alarm threshold. Without normal videos, fit on the test videos."""
         normal = all(video.split == "train" for video in videos)
         # Sort by digest, so that the model, like its key, does not depend on the video names.
-        models = fit_camera_models(sorted(videos, key=lambda video: video.source), self.recipe.use, normal)
+        ordered = sorted(videos, key=lambda video: video.source)
+        models = fit_camera_models(ordered, self.recipe.use, normal, self.recipe.ignore)
         write_camera_models(out, models)
         progress(f"{format_count(len(videos), 'video')} from {format_count(len(models), 'camera')}")
         if not normal:
@@ -56,12 +57,14 @@ class UnusualModel(Model[UnusualRecipe]):
         per_hour, hours = self.recipe.false_alarms, sum(model.seconds for model in models) / 3600
         threshold = return_period_threshold(per_hour)
         rule = {"quantile": 1 - per_hour / 3600, "per_hour": per_hour, "hours": hours, "estimated": True}
-        out.note(threshold={"value": threshold, **rule}, sensitivity=describe_sensitivity(Detector(models, threshold)))
+        sensitivity = describe_sensitivity(Detector(models, threshold, ignore=self.recipe.ignore))
+        out.note(threshold={"value": threshold, **rule}, sensitivity=sensitivity)
 
     def detector(self, model: Artifact) -> Detector:
         """Load a trained model."""
         threshold = model.meta["statistics"].get("threshold")
-        return Detector(read_camera_models(model), threshold["value"] if threshold else None, self.recipe.normal)
+        value = threshold["value"] if threshold else None
+        return Detector(read_camera_models(model), value, self.recipe.normal, ignore=self.recipe.ignore)
 
     def score(
         self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: ProgressCallback
@@ -148,7 +151,7 @@ class UnusualModel(Model[UnusualRecipe]):
 
     def _fit_on_itself(self, detector: Detector, video: Features) -> tuple[Detector, View]:
         shape = (video.height, video.width)
-        cameras = fit_camera_models([video], self.recipe.use, normal=False)
+        cameras = fit_camera_models([video], self.recipe.use, normal=False, ignore=self.recipe.ignore)
         return replace(detector, cameras=cameras), View(0, Alignment(shape, shape))
 
     def _own_view(self, detector: Detector, video: Features) -> View | None:

@@ -67,6 +67,7 @@ class UnusualRecipe(ModelRecipe):
                   allow
     false_alarms  false alarms per hour of normal video that the alarm threshold aims at
     normal        events that users marked as normal; written by `features normal`
+    ignore        regions to leave out of training and scoring, as polygons in per cent; written by `--ignore`
     """
 
     backend: ClassVar[str] = "unusual"
@@ -79,6 +80,19 @@ class UnusualRecipe(ModelRecipe):
     use: tuple[CueName, ...] = Field(min_length=1)
     false_alarms: float = Field(1.0, gt=0, le=1000)
     normal: tuple[Mark, ...] = Field((), exclude_if=lambda marks: not marks)
+    ignore: tuple[str, ...] = Field((), exclude_if=lambda regions: not regions)
+
+    @field_validator("ignore")
+    @classmethod
+    def _valid_regions(cls, regions: tuple[str, ...]) -> tuple[str, ...]:
+        if regions:
+            from features.video.stored_regions import MAX_MASK_SIDE, stored_mask  # imports OpenCV
+
+            try:
+                stored_mask(regions, MAX_MASK_SIDE, MAX_MASK_SIDE)
+            except ConfigError as error:
+                raise ValueError(str(error).removeprefix("--ignore ")) from None
+        return regions
 
     @field_validator("use")
     @classmethod

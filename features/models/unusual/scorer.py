@@ -10,6 +10,7 @@ from features.models.unusual.blocks import Block
 from features.models.unusual.camera_model import CameraModel
 from features.models.unusual.cue import CueContext, Detections, Measurements
 from features.models.unusual.cue_stream import CueStream
+from features.models.unusual.ignored import without_regions
 from features.models.unusual.marks import CameraFeedback, Mark
 from features.models.unusual.recipe import cue_class
 from features.models.unusual.score_scale import score_scales
@@ -32,12 +33,14 @@ class Detector:
     threshold   the alarm threshold; None without normal footage
     marks       the events that users marked as normal
     mark_above  if set, evidence for new marks is collected for alarms above this score
+    ignore      the regions that the cues do not see
     """
 
     cameras: Sequence[CameraModel]
     threshold: float | None
     marks: Sequence[Mark] = ()
     mark_above: float | None = None
+    ignore: tuple[str, ...] = ()
 
     def without_camera_names(self) -> "Detector":
         """Return a copy that recognises cameras by their view, for footage without the dataset's camera names."""
@@ -133,7 +136,7 @@ class _CameraScorer:
 
     def __init__(self, detector: Detector, view: View, first: Block) -> None:
         model = detector.cameras[view.camera]
-        self.view, self._reasons = view, detector.reasons
+        self.view, self._reasons, self._ignore = view, detector.reasons, detector.ignore
         self._scales = score_scales(model, detector.threshold)
         self._states: deque[tuple[int, ViewState]] = deque()  # of the frames that the cues still hold
         feedback = CameraFeedback.before(model.sources, detector.marks)
@@ -148,7 +151,7 @@ class _CameraScorer:
 
     def push(self, block: Block, state: ViewState) -> list[FrameScores]:
         self._states.append((block.frames, state))
-        aligned = block.aligned(self.view.alignment)
+        aligned = without_regions(block.aligned(self.view.alignment), self._ignore)
         for stream in self._streams:
             stream.push(aligned)
         return list(self._take_ready())

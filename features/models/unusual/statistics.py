@@ -11,6 +11,7 @@ from features.models.unusual.score_scale import can_alarm, score_scales
 from features.models.unusual.scorer import Detector
 from features.models.unusual.timeline import Timeline
 from features.utils.formatting import format_rough_duration
+from features.video.stored_regions import stored_mask
 
 UNSEEN_CAMERA_REMARK = "camera not recognised, so alarms are off; the video is compared only with itself"
 
@@ -29,6 +30,9 @@ def describe_sensitivity(detector: Detector) -> list[str]:
                 sentences.append(f"{prefix}alarms for '{cue.reasons[0]}' need at least {needed} of normal footage")
             elif np.isfinite(amount) and (sentence := cue.sensitivity(amount)):
                 sentences.append(prefix + sentence)
+    if detector.ignore:
+        ignored = stored_mask(detector.ignore, *detector.cameras[0].camera.shape).mean()
+        sentences.append(f"{max(1, round(100 * ignored))} % of the picture is ignored")
     return sentences
 
 
@@ -51,7 +55,8 @@ def scores_statistics(
     return {
         "of_videos": {source: each for source, each in remarks.items() if each},
         "strangers": unrecognised,
-        "outages": {source: each["outages"] for source, each in facts.items() if each["outages"]},
+        "outages": {source: each["outages"] for source, each in facts.items() if each["outages"]}
+        | _untrained_outages(detector, timelines, cameras),
         "timelines": [[video.source for video in each.videos] for each in timelines if len(each.videos) > 1],
         "cameras": cameras,
         "normal_seconds": {source: detector.cameras[camera].seconds for source, camera in cameras.items()},
@@ -59,6 +64,17 @@ def scores_statistics(
         "phrases": reason_phrases(detector),
         **({"days": days} if days else {}),
     }
+
+
+def _untrained_outages(
+    detector: Detector, timelines: Sequence[Timeline], cameras: Mapping[str, int]
+) -> dict[str, list[list[int | str]]]:
+    """Return an outage for each whole video whose camera has too little normal footage for any cue to alarm."""
+    if detector.threshold is None:
+        return {}
+    deaf = [not any(can_alarm(camera, name) for name in camera.statistics) for camera in detector.cameras]
+    videos = (video for timeline in timelines for video in timeline.videos if video.source in cameras)
+    return {video.source: [[0, video.frames - 1, "untrained"]] for video in videos if deaf[cameras[video.source]]}
 
 
 def _remarks(facts: Mapping[str, Any]) -> list[str]:

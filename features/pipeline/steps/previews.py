@@ -27,6 +27,8 @@ from features.report.data import ReportVideo
 from features.report.footage import Footage
 from features.report.previews import PreviewSpec, join_previews, make_previews
 from features.store.digest import digest
+from features.video.ignore_regions import outline_ignored
+from features.video.stored_regions import stored_mask
 
 PREVIEW_VERSION = 3  # of the previews; increment it when the drawing changes
 OVERVIEW_FPS = 5  # frame rate of a video's overview
@@ -175,6 +177,9 @@ class PreviewBuilder:
         drawing: Callable[[], overlays.Overlay],
     ) -> PreviewSpec:
         """Build the specification of a preview, named by a digest of everything that affects its content."""
+        if regions := getattr(scorer.stage.recipe, "ignore", ()) if scorer else ():
+            mask = stored_mask(regions, *self.footage.size())
+            kind, drawing = f"{kind} {regions}", partial(_outlining, drawing, mask)
         listed, key = numbers.tolist(), self._overlay_key(scorer) if scorer else ""
         key_parts = [PREVIEW_VERSION, kind, self._source_digest, self.footage.sampling.to_json(), key, listed, poster]
         has_attention = scorer is not None and scorer.scores.has_attention
@@ -201,6 +206,12 @@ class PreviewBuilder:
         masks = frame_masks(self.run, self.row)
         wanted = set(numbers)
         return {number: mask for number, mask in enumerate(masks() if masks else ()) if number in wanted}
+
+
+def _outlining(drawing: Callable[[], overlays.Overlay], ignored: np.ndarray) -> overlays.Overlay:
+    """Return the overlay of `drawing`, on frames in which the ignored regions are faded and outlined."""
+    draw = drawing()
+    return lambda picture, number, scale: draw(outline_ignored(picture[None], ignored)[0], number, scale)
 
 
 def overview_frames(

@@ -72,6 +72,17 @@ def test_with_normal_videos_there_are_alarms(store: Store, tmp_path: Path, video
     assert x1 < column + 20 < x2 and y1 < 160 < y2  # the box covers the fast person
 
 
+@pytest.mark.parametrize(("bottom", "alarm"), [(20, True), (70, False)])
+def test_an_ignored_region_raises_no_alarm(
+    store: Store, tmp_path: Path, video: VideoFactory, bottom: int, alarm: bool
+) -> None:
+    recipe = UnusualRecipe(use=("speed",), ignore=(f"0%,0% 100%,0% 100%,{bottom}% 0%,{bottom}%",))
+    new = video(9, fast=range(8, 12))
+    trained = train(store, "a", recipe, [video(number, "train") for number in range(3)], tmp_path / "resume")
+    scores = Scores(score(store, "b", trained, recipe, [new]))
+    assert (scores.frames(new.source).max() > np.log(3600)) == alarm
+
+
 def test_without_normal_videos_events_are_ranked(store: Store, tmp_path: Path, video: VideoFactory) -> None:
     new = [video(number, fast=range(8, 10) if number == 2 else range(0)) for number in range(4)]
     scores = train_and_score(store, tmp_path, [], new)
