@@ -41,6 +41,9 @@ class CueEntry:
 CUES = {
     "speed": CueEntry("speed_cue:SpeedCue", ("motion",)),
     "persons": CueEntry("person_cue:PersonCue", ("poses", "tracks")),
+    "stationary": CueEntry("stationary_cue:StationaryCue", ("motion",), "thumbnails"),
+    "surge": CueEntry("surge_cue:SurgeCue", ("motion",)),
+    "presence": CueEntry("presence_cue:PresenceCue", ("motion",)),
 }
 HOUR_CUE = "hour_cue:HourCue"  # not an option: a camera gets it if its normal footage covers a day
 CUE_FEATURES = {name: entry.features for name, entry in CUES.items()}

@@ -1,0 +1,142 @@
+"""The stationary cue: something has appeared and stays, such as a bag, a fallen person or a stopped car."""
+
+from collections import deque
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from math import ceil, expm1, log1p
+from statistics import median
+
+import numpy as np
+from scipy.ndimage import maximum_filter
+
+from features.models.unusual.background import ABSORB_SECONDS, BackgroundModel
+from features.models.unusual.blocks import Block
+from features.models.unusual.camera_motion import MIN_CAMERA_SPEED
+from features.models.unusual.cue import Cue, CueContext, Detections, Measurements, Statistics
+from features.models.unusual.return_period import ReturnPeriodModel
+from features.models.unusual.static_regions import StaticRegion, find_static_regions, ramp
+
+MAP_SHAPE = 24, 32  # cells of the map of usual stays, whatever the frame's aspect ratio
+NEIGHBOURHOOD_CELLS = 5  # a stay in normal footage also counts this close to it
+# A stay is measured in units of this many seconds, plus this fraction of the longest normal stay at its location.
+BASE_SECONDS, USUAL_FRACTION = 1.0, 0.5
+MOTION_SECONDS = 1.0  # the camera's and a region's speed are medians over this time
+# A plain surface can look unchanged while it moves. Confidence rises from 0 to 1 between these speeds.
+SPEED_RANGE = 0.05, 0.015
+# People stand about all the time, so the stay of a region counts less as its height grows to these multiples of its
+# width.
+UPRIGHT_RANGE, UPRIGHT_WEIGHT = (1.5, 2.5), 0.4
+REFERENCE_AREA, MAX_SIZE_WEIGHT = 0.004, 2.0  # a stay counts with the fourth root of its area, relative to a small bag
+MAX_OBJECTS = 3  # per frame
+MIN_AMOUNT = 0.1  # weaker regions are not reported
+
+
+class StationaryCue(Cue):
+    """Measures the logarithm of how long an object has stayed, relative to the stays in normal footage there."""
+
+    reasons = ("stationary object",)
+    phrase = "something has been here for {:.0f} s"
+    prior = ReturnPeriodModel(0.45, 0.28, 0.0)
+    share = 0.5
+    min_normal_seconds = 120.0
+    smoothed = False
+
+    def __init__(self, statistics: Statistics, context: CueContext) -> None:
+        super().__init__(statistics, context)
+        self._usual = maximum_filter(statistics.get("stays", np.zeros(MAP_SHAPE)), NEIGHBOURHOOD_CELLS)
+        self._finder = _RegionFinder()
+        self._objects = np.zeros((0, 7))  # of the last thumbnail: x1, y1, x2, y2, amount, age, first frame
+        self._first: int | None = None
+
+    @classmethod
+    def learn(cls, blocks: Sequence[Block], normal: bool) -> Statistics:
+        """Map the longest stay at each location. In other than normal footage, a stay may be the anomaly itself."""
+        stays, finder = np.zeros(MAP_SHAPE), _RegionFinder()
+        for block in blocks if normal else ():
+            for region in (region for _, regions in finder.push(block) for region in regions):
+                cells = stays[_cells(region, MAP_SHAPE)]
+                np.maximum(cells, region.confidence * _weighted_stay(region), out=cells)
+        return {"stays": stays}
+
+    @classmethod
+    def merge(cls, one: Statistics, other: Statistics) -> Statistics:
+        """Keep the longer stay at each location."""
+        return {"stays": np.maximum(one["stays"], other["stays"])}
+
+    def measure(self, block: Block) -> Measurements:
+        """Measure each thumbnail, and hold its objects until the next one."""
+        self._first = block.first if self._first is None else self._first
+        starts, found = [0], [self._objects]
+        for frame, regions in self._finder.push(block):
+            starts.append(frame)
+            found.append(self._measure_regions(regions, block.first + frame, block.fps, self._first))
+        self._objects = found[-1]
+        held = [found[index] for index in np.searchsorted(starts, np.arange(block.frames), "right") - 1]
+        frames = np.repeat(np.arange(block.frames), [len(objects) for objects in held])
+        table, amounts = np.concatenate(held), np.zeros(block.frames)
+        np.maximum.at(amounts, frames, table[:, 4])
+        boxes = block.cell_boxes(table[:, :4], (1, 1))
+        return Measurements(amounts, Detections.of(block.first + frames, boxes, *table[:, 4:].T))
+
+    def _measure_regions(self, regions: Sequence[StaticRegion], frame: int, fps: float, first: int) -> np.ndarray:
+        """Return the rows of the most unusual regions in the timeline's frame `frame`."""
+        rows = []
+        for region in regions:
+            unit = BASE_SECONDS + USUAL_FRACTION * float(self._usual[_cells(region, MAP_SHAPE)].mean())
+            if (amount := region.confidence * log1p(_weighted_stay(region) / unit)) >= MIN_AMOUNT:
+                rows.append((*region.box, amount, region.age, max(first, frame - round(region.age * fps))))
+        return np.reshape(sorted(rows, key=lambda row: -row[4])[:MAX_OBJECTS], (-1, 7))
+
+    @classmethod
+    def sensitivity(cls, amount: float) -> str:
+        """Describe the stay of a small, clearly visible object at which alarms begin."""
+        if amount > log1p(ABSORB_SECONDS / BASE_SECONDS):
+            return "things often stay in this view, so a left bag raises no alarm"
+        seconds = BASE_SECONDS * expm1(amount)
+        return f"a bag left where nothing usually stays raises an alarm after about {seconds:.0f} s"
+
+
+class _RegionFinder:
+    """Runs the background model over the thumbnails of consecutive blocks."""
+
+    def __init__(self) -> None:
+        self._model: BackgroundModel | None = None
+        self._time = 0.0
+        self._recent: deque[tuple[np.ndarray, float]] = deque()  # the speeds and the camera speed of the last frames
+
+    def push(self, block: Block) -> Iterator[tuple[int, list[StaticRegion]]]:
+        """Yield the index in the block of each thumbnail, and its regions."""
+        thumbnails = block.thumbnails
+        images = dict(zip(thumbnails.frames.tolist(), thumbnails.values, strict=True)) if thumbnails else {}
+        self._recent = deque(self._recent, maxlen=max(1, round(MOTION_SECONDS * block.fps)))
+        for frame, motion in enumerate(zip(block.speeds, block.camera_speeds.tolist(), strict=True)):
+            self._recent.append(motion)
+            if frame in images:
+                yield frame, self._regions(images[frame], float(block.seconds[frame]))
+
+    def _regions(self, image: np.ndarray, time: float) -> list[StaticRegion]:
+        elapsed, self._time = time - self._time, time
+        if self._model is None:
+            self._model = BackgroundModel(image)
+            return []
+        camera_moves = median(camera for _, camera in self._recent) > MIN_CAMERA_SPEED
+        if not self._model.update(image, elapsed, camera_moves):
+            return []
+        return [self._discount_motion(region) for region in find_static_regions(self._model)]
+
+    def _discount_motion(self, region: StaticRegion) -> StaticRegion:
+        cells = _cells(region, self._recent[-1][0].shape)
+        speed = median(np.mean([speeds[cells] for speeds, _ in self._recent], axis=(1, 2)).tolist())
+        return replace(region, confidence=region.confidence * ramp(speed, *SPEED_RANGE))
+
+
+def _weighted_stay(region: StaticRegion) -> float:
+    """Return a region's age in seconds, weighted by its size and shape."""
+    size = min(float((region.area / REFERENCE_AREA) ** 0.25), MAX_SIZE_WEIGHT)
+    return region.age * size * (1 - (1 - UPRIGHT_WEIGHT) * ramp(region.elongation, *UPRIGHT_RANGE))
+
+
+def _cells(region: StaticRegion, grid: tuple[int, ...]) -> tuple[slice, slice]:
+    """Return the cells of a grid over the frame that a region's box touches."""
+    (x1, y1, x2, y2), (rows, columns) = region.box, grid
+    return slice(int(y1 * rows), ceil(y2 * rows)), slice(int(x1 * columns), ceil(x2 * columns))
