@@ -27,6 +27,7 @@ SPEED_RANGE = 0.05, 0.015
 # width.
 UPRIGHT_RANGE, UPRIGHT_WEIGHT = (1.5, 2.5), 0.4
 REFERENCE_AREA, MAX_SIZE_WEIGHT = 0.004, 2.0  # a stay counts with the fourth root of its area, relative to a small bag
+ARRIVAL_SECONDS = 1.0  # a stay is dated from this long before the object came to rest, to include the fall or impact
 MAX_OBJECTS = 3  # per frame
 MIN_AMOUNT = 0.1  # weaker regions are not reported
 
@@ -84,7 +85,8 @@ class StationaryCue(Cue):
         for region in regions:
             unit = BASE_SECONDS + USUAL_FRACTION * float(self._usual[_cells(region, MAP_SHAPE)].mean())
             if (amount := region.confidence * log1p(_weighted_stay(region) / unit)) >= MIN_AMOUNT:
-                rows.append((*region.box, amount, region.age, max(first, frame - round(region.age * fps))))
+                since = max(first, frame - round((region.age + ARRIVAL_SECONDS) * fps))
+                rows.append((*region.box, amount, region.age, since))
         return np.reshape(sorted(rows, key=lambda row: -row[4])[:MAX_OBJECTS], (-1, 7))
 
     @classmethod

@@ -17,7 +17,7 @@ GAP_SECONDS = 2.0  # the past ends this long ago, so that a surge is not compare
 PAST_QUANTILE, NORMAL_QUANTILE = 0.9, 0.95
 # The first person in an empty scene is not a surge. A frame is busy if this fraction of it moves, and the measurement
 # fades in as the fraction of busy frames in the past rises through this range.
-BUSY_AREA, BUSY_RANGE = 0.03, (0.6, 0.9)
+BUSY_AREA, BUSY_RANGE = 0.05, (0.6, 0.9)
 ENERGY_BINS = np.geomspace(1e-6, 10.0, 113)  # upper edges: 16 for each factor of 10
 
 
@@ -26,7 +26,7 @@ class SurgeCue(Cue):
 
     reasons = ("sudden movement",)
     phrase = "{:.1f} times as much movement as in the last minute"
-    prior = ReturnPeriodModel(0.5, 0.25, 0.0)
+    prior = ReturnPeriodModel(0.5, 0.33, 0.0)
     share = 0.25
     min_normal_seconds = 120.0
 

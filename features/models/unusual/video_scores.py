@@ -18,6 +18,9 @@ from features.models.unusual.view_tracker import View
 
 BACKDATE_SECONDS = 60.0  # an object that is recognised within this time also scores from the frame where it appeared
 LOOK_AHEAD_SECONDS = BACKDATE_SECONDS + 10  # the scorer lags by a few seconds
+# Backdated scores peak by this fraction, this soon after the object appeared. The event then shows its arrival, and a
+# stay that fills most of a video is not a plateau at the median, which would be no event at all.
+ONSET_GAIN, ONSET_SECONDS = 0.02, 2.0
 
 
 def context_range(timeline: Timeline, rows: range) -> tuple[int, int]:
@@ -60,7 +63,7 @@ def _video_scores(detector: Detector, video: Features, start: int, parts: Sequen
     scores = _cut(own, [part.scores for part in own], start, stop)
     found = Detections.joined([Detections.none(len(detector.reasons)), *(part.objects for part in parts)])
     found = replace(found, frames=found.frames - start, since=found.since - start)
-    earlier = _backdated(found, scores, round(BACKDATE_SECONDS * video.rate), detector.threshold)
+    earlier = _backdated(found, scores, video.rate, detector.threshold)
     scores[earlier.frames] = earlier.amounts
     objects = Detections.joined([found.only((found.frames >= 0) & (found.frames < video.frames)), earlier])
     arrays = {"scores": scores, **object_arrays(objects)}
@@ -85,20 +88,29 @@ def _cut(parts: Sequence[FrameScores], values: Sequence[np.ndarray], start: int,
     return np.concatenate([np.zeros(0), *values])[start - first : stop - first]
 
 
-def _backdated(found: Detections, scores: np.ndarray, horizon: int, threshold: float | None) -> Detections:
+def _backdated(found: Detections, scores: np.ndarray, fps: float, threshold: float | None) -> Detections:
     """Copy objects that were recognised late to the frames since they appeared, wherever that raises the score.
 
     The copies stay below the alarm threshold, so that alarms are the same as on a live stream, which cannot go back.
     """
+    horizon = round(BACKDATE_SECONDS * fps)
     late = found.only((found.since < found.frames) & (found.frames - found.since <= horizon) & (found.frames > 0))
-    amounts = late.amounts if threshold is None else below_threshold(late.amounts, threshold)
     best = np.full(len(scores), -1)
-    for row in np.argsort(amounts, kind="stable").tolist():
+    for row in np.argsort(late.amounts, kind="stable").tolist():
         best[max(0, late.since[row]) : late.frames[row]] = row
-    frames = np.flatnonzero((best >= 0) & (np.append(amounts, 0)[best] > scores))
+    frames = np.flatnonzero(best >= 0)
     copies = late.only(best[frames])
-    scale = amounts[best[frames]] / copies.amounts
-    return replace(copies, frames=frames, since=frames, reasons=copies.reasons * scale[:, None])
+    amounts = copies.amounts * (1 + ONSET_GAIN * _onset_weights(copies, frames, fps))
+    amounts = amounts if threshold is None else below_threshold(amounts, threshold)
+    reasons = copies.reasons * (amounts / np.maximum(copies.amounts, 1e-9))[:, None]
+    return replace(copies, frames=frames, since=frames, reasons=reasons).only(amounts > scores[frames])
+
+
+def _onset_weights(copies: Detections, frames: np.ndarray, fps: float) -> np.ndarray:
+    """Return weights that rise from 0 at each object's `since` to 1 soon after, and fall to 0 at its own frame."""
+    length = copies.frames - copies.since
+    rise = np.minimum(ONSET_SECONDS * fps, length / 2)
+    return np.asarray(np.minimum((frames - copies.since) / rise, (copies.frames - frames) / (length - rise)))
 
 
 def _facts(video: Features, start: int, parts: Sequence[FrameScores]) -> dict[str, Any]:
