@@ -14,12 +14,13 @@ MAX_REGIONS = 8  # only the largest are examined, which bounds the cost in a bus
 MAX_SHIFT = 3  # pixels by which the background may have been nudged; also the width of a region's surroundings
 SAMPLE_PIXELS = 48  # colours are compared on about this many pixels of a region
 # Each test gives a confidence that rises linearly from 0 at its first value to 1 at its second.
-CONTRAST_RANGE = 0.12, 0.35
+CONTRAST_RANGE = 0.12, 0.28
 TEXTURE_RANGE = 0.8, 0.55
 ARRIVAL_RANGE = -0.2, 0.35
 ATTACHED_RANGE = 0.7, 0.25
 VISIBLE_RANGE = 0.3, 0.7
-PIXELS_RANGE = 10, 40
+PIXELS_RANGE = 10, 25
+BORDER_WEIGHT = 0.25  # of the pixels of a region at the border, where a sliver may be part of anything outside
 DEPARTED_BELOW = -0.1  # a region is a gap if its outline and its colours both point to a departure by this much
 _SHIFTS = np.mgrid[: 2 * MAX_SHIFT + 1, : 2 * MAX_SHIFT + 1].reshape(2, -1, 1)
 
@@ -60,7 +61,9 @@ def find_static_regions(model: BackgroundModel) -> Iterator[StaticRegion]:
         margin = MAX_SHIFT + 1
         window = slice(max(0, y - margin), y + height + margin), slice(max(0, x - margin), x + width + margin)
         mask = labels[window] == label
-        if confidence := _examine(model, window, mask) * ramp(pixels, *PIXELS_RANGE):
+        inside = 0 < x < columns - width and 0 < y < rows - height
+        size = ramp(pixels if inside else BORDER_WEIGHT * pixels, *PIXELS_RANGE)
+        if confidence := _examine(model, window, mask) * size:
             box = x / columns, y / rows, (x + width) / columns, (y + height) / rows
             age = float(np.sort(model.age[window][mask])[pixels // 2])
             yield StaticRegion(box, pixels / labels.size, height / width, age, confidence)

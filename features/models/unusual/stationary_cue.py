@@ -29,7 +29,7 @@ UPRIGHT_RANGE, UPRIGHT_WEIGHT = (1.5, 2.5), 0.4
 REFERENCE_AREA, MAX_SIZE_WEIGHT = 0.004, 2.0  # a stay counts with the fourth root of its area, relative to a small bag
 ARRIVAL_SECONDS = 1.0  # a stay is dated from this long before the object came to rest, to include the fall or impact
 MAX_OBJECTS = 3  # per frame
-MIN_AMOUNT = 0.1  # weaker regions are not reported
+MIN_AMOUNT = 0.3  # weaker regions are mostly slow pedestrians, and would blur the ranking by other cues
 
 
 class StationaryCue(Cue):
