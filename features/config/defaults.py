@@ -14,7 +14,7 @@ DETECTORS = ("yolox_nano.onnx", "rtmdet_nano.onnx", "nanodet.onnx")
 POSE_ESTIMATORS = ("ultralight_simplepose_256x192.onnx", "movenet-lightning.onnx")
 WEIGHT_SUBFOLDERS = ("", "onnx/")
 DEFAULT_MODEL = "unusual"
-DEFAULT_MOTION = {"backend": "dis", "thumbnails": 120}
+DEFAULT_MOTION = {"backend": "dis", "noise_gate": True, "thumbnails": 120}
 # Optional analysis -> the weights that it needs. The keys appear in the JSON of `features doctor`.
 OPTIONAL_ANALYSES: dict[str, tuple[tuple[str, ...], ...]] = {"how persons move and stand": (DETECTORS, POSE_ESTIMATORS)}
 # Models of the `things` feature, with their download sizes.

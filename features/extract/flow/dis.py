@@ -6,6 +6,7 @@ Kroeger et al., "Fast Optical Flow using Dense Inverse Search" (ECCV 2016); cv2.
 from typing import Any, ClassVar, Literal
 
 import cv2
+from pydantic import Field
 
 from features.extract.flow.backend import GrayBackend
 from features.extract.flow.recipe import FlowRecipe
@@ -14,7 +15,9 @@ from features.extract.flow.recipe import FlowRecipe
 class DisRecipe(FlowRecipe):
     """OpenCV's DIS (dense inverse search) optical flow.
 
-    quality  OpenCV preset: `ultrafast`, `fast` or `medium`
+    quality       OpenCV preset: `ultrafast`, `fast` or `medium`
+    finest_scale  last pyramid level on which patches are matched, where 0 is full size; by default the preset's, which
+                  is 1 for `medium` and otherwise 2
     """
 
     backend: ClassVar[str] = "dis"
@@ -23,6 +26,7 @@ class DisRecipe(FlowRecipe):
     threaded: ClassVar[bool] = True
 
     quality: Literal["ultrafast", "fast", "medium"] = "medium"
+    finest_scale: int | None = Field(None, ge=0, le=2, exclude_if=lambda scale: scale is None)
 
 
 class DisBackend(GrayBackend):
@@ -34,4 +38,7 @@ class DisBackend(GrayBackend):
 
     def algorithm(self) -> Any:
         """Create a `DISOpticalFlow` with the recipe's preset."""
-        return cv2.DISOpticalFlow.create(getattr(cv2, f"DISOPTICAL_FLOW_PRESET_{self.recipe.quality.upper()}"))
+        algorithm = cv2.DISOpticalFlow.create(getattr(cv2, f"DISOPTICAL_FLOW_PRESET_{self.recipe.quality.upper()}"))
+        if self.recipe.finest_scale is not None:
+            algorithm.setFinestScale(self.recipe.finest_scale)
+        return algorithm

@@ -19,6 +19,7 @@ from features.extract.flow.backend import FlowGeometry, PairBackend, flow_geomet
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import FrameBasedRecipe, input_frames_recipe
 from features.extract.motion import thumbnails as stored_thumbnails
+from features.extract.motion.noise_gate import gated_velocities
 from features.extract.parameters import validate_options
 from features.recipe import Context
 from features.store.arrays import ArraySpec
@@ -30,7 +31,10 @@ VELOCITY_STEP = 0.002  # quantisation step, in shorter sides per second; a dista
 CHUNK_ROWS = 64
 # At this size DIS `fast` picks up people 15 pixels tall, at a third of the cost of `medium`.
 DIS_DEFAULTS = {"quality": "fast", "size": 360}
-OWN_OPTIONS = ("thumbnails",)  # all other options of a config entry belong to the flow
+# The gate removes stray vectors, so it needs no variational refinement. That pays for finer patches: 128 pixels at
+# full scale resolve more than 360 at a quarter.
+GATED_DIS_DEFAULTS = {"quality": "ultrafast", "size": 128, "finest_scale": 0}
+OWN_OPTIONS = ("noise_gate", "thumbnails")  # all other options of a config entry belong to the flow
 ASSUMED_FPS = 25  # for size estimates, unless `frames` sets the rate
 VIEW_FRAMES = 25
 VIEW_SHAPE = (72, 96)
@@ -52,6 +56,7 @@ class MotionRecipe(FrameBasedRecipe):
     """The mean velocity in each grid cell, computed from optical flow that is not stored.
 
     flow        the optical flow recipe
+    noise_gate  count a cell as moving only if it changes by more than its own noise, and skip the flow of still frames
     thumbnails  also store two colour frames per second, with this shorter side in pixels
     """
 
@@ -60,6 +65,7 @@ class MotionRecipe(FrameBasedRecipe):
     worker: ClassVar[str] = "features.extract.motion.recipe:MotionExtractor"
 
     flow: SerializeAsAny[FlowRecipe]
+    noise_gate: bool = Field(False, exclude_if=lambda gate: not gate)
     thumbnails: int | None = Field(None, ge=16, le=1080, exclude_if=lambda side: side is None)
 
     @classmethod
@@ -67,7 +73,8 @@ class MotionRecipe(FrameBasedRecipe):
         """Build the recipe from a flow config entry, such as `dis` or `{backend: raft, size: 360}`."""
         entry = {"backend": choice} if isinstance(choice, str) else {"backend": "dis", **choice}
         options = {name: entry.pop(name) for name in OWN_OPTIONS if name in entry}
-        defaults = DIS_DEFAULTS if entry["backend"] == "dis" else {}
+        dis_defaults = GATED_DIS_DEFAULTS if options.get("noise_gate") else DIS_DEFAULTS
+        defaults = dis_defaults if entry["backend"] == "dis" else {}
         flow = FlowRecipe.resolve(defaults | entry, context)
         if flow.roles or set(flow.reads) - set(flow.frames.needed):
             raise ConfigError(
@@ -162,12 +169,12 @@ class MotionExtractor(Extractor):
         """Yield one task per frame, append thumbnails of some frames to `views`, and note a segment's states."""
         flow_size = self.recipe.flow.seen(video.height, video.width)
         size = flow_geometry(video.height, video.width, flow_size, self.backend.min_side, self.backend.multiple)
-        estimator = VelocityEstimator(self.backend, size, grid)
+        estimator = VelocityEstimator(self.backend, size, grid, self.recipe.noise_gate)
         seconds = exact_seconds(video.index)[video.numbers].tolist()
         segment, view_frames = video.segment, _view_frames(video)
         states: dict[int, np.ndarray] = {}
         checkpoints = {segment.position(frame): frame for frame in segment.checkpoints} if segment else {}
-        frames = (frame for block in self._blocks(video, out) for frame in size.frames(block))
+        frames = (frame for block in self._blocks(video, out) for frame in estimator.resized(block))
         for number, frame in enumerate(frames):
             step = estimator.to(frame, seconds[number])
             if number in view_frames:
@@ -225,6 +232,7 @@ class VelocityEstimator:
     backend: PairBackend
     size: FlowGeometry
     grid: Grid
+    noise_gate: bool = False
 
     def __post_init__(self) -> None:
         self.grey = np.empty((0, 0), np.uint8)
@@ -240,6 +248,15 @@ class VelocityEstimator:
         if len(self._distinct) == 2 and self._last_time - self._distinct_time <= MAX_DUPLICATE_SECONDS:
             positions |= {self._distinct[0], self._distinct[1] - 1}
         return sorted(positions)
+
+    def resized(self, frames: np.ndarray) -> np.ndarray:
+        """Resize and pad RGB frames, uint8 (n, height, width, 3), for `to`."""
+        height, width = self.size.inner_height, self.size.inner_width
+        if not self.noise_gate or height >= self.size.height:
+            return self.size.frames(frames)
+        # Averaging removes most sensor noise, and the aliasing that flow could not explain.
+        shrunk = np.stack([cv2.resize(frame, (width, height), interpolation=cv2.INTER_AREA) for frame in frames])
+        return replace(self.size, height=height, width=width).frames(shrunk)
 
     def to(self, frame: np.ndarray, seconds: float) -> VelocityTask:
         """Advance to the next RGB frame, uint8 (height, width, 3), and return the task that computes its velocities.
@@ -259,6 +276,9 @@ class VelocityEstimator:
             adjusted = self._match_lighting(frame, grey)
             current = encoded if adjusted is frame else self.backend.encode(adjusted[None])[0]
             step = partial(self._cell_velocities, self._encoded, current, elapsed)
+            if self.noise_gate:
+                greys = self.grey, grey if adjusted is frame else cv2.cvtColor(adjusted, cv2.COLOR_RGB2GRAY)
+                step = partial(self._gated_velocities, self._encoded, current, np.stack(greys), elapsed)
         self.grey, self._encoded, self._distinct_time, self._last_time = grey, encoded, seconds, seconds
         return step
 
@@ -271,6 +291,15 @@ class VelocityEstimator:
         velocities = pool_to_cells(flow.transpose(1, 2, 0), self.grid).transpose(2, 0, 1)
         velocities /= min(flow.shape[1:]) * elapsed
         return velocities
+
+    def _gated_velocities(self, previous: Any, current: Any, greys: np.ndarray, elapsed: float) -> np.ndarray:
+        """Compute the velocities behind the noise gate. `greys` holds both frames, uint8 (2, height, width)."""
+
+        def compute_flow() -> np.ndarray:
+            return np.dstack(list(self.size.inner(self.backend.match([previous], [current]))[0]))
+
+        first, second = self.size.inner(greys[None])[0]
+        return gated_velocities(first, second, compute_flow, self.grid, elapsed)
 
     def _match_lighting(self, frame: np.ndarray, grey: np.ndarray) -> np.ndarray:
         """Match a frame's brightness and contrast to the previous frame, so that lighting changes cause no flow.
@@ -296,6 +325,11 @@ class VelocityEstimator:
 
 def _repeat_previous() -> None:
     """Return None, which repeats the previous velocities for a duplicate frame."""
+
+
+def has_noise_gate(artifact: Artifact) -> bool:
+    """Return whether a `motion` artifact was computed with the noise gate."""
+    return bool(artifact.meta["recipe"]["parameters"].get("noise_gate"))
 
 
 def motion_grid(height: int, width: int) -> Grid:

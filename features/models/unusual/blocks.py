@@ -10,12 +10,12 @@ from typing import NamedTuple
 import numpy as np
 
 from features.datasets.people import People
-from features.extract.motion.recipe import motion_grid
+from features.extract.motion.recipe import has_noise_gate, motion_grid
 from features.extract.motion.thumbnails import has_thumbnails, read_thumbnails
 from features.extract.poses.table import read_people
 from features.models.base import Features
 from features.models.unusual.alignment import Alignment
-from features.models.unusual.speeds import window_speeds
+from features.models.unusual.speeds import gated_window_speeds, window_speeds
 from features.store.artifact import Artifact
 
 BLOCK_FRAMES = 250
@@ -44,6 +44,7 @@ class Block:
     motion       float32 (n, 2, rows, columns): velocities, in shorter frame sides per second
     people       tracked poses, with frames counted from the start of the block
     samples      name -> feature that only some frames have. Each value covers the frame, with rows and columns first
+    gated        whether `motion` was computed with the noise gate
     """
 
     first: int
@@ -58,6 +59,7 @@ class Block:
     motion: np.ndarray | None = None
     people: People | None = None
     samples: Mapping[str, Samples] = field(default_factory=dict)
+    gated: bool = False
 
     @property
     def frames(self) -> int:
@@ -82,7 +84,7 @@ class Block:
     @cached_property
     def _speeds(self) -> tuple[np.ndarray, np.ndarray]:
         assert self.motion is not None
-        return next(window_speeds([self.motion]))
+        return gated_window_speeds(self.motion) if self.gated else next(window_speeds([self.motion]))
 
     def cell_boxes(self, cells: np.ndarray, grid: tuple[int, ...]) -> np.ndarray:
         """Convert boxes (k, 4) on a grid or an image of shape `grid` that covers the frame to pixels."""
@@ -156,6 +158,7 @@ def read_blocks(
                 motion=None if motion is None else np.asarray(motion["motion"][rows]),
                 people=None if people is None else _people_between(people, rows.start, rows.stop),
                 samples=_read_samples(motion, rows),
+                gated=motion is not None and has_noise_gate(motion),
             )
 
 

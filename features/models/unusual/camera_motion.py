@@ -1,47 +1,32 @@
-"""Camera motion compensation: robust estimation and removal of pan, rotation and zoom."""
+"""Camera motion compensation: removal of pan, rotation and zoom."""
 
 import numpy as np
 
-MIN_CAMERA_SPEED = 0.01  # a camera whose median motion exceeds this, in shorter frame sides per second, is moving
+from features.extract.motion.camera import MIN_CAMERA_SPEED, estimate_camera_motion
+
+__all__ = ["MIN_CAMERA_SPEED", "camera_moves", "remove_camera_motion"]
+
+MAX_UNEXPLAINED = 0.5  # a moving camera leaves at most this fraction of its own speed unexplained in the median cell
 
 
 def remove_camera_motion(motion: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
     """Estimate the camera's pan, rotation and zoom in each frame, and subtract them from the motion field.
 
-    The similarity transform is estimated with medians. Most of a frame is static background, so people walking through
-    it do not bias the estimate.
-
     motion  float32 (n, 2, rows, columns): x and y velocities, as in the `motion` feature
 
     Returns the residual velocities, with the same shape, and the median speed of the camera motion, (n,).
     """
-    rows, columns = motion.shape[2:]
-    step = max(1, min(rows, columns) // 3)
-    (xx, yx), (xy, yy) = (
-        _differences(motion, step, axis) for axis in (3, 2)
-    )  # differences of (vx, vy) along x, along y
-    zoom = _median_over_last_axis(np.concatenate([xx, yy], axis=1)) / step
-    rotation = _median_over_last_axis(np.concatenate([yx, -xy], axis=1)) / step
-    y, x = np.mgrid[:rows, :columns] - np.array([rows - 1, columns - 1])[:, None, None] / 2
-    linear = np.stack(
-        [_scale_plane(zoom, x) - _scale_plane(rotation, y), _scale_plane(rotation, x) + _scale_plane(zoom, y)], axis=1
-    )
-    shift = _median_over_last_axis((motion - linear).reshape(len(motion), 2, -1))
-    camera = (linear + shift[..., None, None]).astype(np.float32)
-    return motion - camera, _median_over_last_axis(np.hypot(camera[:, 0], camera[:, 1]).reshape(len(camera), -1))
+    camera, speeds = estimate_camera_motion(motion)
+    return motion - camera, speeds
 
 
-def _differences(motion: np.ndarray, step: int, axis: int) -> tuple[np.ndarray, np.ndarray]:
-    """Return the differences in x and in y velocity between cells `step` apart along `axis`, (n, pairs) each."""
-    count = motion.shape[axis] - step
-    change = np.take(motion, range(step, step + count), axis) - np.take(motion, range(count), axis)
-    return change[:, 0].reshape(len(change), -1), change[:, 1].reshape(len(change), -1)
+def camera_moves(motion: np.ndarray, camera_speeds: np.ndarray) -> np.ndarray:
+    """Return whether the camera moves in each frame, bool (n,), given the speeds from `remove_camera_motion`.
 
-
-def _scale_plane(factor: np.ndarray, plane: np.ndarray) -> np.ndarray:
-    """Multiply a 2-D array by each factor, giving (factors, height, width)."""
-    return np.asarray(factor[:, None, None] * plane)
-
-
-def _median_over_last_axis(values: np.ndarray) -> np.ndarray:
-    return np.asarray(np.median(values, axis=-1))
+    Leaves, water and sensor noise can also move most cells, but not in one coherent way.
+    """
+    moves = camera_speeds > MIN_CAMERA_SPEED
+    if moves.any():
+        residual = np.linalg.norm(remove_camera_motion(motion[moves])[0], axis=1)
+        moves[moves.copy()] = np.median(residual, axis=(1, 2)) < MAX_UNEXPLAINED * camera_speeds[moves]
+    return moves

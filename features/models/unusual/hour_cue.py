@@ -47,7 +47,7 @@ class HourCue(Cue):
         rarity = np.zeros(block.frames) if block.clock is None else self._profile.rarity(block.clock)
         amounts = rarity * (peaks > MIN_SPEED_RATIO)
         frames = np.flatnonzero(amounts)
-        boxes = block.cell_boxes(np.array([peak_region(ratios[frame]) for frame in frames]), self._usual.shape)
+        boxes = block.cell_boxes(np.array([peak_region(ratios[frame]) for frame in frames]), ratios.shape[1:])
         series = {"peaks": peaks, "speeds": block.speeds.mean(axis=(1, 2)), "rarity": rarity}
         return Measurements(amounts, Detections.of(block.first + frames, boxes, amounts[frames]), series=series)
 
@@ -71,7 +71,7 @@ def covers_a_day(videos: Iterable[Features]) -> bool:
 
 
 def learn_daily_profile(blocks: Iterable[Block], usual: np.ndarray) -> Statistics:
-    """Return the cue's statistics. `usual` (rows, columns) is the usual speed at each location."""
+    """Return the cue's statistics. `usual` (rows, columns or 1) is the usual speed at each location."""
     profile = HourlyActivity.none()
     for block in blocks:
         if block.clock is not None:

@@ -8,8 +8,9 @@ from scipy.ndimage import label
 
 from features.models.base import Features
 from features.models.unusual.blocks import Block
-from features.models.unusual.camera_motion import MIN_CAMERA_SPEED
+from features.models.unusual.camera_motion import camera_moves
 from features.models.unusual.cue import Cue, CueContext, Detections, Measurements, Statistics
+from features.models.unusual.perspective import count_objects, usual_speed_by_row
 from features.models.unusual.return_period import ReturnPeriodModel
 from features.models.unusual.speeds import SpeedHistograms, usual_speeds, window_speeds
 from features.store.lazy import LazyArray
@@ -20,7 +21,7 @@ NO_MOTION_REMARK = "nothing moved; motion analysis cannot detect people who are 
 
 
 class SpeedCue(Cue):
-    """Measures each frame's highest ratio of speed to `usual`, the usual speed at each location (rows, columns)."""
+    """Measures each frame's highest ratio of speed to `usual`, the usual speed of each cell (rows, columns or 1)."""
 
     reasons = ("too fast",)
     prior = ReturnPeriodModel(1.6, 0.4, 0.0)
@@ -28,29 +29,35 @@ class SpeedCue(Cue):
 
     def __init__(self, statistics: Statistics, context: CueContext) -> None:
         super().__init__(statistics, context)
-        histograms = SpeedHistograms(statistics["rows"], statistics["passages"], float(statistics["moving"][0]))
-        self.usual = usual_speeds(histograms, by_place=context.normal_seconds > 0)
+        moving = float(statistics["moving"][0])
+        if "objects" in statistics:
+            self.usual = usual_speed_by_row(statistics["objects"], moving)[:, None]
+        else:  # a version 2 model, whose tail was calibrated with its map
+            histograms = SpeedHistograms(statistics["rows"], statistics["passages"], moving)
+            self.usual = usual_speeds(histograms, by_place=context.normal_seconds > 0)
 
     @classmethod
     def learn(cls, blocks: Sequence[Block], normal: bool) -> Statistics:
-        """Count the speeds by row and by location."""
-        histograms = SpeedHistograms.of(np.concatenate([block.speeds for block in blocks]), blocks[0].fps)
-        return {"rows": histograms.rows, "passages": histograms.places, "moving": np.array([histograms.moving])}
+        """Count the seconds of moving objects by row and speed, and the seconds with any motion."""
+        objects = np.sum([count_objects(block.speeds, block.fps) for block in blocks], axis=0)
+        moving = sum(block.speeds.any(axis=(1, 2)).sum() / block.fps for block in blocks)
+        return {"objects": objects, "moving": np.array([moving], np.float64)}
 
     def measure(self, block: Block) -> Measurements:
         """Measure the speed ratios, with a box around the peak of each frame that is faster than usual."""
-        speeds = block.speeds
+        assert block.motion is not None
+        speeds, grid = block.speeds, block.speeds.shape[1:]
         ratios = self.context.feedback.times(speeds / self.usual, speeds)
         maxima = ratios.max(axis=(1, 2))
         fast = np.flatnonzero(maxima > 1)
-        boxes = block.cell_boxes(np.array([peak_region(ratios[frame]) for frame in fast]), self.usual.shape)
+        boxes = block.cell_boxes(np.array([peak_region(ratios[frame]) for frame in fast]), grid)
         frames, rows, columns = np.nonzero(ratios > self.context.mark_level)
-        positions = (np.column_stack([columns, rows]) + 0.5) / self.usual.shape[::-1]
+        positions = (np.column_stack([columns, rows]) + 0.5) / grid[::-1]
         return Measurements(
             maxima,
             Detections.of(block.first + fast, boxes, maxima[fast], maxima[fast]),
             np.column_stack([block.first + frames, positions, speeds[frames, rows, columns]]),
-            {"fastest": speeds.max(axis=(1, 2)), "camera": block.camera_speeds},
+            {"fastest": speeds.max(axis=(1, 2)), "camera": camera_moves(block.motion, block.camera_speeds) * 1.0},
         )
 
     @classmethod
@@ -61,7 +68,7 @@ class SpeedCue(Cue):
     @classmethod
     def summarise(cls, video: Features, series: Mapping[str, np.ndarray]) -> dict[str, Any]:
         """Remark on a moving camera, or on a video without motion."""
-        if float(np.median(series["camera"])) > MIN_CAMERA_SPEED:
+        if series["camera"].mean() > 0.5:
             return {"remarks": [CAMERA_MOVES_REMARK]}
         return {} if series["fastest"].any() else {"remarks": [NO_MOTION_REMARK]}
 

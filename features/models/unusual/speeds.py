@@ -12,6 +12,7 @@ from scipy.ndimage import maximum_filter, uniform_filter
 from features.models.unusual.camera_motion import MIN_CAMERA_SPEED, remove_camera_motion
 
 WINDOW_CELLS = 4  # side of the averaging window, in cells: an eighth of the shorter frame side
+GATED_WINDOW_CELLS = 3  # behind the noise gate no stray vectors need averaging out, so the window can be smaller
 USUAL_SPEED_QUANTILE = 0.6  # the usual speed is this quantile of the speeds, weighted by distance covered
 NEIGHBOURHOOD_CELLS = 5  # side of the neighbourhood, in cells, whose motion counts towards a location
 MIN_SPEED = 0.01  # slower windows count as static
@@ -41,12 +42,32 @@ def window_speeds(motion: Iterable[np.ndarray]) -> Iterator[tuple[np.ndarray, np
     for chunk in motion:
         residual, camera = remove_camera_motion(chunk)
         speeds = np.hypot(residual[:, 0], residual[:, 1])
-        inner = np.zeros(speeds.shape[1:], bool)
-        inner[BORDER_CELLS:-BORDER_CELLS, BORDER_CELLS:-BORDER_CELLS] = True
-        speeds[(camera > MIN_CAMERA_SPEED)[:, None, None] & ~inner] = 0
+        speeds[_unreliable_border(camera, speeds.shape[1:])] = 0
         speeds = uniform_filter(speeds, (0, WINDOW_CELLS, WINDOW_CELLS), mode="constant")
         noise = NOISE_FACTOR * np.quantile(speeds, NOISE_QUANTILE, axis=(1, 2), keepdims=True)
         yield np.where(speeds > np.maximum(noise, MIN_SPEED), speeds, 0), camera
+
+
+def gated_window_speeds(motion: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+    """Return what `window_speeds` yields, for a chunk of a `motion` feature with the noise gate.
+
+    Vectors are averaged, not their lengths, so opposite motions cancel and a rigid object stands out from a crowd.
+    """
+    residual, camera = motion.copy(), np.zeros(len(motion), np.float32)
+    # Still cells are exactly 0. Where they are the majority, the camera is fixed.
+    if (busy := motion.any(axis=1).mean(axis=(1, 2)) > 0.5).any():
+        residual[busy], camera[busy] = remove_camera_motion(motion[busy])
+        residual *= ~_unreliable_border(camera, motion.shape[2:])[:, None]
+    mean = uniform_filter(residual, (0, 0, GATED_WINDOW_CELLS, GATED_WINDOW_CELLS), mode="constant")
+    speeds = np.hypot(mean[:, 0], mean[:, 1])
+    return np.where(speeds > MIN_SPEED, speeds, 0), camera
+
+
+def _unreliable_border(camera_speeds: np.ndarray, grid: tuple[int, ...]) -> np.ndarray:
+    """Return a mask (n, rows, columns) of the border cells of those frames in which the camera moves."""
+    border = np.ones(grid, bool)
+    border[BORDER_CELLS:-BORDER_CELLS, BORDER_CELLS:-BORDER_CELLS] = False
+    return np.asarray((camera_speeds > MIN_CAMERA_SPEED)[:, None, None] & border)
 
 
 @dataclass(frozen=True)

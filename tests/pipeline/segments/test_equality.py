@@ -71,7 +71,7 @@ def random_features(rng: random.Random) -> dict[str, Any]:
     return {
         "frames": frames | {"codec": rng.choice(["none", "none", "lossless", "jpeg"])},
         "flow": {"backend": "dis", "quality": "ultrafast", "pairing": pairing, **flow_size},
-        "motion": {"quality": "ultrafast", "size": 32, "thumbnails": 24},
+        "motion": {"quality": "ultrafast", "size": 32, "thumbnails": 24, "noise_gate": pairing == "forward"},
         "boxes": {
             "motion": rng.choice([{"backend": "flow"}, {"backend": "gradient", "threshold": 9}]) | {"min_area": 4}
         },

@@ -1,0 +1,62 @@
+"""The speed cue and its perspective model, on motion fields with known speeds."""
+
+import numpy as np
+import pytest
+
+from features.models.base import Features
+from features.models.unusual.blocks import Block
+from features.models.unusual.cue import CueContext
+from features.models.unusual.speed_cue import CAMERA_MOVES_REMARK, NO_MOTION_REMARK, SpeedCue
+
+ROWS, COLUMNS, FPS = 32, 48, 10
+
+
+def block(motion: np.ndarray, gated: bool = True) -> Block:
+    return Block(0, np.arange(len(motion)) / FPS, FPS, (240, 360), motion=motion.astype(np.float32), gated=gated)
+
+
+def walkers(frames: int, factor: float = 1.0) -> np.ndarray:
+    """Return the motion of three objects whose speed grows by a factor of e from the top to the bottom."""
+    motion = np.zeros((frames, 2, ROWS, COLUMNS))
+    for row in (3, 15, 27):
+        motion[:, 0, row : row + 3, row : row + 3] = factor * 0.1 * np.exp((row + 1.5) / ROWS - 0.5)
+    return motion
+
+
+@pytest.fixture(scope="module")
+def cue() -> SpeedCue:
+    return SpeedCue(SpeedCue.learn([block(walkers(600))], normal=True), CueContext(60))
+
+
+def test_the_usual_speed_follows_the_perspective(cue: SpeedCue) -> None:
+    assert cue.usual[[4, 16, 28], 0] == pytest.approx(0.1 * np.exp(np.array([4.5, 16.5, 28.5]) / ROWS - 0.5), rel=0.12)
+
+
+def test_a_clip_in_which_everyone_runs_is_not_its_own_reference(cue: SpeedCue) -> None:
+    assert cue.measure(block(walkers(150, factor=3))).amounts == pytest.approx(np.full(150, 3.0), rel=0.15)
+
+
+def test_learning_does_not_depend_on_cuts() -> None:
+    whole = block(walkers(25))
+    parts = [SpeedCue.learn([part], normal=True) for part in (whole.part(0, 7), whole.part(7, 25))]
+    for name, values in SpeedCue.learn([whole], normal=True).items():
+        assert np.allclose(values, SpeedCue.merge(*parts)[name])
+
+
+def test_opposite_motions_cancel(cue: SpeedCue) -> None:
+    motion = walkers(2, factor=3)
+    motion[:, :, ::2] *= -1
+    assert cue.measure(block(motion)).amounts.max() < 1.3
+
+
+@pytest.mark.parametrize("gated", [False, True])
+def test_remarks_are_true(cue: SpeedCue, gated: bool) -> None:
+    def remarks(motion: np.ndarray) -> list[str]:
+        video = Features("0" * 64, len(motion), 240, 360, "test", pytest.fail)
+        return SpeedCue.summarise(video, cue.measure(block(motion, gated)).series).get("remarks", [])
+
+    still = np.zeros((5, 2, ROWS, COLUMNS))
+    assert remarks(still) == [NO_MOTION_REMARK] and remarks(walkers(5, factor=0.5)) == []
+    assert remarks(still + 0.05) == [CAMERA_MOVES_REMARK]
+    water = np.random.default_rng(0).normal(0.02, 0.1, still.shape)
+    assert CAMERA_MOVES_REMARK not in remarks(water)
