@@ -24,7 +24,8 @@ class SpeedCue(Cue):
     """Measures each frame's highest ratio of speed to `usual`, the usual speed of each cell (rows, columns or 1)."""
 
     reasons = ("too fast",)
-    prior = ReturnPeriodModel(1.6, 0.4, 0.0)
+    # Rounded up from the medians over the normal footage of 11 cameras, 1.35 and 0.17.
+    prior = ReturnPeriodModel(1.5, 0.2, 0.0)
     mark_field = "speeds"
 
     def __init__(self, statistics: Statistics, context: CueContext) -> None:
