@@ -187,7 +187,7 @@ def install(name: str, total: int, *words: str) -> str:
 
 
 def compile_modules() -> None:
-    """Write bytecode on several cores. pip uses one, which takes longer than all downloads together.
+    """Write bytecode on several cores. pip uses one, which takes about a minute.
 
     The project is included because every job and decoder would compile it anew under PYTHONDONTWRITEBYTECODE. Like
     pip, this ignores files that do not compile, such as templates.

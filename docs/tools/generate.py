@@ -1,8 +1,8 @@
 """Generate the tables in docs/, config/schema.json and the conda environments in envs/.
 
 A page marks a table with `<!-- generated: make docs, NAME -->` and `<!-- end -->`. NAME is a key of `TABLES`, or
-`options of SELECTOR` (see `docs.tools.options.option_table`), or `dataset NAME beyond OTHER` for the options that a
-dataset does not share with another.
+`options of SELECTOR` (see `docs.tools.options.option_table`), which may end with `beyond OTHER` to leave out the
+options that a dataset or model shares with another.
 
 `python -m docs.tools.generate` writes the files. A test checks that they are up to date.
 """
@@ -18,7 +18,7 @@ from typing import Any, Literal, get_args, get_origin
 from pydantic.fields import FieldInfo
 
 from docs.tools import presets
-from docs.tools.options import NESTED_CLASSES, describe_options, further_dataset_options, option_table, select_classes
+from docs.tools.options import NESTED_CLASSES, describe_options, further_options, option_table, select_classes
 from features.cli import GROUPS
 from features.config.schema import Config
 from features.registry import BUILTIN
@@ -147,10 +147,10 @@ def _render_page(page: Path) -> str:
 
 
 def _render_table(name: str) -> str:
-    if name.startswith("options of "):
+    if match := re.fullmatch(r"options of (dataset|model) (\S+) beyond (\S+)", name):
+        lines = further_options(*match.groups())
+    elif name.startswith("options of "):
         lines = option_table(name.removeprefix("options of "))
-    elif match := re.fullmatch(r"dataset (\S+) beyond (\S+)", name):
-        lines = further_dataset_options(match[1], match[2])
     else:
         lines = TABLES[name]()
     return "".join(f"{line}\n" for line in lines)

@@ -54,13 +54,14 @@ def option_table(selector: str) -> Iterator[str]:
         yield f"| {', '.join(f'`{name}`' for name in defaults)} |{f' {applies_to} |' * several} {default} | {escaped} |"
 
 
-def further_dataset_options(name: str, other: str) -> Iterator[str]:
-    """Yield a dataset's option table without the rows that are also in another's, which are only named."""
-    heading, rule, *rows = option_table(f"dataset {name}")
-    known = set(option_table(f"dataset {other}"))
+def further_options(group: str, name: str, other: str) -> Iterator[str]:
+    """Yield a dataset's or model's option table, and only the names of the rows that are also in another's."""
+    heading, rule, *rows = option_table(f"{group} {name}")
+    known = set(option_table(f"{group} {other}"))
+    link = f"#{other}" if group == "dataset" else f"{other}.md#options"
     yield from (heading, rule, *(row for row in rows if row not in known))
     yield ""
-    yield f"As for [`{other}`](#{other}): {', '.join(row.split(' | ')[0][2:] for row in rows if row in known)}."
+    yield f"As for [`{other}`]({link}): {', '.join(row.split(' | ')[0][2:] for row in rows if row in known)}."
 
 
 def _collect_defaults(classes: Mapping[str, type[BaseModel]]) -> dict[tuple[str, str], dict[str, str]]:

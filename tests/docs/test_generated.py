@@ -108,7 +108,7 @@ def test_every_recipe_has_its_options_in_a_page() -> None:
     text = "".join(page.read_text(encoding="utf-8") for page in PAGES)
     shown = [
         kind
-        for words in re.findall(r"make docs, options of ([^>]+) -->", text)
+        for words in re.findall(r"make docs, options of ([^>]+?)(?: beyond \S+)? -->", text)
         for kind in select_classes(words).values()
     ]
     for words in OPTIONS:
