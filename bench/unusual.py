@@ -4,7 +4,8 @@
     python -m bench.unusual ped2 --folder /tmp/kept  # one dataset; resumes if it is interrupted
 
 Prints the AUCs of `unusual`, `attributes` and the baselines, and of `unusual` with increasing amounts of normal
-footage. Everything is computed from the videos, as by `features run`. Needs external data
+footage. For Ped2 it also counts false alarms on normal clips that the model was not fitted on. Everything is computed
+from the videos, as by `features run`. Needs external data
 (docs/development/testing.md). Writes bench/results/unusual_NAME.json for each dataset.
 """
 
@@ -25,8 +26,11 @@ from bench import unusual_videos
 from bench.machine import save, shared
 from features.config.defaults import default_features
 from features.config.writer import write_config
+from features.evaluate.alarms import find_alarms
 from features.evaluate.baselines import BASELINES
 from features.evaluate.evaluation import Evaluation, ResultRow
+from features.evaluate.scores import Scores
+from features.models.events import median_smooth
 from features.store.library import Library
 
 PROJECT = Path(__file__).resolve().parent.parent
@@ -52,11 +56,13 @@ class Case:
     videos    name of a function in `bench.unusual_videos`
     normal    seconds of normal footage for the main table
     growing   other amounts of normal footage, tried with `unusual` only
+    held_out  amounts of normal footage after which false alarms are counted, on the videos of `VIDEOS_held_out`
     """
 
     videos: str
     normal: float = ALL
     growing: tuple[float, ...] = ()
+    held_out: tuple[float, ...] = ()
 
     def runs(self, networks: bool) -> tuple["RunConfig", "RunConfig"]:
         """Return the configs for `unusual`, with or without the person networks, and for `attributes`."""
@@ -79,7 +85,7 @@ class RunConfig:
 
 
 CASES = {
-    "ped2": Case("ped2", growing=(0, 20)),
+    "ped2": Case("ped2", growing=(0, 20, 60, 120), held_out=(12, 20, 60, 120)),
     "shanghaitech": Case("shanghaitech"),
     "shanghaitech_alone": Case("shanghaitech", normal=0),
     "skeletons": Case("skeletons", growing=(0, 20, 60, 240)),
@@ -126,11 +132,33 @@ def measure_case(name: str, case: Case, folder: Path, cores: int, networks: bool
         rows = evaluate_config(case, seconds, folder, cores, unusual_config)[: len(unusual_config.models)]
         show(f"{name}, {seconds} s of normal video", rows)
         growth += [{"normal_s": seconds, **asdict(line)} for line in rows]
-    yield {"table": [asdict(line) for line in table], "growth": growth}
+    alarms = [row for seconds in case.held_out for row in false_alarms(case, seconds, folder, cores, unusual_config)]
+    yield {"table": [asdict(line) for line in table], "growth": growth, "false_alarms": alarms}
     # Drop the baselines of the `attributes` run, because its boxes differ from the default ones.
     table += evaluate_config(case, case.normal, folder, cores, attributes_config)[:1]
     show(name, table[-1:])
-    yield {"table": [asdict(line) for line in table], "growth": growth}
+    yield {"table": [asdict(line) for line in table], "growth": growth, "false_alarms": alarms}
+
+
+def false_alarms(case: Case, seconds: float, folder: Path, cores: int, run_config: RunConfig) -> list[dict[str, Any]]:
+    """Fit on `seconds` of normal footage, and count each model's alarms in the normal videos that are left."""
+    library, _ = run_videos(f"{case.videos}_held_out", seconds, folder, cores, run_config)
+    (dataset,), rows = library.datasets(), []
+    videos = list(library.dataset(dataset).split("test"))
+    for label in (model if isinstance(model, str) else model["label"] for model in run_config.models):
+        with library.read_named(f"{dataset}/{label}", "scores") as stored:
+            scores, alarms = Scores(stored), 0
+            assert scores.threshold is not None
+            for video in videos:
+                smoothed = median_smooth(scores.frames(library.source(dataset, video.id)), video.fps)
+                alarms += len(find_alarms(smoothed, video.fps, scores.threshold.value))
+            outages = len(stored.meta["statistics"].get("outages", {}))
+        scored = round(sum(video.frames / video.fps for video in videos))
+        print(
+            f"{label}, {seconds} s of normal video: {alarms} false alarms in {scored} s; {outages} videos with outages"
+        )
+        rows.append({"normal_s": seconds, "system": label, "alarms": alarms, "scored_s": scored, "outages": outages})
+    return rows
 
 
 def show(title: str, table: Sequence[SystemRow]) -> None:
@@ -140,18 +168,23 @@ def show(title: str, table: Sequence[SystemRow]) -> None:
         print(f"| {system} |", " | ".join("" if each is None else f"{each:.1f}" for each in values), "|", flush=True)
 
 
-def evaluate_config(case: Case, seconds: float, folder: Path, cores: int, run_config: RunConfig) -> list[SystemRow]:
-    """Run a config with `seconds` of normal footage. Return the rows of the models, then of the baselines."""
-    videos = folder / f"{case.videos}_{seconds:g}"
+def run_videos(name: str, seconds: float, folder: Path, cores: int, run_config: RunConfig) -> tuple[Library, Path]:
+    """Run a config on the videos of a function in `bench.unusual_videos`. Return its library and its work folder."""
+    videos = folder / f"{name}_{seconds:g}"
     work = videos.with_name(f"{videos.name}_{'attributes' if 'attributes' in run_config.models else 'unusual'}")
-    weights = [] if case.videos == "skeletons" else [str(shared("weights"))]
+    weights = [] if name == "skeletons" else [str(shared("weights"))]
     paths = {"weights": weights, "store": str(folder / "store"), "work": str(work)}
     config = work / "config.yaml"
     write_config(
-        config, {**prepare_videos(videos, case.videos, seconds), **paths, **asdict(run_config), "protocols": PROTOCOLS}
+        config, {**prepare_videos(videos, name, seconds), **paths, **asdict(run_config), "protocols": PROTOCOLS}
     )
     run(config, cores)
-    library = Library(folder / "store", project=work)
+    return Library(folder / "store", project=work), work
+
+
+def evaluate_config(case: Case, seconds: float, folder: Path, cores: int, run_config: RunConfig) -> list[SystemRow]:
+    """Run a config with `seconds` of normal footage. Return the rows of the models, then of the baselines."""
+    library, work = run_videos(case.videos, seconds, folder, cores, run_config)
     (dataset,) = library.datasets()
     with library.read_named(dataset, "evaluation") as stored:
         evaluation = Evaluation.from_json(stored.meta["statistics"]["result"])

@@ -15,20 +15,51 @@ import numpy as np
 
 from bench.machine import ped2_folder, shared
 from examples.trajectories_from_npz import write_tree
+from features.datasets.benchmarks.ucsd import read_matlab_script
 
 RATE = 24.0  # frame rate of ShanghaiTech's skeletons
 CAMERAS = ("01", "02", "04", "07", "08")
 STREET_CLIPS = ("01_0014", "01_0015", "01_0016")
+# The anomalous frames of Ped2's test clips 9 to 12, from the dataset's UCSDped2.m: 1-based and inclusive.
+PED2_LAST_LABELS = [[(1, 120)], [(1, 150)], [(1, 180)], [(88, 180)]]
 Keys = dict[str, Any]
 
 
 def ped2(folder: Path, seconds: float) -> Keys:
-    """Prepare UCSD Ped2: test clips 1 to 8 and four training clips."""
-    clips = ped2_folder() / "clips"
-    tests = sorted(clips.glob("Test*"))
-    with np.load(shared("data", "ucsdped2", "masks_test_01_08.npz")) as masks:
-        labels = {clip.stem: masks[clip.stem].any(axis=(1, 2)) for clip in tests}
-    return make_video_folder(folder, tests, labels, clips.glob("Train*"), seconds)
+    """Prepare UCSD Ped2: all 12 test clips, and the first `seconds` of the 16 training clips."""
+    tests, labels = ped2_clips("Test"), {}
+    for clip, intervals in zip(
+        tests, read_matlab_script(ped2_folder("UCSDped2.m") / "UCSDped2.m")[:8] + PED2_LAST_LABELS, strict=True
+    ):
+        frames = np.arange(1, count_frames(clip) + 1)
+        labels[clip.stem] = np.any([(frames >= first) & (frames <= last) for first, last in intervals], axis=0)
+    return make_video_folder(folder, tests, labels, ped2_clips("Train"), seconds)
+
+
+def ped2_held_out(folder: Path, seconds: float) -> Keys:
+    """Prepare the same normal footage as `ped2`, with the training clips that it does not touch as videos to score."""
+    clips = ped2_clips("Train")
+    keys = make_video_folder(folder, [], {}, clips, seconds)
+    for clip in clips:
+        if not (folder / "normal" / clip.name).exists():
+            (folder / "clips" / clip.name).symlink_to(clip)
+    return keys
+
+
+def ped2_clips(split: str) -> list[Path]:
+    """Return all clips of Ped2's split `Train` or `Test`, in order."""
+    names = [
+        *(f"Test{number:03}.mkv" for number in range(9, 13)),
+        *(f"Train{number:03}.mkv" for number in range(5, 17)),
+    ]
+    folders = ped2_folder() / "clips", shared("data", "ucsdped2_rest", needs=names)
+    return [clip for folder in folders for clip in sorted(folder.glob(f"{split}*.mkv"))]
+
+
+def count_frames(clip: Path) -> int:
+    """Count a video's frames without decoding them."""
+    with av.open(str(clip)) as source:
+        return sum(packet.pts is not None for packet in source.demux(video=0))
 
 
 def shanghaitech(folder: Path, seconds: float) -> Keys:
@@ -95,7 +126,7 @@ def make_video_folder(
     dataset = {"name": "folder", "as": folder.name}
     if seconds > 0:
         (folder / "normal").mkdir()
-        for clip in sorted(normal):
+        for clip in sorted(normal, key=lambda clip: clip.name):
             seconds -= copy_start(clip, folder / "normal" / clip.name, seconds) if seconds > 0 else 0
         dataset["normal"] = str(folder / "normal")
     return {"dataset": dataset, "root": str(folder / "clips")}
@@ -104,11 +135,13 @@ def make_video_folder(
 def copy_start(clip: Path, to: Path, seconds: float) -> float:
     """Remux the first `seconds` of a video, deterministically, and return the copied duration.
 
-    If `seconds` is infinite, link the whole file and return 0.
+    A video that fits as a whole is linked, so that its features are reused.
     """
-    if seconds == float("inf"):
+    with av.open(str(clip)) as source:
+        duration = source.duration / av.time_base
+    if duration <= seconds:
         to.symlink_to(clip)
-        return 0.0
+        return duration
     with av.open(str(clip)) as source, av.open(str(to), "w", container_options={"fflags": "bitexact"}) as target:
         stream = source.streams.video[0]
         copy, length = target.add_stream_from_template(stream), 0.0
