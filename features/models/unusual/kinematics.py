@@ -1,6 +1,6 @@
 """Per-frame kinematics of tracked people: height, speed, limb motion and width."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, fields
 
 import numpy as np
 
@@ -50,6 +50,16 @@ class Kinematics:
     def __len__(self) -> int:
         return len(self.frames)
 
+    def only(self, rows: np.ndarray) -> "Kinematics":
+        """Select rows by a boolean mask or by index."""
+        return Kinematics(*(getattr(self, column.name)[rows] for column in fields(self)))
+
+    @property
+    def feet(self) -> np.ndarray:
+        """The foot positions, at the bottom centre of the boxes, float32 (n, 2); (0, 0) without a box."""
+        x1, _, x2, y2 = self.boxes.T
+        return np.asarray(np.nan_to_num(np.column_stack([(x1 + x2) / 2, y2])))
+
 
 def measure_kinematics(people: People, seconds: np.ndarray) -> Kinematics:
     """Measure the kinematics of a video's poses. `seconds`, float64 (frames,), are the frame timestamps."""
@@ -58,11 +68,16 @@ def measure_kinematics(people: People, seconds: np.ndarray) -> Kinematics:
     visible = people.keypoints[..., 2] >= MIN_JOINT_CONFIDENCE
     heights, sizes = np.empty(len(people), np.float32), np.empty((len(people), 4), np.float32)
     for rows in _track_batches(people.ids):
-        joints = np.where(visible[rows, :, None], people.keypoints[rows, :, :2], np.nan)
+        joints = visible_joints(people.keypoints[rows])
         heights[rows], sizes[rows] = _measure(joints, TrackWindows(people.ids[rows], times[rows]), step)
     boxes = person_boxes(people).astype(np.float32)
     truncated = np.asarray(~visible[:, ANKLES].any(axis=1))
     return Kinematics(people.frames, times, people.ids, boxes, heights, truncated, sizes)
+
+
+def visible_joints(keypoints: np.ndarray) -> np.ndarray:
+    """Return the positions (n, 17, 2) of keypoints (n, 17, 3), with NaN for those that are guesses."""
+    return np.where(keypoints[..., 2:] >= MIN_JOINT_CONFIDENCE, keypoints[..., :2], np.nan)
 
 
 def _measure(joints: np.ndarray, tracks: "TrackWindows", step: float) -> tuple[np.ndarray, np.ndarray]:
@@ -70,7 +85,7 @@ def _measure(joints: np.ndarray, tracks: "TrackWindows", step: float) -> tuple[n
     joints[(~np.isnan(joints[..., 0])).sum(axis=1) < MIN_JOINTS] = np.nan
     width, height = (np.fmax.reduce(joints, axis=1) - np.fmin.reduce(joints, axis=1)).T
     velocities = tracks.speeds(joints, step)
-    body_velocity = _nanmedian(velocities)
+    body_velocity = median_over_joints(velocities)
     swing = tracks.mean(velocities - body_velocity[:, None], SMOOTHING_SECONDS) / TYPICAL_JOINT_SPEEDS
     limbs = np.sqrt(_nanmean(swing.reshape(-1, TYPICAL_JOINT_SPEEDS.size) ** 2))
     speed_x, speed_y, mean_width = tracks.mean(np.column_stack([np.abs(body_velocity), width]), SMOOTHING_SECONDS).T
@@ -118,9 +133,15 @@ class TrackWindows:
             self._keys, self._offset + np.minimum(start + span, self._ends) + TIME_TOLERANCE
         ) - 1
 
-    def mean(self, values: np.ndarray, span: float) -> np.ndarray:
-        """Average values (n, ...) over `span` seconds of the same track, ignoring NaN. Returns float64."""
+    def mean(self, values: np.ndarray, span: float, history: float = 0.0) -> np.ndarray:
+        """Average values (n, ...) over `span` seconds of the same track, ignoring NaN. Returns float64.
+
+        With `history`, the window reaches back at least that many seconds.
+        """
         first, last = self._window(span)
+        if history:
+            start = np.maximum(self._seconds - history, self._begins)
+            first = np.minimum(first, np.searchsorted(self._keys, self._offset + start - TIME_TOLERANCE))
         valid = ~np.isnan(values[self._order])
         total, count = (_range_sums(each, first, last) for each in (np.where(valid, values[self._order], 0), valid))
         return self._restore_row_order(np.divide(total, count, out=np.full(total.shape, np.nan), where=count > 0))
@@ -160,7 +181,7 @@ def _nanmean(values: np.ndarray) -> np.ndarray:
     return np.where(count > 0, np.where(known, values, 0).sum(axis=1) / np.maximum(count, 1), np.nan)
 
 
-def _nanmedian(values: np.ndarray) -> np.ndarray:
+def median_over_joints(values: np.ndarray) -> np.ndarray:
     """Return the median over joints of values (n, joints, 2), ignoring NaN; NaN if all are missing."""
     count = (~np.isnan(values)).sum(axis=1, keepdims=True)
     ordered = np.sort(values, axis=1)  # NaN sorts last

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, fields
 from functools import cached_property
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, ClassVar
 
 import numpy as np
 
@@ -15,15 +15,21 @@ if TYPE_CHECKING:
 
 REASONS = ("too fast", "unusual movement", "unusual posture")
 MAX_BANK_SIZE = 6000
-NUM_NEIGHBOURS = 100  # number of nearest reference samples that define what is usual at a location
+CELL_HEIGHTS = 1 / 8  # locations are rounded to this many body heights, so that poses share their statistics
+NUM_NEIGHBOURS = 50  # number of nearest reference samples that define what is usual at a location
 WHOLE_FRAME_WEIGHT = 0.2  # weight of the whole-frame statistics, since a location may have few samples
 # Camera-independent priors, in body heights: the RMS horizontal and vertical speed, then the median, 90th percentile
-# and mean excess over it for each reason. They are the means of five cameras, which differ little.
-PRIOR_PACE = np.array([0.70, 0.22])
-PRIOR_SUMMARY = np.array([[1.14, 0.72, 0.35], [1.84, 1.37, 0.44], [0.75, 0.70, 0.08]])
+# and mean excess over it for each reason. They are the means of five cameras. The excess of the width is raised by
+# half, because bags and long strides widen a few walkers a lot.
+PRIOR_PACE = np.array([0.65, 0.18])
+PRIOR_SUMMARY = np.array([[1.23, 0.71, 0.35], [1.94, 1.30, 0.43], [0.48, 0.61, 0.075]])
 PRIOR_TRACKS = 100  # weight of the prior, in normal tracks
+# Its weight where normal people exceed it, as under a steep camera. Doubting them for long would raise false alarms.
+RISING_PRIOR_TRACKS = 15
 UNLABELLED_TRACK_WEIGHT = 0.2  # weight of a track from a video that may contain anomalies
 SMOOTHING_SECONDS = 2.0  # seconds over which a person's scores are averaged
+HISTORY_SECONDS = 4.0  # who was unusual this long ago probably still is
+DAMPING_SCORE = 2.0  # scores above this are averaged on a logarithmic scale
 FULL_WEIGHT_SECONDS = 1.0  # seconds after which a track has full weight; many shorter ones are false detections
 PART_SECONDS, MIN_PARTS = 60.0, 4  # a single video is split into parts: maximum seconds, minimum number
 BATCH_SIZE = 4096  # number of poses scored at a time
@@ -54,6 +60,11 @@ class PersonBank:
     draws: np.ndarray
     count: np.ndarray
 
+    _prior_pace: ClassVar[np.ndarray] = PRIOR_PACE
+    _prior_summary: ClassVar[np.ndarray] = PRIOR_SUMMARY
+    _rising_prior_tracks: ClassVar[int] = RISING_PRIOR_TRACKS
+    _neighbours: ClassVar[int] = NUM_NEIGHBOURS
+
     @classmethod
     def of(cls, videos: Iterable[Kinematics], normal: bool = True) -> "PersonBank":
         """Build the bank one video at a time. `normal` is False if the videos may contain anomalies."""
@@ -74,7 +85,7 @@ class PersonBank:
         theirs = other._per_person_arrays() | {"videos": other.videos + self.count[0]}
         merged = {name: np.concatenate([column, theirs[name]]) for name, column in self._per_person_arrays().items()}
         kept = np.sort(np.argsort(merged["draws"], kind="stable")[:MAX_BANK_SIZE])
-        return PersonBank(**{name: column[kept] for name, column in merged.items()}, count=self.count + other.count)
+        return type(self)(**{name: column[kept] for name, column in merged.items()}, count=self.count + other.count)
 
     def arrays(self) -> dict[str, np.ndarray]:
         """Return the fields as arrays, for `from_arrays`."""
@@ -88,7 +99,7 @@ class PersonBank:
     def rarity(self, persons: Kinematics, video: int | None = None) -> np.ndarray:
         """Score each pose for each of `REASONS`, float32 (n, 3), as roughly -ln(local tail probability).
 
-        Typical values and untracked people score 0. Scores are averaged over 2 seconds of the same track.
+        Typical values and untracked people score 0. Scores are averaged along each track.
 
         video  index of the video if it is in the bank, so that it is excluded from its own reference. If it is the only
                video, each part is scored against the other parts
@@ -97,17 +108,14 @@ class PersonBank:
         for reference, rows in self._leave_one_out(persons, video):
             for batch in np.split(rows, range(BATCH_SIZE, len(rows), BATCH_SIZE)):
                 scores[batch] = reference._score_rows(persons, batch)
-        tracks = TrackWindows(persons.tracks, persons.seconds)
-        track_weight = np.minimum(tracks.lasting(SMOOTHING_SECONDS) / FULL_WEIGHT_SECONDS, 1)
-        smoothed = np.nan_to_num(tracks.mean(scores, SMOOTHING_SECONDS)) * track_weight[:, None]
-        return np.asarray(smoothed, np.float32)
+        return np.asarray(self._average(persons, scores), np.float32)
 
     def _add_video(self, persons: Kinematics, trust: float) -> "PersonBank":
         """Return a bank that includes a video's tracked persons, subsampled to `MAX_BANK_SIZE` rows."""
         video = int(self.count[0])
         valid = np.isfinite(persons.sizes).all(axis=1) & (persons.heights > 0) & (persons.tracks != NO_TRACK_ID)
         new = {
-            "places": _foot_positions(persons.boxes),
+            "places": persons.feet,
             "heights": persons.heights,
             "sizes": persons.sizes,
             "videos": np.full(len(persons), video),
@@ -120,13 +128,13 @@ class PersonBank:
             name: np.concatenate([column, new[name][valid]]) for name, column in self._per_person_arrays().items()
         }
         kept = np.sort(np.argsort(merged["draws"], kind="stable")[:MAX_BANK_SIZE])
-        return PersonBank(**{name: column[kept] for name, column in merged.items()}, count=self.count + 1)
+        return type(self)(**{name: column[kept] for name, column in merged.items()}, count=self.count + 1)
 
     def _per_person_arrays(self) -> dict[str, np.ndarray]:
         return {name: column for name, column in self.arrays().items() if name != "count"}
 
     def _select_rows(self, rows: np.ndarray) -> "PersonBank":
-        return PersonBank(
+        return type(self)(
             **{name: column[rows] for name, column in self._per_person_arrays().items()}, count=self.count
         )
 
@@ -154,11 +162,17 @@ class PersonBank:
         return KDTree(self.places)
 
     @cached_property
-    def _bank_weight(self) -> float:
-        """The weight of the bank relative to the prior, from 0 (no tracks) towards 1."""
+    def track_weights(self) -> np.ndarray:
+        """The weight of each track in the bank: 1 if it is known to be normal."""
         _, first = np.unique(np.stack([self.videos, self.tracks]), axis=1, return_index=True)
-        persons = float(self.trust[first].sum())
-        return persons / (persons + PRIOR_TRACKS)
+        return np.asarray(self.trust[first])
+
+    @cached_property
+    def _bank_weights(self) -> tuple[float, float]:
+        """The weight of the bank, from 0 towards 1, where its statistics are below the prior and where above."""
+        tracks, normal = float(self.track_weights.sum()), int((self.track_weights == 1).sum())
+        below = tracks / (tracks + PRIOR_TRACKS)
+        return below, max(below, normal / (normal + self._rising_prior_tracks))
 
     @cached_property
     def _relative_sizes(self) -> np.ndarray:
@@ -170,29 +184,70 @@ class PersonBank:
         """Whole-frame statistics: the mean squared speeds (2,) and the distribution summary (3, 3)."""
         squares = (self._relative_sizes[:, :2] ** 2).mean(axis=0)
         return squares, _summarise(
-            _reason_values(self._relative_sizes, np.sqrt(self._blend(squares, squares, PRIOR_PACE**2)))
+            _reason_values(self._relative_sizes, np.sqrt(self._blend(squares, squares, self._prior_pace**2)))
         )
 
     def _blend(self, local: np.ndarray, whole_frame: np.ndarray, prior: np.ndarray) -> np.ndarray:
         """Blend a local statistic with its whole-frame value and the camera-independent prior."""
         observed = (1 - WHOLE_FRAME_WEIGHT) * local + WHOLE_FRAME_WEIGHT * whole_frame
-        return np.asarray(self._bank_weight * observed + (1 - self._bank_weight) * prior)
+        below, above = self._bank_weights
+        return np.asarray(prior + (observed - prior) * np.where(observed > prior, above, below))
 
     def _score_rows(self, persons: Kinematics, rows: np.ndarray) -> np.ndarray:
         """Score the poses at `rows` without temporal smoothing, float64 (k, 3)."""
         heights, sizes = np.maximum(persons.heights[rows], 1), persons.sizes[rows]
         if not len(self.places):
-            return _surprisal(_reason_values(sizes / heights[:, None], PRIOR_PACE), PRIOR_SUMMARY)
-        neighbours = self._location_tree.query(
-            _foot_positions(persons.boxes[rows]), range(1, min(NUM_NEIGHBOURS, len(self.places)) + 1)
-        )[1]
+            return _surprisal(_reason_values(sizes / heights[:, None], self._prior_pace), self._prior_summary)
+        if not len(rows):
+            return np.zeros((0, len(REASONS)))
+        side = CELL_HEIGHTS * float(np.median(self.heights))
+        cells, cell = np.unique(np.round(persons.feet[rows] / side), axis=0, return_inverse=True)
+        usual_heights, pace, usual = self._usual_at(cells * side)
         # A truncated body looks too small, and therefore too fast.
-        full_heights = np.maximum(heights, np.median(self.heights[neighbours], axis=1))
-        heights = np.where(persons.cut[rows], full_heights, heights)
+        heights = np.where(persons.cut[rows], np.maximum(heights, usual_heights[cell]), heights)
+        return _surprisal(_reason_values(sizes / heights[:, None], pace[cell]), usual[:, cell])
+
+    def _usual_at(self, places: np.ndarray) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
+        """Return the usual height (k,), pace (k, 2) and distribution summary (3, k, 3) at foot positions (k, 2)."""
+        neighbours = self._location_tree.query(places, range(1, min(self._neighbours, len(self.places)) + 1))[1]
         local, (squares, spread) = self._relative_sizes[neighbours], self._whole_frame
-        pace = np.sqrt(self._blend((local[..., :2] ** 2).mean(axis=1), squares, PRIOR_PACE**2))
-        usual = self._blend(_summarise(_reason_values(local, pace[:, None])), spread[:, None], PRIOR_SUMMARY[:, None])
-        return _surprisal(_reason_values(sizes / heights[:, None], pace), usual)
+        pace = np.sqrt(self._blend((local[..., :2] ** 2).mean(axis=1), squares, self._prior_pace**2))
+        summary = _summarise(_reason_values(local, pace[:, None]))
+        usual = self._blend(summary, spread[:, None], self._prior_summary[:, None])
+        return np.median(self.heights[neighbours], axis=1), pace, usual
+
+    @staticmethod
+    def _average(persons: Kinematics, scores: np.ndarray) -> np.ndarray:
+        return average_over_tracks(persons, scores, HISTORY_SECONDS)
+
+
+class PersonBankV2(PersonBank):
+    """The bank of a stored model of version 2. Its tail and marks hold only with the settings of that version."""
+
+    _prior_pace = np.array([0.70, 0.22])
+    _prior_summary = np.array([[1.14, 0.72, 0.35], [1.84, 1.37, 0.44], [0.75, 0.70, 0.08]])
+    _rising_prior_tracks = PRIOR_TRACKS
+    _neighbours = 100
+
+    @staticmethod
+    def _average(persons: Kinematics, scores: np.ndarray) -> np.ndarray:
+        tracks = TrackWindows(persons.tracks, persons.seconds)
+        return np.asarray(np.nan_to_num(tracks.mean(scores, SMOOTHING_SECONDS)) * _duration_weights(tracks))
+
+
+def average_over_tracks(persons: Kinematics, scores: np.ndarray, history: float = 0.0) -> np.ndarray:
+    """Average the scores (n, k) of poses along their tracks. With `history`, half of the weight goes back that long.
+
+    Like a geometric mean, this lets a few wild poses count for little.
+    """
+    tracks, damped = TrackWindows(persons.tracks, persons.seconds), np.log1p(scores / DAMPING_SCORE)
+    means = [np.nan_to_num(tracks.mean(damped, SMOOTHING_SECONDS, each)) for each in {0.0, history}]
+    return np.asarray(DAMPING_SCORE * np.expm1(means).mean(axis=0) * _duration_weights(tracks))
+
+
+def _duration_weights(tracks: TrackWindows) -> np.ndarray:
+    """Return a weight (n, 1) that is below 1 for short tracks."""
+    return np.asarray(np.minimum(tracks.lasting(SMOOTHING_SECONDS) / FULL_WEIGHT_SECONDS, 1)[:, None])
 
 
 def max_person_score(rarity: np.ndarray, frames: np.ndarray, count: int) -> np.ndarray:
@@ -203,11 +258,6 @@ def max_person_score(rarity: np.ndarray, frames: np.ndarray, count: int) -> np.n
     maxima = np.zeros(count)
     np.maximum.at(maxima, frames, np.sqrt((rarity.astype(np.float64) ** 2).sum(axis=1)))
     return maxima
-
-
-def _foot_positions(boxes: np.ndarray) -> np.ndarray:
-    """Return the foot position of each box, float32 (n, 2). Missing boxes give (0, 0) and are not scored."""
-    return np.asarray(np.nan_to_num(np.column_stack([(boxes[:, 0] + boxes[:, 2]) / 2, boxes[:, 3]])))
 
 
 def _reason_values(measures: np.ndarray, pace: np.ndarray) -> np.ndarray:
