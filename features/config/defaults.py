@@ -29,7 +29,8 @@ def default_features(weights: Sequence[Path]) -> dict[str, Any]:
     detector, poses = (_first_available(names, weights) for names in (DETECTORS, POSE_ESTIMATORS))
     features: dict[str, Any] = {"frames": {"fps": 10, "max_side": 640}, "motion": dict(DEFAULT_MOTION)}
     if detector and poses:
-        features["boxes"] = {"backend": "onnx", "weights": detector}
+        network = {"backend": "onnx", "weights": detector}
+        features["boxes"] = {"detector": network, "per_class": True}
         features["poses"] = {"backend": "onnx", "weights": poses}
         features["tracks"] = {"track_activation_threshold": 0.5, "high_conf_det_threshold": 0.4}
     return features

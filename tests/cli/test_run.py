@@ -188,7 +188,8 @@ def test_person_detection_advice_names_the_missing_weights(shared: Path, monkeyp
 def test_default_features_use_the_available_weights(shared: Path) -> None:
     assert set(default_features([Path("nowhere")])) == {"frames", "motion"}
     chosen = default_features([shared / "weights"])
-    assert chosen["boxes"]["weights"] == "onnx/yolox_nano.onnx" and {"motion", "poses", "tracks"} <= set(chosen)
+    assert chosen["boxes"]["detector"]["weights"] == "onnx/yolox_nano.onnx" and chosen["boxes"]["per_class"]
+    assert {"motion", "poses", "tracks"} <= set(chosen)
 
 
 def test_legacy_features_get_their_original_default_model() -> None:

@@ -1,5 +1,6 @@
 """The `boxes` recipe and extractor, which merge detections and motion boxes into one table per video."""
 
+import logging
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
 
@@ -33,6 +34,8 @@ from features.store.invariants import Invariant
 from features.store.table import TableWriter
 from features.validation import require_known
 
+LOGGER = logging.getLogger(__name__)
+
 OFF_VALUES = (None, False, "off", "none")
 ENTRY_KEYS = ("preset", "backend", "detector", "motion", *DetectionFilter.model_fields)
 
@@ -48,6 +51,8 @@ class BoxExtractor(Extractor):
         self.keep, self.batch = keep, machine.batch
         detector_classes = [recipe.classes for recipe in backends if recipe.origin == DETECTOR]
         self.classes = next((classes for classes in detector_classes if [*classes.values()] != [*COCO80]), None)
+        # The label to warn about. A detector with motion boxes is a reference preset, whose rule is deliberate.
+        self._person = backends[0].person if len(backends) == 1 and keep and not keep.per_class else None
 
     def extract(self, video: VideoInput, out: ArtifactWriter, progress: Progress) -> None:
         """Write the `boxes` table, keeping only a few frames in memory."""
@@ -70,12 +75,25 @@ class BoxExtractor(Extractor):
         for backend, origin in self.backends:
             tables = backend.boxes(block, boxes)
             if origin == DETECTOR and self.keep is not None:
-                tables = [self.keep.choose(rows, height, width) for rows in tables]
+                tables = [self._filter(self.keep, rows, height, width) for rows in tables]
             boxes = [
                 np.concatenate([earlier, np.column_stack([rows, np.full(len(rows), origin, np.float32)])])
                 for earlier, rows in zip(boxes, tables, strict=True)
             ]
         return boxes
+
+    def _filter(self, keep: DetectionFilter, boxes: np.ndarray, height: int, width: int) -> np.ndarray:
+        """Filter a frame's detections, and warn once if the box of another class removes a person."""
+        kept = keep.choose(boxes, height, width)
+        if self._person is not None:
+            persons = keep.choose(boxes[boxes[:, 5] == self._person], height, width)
+            if len(persons) > np.count_nonzero(kept[:, 5] == self._person):
+                self._person = None
+                LOGGER.warning(
+                    "boxes: a person was dropped because a larger object's box covers them; set per_class: true "
+                    "to keep such people"
+                )
+        return kept
 
 
 class BoxesRecipe(FrameBasedRecipe):

@@ -9,21 +9,24 @@ from features.extract.parameters import RecipePart
 class DetectionFilter(RecipePart):
     """Thresholds that decide which detections are kept.
 
-    score     a detection must score above this
-    min_area  minimum box area, counting both border pixels, in pixels or, if below 1, as a fraction of the frame
-    cover     a box is dropped if a larger box covers more than this fraction of it
-    clip      set negative coordinates to 0, as LBR-SPR does and VEC does not
+    score      a detection must score above this
+    min_area   minimum box area, counting both border pixels, in pixels or, if below 1, as a fraction of the frame
+    cover      a box is dropped if a larger box covers more than this fraction of it
+    per_class  only a box of the same class can cover another, so that a person on a bed or in front of a car is kept
+    clip       set negative coordinates to 0, as LBR-SPR does and VEC does not
     """
 
     score: float = Field(ge=0, le=1)
     min_area: float = Field(ge=0)
     cover: float = Field(default=0.6, gt=0, le=1)
+    per_class: bool = Field(default=False, exclude_if=lambda per_class: not per_class)
     clip: bool = True
 
     def choose(self, boxes: np.ndarray, height: int, width: int) -> np.ndarray:
         """Filter the detections (k, 6) of a frame of this size. The result is sorted by ascending area."""
         min_area = area_in_pixels(self.min_area, height, width)
-        return drop_covered(filter_by_score_and_area(boxes, self.score, min_area, self.clip), self.cover)
+        kept = filter_by_score_and_area(boxes, self.score, min_area, self.clip)
+        return drop_covered(kept, self.cover, self.per_class)
 
 
 def area_in_pixels(area: float, height: int, width: int) -> float:
@@ -48,8 +51,11 @@ def filter_by_score_and_area(boxes: np.ndarray, score: float, min_area: float, c
     return kept
 
 
-def drop_covered(boxes: np.ndarray, threshold: float) -> np.ndarray:
-    """Drop each box (k, 4 or more) of which a larger box covers more than `threshold`. Sort by ascending area."""
+def drop_covered(boxes: np.ndarray, threshold: float, per_class: bool = False) -> np.ndarray:
+    """Drop each box (k, 4 or more) of which a larger box covers more than `threshold`. Sort by ascending area.
+
+    With `per_class`, the larger box must have the same label, in column 5.
+    """
     area = box_areas(boxes)
     order = np.argsort(area)
     boxes, area = boxes[order], area[order]
@@ -58,5 +64,7 @@ def drop_covered(boxes: np.ndarray, threshold: float) -> np.ndarray:
     sides = np.maximum(0, high - low + 1)
     cover = sides[..., 0] * sides[..., 1] / area[:, None]
     larger = np.triu(np.ones(cover.shape, bool), k=1)
+    if per_class:
+        larger &= boxes[:, None, 5] == boxes[None, :, 5]
     kept: np.ndarray = boxes[~((cover > threshold) & larger).any(axis=1)]
     return kept

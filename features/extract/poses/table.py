@@ -96,6 +96,7 @@ def person_boxes(people: People) -> np.ndarray:
     A pose without a box gets the bounding box of its keypoints with a positive score, or NaN if there are none.
     """
     points = np.where(people.keypoints[..., 2:] > 0, people.keypoints[..., :2], np.nan)
-    bounds = np.concatenate([np.fmin.reduce(points, axis=1), np.fmax.reduce(points, axis=1)], axis=1)
+    points = np.ascontiguousarray(points.swapaxes(0, 1))  # reducing the first axis is many times faster
+    bounds = np.concatenate([np.fmin.reduce(points), np.fmax.reduce(points)], axis=1)
     boxes = people.boxes[:, :4]
     return np.where(np.isnan(boxes).any(axis=1, keepdims=True), bounds, boxes)

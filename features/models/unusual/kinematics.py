@@ -80,10 +80,16 @@ def visible_joints(keypoints: np.ndarray) -> np.ndarray:
     return np.where(keypoints[..., 2:] >= MIN_JOINT_CONFIDENCE, keypoints[..., :2], np.nan)
 
 
+def joint_extents(joints: np.ndarray) -> np.ndarray:
+    """Return the width and height (n, 2) that joints (n, 17, 2) span, ignoring NaN."""
+    by_joint = np.ascontiguousarray(joints.swapaxes(0, 1))  # reducing the first axis is many times faster
+    return np.asarray(np.fmax.reduce(by_joint) - np.fmin.reduce(by_joint))
+
+
 def _measure(joints: np.ndarray, tracks: "TrackWindows", step: float) -> tuple[np.ndarray, np.ndarray]:
     """Compute `heights` (n,) and `sizes` (n, 4) from joints (n, 17, 2), which are NaN where not visible."""
     joints[(~np.isnan(joints[..., 0])).sum(axis=1) < MIN_JOINTS] = np.nan
-    width, height = (np.fmax.reduce(joints, axis=1) - np.fmin.reduce(joints, axis=1)).T
+    width, height = joint_extents(joints).T
     velocities = tracks.speeds(joints, step)
     body_velocity = median_over_joints(velocities)
     swing = tracks.mean(velocities - body_velocity[:, None], SMOOTHING_SECONDS) / TYPICAL_JOINT_SPEEDS

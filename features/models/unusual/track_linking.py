@@ -7,7 +7,13 @@ import numpy as np
 
 from features.datasets.people import NO_TRACK_ID, People
 from features.models.unusual.blocks import Block
-from features.models.unusual.kinematics import MIN_JOINT_CONFIDENCE, MIN_JOINTS, median_over_joints, visible_joints
+from features.models.unusual.kinematics import (
+    MIN_JOINT_CONFIDENCE,
+    MIN_JOINTS,
+    joint_extents,
+    median_over_joints,
+    visible_joints,
+)
 
 # Two poses show the same person if their joints moved by no more than this jitter, in body sizes, plus this speed, in
 # body sizes per second, which is about a sprinter's.
@@ -84,6 +90,8 @@ def _previous_poses(poses: People, origins: np.ndarray, fps: float) -> np.ndarra
 
 def _link_across_cut(poses: People, previous: np.ndarray, known: int, orphans: np.ndarray, fps: float) -> None:
     """Continue the tracks that a cut ended, at the rows `orphans`, with the earliest and then nearest new tracks."""
+    if not len(orphans):
+        return
     starts = known + np.flatnonzero(previous[known:] < 0)
     earlier, later = (rows.ravel() for rows in np.meshgrid(orphans, starts))
     steps = _relative_steps(poses, earlier, later, fps)
@@ -97,7 +105,7 @@ def _link_across_cut(poses: People, previous: np.ndarray, known: int, orphans: n
 def _relative_steps(poses: People, earlier: np.ndarray, later: np.ndarray, fps: float) -> np.ndarray:
     """Return the distance between pairs of poses as a fraction of what one person can cover; infinite if unknown."""
     joints = visible_joints(poses.keypoints)
-    sizes = (np.fmax.reduce(joints, axis=1) - np.fmin.reduce(joints, axis=1)).max(axis=1)
+    sizes = np.maximum(*joint_extents(joints).T)
     frames = poses.frames[later] - poses.frames[earlier]
     reach = np.maximum(np.maximum(sizes[earlier], sizes[later]), 1) * (MAX_JITTER + MAX_SPEED * np.abs(frames) / fps)
     steps = np.linalg.norm(median_over_joints(joints[later] - joints[earlier]), axis=1) / reach
