@@ -236,13 +236,16 @@ class PersonBankV2(PersonBank):
 
 
 def average_over_tracks(persons: Kinematics, scores: np.ndarray, history: float = 0.0) -> np.ndarray:
-    """Average the scores (n, k) of poses along their tracks. With `history`, half of the weight goes back that long.
+    """Average the scores (n, k) of poses along their tracks. Like a geometric mean, it discounts a few wild poses.
 
-    Like a geometric mean, this lets a few wild poses count for little.
+    With `history`, a score rises as quickly as without, but falls only half as far for that many seconds.
     """
     tracks, damped = TrackWindows(persons.tracks, persons.seconds), np.log1p(scores / DAMPING_SCORE)
-    means = [np.nan_to_num(tracks.mean(damped, SMOOTHING_SECONDS, each)) for each in {0.0, history}]
-    return np.asarray(DAMPING_SCORE * np.expm1(means).mean(axis=0) * _duration_weights(tracks))
+    means = np.expm1(np.nan_to_num(tracks.mean(damped, SMOOTHING_SECONDS)))
+    if history:
+        longer = np.expm1(np.nan_to_num(tracks.mean(damped, SMOOTHING_SECONDS, history)))
+        means = np.maximum(means, (means + longer) / 2)
+    return np.asarray(DAMPING_SCORE * means * _duration_weights(tracks))
 
 
 def _duration_weights(tracks: TrackWindows) -> np.ndarray:
