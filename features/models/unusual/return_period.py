@@ -12,7 +12,7 @@ PRIOR_EXCESS = 0.1  # without a prior: the mean excess as a fraction of the tail
 PRIOR_SAMPLES = 3  # least weight of a prior, in peaks
 SECONDS_PER_PEAK = 10.0  # converts a prior's weight between seconds and peaks
 MIN_PRIOR_FRACTION = 0.5  # quiet footage lowers the tail's start to no less than this fraction of the prior's
-OUTLIER_EXCESSES = 3.0  # exceedances are winsorised at this many mean excesses
+OUTLIER_EXCESSES = 3.0  # exceedances are winsorised at the second highest peak, or at this many mean excesses
 MAX_PEAK_SECONDS = 4  # a longer peak weighs no more than this
 CAUTION = 0.3  # fraction of the Bayesian allowance for an uncertain mean excess that is applied
 # Peaks that recur in normal footage get a log return period at most this far above the one observed.
@@ -88,7 +88,8 @@ def _robust_excess(runs: list[np.ndarray], prior: float, weight: float) -> float
         return prior
     others = [run.max() for run in runs[1:]]
     from_median = float(np.median(others)) / np.log(2) if others else 0.0
-    bound = OUTLIER_EXCESSES * (len(others) * from_median + weight * prior) / (len(others) + weight)
+    rough = (len(others) * from_median + weight * prior) / (len(others) + weight)
+    bound = np.clip(max(others, default=0.0), rough, OUTLIER_EXCESSES * rough)
     means = [np.minimum(run, bound).mean() for run in runs]
     observed = np.average(means, weights=[min(len(run), MAX_PEAK_SECONDS) for run in runs])
     return float((len(runs) * observed + weight * prior) / (len(runs) + weight))

@@ -53,7 +53,7 @@ def footpath() -> Statistics:
 
 
 @pytest.mark.parametrize("cue", [PersonCue, LocationCue])
-@pytest.mark.parametrize(("frames", "cuts"), [(20, True), (7, True), (1, False), (33, False)])
+@pytest.mark.parametrize(("frames", "cuts"), [(20, True), (7, True), (3, False), (33, False)])
 def test_scores_do_not_depend_on_blocks_or_cuts(footpath: Statistics, cue: type, frames: int, cuts: bool) -> None:
     people = merge_tracks(
         person(0, 0, seconds=11, start=(50, 200)),

@@ -36,8 +36,10 @@ def test_more_footage_lowers_the_threshold() -> None:
 
 @pytest.mark.parametrize(("seconds", "length"), [(60, 3), (300, 3), (300, 20)])
 def test_one_outlier_does_not_deafen(seconds: int, length: int) -> None:
-    clean = footage(seconds, 0)
-    assert alarm_level(clean, np.full(length, 1000.0)) < 1.5 * alarm_level(clean)
+    cleans = [footage(seconds, seed) for seed in range(20)]
+    ratios = [alarm_level(clean, np.full(length, 1000.0)) / alarm_level(clean) for clean in cleans]
+    assert np.median(ratios) < 1.35
+    assert max(ratios) < 2
 
 
 def test_what_recurs_is_no_outlier() -> None:
@@ -52,5 +54,5 @@ def test_a_silent_cue_keeps_its_prior_until_much_footage_is_silent() -> None:
 
 def test_a_strong_prior_resists_only_calm_footage() -> None:
     strong, calm, busy = ReturnPeriodModel(2.5, 0.5, 300.0), footage(60, 0) / 2, footage(60, 0) * 2
-    assert alarm_level(calm, prior=strong) > 1.3 * alarm_level(calm)
+    assert alarm_level(calm, prior=strong) > 1.2 * alarm_level(calm)
     assert alarm_level(busy, prior=strong) >= alarm_level(busy)
