@@ -75,7 +75,8 @@ def fit_usual_speeds(videos: Iterable[Any], fps: float) -> np.ndarray | None:
     histograms = SpeedHistograms.none()
     for motion in videos:
         for speeds in iter_window_speeds(motion):
-            histograms += SpeedHistograms.of(speeds, fps)
+            grid = histograms.places.shape[:2] if histograms.rows.size else speeds.shape[1:]
+            histograms += SpeedHistograms.of(_on_grid(speeds, grid), fps)
     return usual_speeds(histograms) if histograms.rows.size else None
 
 
@@ -83,7 +84,16 @@ def speed_ratios(motion: Any, usual: np.ndarray | None) -> np.ndarray:
     """Return each frame's highest ratio of window speed to the `usual` speed (rows, columns), float64 (frames,)."""
     if usual is None:
         return np.zeros(motion.shape[0])
+    usual = _on_grid(usual, motion.shape[2:])
     return np.concatenate([np.zeros(0), *((speeds / usual).max(axis=(1, 2)) for speeds in iter_window_speeds(motion))])
+
+
+def _on_grid(values: np.ndarray, grid: Sequence[int]) -> np.ndarray:
+    """Resample (..., rows, columns) to the nearest cells of `grid`: a camera's streams may differ in aspect ratio."""
+    rows, columns = (
+        (2 * np.arange(new) + 1) * old // (2 * new) for old, new in zip(values.shape[-2:], grid, strict=True)
+    )
+    return values[..., rows[:, None], columns]
 
 
 def iter_window_speeds(motion: Any) -> Iterator[np.ndarray]:

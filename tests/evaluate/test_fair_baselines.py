@@ -54,6 +54,12 @@ def test_footage_of_another_camera_is_not_used() -> None:
     np.testing.assert_array_equal(by_place([walking], running, YARD), by_place([], running))
 
 
+def test_streams_of_one_camera_may_differ_in_aspect_ratio() -> None:
+    walking, running = passing(*[(NEAR, 0.2)] * 300), passing(*[(NEAR, 0.8)] * 30)
+    narrow = by_place([walking, walking[..., :38]], running[..., :36])
+    np.testing.assert_allclose(narrow, by_place([walking, walking], running), rtol=0.2)
+
+
 def test_usual_speeds_count_seconds_at_the_videos_frame_rate() -> None:
     slow = passing(*[(NEAR, 0.6), (FAR, 0.2)] * 20)
     np.testing.assert_allclose(by_place([], np.repeat(slow, 3, axis=0), fps=30)[::3], by_place([], slow))
