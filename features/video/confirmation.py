@@ -71,7 +71,7 @@ def confirm_index(path: Path, index: VideoIndex, limits: DecoderLimits = DEFAULT
         spans = _load_spans(folder)
         if len(_extend(path, checksums, spans)) == len(checksums):
             raise Transient(f"{path}: the frame checksums in {folder} were deleted during the run; run again")
-    return replace(index, seek=replace(index.seek, checksums=checksums), provisional=None)
+    return replace(index, seek=replace(index.seek, checksums=checksums, full_rows=True), provisional=None)
 
 
 def discard_checksums(index: VideoIndex) -> None:

@@ -206,6 +206,7 @@ def seek_plan(index: VideoIndex, numbers: np.ndarray, stop: int) -> dict[str, An
         "clock": index.seek.clock,
         "orientation": index.orientation,
         "spans": spans,
+        "full_rows": index.seek.full_rows,
         "provisional": index.provisional,
     }
 

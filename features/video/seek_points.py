@@ -1,11 +1,14 @@
 """Collection of seek points while a video is indexed. Runs only in the decoder process."""
 
 import zlib
+from collections import Counter
 from collections.abc import Sequence
+from functools import cache
 from itertools import pairwise
 from typing import Any
 
 import numpy as np
+from av.video.format import VideoFormat
 from av.video.frame import PictureType
 
 from features.video.decoding import Packet
@@ -18,15 +21,30 @@ MIN_POINT_DISTANCE = 4
 CHECKSUM_ROW_STEP = 7
 
 
-def pixel_checksum(frame: Any) -> bytes:
-    """Return a truncated CRC-32 of a PyAV frame's planes, size, pixel format and colour tags."""
+def pixel_checksum(frame: Any, full_rows: bool = True) -> bytes:
+    """Return a truncated CRC-32 of a PyAV frame's planes, size, pixel format and colour tags.
+
+    Without `full_rows`, it takes one byte per pixel of a row; see `SeekTable.full_rows`.
+    """
     tags = (frame.width, frame.height, frame.format.name, int(frame.colorspace), int(frame.color_range))
     checksum = zlib.crc32(repr(tags).encode())
-    for plane in frame.planes:
+    for plane, size in zip(frame.planes, _row_bytes(frame.format.name, frame.width), strict=False):
         if plane.line_size > 0:  # not a palette, and not stored bottom-up
             rows = np.frombuffer(plane, np.uint8, plane.height * plane.line_size).reshape(plane.height, -1)
-            checksum = zlib.crc32(rows[::CHECKSUM_ROW_STEP, : plane.width].tobytes(), checksum)
+            checksum = zlib.crc32(rows[::CHECKSUM_ROW_STEP, : size if full_rows else plane.width].tobytes(), checksum)
     return checksum.to_bytes(4)[:CHECKSUM_BYTES]
+
+
+@cache
+def _row_bytes(pixel_format: str, width: int) -> tuple[int, ...]:
+    """Return the bytes of pixels in a row of each plane. The padding after them holds arbitrary values."""
+    layout = VideoFormat(pixel_format, width, 1)
+    if not layout.is_planar:
+        return (width * layout.padded_bits_per_pixel // 8,)
+    sizes: Counter[int] = Counter()
+    for component in layout.components:
+        sizes[component.plane] += component.width * -(-component.bits // 8)
+    return tuple(sizes[plane] for plane in sorted(sizes))
 
 
 def frame_geometry(frame: Any) -> str:

@@ -31,12 +31,15 @@ class SeekTable:
     points     seek points in increasing order
     checksums  `CHECKSUM_BYTES` per frame, computed from the pixels of a sequential decoding pass; empty in a
                provisional index
+    full_rows  False in stored tables whose checksums cover one byte per pixel, which is only the left part of a row
+               of deep or packed pixels
     """
 
     clock: SeekClock
     origin: int
     points: tuple[SeekPoint, ...]
     checksums: bytes
+    full_rows: bool = True
 
     def point_before(self, frame: int) -> SeekPoint:
         """Return the last seek point at or before a frame, which must not precede the first point."""
@@ -69,10 +72,12 @@ class SeekTable:
             "frames": encode_runs(frames),
             "stamps": encode_runs(stamps),
             "checksums": b64encode(self.checksums).decode(),
+            "full_rows": self.full_rows,
         }
 
     @classmethod
     def from_json(cls, value: Mapping[str, Any]) -> "SeekTable":
         """Invert `to_json`."""
         points = zip(decode_runs(value["frames"]), decode_runs(value["stamps"]), strict=True)
-        return cls(value["clock"], value["origin"], tuple(map(SeekPoint._make, points)), b64decode(value["checksums"]))
+        checksums, full_rows = b64decode(value["checksums"]), value.get("full_rows", False)
+        return cls(value["clock"], value["origin"], tuple(map(SeekPoint._make, points)), checksums, full_rows)

@@ -111,7 +111,7 @@ def _verified_frames(
         if provisional:
             yield from _record_checksums(frames, ProvisionalIndex(*provisional))
         else:
-            yield from _check_checksums(frames, bytes.fromhex(checksums))
+            yield from _check_checksums(frames, bytes.fromhex(checksums), plan["full_rows"])
 
 
 def _check_timestamps(frames: Iterator[Any], first: int, times: Sequence[int], clock: SeekClock) -> NumberedFrames:
@@ -129,10 +129,10 @@ def _check_timestamps(frames: Iterator[Any], first: int, times: Sequence[int], c
         yield number, frame
 
 
-def _check_checksums(frames: NumberedFrames, checksums: bytes) -> NumberedFrames:
+def _check_checksums(frames: NumberedFrames, checksums: bytes, full_rows: bool) -> NumberedFrames:
     """Pass frames through, raising SeekError if one differs from its indexed checksum."""
     for position, (number, frame) in enumerate(frames):
-        if not checksums.startswith(pixel_checksum(frame), position * CHECKSUM_BYTES):
+        if not checksums.startswith(pixel_checksum(frame, full_rows), position * CHECKSUM_BYTES):
             raise SeekError(f"frame {number} differs from the indexed one")
         yield number, frame
 
