@@ -215,9 +215,14 @@ class NetworkBackend(ClipBackend):
         return {"clip_rule": rule} | ({"untrained": True} if self.recipe.untrained else {})
 
     def _rows(self, cuts: ClipIndices, clip: int, features: np.ndarray, several: bool) -> ClipRows:
-        """Attach frame ranges to a clip's features (steps, crops, channels): one per step if `several`."""
+        """Attach frame ranges to a clip's features (steps, crops, channels): one per step if `several`.
+
+        Steps that start in the padding of the last clip show no new frame, and are dropped.
+        """
         step = self.recipe.step
         count = 2 * step if several else None
+        if several:
+            features = features[: len(range(cuts.windows.start[clip], cuts.windows.stop[clip], step))]
         spans = [cuts.place(clip, index * step, count) for index in range(len(features))]
         start, stop, valid = np.array(spans, np.int64).T
         return ClipRows(features, start, stop, valid)

@@ -83,6 +83,16 @@ class TestFrameRanges:
         np.testing.assert_allclose(clips.features[:, 0, 6], [20, 22, 24, 26])
 
     @pytest.mark.parametrize(
+        ("frames", "tail", "last"),
+        [(9, "repeat", [(8, 9, 1)]), (11, "repeat", [(8, 11, 3), (10, 11, 1)]), (8, "repeat-extra", [(7, 8, 1)])],
+    )
+    def test_steps_that_start_in_the_padding_are_dropped(self, extract, frames, tail, last):
+        entry = TINY | {"length": 8, "stride": 8, "tail": tail, "pooling": "steps"}
+        clips = read_clips(extract(MockVideo(numbered_frames(frames)), entry))
+        assert list(zip(clips.start, clips.stop, clips.valid, strict=True)) == [(0, 4, 4), (2, 6, 4), (4, 8, 4), *last]
+        np.testing.assert_allclose(clips.features[:, 0, 6], 20 + clips.start)
+
+    @pytest.mark.parametrize(
         ("frames", "tail", "message"),
         [
             (3, "drop", r"film.mp4: 3 frames are too few for a clip of 4 \(tail rule 'drop'\); exclude the video"),
