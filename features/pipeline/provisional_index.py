@@ -91,7 +91,9 @@ def with_final_index(
     if not has_same_frames(index, final):
         (plan.folder / REPLAN_MARKER).touch()
         reason = describe_defects(final) or "its frames differ from its packets"
-        raise Transient(f"{video.path}: {reason}; run again to compute its features from the usable frames")
+        raise Transient(
+            f"{video.path}: {reason}; run the same command again to compute its features from the usable frames"
+        )
     return compute(final)
 
 

@@ -67,6 +67,7 @@ def test_lost_frames_commit_nothing_and_ask_for_another_run(project: Lab) -> Non
     write_video(project.videos / "b.mp4", seed=1)
     plan = project.run(index="packets", **SETTINGS)
     assert "missing" in failed_videos(plan.folder)["a"] and (plan.folder / REPLAN_MARKER).exists()
+    assert "; run the same command again to compute its features" in failed_videos(plan.folder)["a"]
     with pytest.raises(NotStored):
         features.open(project.folder / "store").read("videos", "a", "motion")
     assert not failed_videos(project.run(index="packets", **SETTINGS).folder)
