@@ -1,6 +1,9 @@
 """Evaluate all scores and the baselines."""
 
-from features.pipeline.job import run_job
-from features.pipeline.steps.evaluate import evaluate_scores
+from features.utils.startup import program_imports
+
+with program_imports():
+    from features.pipeline.job import run_job
+    from features.pipeline.steps.evaluate import evaluate_scores
 
 run_job(snakemake, evaluate_scores)  # noqa: F821

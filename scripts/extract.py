@@ -1,6 +1,9 @@
 """Extract one feature for one batch of videos."""
 
-from features.pipeline.job import run_job
-from features.pipeline.steps.extract import extract_batch
+from features.utils.startup import program_imports
+
+with program_imports():
+    from features.pipeline.job import run_job
+    from features.pipeline.steps.extract import extract_batch
 
 run_job(snakemake, lambda job: extract_batch(job, snakemake.params.feature))  # noqa: F821

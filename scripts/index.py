@@ -1,6 +1,9 @@
 """Index one batch of videos: content hash, frame count and timestamps."""
 
-from features.pipeline.job import run_job
-from features.pipeline.steps.index import index_batch
+from features.utils.startup import program_imports
+
+with program_imports():
+    from features.pipeline.job import run_job
+    from features.pipeline.steps.index import index_batch
 
 run_job(snakemake, index_batch)  # noqa: F821

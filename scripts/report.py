@@ -1,6 +1,9 @@
 """Write the report."""
 
-from features.pipeline.job import run_job
-from features.pipeline.steps.report import write_report
+from features.utils.startup import program_imports
+
+with program_imports():
+    from features.pipeline.job import run_job
+    from features.pipeline.steps.report import write_report
 
 run_job(snakemake, write_report)  # noqa: F821

@@ -1,6 +1,9 @@
 """Score the videos with one model."""
 
-from features.pipeline.job import run_job
-from features.pipeline.steps.train import score_model
+from features.utils.startup import program_imports
+
+with program_imports():
+    from features.pipeline.job import run_job
+    from features.pipeline.steps.train import score_model
 
 run_job(snakemake, score_model)  # noqa: F821

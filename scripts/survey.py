@@ -1,6 +1,9 @@
 """Check the videos against their labels and the free disk space, and write the config's manifest."""
 
-from features.pipeline.job import run_job
-from features.pipeline.steps.prepare import survey
+from features.utils.startup import program_imports
+
+with program_imports():
+    from features.pipeline.job import run_job
+    from features.pipeline.steps.prepare import survey
 
 run_job(snakemake, survey)  # noqa: F821

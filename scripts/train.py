@@ -1,6 +1,9 @@
 """Train one model."""
 
-from features.pipeline.job import run_job
-from features.pipeline.steps.train import train_model
+from features.utils.startup import program_imports
+
+with program_imports():
+    from features.pipeline.job import run_job
+    from features.pipeline.steps.train import train_model
 
 run_job(snakemake, train_model)  # noqa: F821

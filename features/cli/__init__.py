@@ -23,6 +23,7 @@ from typing import NoReturn
 from features.errors import FeaturesError, PackageMissing
 from features.installation import pipeline_install_command
 from features.utils.paths import expand_option
+from features.utils.startup import skip_collection_at_exit
 from features.utils.telemetry import disable_telemetry
 from features.utils.urls import redact
 
@@ -84,6 +85,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     with suppress(ValueError):  # only the main thread can set signal handlers
         signal.signal(signal.SIGTERM, lambda *_: sys.exit(EXIT_TERMINATED))  # stop child processes and clean up on exit
     disable_telemetry()
+    skip_collection_at_exit()
     arguments = list(sys.argv[1:] if argv is None else argv)
     if not arguments or arguments[0] in ("-h", "--help", "help"):
         print(_format_overview())

@@ -31,6 +31,7 @@ from features.registry import names
 from features.store.layout import kind_of
 from features.store.naming import config_name
 from features.utils.formatting import format_count
+from features.utils.startup import skip_collection_at_exit
 
 # Makes glibc's malloc use 2 MB huge pages. A network on a CPU uses more memory than the TLB covers with 4 KB pages, so
 # huge pages are faster and make run times more consistent. It is read at process startup.
@@ -256,6 +257,7 @@ def load_workflow(
 
     User errors exit with one line and no traceback. Jobs use huge pages unless the environment sets GLIBC_TUNABLES.
     """
+    skip_collection_at_exit()
     os.environ.setdefault(*HUGE_PAGES_ENV)
     os.environ.setdefault(*PIP_NO_DEPS_ENV)
     planned = Path(os.environ[PLAN_VARIABLE]) if PLAN_VARIABLE in os.environ else None

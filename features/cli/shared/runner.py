@@ -33,7 +33,6 @@ def run_config(file: Path, values: Mapping[str, Any] | None, cores: int, get_wei
     from features.pipeline.launcher import run_workflow
     from features.pipeline.plan import new_plan_folder, receipt_path
     from features.pipeline.receipts import failed_models, failed_videos
-    from features.pipeline.reuse_summary import update_summary
 
     config = check_config(read_config_keys(file)) if values is None else check_config(values, typed=False)
     planned = inspect_run(config)
@@ -60,6 +59,8 @@ def run_config(file: Path, values: Mapping[str, Any] | None, cores: int, get_wei
     if _must_replan(folder):
         return run_config(file, values, cores, get_weights)
     if not receipt_path(folder, "report", "report").exists():
+        from features.pipeline.reuse_summary import update_summary  # imports matplotlib
+
         update_summary(planned)
     _print_results(planned)
     return int(bool(failed_videos(folder) or failed_models(folder)))

@@ -86,7 +86,8 @@ HUB_MODELS = {
 def load_catalog() -> Mapping[str, CatalogEntry]:
     """Return the catalog, indexed by the file name used in configs."""
     text = Path(__file__).with_suffix(".yaml").read_text(encoding="utf-8")
-    return {name: CatalogEntry(**fields) for name, fields in yaml.safe_load(text).items()}
+    entries = yaml.load(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader))  # noqa: S506 - both are safe
+    return {name: CatalogEntry(**fields) for name, fields in entries.items()}
 
 
 def find_catalog_entry(name: str) -> CatalogEntry | None:

@@ -23,6 +23,7 @@ from features.pipeline.receipts import Receipt, write_receipt_to
 from features.pipeline.run import Run
 from features.pipeline.sources import lookup_videos, scan_cache_for
 from features.pipeline.steps.extract_video import Extraction
+from features.utils.startup import skip_collection_at_exit
 from features.video.source import is_image_name
 
 CLIP_SECONDS = 3.0
@@ -117,4 +118,5 @@ def copy_first_seconds(path: Path, folder: Path) -> Path:
 
 
 if __name__ == "__main__":
+    skip_collection_at_exit()
     _measure_in_child(Path(sys.argv[1]))

@@ -1,0 +1,29 @@
+"""Shorter start-up and exit for the many short processes of a run.
+
+Imports create a few hundred thousand objects that live until the end. Python's cycle collector would scan them many
+times while they are created, and again at exit, which is a third of the time of a small job.
+"""
+
+import atexit
+import gc
+from collections.abc import Iterator
+from contextlib import contextmanager
+from functools import cache
+
+
+@contextmanager
+def program_imports() -> Iterator[None]:
+    """Pause the cycle collector, and exempt all objects that exist afterwards from it. For the start of a program."""
+    gc.disable()
+    try:
+        yield
+    finally:
+        gc.freeze()
+        gc.enable()
+    skip_collection_at_exit()
+
+
+@cache
+def skip_collection_at_exit() -> None:
+    """Leave reference cycles to the operating system at exit. Exit handlers still run, and streams are flushed."""
+    atexit.register(gc.freeze)
