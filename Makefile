@@ -20,8 +20,8 @@ endif
 SLURM := munge slurmctld slurmd slurm-client slurm-wlm-basic-plugins slurmdbd slurm-wlm-mysql-plugin mariadb-server \
 	bindfs fuse3
 
-# machine and unusual_videos are helper modules; training_reads needs arguments and extra packages.
-BENCHMARKS := $(filter-out $(addprefix bench/,machine.py long_footage.py unusual_videos.py training_reads.py),$(wildcard bench/*.py))
+# All but training_reads are helper modules; it needs arguments and extra packages.
+BENCHMARKS := $(filter-out $(addprefix bench/,machine.py feeding_busy.py long_floor.py long_footage.py long_segments.py unusual_videos.py training_reads.py),$(wildcard bench/*.py))
 
 .PHONY: help setup demo test-fast test test-full test-gpu test-slurm check format docs site lock bench clean
 

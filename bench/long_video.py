@@ -1,11 +1,12 @@
-"""CPU time and memory for long videos: whole runs, seeking, random windows and reading RGB frames.
+"""CPU time and memory for long videos: whole runs, seeking, random windows, reading RGB frames and segments.
 
-    python -m bench.long_video [ROW ...] [--footage DIR] [--seconds-1080p 300] [--seconds-4k 60]
+    python -m bench.long_video [ROW ...] [--footage DIR] [--seconds-1080p 300] [--seconds-4k 60] [--recipes equal new]
 
 Every figure is a ratio of CPU times, child processes included, from one run of this script on one core. "Plain" is PyAV
 decoding every frame without converting it. It is measured on the first 20 seconds, with which the footage repeats, and
-scaled. Rows other than `runs` exclude start-up on both sides. Needs the external test data and 2.5 GB of disk space.
-Updates bench/results/long_video.json.
+scaled. Rows other than `runs` exclude start-up on both sides. A row's `floor` is the same ratio for only the library
+calls that its result needs. Needs the external test data and 2.5 GB of disk space. Updates
+bench/results/long_video.json.
 """
 
 import argparse
@@ -29,8 +30,11 @@ import numpy as np
 import psutil
 from av.video.reformatter import VideoReformatter
 
+from bench.long_floor import decoded, floor_parts
 from bench.long_footage import BUSY_EVERY, FPS, PIECE_FRAMES, long_video
+from bench.long_segments import measure_segments
 from bench.machine import RESULTS, restart_with_huge_pages, save, shared
+from features.config.defaults import DEFAULT_MOTION
 from features.video.confirmation import make_provisional_index
 from features.video.decoder import stop_idle_decoders
 from features.video.reading import make_index, read_blocks, read_window
@@ -43,7 +47,14 @@ PEAK_LAUNCHER = (
     "import resource, subprocess, sys; subprocess.run(sys.argv[1:], check=True, stdout=sys.stderr); "
     "print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss)"
 )
-FAST_FRAMES = "features={frames: {fps: 10, max_side: 640, scaler: swscale}, motion: dis}"
+FRAMES = {"fps": 10, "max_side": 640}
+# `equal` gives the same keys as the first releases. `new` is the default of `features run`, with the faster scaler.
+RECIPES: dict[str, dict[str, Any]] = {
+    "equal": {"frames": FRAMES, "motion": "dis"},
+    "new": {"frames": FRAMES | {"scaler": "swscale"}, "motion": DEFAULT_MOTION},
+}
+PERIOD_SECONDS = BUSY_EVERY * PIECE_FRAMES // FPS
+BLOCK_FRAMES = 16
 WINDOWS, WINDOW_FRAMES, ROUNDS = 30, 16, 3
 HOUR = 3600
 
@@ -53,19 +64,21 @@ Footage = Callable[[str, int], Path]
 
 def main() -> None:
     """Measure, print and save."""
-    names = ["runs", "seeking", "windows", "rgb", "memory"]
+    names = ["runs", "seeking", "windows", "rgb", "memory", "segments"]
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("rows", nargs="*", metavar="ROW", help=f"any of {', '.join(names)} (default: all)")
     parser.add_argument("--footage", type=Path, help="folder in which to keep the generated videos for later runs")
     parser.add_argument("--seconds-1080p", type=int, default=300, help="length of the 1080p run; 0 skips it")
     parser.add_argument("--seconds-4k", type=int, default=60, help="length of the 4K run; 0 skips it")
+    parser.add_argument("--recipes", nargs="+", choices=RECIPES, default=list(RECIPES), help="recipes of `runs`")
     args = parser.parse_args()
     if unknown := set(args.rows) - set(names):
         parser.error(f"unknown row {min(unknown)!r}")
     clip = shared("data", "shanghaitech_clip", "01_0014.mp4")
     restart_with_huge_pages()
     lengths = {"1080p": args.seconds_1080p, "4K": args.seconds_4k}
-    measures = dict(zip(names, (partial(runs, lengths), seeking, windows, rgb, memory), strict=True))
+    rows = (partial(runs, lengths, args.recipes), seeking, windows, rgb, memory, segments)
+    measures = dict(zip(names, rows, strict=True))
     with tempfile.TemporaryDirectory() as folder:
         for name in args.rows or names:
             for title, row in measures[name](partial(long_video, (args.footage or Path(folder)).absolute(), clip)):
@@ -79,21 +92,22 @@ def record(title: str, row: Row) -> None:
     save("long_video", {"rows": (json.loads(file.read_text())["rows"] if file.exists() else {}) | {title: row}})
 
 
-def runs(lengths: dict[str, int], footage: Footage) -> Iterator[tuple[str, Row]]:
+def runs(lengths: dict[str, int], recipes: list[str], footage: Footage) -> Iterator[tuple[str, Row]]:
     """Compare `features run` on one video, from an empty store to the report, with plain decoding.
 
-    Start-up is the time of the same command for six seconds of tiny frames.
+    Start-up is the time of the same command for six seconds of tiny frames. The floor is decoding, conversion and flow.
     """
     for camera, seconds in ((camera, seconds) for camera, seconds in lengths.items() if seconds):
         video = footage(camera, seconds)
-        start_up, plains = total(run_command(footage("180p", 6))), [plain_seconds(video, seconds)]
-        for recipe, options in (("default", ()), ("swscale", ("--config", FAST_FRAMES))):
-            spent = total(run_command(video, *options))
-            plains.append(plain_seconds(video, seconds))
-            plain = sum(plains[-2:]) / 2
+        for name in recipes:
+            options = "--config", f"features={json.dumps(RECIPES[name])}"
+            parts = floor_parts(footage(camera, PERIOD_SECONDS), RECIPES[name])
+            start_up = total(run_command(footage("180p", 6), *options))
+            before, spent = plain_seconds(video, seconds), total(run_command(video, *options))
+            plain = (before + plain_seconds(video, seconds)) / 2
             row = {"video_seconds": seconds, "run": spent, "start_up": start_up, "plain": plain}
             ratios = {"ratio": spent / plain, "ratio_without_start_up": (spent - start_up) / plain}
-            yield f"features run, {camera}, {recipe}", row | ratios
+            yield f"features run, {camera}, {name}", row | ratios | parts | {"floor": 1 + sum(parts.values())}
 
 
 def seeking(footage: Footage) -> Iterator[tuple[str, Row]]:
@@ -125,39 +139,72 @@ def windows(footage: Footage) -> Iterator[tuple[str, Row]]:
 def _windows_of(video: Path) -> Row:
     import decord
 
-    index, kept = make_index(video), decord.VideoReader(str(video), num_threads=1)
+    index = make_index(video)
     starts = np.random.default_rng(0).integers(index.frames - WINDOW_FRAMES, size=WINDOWS)
-    ways: dict[str, Callable[[np.ndarray], np.ndarray]] = {
-        "ours": lambda numbers: read_window(video, index, numbers, (index.height, index.width)),
-        "decord": lambda numbers: decord.VideoReader(str(video), num_threads=1).get_batch(numbers).asnumpy(),
-        "decord_kept_open": lambda numbers: kept.get_batch(numbers).asnumpy(),
-    }
+    chosen = [np.arange(start, start + WINDOW_FRAMES) for start in starts]
 
-    def read_all(way: Callable[[np.ndarray], np.ndarray]) -> None:
-        for start in starts:
-            way(np.arange(start, start + WINDOW_FRAMES))
+    def ours() -> None:
+        for numbers in chosen:
+            read_window(video, index, numbers, (index.height, index.width))
 
-    spent = in_turns({name: partial(read_all, way) for name, way in ways.items()})
+    def by_decord(keep_open: bool) -> None:
+        # An open reader has a thread that polls, so none may outlive its turn: it would be charged to the others.
+        kept = decord.VideoReader(str(video), num_threads=1) if keep_open else None
+        for numbers in chosen:
+            (kept or decord.VideoReader(str(video), num_threads=1)).get_batch(numbers).asnumpy()
+
+    def pyav() -> None:
+        converter = VideoReformatter()
+        with av.open(str(video)) as container:
+            stream = container.streams.video[0]
+            stream.thread_count = 1
+            for numbers in chosen:
+                assert index.seek
+                point = index.seek.point_before(numbers[0])
+                container.seek(point.stamp, stream=stream)
+                frames = islice(container.decode(stream), numbers[0] - point.frame, numbers[-1] + 1 - point.frame)
+                np.stack([to_rgb(frame, converter) for frame in frames])
+
+    ways = {"decord": partial(by_decord, False), "decord_kept_open": partial(by_decord, True)}
+    spent = in_turns({"ours": ours, **ways, "pyav": pyav})
     ratios = {"ratio": spent["ours"] / spent["decord"], "ratio_kept_open": spent["ours"] / spent["decord_kept_open"]}
+    ratios["floor"] = spent["pyav"] / spent["decord"]
     return {name: seconds / WINDOWS for name, seconds in spent.items()} | ratios
 
 
 def rgb(footage: Footage) -> Iterator[tuple[str, Row]]:
-    """Compare reading all frames as RGB with PyAV's shortest code, and with PyAV reusing its converter as we do."""
+    """Compare reading all frames as RGB with PyAV, which discards each frame.
+
+    PyAV cannot convert into a given buffer, so returning blocks takes one copy of each frame: that is the floor.
+    """
     video = footage("720p", 20)
     index = make_index(video)
+    block = np.ones((BLOCK_FRAMES, index.height, index.width, 3), np.uint8)
 
     def ours() -> None:
-        for _ in read_blocks(video, index, Sampling(), 16):
+        for _ in read_blocks(video, index, Sampling(), BLOCK_FRAMES):
             pass
 
-    def pyav(converter: VideoReformatter | None) -> None:
-        for frame in decoded(video):
-            (converter or VideoReformatter()).reformat(frame, format="rgb24", threads=1).to_ndarray()
+    def pyav(in_blocks: bool) -> None:
+        converter = VideoReformatter()
+        for number, frame in enumerate(decoded(video)):
+            pixels = to_rgb(frame, converter)
+            if in_blocks:
+                block[number % BLOCK_FRAMES] = pixels
 
-    spent = in_turns({"ours": ours, "pyav": partial(pyav, None), "pyav_tuned": partial(pyav, VideoReformatter())})
-    ratios = {"ratio": spent["ours"] / spent["pyav"], "ratio_tuned": spent["ours"] / spent["pyav_tuned"]}
-    yield "reading RGB, 720p", spent | ratios
+    spent = in_turns({"ours": ours, "pyav": partial(pyav, False), "pyav_in_blocks": partial(pyav, True)})
+    ratios = {"ratio": spent["ours"] / spent["pyav"], "floor": spent["pyav_in_blocks"] / spent["pyav"]}
+    yield "reading RGB, 720p", spent | ratios | {"ratio_in_blocks": spent["ours"] / spent["pyav_in_blocks"]}
+
+
+def to_rgb(frame: av.VideoFrame, converter: VideoReformatter) -> np.ndarray:
+    """Convert a frame with PyAV on one thread."""
+    return converter.reformat(frame, format="rgb24", threads=1).to_ndarray()
+
+
+def segments(footage: Footage) -> Iterator[tuple[str, Row]]:
+    """Share an hour between jobs and kill one. The frames are tiny, since only `overhead` depends on their size."""
+    yield "segments of an hour, 90p", measure_segments(footage("90p", HOUR), HOUR * FPS)
 
 
 def memory(footage: Footage) -> Iterator[tuple[str, Row]]:
@@ -175,13 +222,6 @@ def peak_megabytes(video: Path) -> float:
     if result.returncode:
         raise SystemExit(f"features run failed:\n{result.stderr[-2000:]}")
     return int(result.stdout) * (1 if sys.platform == "darwin" else 1024) / 1e6
-
-
-def decoded(video: Path) -> Iterator[av.VideoFrame]:
-    """Yield a video's frames from PyAV, on one thread."""
-    with av.open(str(video)) as container:
-        container.streams.video[0].thread_count = 1
-        yield from container.decode(video=0)
 
 
 def plain_seconds(video: Path, seconds: int) -> float:
