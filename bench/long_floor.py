@@ -55,7 +55,7 @@ def floor_parts(path: Path, features: Mapping[str, Any]) -> dict[str, float]:
     Only the calls of PyAV and OpenCV are timed. The real extractor decides which frames need flow.
     """
     cv2.setNumThreads(1)
-    frames, watch = FramesRecipe(**features["frames"]), Stopwatch()
+    frames, watch = FramesRecipe.resolve(features["frames"], Context("folder", (), {})), Stopwatch()
     recipe = MotionRecipe.resolve(features["motion"], Context("folder", (), {"frames": frames}))
     extractor = MotionExtractor(recipe, Machine())
     with tempfile.TemporaryDirectory() as folder:
