@@ -2,16 +2,16 @@
 
     python -m bench.boxes_cubes --clip UCSDped2/Test001.mkv --boxes vec_boxes_test.npz
 
-The baselines blur, crop and resize frame by frame. `files` reads each frame's window from image files, as LBR-SPR and
-VEC do; `memory` takes it from memory. `ours` also starts from memory, so only `memory` does the same work. All must
-give equal results. Without arguments, the input is synthetic noise and boxes of Ped2's size. The variants are
-interleaved on one thread, and the best of `--repeat` runs counts. Writes bench/results/boxes_cubes.json.
+The baselines blur, crop and resize frame by frame. Both sides run on each source: image `files`, from which the
+baseline reads each frame's window as LBR-SPR and VEC do while `ours` reads each file once, and frames in `memory`. All
+must give equal results. Without arguments, the input is synthetic noise and boxes of Ped2's size. The variants are
+interleaved on one thread, and the lowest CPU time of `--repeat` runs counts. Writes bench/results/boxes_cubes.json.
 """
 
 import argparse
 import tempfile
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from itertools import pairwise
 from pathlib import Path
 from typing import Any
@@ -26,6 +26,9 @@ from features.extract.cubes.crop import crop_cubes, sliding_windows, window_indi
 
 RECIPE = GradientRecipe(threshold=18, blur=3, min_area=100)
 CONTEXT, SIZE = 2, 32
+
+ImageSource = Callable[[int], np.ndarray]
+Variant = Callable[[ImageSource], list[np.ndarray]]
 
 
 def main() -> None:
@@ -49,8 +52,8 @@ def main() -> None:
     }
     save("boxes_cubes", result)
     for row in rows:
-        rates = f"{row['frames_per_second']:9.0f} frames/s {row['per_second']:9.0f} {row['what']}/s"
-        print(f"{row['what']:8} {row['how']:10} {rates}")
+        rates = f"{row['frames_per_second']:7.0f} frames/s, baseline {row['baseline_frames_per_second']:7.0f}"
+        print(f"{row['what']:6} from {row['source']:7} {rates}, speedup {row['speedup']:.1f}")
 
 
 def parser() -> argparse.ArgumentParser:
@@ -95,26 +98,20 @@ def write_images(frames: np.ndarray, folder: Path) -> list[str]:
 def measure_boxes(frames: np.ndarray, boxes: list[np.ndarray], files: list[str], repeat: int) -> list[dict[str, Any]]:
     nothing = np.empty((0, 4), np.float32)
 
-    def ours() -> list[np.ndarray]:
-        blocks = blocks_with_neighbours(MemoryVideo(frames), 16)
+    def ours(image: ImageSource) -> list[np.ndarray]:
+        blocks = blocks_with_neighbours(SourceVideo(image, len(frames)), 16)
         return [
             gradient_boxes(step, nothing, RECIPE)
             for block in blocks
             for step in frame_gradients(block.padded, RECIPE.blur)
         ]
 
-    def one_by_one(image: Callable[[int], np.ndarray]) -> list[np.ndarray]:
+    def one_by_one(image: ImageSource) -> list[np.ndarray]:
         return [
             one_frame_boxes([image(n) for n in window_indices(i, len(frames), 1, "hard")]) for i in range(len(frames))
         ]
 
-    return compare(
-        "boxes",
-        len(frames),
-        repeat,
-        ours,
-        {"files": lambda: one_by_one(reader(files)), "memory": lambda: one_by_one(lambda n: frames[n])},
-    )
+    return compare("boxes", frames, files, repeat, ours, one_by_one)
 
 
 def one_frame_boxes(images: list[np.ndarray]) -> np.ndarray:
@@ -133,23 +130,17 @@ def one_frame_boxes(images: list[np.ndarray]) -> np.ndarray:
 
 
 def measure_cubes(frames: np.ndarray, boxes: list[np.ndarray], files: list[str], repeat: int) -> list[dict[str, Any]]:
-    def ours() -> list[np.ndarray]:
-        windows = sliding_windows(frames, len(frames), CONTEXT, "hard")
+    def ours(image: ImageSource) -> list[np.ndarray]:
+        windows = sliding_windows(map(image, range(len(frames))), len(frames), CONTEXT, "hard")
         return [crop_cubes(images, rows, SIZE) for images, rows in zip(windows, boxes, strict=True)]
 
-    def one_by_one(image: Callable[[int], np.ndarray]) -> list[np.ndarray]:
+    def one_by_one(image: ImageSource) -> list[np.ndarray]:
         return [
             one_frame_cubes([image(n) for n in window_indices(i, len(frames), CONTEXT, "hard")], rows)
             for i, rows in enumerate(boxes)
         ]
 
-    return compare(
-        "cubes",
-        len(frames),
-        repeat,
-        ours,
-        {"files": lambda: one_by_one(reader(files)), "memory": lambda: one_by_one(lambda n: frames[n])},
-    )
+    return compare("cubes", frames, files, repeat, ours, one_by_one)
 
 
 def one_frame_cubes(images: list[np.ndarray], boxes: np.ndarray) -> np.ndarray:
@@ -163,50 +154,39 @@ def one_frame_cubes(images: list[np.ndarray], boxes: np.ndarray) -> np.ndarray:
     return np.array(cubes, np.uint8).reshape(-1, len(images), SIZE, SIZE, 3)
 
 
-class MemoryVideo:
-    """An in-memory video."""
+class SourceVideo:
+    """A video that takes each frame from a source once."""
 
-    def __init__(self, frames: np.ndarray) -> None:
-        self.frames = frames
+    def __init__(self, image: ImageSource, count: int) -> None:
+        self.image, self.count = image, count
 
-    def blocks(self, rows: int):
-        for start in range(0, len(self.frames), rows):
-            yield self.frames[start : start + rows]
-
-
-def reader(files: list[str]) -> Callable[[int], np.ndarray]:
-    return lambda number: cv2.imread(files[number])[..., ::-1].copy()
+    def blocks(self, rows: int) -> Iterator[np.ndarray]:
+        for start in range(0, self.count, rows):
+            yield np.stack([self.image(number) for number in range(start, min(start + rows, self.count))])
 
 
 def compare(
-    what: str,
-    frames: int,
-    repeat: int,
-    ours: Callable[[], list[np.ndarray]],
-    others: dict[str, Callable[[], list[np.ndarray]]],
+    what: str, frames: np.ndarray, files: list[str], repeat: int, ours: Variant, baseline: Variant
 ) -> list[dict[str, Any]]:
-    """Time each variant, check that their results are equal, and return one row per variant."""
-    expected = ours()
-    variants = {**others, "ours": ours}
-    best = dict.fromkeys(variants, float("inf"))
-    for _ in range(repeat):
-        for how, function in variants.items():
-            begin = time.perf_counter()
-            result = function()
-            best[how] = min(best[how], time.perf_counter() - begin)
-            assert all(np.array_equal(one, other) for one, other in zip(expected, result, strict=True)), how
-    count = sum(map(len, expected))
-    return [
-        {
-            "what": what,
-            "how": how,
-            "count": count,
-            "seconds": seconds,
-            "frames_per_second": frames / seconds,
-            "per_second": count / seconds,
+    """Time both variants on each source, check that their results are equal, and return one row per source."""
+    sources: dict[str, ImageSource] = {
+        "files": lambda number: cv2.imread(files[number], cv2.IMREAD_COLOR_RGB),
+        "memory": lambda number: frames[number],
+    }
+    expected, rows = ours(sources["memory"]), []
+    for source, image in sources.items():
+        best = dict.fromkeys((ours, baseline), float("inf"))
+        for variant in [*best] * repeat:
+            begin = time.process_time()
+            result = variant(image)
+            best[variant] = min(best[variant], time.process_time() - begin)
+            assert all(np.array_equal(one, other) for one, other in zip(expected, result, strict=True)), source
+        rates = {
+            "frames_per_second": len(frames) / best[ours],
+            "baseline_frames_per_second": len(frames) / best[baseline],
         }
-        for how, seconds in best.items()
-    ]
+        rows.append({"what": what, "source": source, **rates, "speedup": best[baseline] / best[ours]})
+    return rows
 
 
 if __name__ == "__main__":

@@ -1,14 +1,10 @@
-"""Processor time of whole commands and jobs, beside the shortest code for the same result and beside another version.
+"""CPU time of whole commands, against the shortest code for the same result and against another version.
 
     python -m bench.commands [--former CHECKOUT] [--rounds 3]
 
-Everything runs in processes of its own, on one core, and in turns, so that a busy machine slows all alike. Counted is
-the processor time of a process with all that it starts. `--former` is a checkout of the other version. Needs the folder
-of the test data. Writes bench/results/commands.json. Python keeps compiled modules beside the code, as it does for
-users.
-
-It also tells where the time of `features run` goes: for each process its own time, and that of its decoding process.
-Beside that stands what decoding the videos once takes.
+The variants are interleaved, each in its own process on one core, and their child processes are counted. Python caches
+bytecode, as it does for users. The time of `features run` is also broken down by process, next to the time of decoding
+the videos once. Needs external data (docs/development/testing.md). Writes bench/results/commands.json.
 """
 
 import argparse

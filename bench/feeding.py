@@ -1,6 +1,7 @@
 """The CPU cost of feeding a network: decoding, preprocessing, quantising, compressing and writing, as in a job.
 
     python -m bench.feeding [VIDEO] [--rounds 5] [--only clips flow]
+    python -m bench.feeding [VIDEO] [--seconds 0.002] [--threads 1 2]
 
 The networks cost nothing, so no result is a GPU throughput. All figures are per frame. Costs are CPU time, including
 the decoder process. The variants run in turn on the same file, and the median of the rounds is reported.
@@ -14,6 +15,9 @@ flow   VIDEO at 1920 x 1080, with flow computed at 480p. Before: stored at the f
 
 VIDEO defaults to ShanghaiTech's 01_002 in the shared data, which also holds RAFT's weights. Writes
 bench/results/feeding.json.
+
+With --seconds or --threads, it instead reports how busy a GPU of that speed would be kept by flow of VIDEO, in wall
+time, and writes bench/results/feeding_busy.json.
 """
 
 import argparse
@@ -33,6 +37,7 @@ import numpy as np
 import psutil
 import torch
 
+from bench.feeding_busy import measure_busy
 from bench.machine import restart_with_huge_pages, save, shared
 from features.datasets.base import Video
 from features.extract.clips.network import NetworkBackend, NetworkRecipe
@@ -57,6 +62,7 @@ CLIP_FRAMES, FLOW_FRAMES = 320, 33
 REPLAYED_PAIRS = 3  # spread over the video; each takes RAFT-small a few seconds
 MACHINE = Machine(batch=BATCH_SIZES["cuda"])
 KEY = "0" * 64
+PAIR_SECONDS, THREADS = 0.002, (1, 2)
 
 Variant = tuple[FeatureRecipe, Extractor]
 Results = dict[str, dict[str, float]]
@@ -130,16 +136,15 @@ def float32_only(network: NumpyRunner) -> Callable[[np.ndarray], np.ndarray]:
 
 
 class ResizeOnly(Extractor):
-    """Decodes and resizes frames, and nothing else: the lower limit of the host's cost for the same bits."""
+    """Decodes, resizes and batches frames, and nothing else: the floor of the host's cost for the same bits."""
 
     def __init__(self, resize: Resize) -> None:
         self.resize = resize
 
     def extract(self, video: VideoInput, out: ArtifactWriter, progress: Progress) -> None:
-        """Resize every frame and discard it."""
+        """Resize every frame, copy it into a batch and discard that."""
         for block in video.blocks(MACHINE.batch):
-            for frame in block:
-                resize_image(frame, self.resize)
+            np.stack([resize_image(frame, self.resize) for frame in block])
 
 
 def measure_preset(preset: str, video: VideoInput, rounds: int) -> Results:
@@ -153,7 +158,7 @@ def measure_preset(preset: str, video: VideoInput, rounds: int) -> Results:
     extractors: dict[str, Extractor] = {
         name: NetworkBackend(source, MACHINE, {"rgb": network}) for name, network in networks.items()
     }
-    extractors["decoding and resizing alone"] = ResizeOnly(source.view.resize)
+    extractors["floor"] = ResizeOnly(source.view.resize)
     with patch("torch.autocast", lambda *_, **__: nullcontext()):  # it rejects `meta`, even when disabled
         run_variant(recipe, extractors["host's part"], video)  # torch imports modules on the first use of a device
         before, *others = medians([(recipe, extractor) for extractor in extractors.values()], video, rounds)[:, 0]
@@ -193,18 +198,34 @@ def measure_flow(source: Path, folder: Path, rounds: int) -> Results:
 MEASUREMENTS = {"clips": measure_clips, "flow": measure_flow}
 
 
+def report_busy(source: Path, cores: Sequence[int], seconds: float) -> None:
+    """Measure each number of cores with one video at a time and with one per core, then print and save."""
+    rows = [measure_busy(source, count, at_once, seconds) for count in cores for at_once in sorted({1, count})]
+    for row in rows:
+        print(
+            f"{row['threads']} cores, {row['videos_at_once']} videos at once: "
+            f"{row['pairs_per_second']:.0f} pairs/s, the GPU is busy {row['busy']:.0%}"
+        )
+    save("feeding_busy", {"seconds_per_pair": seconds, "found": rows})
+
+
 def main() -> None:
     """Measure, print and save."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("video", type=Path, nargs="?", help="the video to transcode")
     parser.add_argument("--rounds", type=int, default=5, help="runs of each variant")
     parser.add_argument("--only", nargs="+", choices=MEASUREMENTS, help="run only these, and do not save the results")
+    parser.add_argument("--seconds", type=float, help=f"assumed GPU time per frame pair (default: {PAIR_SECONDS})")
+    parser.add_argument("--threads", type=int, nargs="+", help="numbers of cores that feed the GPU (default: 1 2)")
     args = parser.parse_args()
     source = args.video or shared("data", "shanghaitech_video_01_002", "01_002.avi")
     if not source.is_file():
         parser.error(f"{source} does not exist; pass a video file")
     restart_with_huge_pages()
     set_num_threads(1)
+    if args.seconds is not None or args.threads:
+        report_busy(source, args.threads or THREADS, PAIR_SECONDS if args.seconds is None else args.seconds)
+        return
     results: Results = {}
     with tempfile.TemporaryDirectory() as folder:
         for name in args.only or MEASUREMENTS:

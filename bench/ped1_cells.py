@@ -3,9 +3,9 @@
     python -m bench.ped1_cells
 
 The features come from sudhir5595/Anomaly_Detection: the 10 x 10 pixel foreground blocks of 10 test clips. The baseline
-is that repository's model, a decision tree of depth 5 that sees one block at a time. Its F1 uses the tree's own
-decisions, whereas the F1 values of `cells` use a tuned threshold. Needs external data (docs/development/testing.md).
-Writes bench/results/ped1_cells.json.
+is that repository's model, a decision tree of depth 5 that sees one block at a time. Both get the same metrics, with
+thresholds chosen in the same way; `f1` is that of the tree's own decisions, as the repository reports it. Needs
+external data (docs/development/testing.md). Writes bench/results/ped1_cells.json.
 """
 
 from collections.abc import Mapping
@@ -64,24 +64,26 @@ def boosted_trees() -> dict[str, float | None]:
     return compute_metrics(scored)
 
 
-def reference_tree() -> dict[str, float]:
-    """Return the F1 of the reference decision tree."""
+def reference_tree() -> dict[str, float | None]:
+    """Evaluate the reference decision tree."""
     data = load_clips()
     inputs = {clip: np.column_stack([cells[indices], *indices[1:]]) for clip, (cells, indices, _) in data.items()}
     hits = alarms = truth = 0
+    scored = {}
     for clip, (_, _, labels) in data.items():
         others = [other for other in data if other != clip]
         tree = DecisionTreeClassifier(max_depth=5, random_state=0)
         tree.fit(
             np.concatenate([inputs[other] for other in others]), np.concatenate([data[other][2] for other in others])
         )
+        scored[clip] = LabelledFrames(labels.astype(np.int8), tree.predict_proba(inputs[clip])[:, 1])
         predicted = tree.predict(inputs[clip])
         hits, alarms, truth = (
             hits + int((predicted & labels).sum()),
             alarms + int(predicted.sum()),
             truth + int(labels.sum()),
         )
-    return {"f1": 2 * hits / (alarms + truth)}
+    return {"f1": 2 * hits / (alarms + truth), **compute_metrics(scored)}
 
 
 def main() -> None:

@@ -4,8 +4,8 @@
 
 The baseline follows v-iashin/video_features @a2f61b7, models/r21d: it reads, resizes, normalizes and crops all frames
 of a video, then runs torchvision's network on one clip at a time. The variants are interleaved, each in its own process
-on one core, and load the same random weights. Needs external data (docs/development/testing.md). Writes
-bench/results/r2plus1d.json.
+with one thread and huge pages. They load the same random weights and must give the same features. Needs external data
+(docs/development/testing.md). Writes bench/results/r2plus1d.json.
 """
 
 import argparse
@@ -14,17 +14,21 @@ from functools import partial
 from pathlib import Path
 from statistics import median
 
+import numpy as np
 import torch
 
+import features
 from bench.commands import PROJECT, encoded, processor_seconds, snakemake, videos_in
 from bench.machine import save, shared
 from features.extract.clips.r2plus1d import R2Plus1dRecipe
 from features.extract.clips.r2plus1d_network import R2Plus1d
 from features.extract.runtime.networks import init_random
+from features.pipeline.workflow import HUGE_PAGES_ENV
 
 CONFIG = "dataset: folder\nroot: videos\nweights: {}\nfeatures: {{clips: r2plus1d}}\nmodels: []\n"
 REFERENCE_SCRIPT = """
 import sys
+from pathlib import Path
 import av
 import numpy as np
 import torch
@@ -36,18 +40,22 @@ network.load_state_dict(torch.load(sys.argv[1]))
 network.fc = torch.nn.Identity()
 mean = torch.tensor([0.43216, 0.394666, 0.37645])[:, None, None, None]
 std = torch.tensor([0.22803, 0.22145, 0.216989])[:, None, None, None]
-for number, path in enumerate(sys.argv[2:]):
+converter = av.video.reformatter.VideoReformatter()
+for path in sys.argv[2:]:
     with av.open(path) as video:
-        frames = np.stack([frame.to_ndarray(format="rgb24") for frame in video.decode(video=0)])
+        video.streams.video[0].thread_count = 1
+        frames = [converter.reformat(frame, format="rgb24", threads=1).to_ndarray() for frame in video.decode(video=0)]
+        frames = np.stack(frames)
     pictures = torch.from_numpy(frames).permute(3, 0, 1, 2).float() / 255
     pictures = functional.interpolate(pictures, (128, 171), mode="bilinear")
     pictures = ((pictures - mean) / std)[None, :, :, 8:120, 30:142]
     with torch.no_grad():
         clips = [network(pictures[:, :, start : start + 16]) for start in range(0, len(frames) - 15, 16)]
-    np.save(f"{number}.npy", torch.cat(clips))
+    np.save(f"{Path(path).stem}.npy", torch.cat(clips))
 """
 # Number of 856x480 videos, and frames per video.
 CASES = ((1, 48), (10, 16), (1, 355))
+TOLERANCE = 1e-3  # relative to the largest value
 
 
 def main() -> None:
@@ -73,9 +81,11 @@ def main() -> None:
             variants["published"] = partial(time_reference, weights, paths)
             spent: dict[str, list[float]] = {name: [] for name in variants}
             for _ in range(args.rounds):
-                for name, variant in variants.items():
-                    with tempfile.TemporaryDirectory(dir=base) as scratch:
-                        spent[name].append(variant(Path(scratch)))
+                with tempfile.TemporaryDirectory(dir=base) as scratch:
+                    for name, variant in variants.items():
+                        Path(scratch, name).mkdir()
+                        spent[name].append(variant(Path(scratch, name)))
+                    require_same_features(Path(scratch, "ours"), Path(scratch, "published"))
             seconds = {name: round(median(times), 1) for name, times in spent.items()}
             ratios = [a / b for a, b in zip(spent["ours"], spent["published"], strict=True)]
             rows.append({"videos": videos, "frames": frames, **seconds, "ratio": round(median(ratios), 2)})
@@ -91,7 +101,18 @@ def time_pipeline(code: Path, weights: Path, videos: list[Path], folder: Path) -
 
 def time_reference(weights: Path, videos: list[Path], folder: Path) -> float:
     """Return the CPU seconds of the reference extractor's steps."""
-    return processor_seconds(folder, PROJECT, "-c", REFERENCE_SCRIPT, str(weights), *map(str, videos))
+    arguments = "-c", REFERENCE_SCRIPT, str(weights), *map(str, videos)
+    return processor_seconds(folder, PROJECT, *arguments, **dict([HUGE_PAGES_ENV]))
+
+
+def require_same_features(ours: Path, reference: Path) -> None:
+    """Exit unless the store has the reference's features for each video, up to rounding."""
+    library = features.open(ours / "store")
+    for file in reference.glob("*.npy"):
+        expected = np.load(file)
+        stored = library.read("videos", f"test/{file.stem}", "clips")["features"][:][:, 0]
+        if stored.shape != expected.shape or np.abs(stored - expected).max() > TOLERANCE * np.abs(expected).max():
+            raise SystemExit(f"the features of {file.stem} differ from the reference's")
 
 
 if __name__ == "__main__":
