@@ -2,15 +2,23 @@
 
 import json
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 
 from features.config.defaults import DEFAULT_MODEL
 from features.errors import ConfigError
 from features.extract.runtime.devices import configure_machine
 from features.models.events import MIN_EVENT_GAP_SECONDS
-from features.models.unusual.marks import Mark
+from features.models.unusual.marks import Mark, merge_marks
 from features.pipeline.feedback import FeedbackModel, feedback_model
-from features.pipeline.scored_videos import find_alarm_span, find_scored_video, load_source_frames, open_scored_features
+from features.pipeline.scored_videos import (
+    AlarmSpan,
+    ScoredVideo,
+    find_alarm_span,
+    find_scored_video,
+    load_source_frames,
+    open_scored_features,
+)
 from features.store.library import Library
 from features.utils.safe_read import reading
 
@@ -32,15 +40,9 @@ def mark_from_video(library: Library, video: str, seconds: float, name: str | No
     """
     scored = find_scored_video(library, video, name)
     learned = feedback_model(library, scored.learned)
-    facts, features = open_scored_features(library, scored, learned.label)
+    facts, _ = open_scored_features(library, scored, learned.label)
     span = find_alarm_span(library, scored, learned.label, facts, seconds)
-    model = learned.recipe.load(configure_machine("cpu", 1))
-    margin = round(
-        MIN_EVENT_GAP_SECONDS * facts.fps
-    )  # scores are smoothed, so they also depend on the neighbouring frames
-    frames = slice(max(0, span.first - margin), min(span.last + 1 + margin, facts.frames))
-    with library.store.open("model", learned.key) as artifact:
-        mark = model.mark(artifact, features, frames, span.alarm)
+    mark = _mark_alarm(library, learned, scored, span)
     if mark is None:
         when = load_source_frames(library, scored).describe(seconds)
         raise ConfigError(
@@ -49,6 +51,20 @@ def mark_from_video(library: Library, video: str, seconds: float, name: str | No
         )
     since, until = (float(facts.seconds[frame]) for frame in (span.first, span.last))
     return learned, mark.model_copy(update={"name": scored.video, "since": since, "until": until})
+
+
+def _mark_alarm(library: Library, learned: FeedbackModel, scored: ScoredVideo, span: AlarmSpan) -> Mark | None:
+    """Build one mark for all parts of an alarm, which may cross recorder files. None if there is nothing to mark."""
+    model, marks = learned.recipe.load(configure_machine("cpu", 1)), []
+    elsewhere = [(part.video, part.moment.first, part.moment.last) for part in span.elsewhere]
+    with library.store.open("model", learned.key) as artifact:
+        for video, first, last in [(scored.video, span.first, span.last), *elsewhere]:
+            facts, features = open_scored_features(library, replace(scored, video=video), learned.label)
+            margin = round(MIN_EVENT_GAP_SECONDS * facts.fps)  # smoothed scores depend on the neighbouring frames
+            frames = slice(max(0, first - margin), min(last + 1 + margin, facts.frames))
+            if mark := model.mark(artifact, features, frames, span.alarm):
+                marks.append(mark)
+    return merge_marks(marks) if len(marks) > 1 else next(iter(marks), None)
 
 
 def mark_from_alarm(library: Library, file: Path, name: str | None) -> tuple[FeedbackModel, Mark]:

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from features.errors import ConfigError
 from features.evaluate.events import top_events
 from features.evaluate.scores import Scores
-from features.evaluate.timelines import ScoredFile, Timeline, group_timelines
+from features.evaluate.timelines import EventPart, ScoredFile, Timeline, group_timelines
 from features.models.base import Features
 from features.models.events import MIN_EVENT_GAP_SECONDS
 from features.pipeline.source_frames import SourceFrames
@@ -34,11 +34,16 @@ class ScoredVideo:
 
 @dataclass(frozen=True)
 class AlarmSpan:
-    """The frames `first` to `last` of a high-scoring event. `alarm` is the score that triggers an alarm."""
+    """The frames `first` to `last` of a high-scoring event in one video.
+
+    alarm      the score that triggers an alarm
+    elsewhere  the parts of the same alarm in the neighbouring recorder files
+    """
 
     first: int
     last: int
     alarm: float
+    elsewhere: tuple[EventPart, ...] = ()
 
 
 def training_datasets(library: Library) -> dict[str, str]:
@@ -149,5 +154,7 @@ def _alarm_spans(scores: Scores, judged: ScoredVideo, fps: float) -> list[AlarmS
     sources = judged.root.datasets[judged.dataset]
     videos = next((each for each in group_timelines(scores, sources) if judged.video in each), [judged.video])
     timeline = Timeline.read(scores, [ScoredFile(video, sources[video], fps) for video in videos])
-    alarms = sorted((part.moment for part, _ in timeline.alarms_in(judged.video)), key=lambda alarm: -alarm.score)
-    return [AlarmSpan(alarm.first, alarm.last, scores.threshold.value) for alarm in alarms]
+    return [
+        AlarmSpan(own.moment.first, own.moment.last, scores.threshold.value, tuple(p for p in parts if p != own))
+        for own, parts in sorted(timeline.alarms_in(judged.video), key=lambda alarm: -alarm[0].moment.score)
+    ]

@@ -125,7 +125,7 @@ def _objects_at(objects: np.ndarray, number: int) -> np.ndarray:
 
 
 def _draw_box(image: np.ndarray, box: np.ndarray, colour: Colour) -> None:
-    """Draw a box with a dark halo in place."""
+    """Draw a box with a dark halo in place. Both lie outside the box, so that they do not hide a small object."""
     x1, y1, x2, y2 = np.rint(box).astype(int).tolist()
-    for margin, width, line in ((1, 4, HALO_COLOUR), (1, 2, colour)):
+    for margin, width, line in ((4, 4, HALO_COLOUR), (4, 2, colour)):
         cv2.rectangle(image, (x1 - margin, y1 - margin), (x2 + margin, y2 + margin), line, width)

@@ -1,7 +1,7 @@
 """A video's detections and predictions as in-memory arrays, with per-frame access for drawing."""
 
 import math
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from itertools import islice
@@ -10,9 +10,10 @@ import numpy as np
 
 from features.datasets.people import NO_TRACK_ID, People
 from features.evaluate.events import DescribedEvent, describe_event
-from features.evaluate.scores import SpeedMeasures
+from features.evaluate.scores import Outage, SpeedMeasures
 from features.extract.boxes.backend import COCO80
 from features.models.events import find_events, median_smooth
+from features.report.event_table import OUTAGE_TEXTS
 from features.report.frame_info import FrameDetection, FrameInfo, ScoreCurve
 from features.store.artifact import Artifact
 from features.store.table import Table
@@ -52,6 +53,7 @@ class VideoPredictions:
     reasons    (n, r): contribution of each reason to each object's score
     words      names of the r reasons, such as `too fast`
     measures   per-object measurements; None if the model reports none
+    outages    the stretches in which no alarm could be raised
     """
 
     model: str
@@ -63,6 +65,7 @@ class VideoPredictions:
     reasons: np.ndarray | None = None
     words: tuple[str, ...] = ()
     measures: SpeedMeasures | None = None
+    outages: Sequence[Outage] = ()
 
     @cached_property
     def curve(self) -> ScoreCurve:
@@ -88,7 +91,10 @@ class VideoPredictions:
         return any(_distance(each, frame) == 0 for each in self.moments[:1])
 
     def reason(self, frame: int) -> str:
-        """Describe the anomaly in a frame. Returns "" for normal frames and for alarms without a reason."""
+        """Describe the anomaly or outage in a frame. Returns "" for normal frames and for alarms without a reason."""
+        outage = next((each for each in self.outages if each.first <= frame <= each.last), None)
+        if outage and not self.alarms[frame]:
+            return f"alarms off: {OUTAGE_TEXTS.get(outage.state, outage.state)}"
         if not self.unusual(frame):
             return ""
         nearest = min(self.moments, key=lambda each: _distance(each, frame), default=None)

@@ -8,6 +8,8 @@ from features.evaluate.events import file_events, top_events
 from features.evaluate.scores import Outage
 from features.evaluate.timelines import ScoredFile, Timeline, group_timelines
 from features.models.events import median_smooth
+from features.pipeline import scored_videos
+from features.store.manifest import new_manifest
 from tests.support.stored_scores import FPS, THRESHOLD, curve, stored_scores
 
 
@@ -54,3 +56,12 @@ def test_each_video_has_the_normal_footage_of_its_own_camera(tmp_path) -> None:
         assert [scores.normal_seconds(source) for source in scores.sources] == [3000.0, 60.0, 0.0]
         assert scores.threshold and "60 seconds of normal footage" in scores.threshold.rule
         assert (scores.outages("new"), scores.outages("hall")) == ([Outage(0, 9, "unknown")], [])
+
+
+def test_an_alarm_to_mark_as_normal_includes_its_other_files(tmp_path) -> None:
+    curves = {"x": curve(50, (30, 50, 9.0)), "y": curve(50, (0, 10, 9.0))}
+    manifest = new_manifest(tmp_path, {"lobby": {"a": "x", "b": "y"}}, {}, {})
+    with stored_scores(tmp_path, curves, timelines=[["x", "y"]]) as scores:
+        (span,) = scored_videos._alarm_spans(scores, scored_videos.ScoredVideo("lobby", "lobby", "a", manifest), FPS)
+    assert (span.first, span.last) == (30, 49)
+    assert [(part.video, part.moment.first, part.moment.last) for part in span.elsewhere] == [("b", 0, 9)]

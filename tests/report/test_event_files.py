@@ -11,6 +11,7 @@ import av
 import numpy as np
 import pytest
 
+from features.exchange.view.videos import read_predictions
 from features.pipeline.steps import alarm_clips
 from features.pipeline.steps.scored_events import ModelScores, with_events
 from features.report import previews, summary
@@ -126,6 +127,12 @@ def test_an_outage_continues_only_into_the_next_file(tmp_path):
     listed = [(each["file"], each["start"], each["end"]) for each in document(data)["outages"]]
     assert listed == [("a.mp4", 4.0, 19.9), ("c.mp4", 0.0, 0.9)]
     assert "Nothing stands out" not in render_page(data)
+
+
+def test_an_annotated_clip_says_when_alarms_are_off(tmp_path):
+    with stored_scores(tmp_path, {"a": curve(50)}, outages={"a": [[20, 49, "covered"]]}) as scores:
+        predictions = read_predictions(scores, "a", "net", FPS)
+    assert (predictions.reason(19), predictions.reason(20)) == ("", "alarms off: camera covered")
 
 
 def test_sensitivity_is_shown(tmp_path):

@@ -192,4 +192,5 @@ def read_predictions(scores: Scores, source: str, model: str, fps: float) -> Vid
         scores.object_reasons(source) if scores.reasons else None,
         scores.reasons,
         scores.measures(source),
+        scores.outages(source),
     )

@@ -217,8 +217,8 @@ def _unreadable_videos(run: Run) -> Iterator[ReportVideo]:
 def _bare_entry(run: Run, row: int) -> ReportVideo:
     """Build the report entry of a test video from what is known without reading its frames."""
     video, root = run.videos[row], run.config.root
-    inside = root is not None and root != video.path and video.path.is_relative_to(root)
-    file = video.path.relative_to(root).as_posix() if root and inside else video.path.name
+    path = video.path.absolute()
+    file = path.relative_to(root.absolute()).as_posix() if root and root.absolute() in path.parents else path.name
     # Start times are looked up with the videos only if a model needs them.
     looked_up = any(stage.recipe.by_hour for stage in run.stages.models)
     began = read_start_time(video.path) if run.dataset.own and not looked_up else video.began
