@@ -10,6 +10,7 @@ from features.models.base import Features
 from features.models.unusual.blocks import Block
 from features.models.unusual.camera_motion import camera_moves
 from features.models.unusual.cue import Cue, CueContext, Detections, Measurements, Statistics
+from features.models.unusual.fast_pass import FastPassHold
 from features.models.unusual.perspective import count_objects, usual_speed_by_row
 from features.models.unusual.return_period import ReturnPeriodModel
 from features.models.unusual.speeds import SpeedHistograms, usual_speeds, window_speeds
@@ -30,6 +31,7 @@ class SpeedCue(Cue):
 
     def __init__(self, statistics: Statistics, context: CueContext) -> None:
         super().__init__(statistics, context)
+        self._hold: FastPassHold | None = None
         moving = float(statistics["moving"][0])
         if "objects" in statistics:
             self.usual = usual_speed_by_row(statistics["objects"], moving)[:, None]
@@ -49,17 +51,26 @@ class SpeedCue(Cue):
         assert block.motion is not None
         speeds, grid = block.speeds, block.speeds.shape[1:]
         ratios = self.context.feedback.times(speeds / self.usual, speeds)
-        maxima = ratios.max(axis=(1, 2))
+        maxima, boxes = self._peaks(block, ratios)
         fast = np.flatnonzero(maxima > 1)
-        boxes = block.cell_boxes(np.array([peak_region(ratios[frame]) for frame in fast]), grid)
         frames, rows, columns = np.nonzero(ratios > self.context.mark_level)
         positions = (np.column_stack([columns, rows]) + 0.5) / grid[::-1]
         return Measurements(
             maxima,
-            Detections.of(block.first + fast, boxes, maxima[fast], maxima[fast]),
+            Detections.of(block.first + fast, block.cell_boxes(boxes[fast], grid), maxima[fast], maxima[fast]),
             np.column_stack([block.first + frames, positions, speeds[frames, rows, columns]]),
             {"fastest": speeds.max(axis=(1, 2)), "camera": camera_moves(block.motion, block.camera_speeds) * 1.0},
         )
+
+    def _peaks(self, block: Block, ratios: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+        """Return each frame's highest ratio (n,), and its box in cells (n, 4) if the ratio exceeds 1."""
+        maxima, boxes = ratios.max(axis=(1, 2)), np.zeros((block.frames, 4))
+        for frame in np.flatnonzero(maxima > 1):
+            boxes[frame] = peak_region(ratios[frame])
+        if not block.gated:  # unverified flow can be wrong for several frames in a row
+            return maxima, boxes
+        self._hold = self._hold or FastPassHold(round(block.fps, 2))
+        return self._hold.push(maxima, boxes, block.speeds.max(axis=(1, 2)))
 
     @classmethod
     def sensitivity(cls, amount: float) -> str:

@@ -6,6 +6,7 @@ import pytest
 from features.models.base import Features
 from features.models.unusual.blocks import Block
 from features.models.unusual.cue import CueContext
+from features.models.unusual.smoothing import smooth_measurements
 from features.models.unusual.speed_cue import CAMERA_MOVES_REMARK, NO_MOTION_REMARK, SpeedCue
 
 ROWS, COLUMNS, FPS = 32, 48, 10
@@ -23,9 +24,9 @@ def walkers(frames: int, factor: float = 1.0) -> np.ndarray:
     return motion
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def cue() -> SpeedCue:
-    return SpeedCue(SpeedCue.learn([block(walkers(600))], normal=True), CueContext(60))
+    return SpeedCue(SpeedCue.learn([block(walkers(300))], normal=True), CueContext(60))
 
 
 def test_the_usual_speed_follows_the_perspective(cue: SpeedCue) -> None:
@@ -41,6 +42,29 @@ def test_learning_does_not_depend_on_cuts() -> None:
     parts = [SpeedCue.learn([part], normal=True) for part in (whole.part(0, 7), whole.part(7, 25))]
     for name, values in SpeedCue.learn([whole], normal=True).items():
         assert np.allclose(values, SpeedCue.merge(*parts)[name])
+
+
+def passing(speed: float, frames: int) -> Block:
+    """Return four seconds in which one object is in view for some frames."""
+    motion = np.zeros((40, 2, ROWS, COLUMNS))
+    motion[10 : 10 + frames, 0, 10:20, 20:25] = speed
+    return block(motion)
+
+
+def test_a_brief_fast_pass_survives_smoothing_but_a_spike_does_not(cue: SpeedCue) -> None:
+    walk, run, spike = (
+        smooth_measurements(cue.measure(passing(*each)).amounts, FPS).max() for each in ((0.8, 12), (3.2, 3), (3.2, 2))
+    )
+    assert run / walk == pytest.approx(4, rel=0.1) and spike == 0
+
+
+@pytest.mark.parametrize("cut", [11, 15])
+def test_a_fast_pass_does_not_depend_on_cuts(cue: SpeedCue, cut: int) -> None:
+    video = passing(3.2, 3)
+    whole, parts = cue.measure(video), [cue.measure(video.part(0, cut)), cue.measure(video.part(cut, 40))]
+    assert np.array_equal(whole.amounts, np.concatenate([part.amounts for part in parts]))
+    assert np.array_equal(whole.objects.boxes, np.concatenate([part.objects.boxes for part in parts]))
+    assert whole.objects.frames.tolist() == list(range(10, 23)) and np.ptp(whole.objects.boxes, axis=0).max() == 0
 
 
 def test_opposite_motions_cancel(cue: SpeedCue) -> None:
