@@ -41,8 +41,7 @@ from features.store.library import Library
 
 POSE_CUES = [name for name, cue in CUES.items() if set(cue.features) <= set(SKELETONS)]
 THRESHOLD = return_period_threshold(1)
-AMOUNTS = {"shanghaitech": ("20 s", "1 minute", "half", "all"), "avenue": ("1 minute", "half", "all")}
-SECONDS = {"20 s": 20.0, "1 minute": 60.0}
+AMOUNTS = {"shanghaitech": ("1 minute", "half", "all"), "avenue": ("all",)}
 CHOICES = 4  # of the normal footage, for each amount
 
 
@@ -127,7 +126,7 @@ def choose(videos: list[Features], amount: str) -> list[list[Features]]:
     if amount == "half":
         return [videos[:middle], videos[middle:], videos[::2], videos[1::2]]
     starts = (len(videos) * choice // CHOICES for choice in range(CHOICES))
-    return [list(first_seconds(videos[start:] + videos[:start], SECONDS[amount])) for start in starts]
+    return [list(first_seconds(videos[start:] + videos[:start], 60)) for start in starts]
 
 
 def first_seconds(videos: Sequence[Features], seconds: float) -> Iterator[Features]:
