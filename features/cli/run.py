@@ -43,6 +43,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--name", help="dataset name for the videos (default: the folder name)")
     parser.add_argument("--search", action="store_true", help="also compute embeddings for `features find` (slow)")
     parser.add_argument(
+        "--appearance", action="store_true", help="also detect things that look new, with DINOv2 (twice as slow)"
+    )
+    parser.add_argument(
         "--weights",
         type=Path,
         nargs="+",

@@ -49,6 +49,15 @@ def search_features(weights: Sequence[Path]) -> dict[str, Any]:
     return {"things": "siglip"}
 
 
+def with_appearance(features: Mapping[str, Any]) -> dict[str, Any]:
+    """Add the feature of the appearance cue, and the thumbnails that it is computed from."""
+    motion = features.get("motion", DEFAULT_MOTION)
+    motion = {"backend": motion} if isinstance(motion, str) else motion
+    if isinstance(motion, Mapping) and not motion.get("thumbnails"):
+        motion = {**motion, "thumbnails": DEFAULT_MOTION["thumbnails"]}
+    return {**features, "motion": motion, "patches": features.get("patches", "dinov2")}
+
+
 def default_model(features: Mapping[str, Any]) -> str:
     """Return the default model for these features."""
     return "attributes" if "objects" in features and "motion" not in features else "unusual"

@@ -25,12 +25,7 @@ def prepare_config(args: argparse.Namespace) -> tuple[Path, dict[str, Any] | Non
     from features.config.schema import expand_paths, read_config_keys
 
     videos, changes = args.videos or args.test, configs.parse_overrides(args.config)
-    if videos is None and args.normal:
-        raise ConfigError("--normal only gives the training videos; also pass the videos to score: features run VIDEOS")
-    if args.search and not uses_defaults(args):
-        raise ConfigError(
-            "--search requires VIDEOS and no config file; in a config, add 'things: siglip' under 'features'"
-        )
+    _check_options(args, videos)
     if args.weights != DEFAULT_WEIGHT_DIRS and not uses_defaults(args):
         changes = {"weights": [escape_path(str(folder.absolute())) for folder in args.weights], **changes}
     if videos is None and not changes and not args.ignore:
@@ -45,11 +40,13 @@ def prepare_config(args: argparse.Namespace) -> tuple[Path, dict[str, Any] | Non
         )
         values |= _videos_for_config(args, videos, values) if videos else {}
     values |= expand_paths(changes)
+    values |= _appearance_keys(args, values)
     file = Path(values.get("work", "work"), "config.yaml")
     if uses_defaults(args) and "models" not in changes:
         values["models"] = [default_model(values["features"])]
         if not args.new_defaults:
             values |= _kept_choices(values, expand_paths(configs.config_values(file)), "features" in changes)
+            values |= _appearance_keys(args, values)  # also for a project that keeps its features
     if videos and values.get("models") and not read_marks(values):
         values["models"] = with_marks(values["models"], read_marks(configs.config_values(file)))
     return file, values | _ignore_keys(args.ignore, values, file if videos else None)
@@ -67,6 +64,27 @@ def _ignore_keys(texts: Sequence[str], values: Mapping[str, Any], project: Path 
         return {"models": with_regions(values["models"], convert_regions(texts, values))}
     remembered = read_regions(configs.config_values(project)) if project and not read_regions(values) else []
     return {"models": with_regions(values["models"], remembered)} if remembered else {}
+
+
+def _check_options(args: argparse.Namespace, videos: Path | None) -> None:
+    """Raise ConfigError for an option that would have no effect."""
+    if videos is None and args.normal:
+        raise ConfigError("--normal only gives the training videos; also pass the videos to score: features run VIDEOS")
+    if args.search and not uses_defaults(args):
+        raise ConfigError(
+            "--search requires VIDEOS and no config file; in a config, add 'things: siglip' under 'features'"
+        )
+    if getattr(args, "appearance", False) and not uses_defaults(args):
+        raise ConfigError(
+            "--appearance requires VIDEOS and no config file; in a config, add 'patches: dinov2' under 'features'"
+        )
+
+
+def _appearance_keys(args: argparse.Namespace, values: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the config keys that --appearance changes."""
+    from features.config.defaults import with_appearance
+
+    return {"features": with_appearance(values["features"])} if getattr(args, "appearance", False) else {}
 
 
 def _kept_choices(values: Mapping[str, Any], previous: Mapping[str, Any], features_given: bool) -> dict[str, Any]:

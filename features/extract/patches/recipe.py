@@ -98,7 +98,9 @@ class PatchExtractor(Extractor):
         """Write int8 `patches` (images, 12, 16, channels) and `start` (images,), their frames; see `read_patches`."""
         out.add(ArraySpec(PATCHES, "int8", (*GRID, self.channels), CHUNK_ROWS, ("image", "row", "column", "channel")))
         out.add(ArraySpec(START, "int64", (), 4096, ("image",)))
-        seconds, previous = np.floor(exact_seconds(video.index)[video.numbers] + CLOCK_TOLERANCE), -np.inf
+        clock = exact_seconds(video.index)[video.numbers] + CLOCK_TOLERANCE
+        # A chunk of a stream that begins late in a second leaves that second to the chunk before it.
+        seconds, previous = np.floor(clock), np.floor(clock[0] - 0.5)
         for start in range(0, video.frames, FRAMES_PER_READ):
             stop = min(start + FRAMES_PER_READ, video.frames)
             for frame, image in zip(*read_thumbnails(video.upstream["motion"], slice(start, stop)), strict=True):

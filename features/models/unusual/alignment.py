@@ -50,6 +50,12 @@ class Alignment:
         matrix[:, 2] += matrix[:, :2].sum(axis=1) / 2 - 0.5  # OpenCV's coordinates refer to pixel centres
         return np.asarray(cv2.warpAffine(image, matrix, shape[::-1], borderMode=cv2.BORDER_REPLICATE))
 
+    def cells(self, grids: np.ndarray) -> np.ndarray:
+        """Warp grids (n, rows, columns, ...) of the whole frame to the model's view, by taking the nearest cells."""
+        shape = grids.shape[1], grids.shape[2]
+        row, column = (np.rint(self.image(index, shape)).astype(np.intp) for index in np.indices(shape, np.float32))
+        return np.asarray(grids[:, row, column])
+
     def velocities(self, motion: np.ndarray, grid: tuple[int, int]) -> np.ndarray:
         """Map the `motion` feature, float32 (n, 2, rows, columns), to the model's view and `grid`."""
         linear = self._in_pixels(self.source, self.target)[:, :2] * min(self.source) / min(self.target)

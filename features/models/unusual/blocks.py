@@ -12,6 +12,7 @@ import numpy as np
 from features.datasets.people import People
 from features.extract.motion.recipe import has_noise_gate, motion_grid
 from features.extract.motion.thumbnails import has_thumbnails, read_thumbnails
+from features.extract.patches.stored import read_patches
 from features.extract.poses.table import read_people
 from features.models.base import Features
 from features.models.unusual.alignment import Alignment
@@ -123,7 +124,7 @@ class Block:
             shape=alignment.target,
             motion=motion,
             people=None if self.people is None else _aligned_people(self.people, alignment),
-            samples={name: _aligned_samples(samples, alignment) for name, samples in self.samples.items()},
+            samples={name: _aligned_samples(name, samples, alignment) for name, samples in self.samples.items()},
         )
 
 
@@ -142,6 +143,7 @@ def read_blocks(
     people = _read_people(video) if "poses" in kinds else None
     with ExitStack() as stack:
         motion = stack.enter_context(video.open("motion")) if "motion" in kinds else None
+        patches = stack.enter_context(video.open("patches")) if "patches" in kinds else None
         view = None if motion is None else np.asarray(motion["view"][:])
         for position in range(begin, end, BLOCK_FRAMES):
             rows = slice(position, min(position + BLOCK_FRAMES, end))
@@ -157,7 +159,7 @@ def read_blocks(
                 view=view,
                 motion=None if motion is None else np.asarray(motion["motion"][rows]),
                 people=None if people is None else _people_between(people, rows.start, rows.stop),
-                samples=_read_samples(motion, rows),
+                samples=_read_samples(motion, patches, rows),
                 gated=motion is not None and has_noise_gate(motion),
             )
 
@@ -173,11 +175,13 @@ def _read_people(video: Features) -> People:
         return read_people(poses, tracks)
 
 
-def _read_samples(motion: Artifact | None, rows: slice) -> dict[str, Samples]:
-    if motion is None or not has_thumbnails(motion):
-        return {}
-    frames, images = read_thumbnails(motion, rows)
-    return {"thumbnails": Samples(frames - rows.start, images)}
+def _read_samples(motion: Artifact | None, patches: Artifact | None, rows: slice) -> dict[str, Samples]:
+    found = {}
+    if motion is not None and has_thumbnails(motion):
+        found["thumbnails"] = read_thumbnails(motion, rows)
+    if patches is not None:
+        found["patches"] = read_patches(patches, rows)
+    return {name: Samples(frames - rows.start, values) for name, (frames, values) in found.items()}
 
 
 def _people_between(people: People, start: int, stop: int) -> People:
@@ -192,8 +196,10 @@ def _aligned_people(people: People, alignment: Alignment) -> People:
     return replace(people, keypoints=keypoints, boxes=boxes)
 
 
-def _aligned_samples(samples: Samples, alignment: Alignment) -> Samples:
+def _aligned_samples(name: str, samples: Samples, alignment: Alignment) -> Samples:
     """Warp each sample to the model's aspect ratio, keeping the length of its shorter side."""
+    if name == "patches":  # a blend of two tokens is like neither, and their grid is the same for any frame
+        return Samples(samples.frames, alignment.cells(samples.values))
     height, width = samples.values.shape[1:3]
     if alignment.source != alignment.target:
         scale = min(height, width) / min(alignment.target)

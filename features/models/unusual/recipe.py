@@ -45,6 +45,7 @@ CUES = {
     "surge": CueEntry("surge_cue:SurgeCue", ("motion",)),
     "presence": CueEntry("presence_cue:PresenceCue", ("motion",)),
     "location": CueEntry("location_cue:LocationCue", ("poses", "tracks")),
+    "appearance": CueEntry("appearance_cue:AppearanceCue", ("motion", "patches")),
 }
 HOUR_CUE = "hour_cue:HourCue"  # not an option: a camera gets it if its normal footage covers a day
 CUE_FEATURES = {name: entry.features for name, entry in CUES.items()}
