@@ -20,7 +20,7 @@ from tests.support.in_process import in_this_process
 
 pytestmark = pytest.mark.integration
 
-FEATURES = "features={frames: {fps: 10}, motion: {backend: dis, size: 96, thumbnails: 72}}"
+FEATURES = "features={frames: {fps: 10}, motion: {backend: dis, size: 96, noise_gate: true, thumbnails: 72}}"
 
 
 def footage(speed: float, seconds: float, seed: int = 0) -> list[np.ndarray]:
@@ -94,7 +94,7 @@ def stored(name: str, video: str) -> tuple[Scores, str, dict]:
     """Return a dataset's scores, the digest of one of its videos, and the statistics of the scores."""
     library = package.open("store", project="all")
     artifact = library.read_named(f"{name}/unusual", "scores")
-    return Scores(artifact), library.source(name, f"test/{video}"), artifact.meta["statistics"]
+    return Scores(artifact), library.source(name, video), artifact.meta["statistics"]
 
 
 @pytest.mark.parametrize("case", CASES)
@@ -123,7 +123,10 @@ def test_the_appearance_cue_works_in_every_command(features: Run) -> None:
         frame[54:70, 10:30] = 255, 0, 0
     write(Path("new", "box.mp4"), frames)
     write(Path("long", "walk.mp4"), footage(1, 62))
-    status, _, errors = features("run", "new", "--normal", "long", "--appearance", "--cores", 1)
+    # A random network separates poorly, so the threshold is low.
+    model, threshold = "models=[{name: unusual, use: [appearance], false_alarms: 100}]", np.log(36)
+    run = ("run", "new", "--normal", "long", "--appearance", "--cores", 1, "--config", model)
+    status, _, errors = features(*run)
     assert status == 0, errors
 
     def peak(name: str) -> float:
@@ -131,9 +134,9 @@ def test_the_appearance_cue_works_in_every_command(features: Run) -> None:
         return float(scores.object_reasons(source)[:, scores.reasons.index("new appearance")].max(initial=0))
 
     assert features("score", "new/box.mp4", "--model", "new", "--name", "again", "--cores", 1)[0] == 0
-    assert peak("again") == peak("new") > 8.2
+    assert peak("again") == peak("new") > threshold
     status, output, _ = features("watch", "new/box.mp4", "--model", "new")
     assert status == 0 and "new appearance" in output
     assert features("normal", "new/box", "0:05", "--model", "new")[0] == 0
-    assert features("run", "new", "--normal", "long", "--appearance", "--cores", 1)[0] == 0
-    assert peak("new") < 8.2
+    assert features(*run)[0] == 0
+    assert peak("new") < threshold

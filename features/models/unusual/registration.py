@@ -21,7 +21,8 @@ MAX_DEFORMATION = 0.12  # the most that ECC may change a coefficient of the prop
 MIN_ASPECT_CHANGE = 0.05  # from here on, a stream may be cropped or padded instead of squeezed
 MAX_BAR_LEVEL, MAX_BAR_RANGE = 24, 4  # grey levels
 UNMOVED_FRACTION = 0.9  # a camera has not moved if the identity reaches this fraction of the best similarity
-MIN_OVERLAP = 0.5
+MIN_VISIBLE_LEVEL = 4  # grey levels
+MIN_OVERLAP = 0.3  # fraction of the frame that both images must show
 TILE = 12  # pixels
 STRONGEST_TILES = 0.2  # the fraction of the textured tiles that `similarity` distrusts
 MIN_TILE_ENERGY = 0.05
@@ -37,17 +38,22 @@ def grey_view(image: np.ndarray) -> np.ndarray:
 
 
 def edge_map(view: np.ndarray) -> np.ndarray:
-    """Return a band-pass image with normalised local contrast, which changes little with lighting and noise."""
+    """Return a band-pass image with normalised local contrast, which changes little with lighting and noise.
+
+    It is 0 where the image is black and shows nothing: in bars, and outside the beam of an infrared lamp.
+    """
     grey, edges = view.astype(np.float32), np.zeros(view.shape, np.float32)
     content = (
         _between_bars(grey.max(axis=1), np.ptp(grey, axis=1)),
         _between_bars(grey.max(axis=0), np.ptp(grey, axis=0)),
     )
-    detail = _band_pass(grey[content])
+    lit = cv2.blur(grey, (3, 3)) >= MIN_VISIBLE_LEVEL
+    detail = _band_pass(grey[content]) * lit[content]
     strength = np.sqrt(cv2.GaussianBlur(detail**2, (0, 0), 4))
     # The floor keeps blank walls blank. It follows the image's contrast, so that dusk looks like day.
-    edges[content] = detail / (strength + 0.2 * float(strength.mean()) + 0.1)
-    return edges
+    # The offset tells a plain surface, which is evidence, from black.
+    edges[content] = detail / (strength + 0.2 * float(strength.mean()) + 0.1) + 1e-4
+    return np.asarray(edges * lit)
 
 
 def detail_fraction(view: np.ndarray, level: float) -> float:
@@ -74,10 +80,11 @@ def similarity(edges: np.ndarray, reference: np.ndarray, warp: np.ndarray = IDEN
     A clock or a caption is common to different cameras, but it fills few tiles. `warp` maps pixels of
     `reference` to pixels of `edges`.
     """
-    inside = _warp(np.ones_like(edges), warp)
-    if inside.mean() < MIN_OVERLAP:
+    warped = _warp(edges, warp)
+    shown = (warped != 0) & (reference != 0)
+    if shown.mean() < MIN_OVERLAP:
         return 0.0
-    first, second = _warp(edges, warp), reference * inside
+    first, second = warped * shown, reference * shown
     products, *energies = (tile_means(values) for values in (first * second, first**2, second**2))
     textured = np.count_nonzero(np.maximum(*energies) > MIN_TILE_ENERGY)
     kept = np.argsort(products)[: len(products) - round(STRONGEST_TILES * textured)]
