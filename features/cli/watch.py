@@ -24,7 +24,7 @@ from features.live.alarm_log import print_status
 from features.live.chunks import Chunk, read_chunks
 from features.live.history import StreamHistory
 from features.utils.credentials import variable_names
-from features.video.ignore_regions import fill_ignored, ignored_pixels, outline_ignored, parse_region
+from features.video.ignore_regions import ignored_pixels, outline_ignored, parse_region
 
 EXAMPLE = """
 features watch rtsp://camera.local/stream --model lobby
@@ -102,6 +102,7 @@ def run(args: argparse.Namespace) -> int:
     from features.live.stream_scorer import stream_scorer
     from features.live.watcher import Watcher
     from features.store.library import Library
+    from features.video.stored_regions import to_stored_region
 
     regions = [parse_region(text) for text in args.ignore]
     store = stores.open_stores(args)
@@ -124,17 +125,15 @@ def run(args: argparse.Namespace) -> int:
     recent = StreamHistory(scorer.label, first.fps, threshold)
     folder = AlarmFolder(args.out, args.keep, print_status)
     hook = AlarmCommand(args.run, print_status, hidden=variable_names(args.source))
-    stream = stream_scorer(scorer, threshold)
-    print_status(
-        f"connected: {first.size[1]} x {first.size[0]} pixels; " + "; ".join([f"model {model}", *stream.sensitivity])
-    )
+    stored = tuple(to_stored_region(text, lambda: first.size) for text in args.ignore)
+    stream = stream_scorer(scorer, threshold, stored, ignored)
+    height, width = first.size
+    print_status("; ".join([f"connected: {width} x {height} pixels", f"model {model}", *stream.sensitivity]))
     with hook as command, Watcher(stream, recent, folder, command, model, args.alarms_only) as watcher:
         for part in chain([first], parts):
             if isinstance(part, Chunk):
-                masked = replace(
-                    part, pictures=fill_ignored(part.pictures, ignored), began=source_start_time(args.source, part)
-                )
-                watcher.add(masked, outline_ignored(part.pictures, ignored))
+                dated = replace(part, began=source_start_time(args.source, part))
+                watcher.add(dated, outline_ignored(part.pictures, ignored))
             else:
                 watcher.interrupt(part)
     return 0

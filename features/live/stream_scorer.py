@@ -16,6 +16,7 @@ from features.models.unusual.model import UnusualModel
 from features.models.unusual.scorer import Detector, FrameScores, TimelineScorer
 from features.models.unusual.statistics import describe_sensitivity, reason_phrases
 from features.models.unusual.video_scores import object_arrays, speed_ratios
+from features.video.ignore_regions import fill_ignored
 
 
 @dataclass(frozen=True)
@@ -44,12 +45,18 @@ class StreamScorer(Protocol):
         """Return the remaining results when the source ends or is interrupted."""
 
 
-def stream_scorer(scorer: LiveScorer, threshold: float) -> StreamScorer:
-    """Return the way to score a stream with this model."""
+def stream_scorer(
+    scorer: LiveScorer, threshold: float, regions: tuple[str, ...] = (), ignored: np.ndarray | None = None
+) -> StreamScorer:
+    """Return the way to score a stream with this model.
+
+    regions, ignored  what to ignore, both as stored regions and as a mask. `unusual` applies the regions itself, so
+                      that it still recognises the camera; other models see the masked pixels as grey
+    """
     if isinstance(scorer.model, UnusualModel):
         detector = scorer.model.detector(scorer.trained).without_camera_names()
-        return TimelineStream(scorer, replace(detector, mark_above=threshold))
-    return IndependentChunks(scorer, threshold)
+        return TimelineStream(scorer, replace(detector, mark_above=threshold, ignore=(*detector.ignore, *regions)))
+    return IndependentChunks(scorer, threshold, ignored)
 
 
 @dataclass
@@ -58,12 +65,14 @@ class IndependentChunks:
 
     scorer: LiveScorer
     threshold: float
+    ignored: np.ndarray | None = None
     sensitivity: Sequence[str] = ()
 
     def push(self, piece: Chunk, shown: np.ndarray) -> Iterator[Result]:
         """Score the next chunk."""
         yield ViewStatus("ok", float(piece.times[0]))
-        yield replace(piece, pictures=shown), self.scorer.judge(piece, self.threshold)
+        masked = replace(piece, pictures=fill_ignored(piece.pictures, self.ignored))
+        yield replace(piece, pictures=shown), self.scorer.judge(masked, self.threshold)
 
     def finish(self) -> Iterator[Result]:
         """Yield nothing, since no frame is held back."""

@@ -87,7 +87,7 @@ def test_ignored_regions_are_remembered_and_json_is_alone_on_stdout(
 
     status, output, progress = features("score", "normal", "--cores", 1, "--json", "--ignore", "0,0 96,0 96,36 0,36")
     assert status == 0 and "motion: done" not in progress and regions() == ["0%,0% 100%,0% 100%,50% 0%,50%"]
-    assert any(sentence.endswith("% of the picture is ignored") for sentence in json.loads(output)["sensitivity"])
+    assert any(sentence.endswith("% of the frame is ignored") for sentence in json.loads(output)["sensitivity"])
     assert prepare_config(parse_run("lobby", "--ignore", "none"))[1]["models"] == ["unusual"]
 
 

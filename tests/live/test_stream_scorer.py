@@ -104,6 +104,12 @@ def test_watch_prints_the_alarms_of_the_stored_video(project, features):
     assert len(expected) == 2 and [(round(FPS * end["from"]), round(FPS * end["to"])) for end in ends] == expected
 
 
+def test_a_large_ignored_region_leaves_the_camera_recognised(project, features):
+    words = ("watch", project / "yard/run.mkv", "--store", project / "store", "--ignore", "0,10 96,10 96,72 0,72")
+    status, output, errors = features(*words)
+    assert (status, output) == (0, "") and "is ignored" in errors and "OFF" not in errors
+
+
 def test_another_camera_is_reported_and_raises_no_alarm(project, features):
     film(Path("other.mkv"), 6, runs=range(6), scene=5)
     words = ("watch", "other.mkv", "--store", project / "store", "--run", 'cat >> "said-$WATCH_STATUS"')

@@ -11,7 +11,7 @@ from features.video.stored_regions import stored_mask
 
 
 def without_regions(block: Block, regions: tuple[str, ...]) -> Block:
-    """Return an aligned block in whose regions nothing moves, nobody is, and the picture is black.
+    """Return an aligned block in whose regions nothing moves, nobody is, and the image is black.
 
     The regions lie in the camera model's view, so they follow the scene if the camera shifts. Black stays black under
     any change of brightness.
