@@ -120,8 +120,11 @@ def _unexplained_contrast(now: np.ndarray, before: np.ndarray, inside: tuple[np.
 
 def _texture_correlation(now: np.ndarray, before: np.ndarray, mask: np.ndarray) -> float:
     """Correlate two gradient images in a region. Light and shadow keep the texture; an object hides it."""
-    one, other = now[mask].ravel(), before[mask].ravel()
-    return float(one @ other / np.sqrt((one @ one) * (other @ other) + 1e-9))
+    # The new outline of a sharp patch of light would outweigh the texture inside it.
+    core = cv2.erode(mask.view(np.uint8), KERNEL, iterations=2) > 0
+    parts = (mask, core) if np.count_nonzero(core) >= SAMPLE_PIXELS else (mask,)
+    pairs = ((now[part].ravel(), before[part].ravel()) for part in parts)
+    return max(float(one @ other / np.sqrt((one @ one) * (other @ other) + 1e-9)) for one, other in pairs)
 
 
 def _outline_vote(now: np.ndarray, before: np.ndarray, rim: np.ndarray) -> float:

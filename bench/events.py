@@ -1,0 +1,221 @@
+"""Accuracy of `unusual` by kind of event, without normal footage or networks, and what each cue adds and costs.
+
+    python -m bench.events
+    python -m bench.events --folder /tmp/kept --videos  # resumes if it is interrupted, and lists each video
+
+Runs the pipeline with the defaults of `features run`, with each cue alone and with each cue left out. Needs external
+data (docs/development/testing.md). Writes bench/results/events.json.
+"""
+
+import argparse
+import csv
+import resource
+import tempfile
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import ExitStack
+from dataclasses import asdict, dataclass, replace
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+from features.evaluate.moments import top_events
+from sklearn.metrics import roc_auc_score
+
+from bench.machine import save, shared
+from bench.unusual import cpu_seconds, run
+from features.config.defaults import default_features
+from features.config.writer import write_config
+from features.evaluate.scores import Scores
+from features.models.unusual.smoothing import smooth_measurements
+from features.models.unusual.speed_cue import peak_region
+from features.store.library import Library
+
+DATASET = "events"
+CUES = ("speed", "stationary", "surge")  # `presence` is silent without normal footage
+VARIANTS = {
+    **{f"`{cue}` alone": [cue] for cue in CUES},
+    **{f"without `{cue}`": [other for other in CUES if other != cue] for cue in CUES},
+}
+SLACK_SECONDS = 0.5  # the precision of the labels
+MAX_BOX_AREA = 0.5  # a box over more of the frame does not localise anything
+CARDS = 6  # the report's first screen
+
+
+@dataclass(frozen=True)
+class Label:
+    """A video's event from `start` to `end` in seconds, both NaN if it has none, and its box or None for anywhere."""
+
+    kind: str
+    start: float
+    end: float
+    box: np.ndarray | None
+
+    @property
+    def has_onset(self) -> bool:
+        """Whether an event begins in the video, so that there are frames to compare it with."""
+        return self.start > 0
+
+
+@dataclass(frozen=True)
+class Prediction:
+    """A video's frame times and scores, and its top event: time (NaN if none), box in fractions of the frame, score."""
+
+    seconds: np.ndarray
+    scores: np.ndarray
+    time: float = np.nan
+    box: np.ndarray | None = None
+    score: float = 0.0
+    words: str = ""
+
+
+@dataclass(frozen=True)
+class Row:
+    """One scorer's results.
+
+    kinds  kind of event, or `all` -> mean AUC within a video in percent, and the number of right top events
+    cards  right top events among the highest videos
+    cpu    CPU seconds of fitting and scoring; None if they were not measured
+    """
+
+    scorer: str
+    kinds: dict[str, tuple[float, int]]
+    cards: int
+    cpu: float | None
+
+
+def main() -> None:
+    """Run the benchmark, then print and save the results."""
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--folder", type=Path, help="keep the store in this folder")
+    parser.add_argument("--videos", action="store_true", help="also list each video's top event with the defaults")
+    args = parser.parse_args()
+    labels = read_labels(shared("data", DATASET, needs=["labels.csv", "videos"]) / "labels.csv")
+    with ExitStack() as stack:
+        folder = (args.folder or Path(stack.enter_context(tempfile.TemporaryDirectory()))).absolute()
+        fresh = not (folder / "store").exists()
+        library, total, cpu = run_model(folder, "default", {})
+        predictions = dict(model_predictions(library))
+        rows = [summarise("default", labels, predictions, cpu)]
+        for number, (name, cues) in enumerate(VARIANTS.items()):
+            variant, _, cpu = run_model(folder, f"variant{number}", {"use": cues})
+            rows.append(summarise(name, labels, dict(model_predictions(variant)), cpu))
+        for name in ("mean flow", "later is higher"):
+            rows.append(summarise(name, labels, dict(baseline_predictions(library, name)), None))
+    show(rows, labels)
+    if fresh:
+        print(f"\nThe default run took {total:.0f} CPU seconds, with features and report.")
+    for video in sorted(predictions, key=lambda video: -predictions[video].score) if args.videos else ():
+        top, label = predictions[video], labels[video]
+        verdict = "right" if is_right(label, top) else "-"
+        print(f"{video:18} {label.kind:7} {top.score:5.1f} at {top.time:5.1f} s  {verdict:6} {top.words}")
+    save("events", {"default_cpu_s": round(total, 1) if fresh else None, "table": [asdict(row) for row in rows]})
+
+
+def read_labels(path: Path) -> dict[str, Label]:
+    """Read one label for each video."""
+    with path.open(newline="") as file:
+        return {
+            row["video"]: Label(
+                row["kind"],
+                float(row["from_s"] or "nan"),
+                float(row["to_s"] or "nan"),
+                np.array(row["place"].split(), float) if row["place"] else None,
+            )
+            for row in csv.DictReader(file)
+        }
+
+
+def run_model(folder: Path, name: str, options: Mapping[str, Any]) -> tuple[Library, float, float | None]:
+    """Run `unusual` with some options. Return the project, the CPU seconds of the run, and those of the model."""
+    work, store = folder / name, folder / "store"
+    videos = {"dataset": {"name": "folder", "as": DATASET}, "root": str(shared("data", DATASET, "videos"))}
+    pipeline = {"features": default_features([]), "models": [{"name": "unusual", **options}]}
+    write_config(work / "config.yaml", {**videos, **pipeline, "store": str(store), "work": str(work)})
+    before = _children_cpu_seconds()
+    run(work / "config.yaml", cores=1, target="score" if options else "all")
+    steps = cpu_seconds(work)
+    model = round(steps["train"] + steps["score"], 1) if {"train", "score"} <= steps.keys() else None
+    return Library(store, project=work), _children_cpu_seconds() - before, model
+
+
+def _children_cpu_seconds() -> float:
+    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return usage.ru_utime + usage.ru_stime
+
+
+def model_predictions(library: Library) -> Iterator[tuple[str, Prediction]]:
+    """Yield each video's name with the model's scores and the event that the report shows first."""
+    with library.read_named(f"{DATASET}/unusual", "scores") as artifact:
+        scores = Scores(artifact)
+        for video in library.dataset(DATASET).values():
+            source = library.source(DATASET, video.id)
+            prediction = Prediction(video.seconds - video.seconds[0], scores.frames(source))
+            for event in top_events(scores, source, video.fps, most=1):
+                box = None if event.box is None else np.divide(event.box, (video.width, video.height) * 2)
+                time = float(prediction.seconds[event.moment.peak])
+                prediction = replace(prediction, time=time, box=box, score=event.moment.score, words=event.told)
+            yield Path(video.id).name, prediction
+
+
+def baseline_predictions(library: Library, name: str) -> Iterator[tuple[str, Prediction]]:
+    """Yield each video's name with a baseline's scores. Its event is the highest frame, at the fastest cells."""
+    for video in library.dataset(DATASET).values():
+        with library.read(DATASET, video.id, "motion") as motion:
+            speeds = np.linalg.norm(motion["motion"][:], axis=1)
+        seconds = video.seconds - video.seconds[0]
+        scores = smooth_measurements(speeds.mean(axis=(1, 2)), video.fps) if name == "mean flow" else seconds
+        peak = int(scores.argmax())
+        box = peak_region(speeds[peak]) / np.tile(speeds.shape[:0:-1], 2)
+        yield Path(video.id).name, Prediction(seconds, scores, float(seconds[peak]), box, float(scores[peak]))
+
+
+def video_auc(label: Label, prediction: Prediction) -> float:
+    """Return the AUC within a video, in percent. The wrecks after a crash are neither the event nor normal."""
+    seconds = prediction.seconds
+    counted = seconds <= (label.end if label.kind == "crash" else np.inf)
+    event = (label.start <= seconds) & (seconds <= label.end)
+    return 100 * float(roc_auc_score(event[counted], prediction.scores[counted]))
+
+
+def is_right(label: Label, prediction: Prediction) -> bool:
+    """Return whether the top event is at the labelled time and location. For a crash, the wrecks count too."""
+    end = np.inf if label.kind == "crash" else label.end
+    in_time, box = label.start - SLACK_SECONDS <= prediction.time <= end + SLACK_SECONDS, prediction.box
+    if not in_time or label.box is None:
+        return in_time
+    if box is None or np.prod(box[2:] - box[:2]) > MAX_BOX_AREA:
+        return False
+    return bool((box[:2] < label.box[2:]).all() and (label.box[:2] < box[2:]).all())
+
+
+def videos_by_kind(labels: Mapping[str, Label]) -> dict[str, list[str]]:
+    """Group the videos in which an event begins. The last group, `all`, holds every one."""
+    kinds = {video: label.kind for video, label in labels.items() if label.has_onset}
+    return {kind: [video for video in kinds if kind in (kinds[video], "all")] for kind in (*kinds.values(), "all")}
+
+
+def summarise(scorer: str, labels: Mapping[str, Label], found: Mapping[str, Prediction], cpu: float | None) -> Row:
+    """Evaluate one scorer."""
+    right = {video: is_right(label, found[video]) for video, label in labels.items()}
+    kinds = {
+        kind: (
+            round(float(np.mean([video_auc(labels[video], found[video]) for video in videos])), 1),
+            sum(right[video] for video in videos),
+        )
+        for kind, videos in videos_by_kind(labels).items()
+    }
+    highest = sorted(labels, key=lambda video: -found[video].score)[:CARDS]
+    return Row(scorer, kinds, sum(right[video] for video in highest), cpu)
+
+
+def show(rows: Sequence[Row], labels: Mapping[str, Label]) -> None:
+    """Print a Markdown table of AUC / right."""
+    head = ["scorer", *(f"{kind} ({len(videos)})" for kind, videos in videos_by_kind(labels).items()), "cards", "CPU s"]
+    print("|", " | ".join(head), f"|\n{'|---' * len(head)}|")
+    for row in rows:
+        cells = [f"{auc:.0f} / {right}" for auc, right in row.kinds.values()]
+        print("|", " | ".join([row.scorer, *cells, str(row.cards), "" if row.cpu is None else f"{row.cpu:.1f}"]), "|")
+
+
+if __name__ == "__main__":
+    main()
