@@ -118,6 +118,7 @@ class Cue(ABC):
     reasons             names of what it can find, such as "too fast"
     phrase              words for an object's value, with `{:.Nf}` or `{:.N%}` in its place; "" if there is no value
     prior               its tail for any camera. It ranks events without normal footage, and is the calibration's prior
+    ranking             a tail that replaces `prior` for a camera without normal footage
     share               its weight in the false-alarm budget, which all cues share
     min_normal_seconds  with less normal footage the cue ranks events, but raises no alarm
     smoothed            whether its measurements are despiked and smoothed over about a second
@@ -129,6 +130,7 @@ class Cue(ABC):
     reasons: ClassVar[tuple[str, ...]]
     phrase: ClassVar[str] = ""
     prior: ClassVar[ReturnPeriodModel]
+    ranking: ClassVar[ReturnPeriodModel | None] = None
     share: ClassVar[float] = 1.0
     min_normal_seconds: ClassVar[float] = 0.0
     smoothed: ClassVar[bool] = True

@@ -15,7 +15,7 @@ MAX_MOVING_AREA = 0.5  # if more of the frame moves, the cause is the light, the
 # A location is in use if it has moved for this many seconds, and for this fraction of the normal footage. Without the
 # fraction, a day of birds and insects would put every location in use.
 MIN_USE_SECONDS, MIN_USE_FRACTION = 0.5, 0.0005
-MAX_DISTANCE = 0.3  # in shorter frame sides: beyond this, one unused location is like another
+MAX_DISTANCE = 0.4  # in shorter frame sides: beyond this, one unused location is like another
 # Short footage shows only some of the usual paths. At this duration, a distance counts half.
 HALF_WEIGHT_SECONDS = 120.0
 PERSISTENCE_SECONDS = 1.5  # a bird or a flash of headlights is gone sooner
@@ -25,7 +25,7 @@ class PresenceCue(Cue):
     """Measures how far lasting movement is from the locations that are in use in normal footage."""
 
     reasons = ("movement in an unused area",)
-    prior = ReturnPeriodModel(0.03, 0.012, 0.0)
+    prior = ReturnPeriodModel(0.04, 0.02, 0.0)
     share = 0.25
     min_normal_seconds = 180.0
 

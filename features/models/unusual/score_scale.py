@@ -66,6 +66,6 @@ def score_scales(camera: CameraModel, threshold: float | None) -> dict[str, Scor
         share = cue.share / sum({**alarming, name: cue.share}.values()) if alarming else 1.0
         if camera.version == 2:
             share = V2_PERSON_SHARE if name == "persons" and "speed" in cues else 1.0
-        tail = camera.rarity.get(name, cue.prior) if cue.calibrated else None
+        tail = camera.rarity.get(name, cue.ranking or cue.prior) if cue.calibrated else None
         scales[name] = ScoreScale(tail, share, None if name in alarming else threshold)
     return scales

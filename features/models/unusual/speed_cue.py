@@ -27,6 +27,8 @@ class SpeedCue(Cue):
     reasons = ("too fast",)
     # Rounded up from the medians over the normal footage of 11 cameras, 1.35 and 0.17.
     prior = ReturnPeriodModel(1.5, 0.2, 0.0)
+    # Without normal footage the usual speed is a rough guess, which anyone near the camera far exceeds.
+    ranking = ReturnPeriodModel(1.5, 0.6, 0.0)
     mark_field = "speeds"
 
     def __init__(self, statistics: Statistics, context: CueContext) -> None:
