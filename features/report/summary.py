@@ -12,6 +12,7 @@ from features.utils.formatting import format_count, format_duration, format_size
 
 COLUMNS = ("feature", "videos", "computed", "reused", "failed", "time", "bytes")
 MAX_LISTED_OUTAGES = 5
+MAX_SENSITIVITY_LINES = 8  # there are several for each camera
 MAX_VIDEOS_PER_REMARK = 3  # videos listed per remark; the report shows the remark on each video's card
 
 
@@ -101,7 +102,9 @@ def describe_status(data: ReportData, table: EventTable) -> list[str]:
     if len(outages) > len(lines):
         lines.append(f"  and {len(outages) - len(lines):,} more in outages.csv")
     if table.status != "off":
-        lines += [f"{sentence[:1].upper()}{sentence[1:]}." for sentence in data.sensitivity]
+        lines += [f"{sentence[:1].upper()}{sentence[1:]}." for sentence in data.sensitivity[:MAX_SENSITIVITY_LINES]]
+        if len(data.sensitivity) > MAX_SENSITIVITY_LINES:
+            lines.append(f"{len(data.sensitivity) - MAX_SENSITIVITY_LINES:,} more such notes are in the report.")
         lines.append(f"Alarm threshold: {data.thresholds[table.model].rule}.")
     headlines = (alarm_status.describe_alarms(table), alarm_status.describe_outages(table))
     return [*filter(None, headlines), *lines]

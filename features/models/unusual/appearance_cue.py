@@ -45,8 +45,8 @@ class AppearanceCue(Cue):
     @classmethod
     def learn(cls, blocks: Sequence[Block], normal: bool) -> Statistics:
         """Select the memory. Other than normal footage gives none, because it would contain the anomalies."""
-        images = [image for block in blocks for image in block.samples["patches"].values] if normal else []
-        return {"memory": _coreset(np.concatenate([_flat(image) for image in images]))} if images else {}
+        images = [image[block.monitored(image.shape)] for block in blocks for image in block.samples["patches"].values]
+        return {"memory": _coreset(np.concatenate(images))} if normal and any(map(len, images)) else {}
 
     @classmethod
     def merge(cls, one: Statistics, other: Statistics) -> Statistics:
@@ -57,30 +57,33 @@ class AppearanceCue(Cue):
         """Measure each image, and hold its object until the next one."""
         frames, tokens = block.samples["patches"]
         images, rows = dict(zip(frames.tolist(), tokens, strict=True)), np.zeros((block.frames, 6))
+        monitored = block.monitored(tokens.shape[1:])
         self._camera_speeds = deque(self._camera_speeds, maxlen=max(1, round(block.fps)))
         for frame, speed in enumerate(block.camera_speeds.tolist()):
             self._camera_speeds.append(speed)
             if frame in images:
-                self._find_object(block.first + frame, self._novelty(images[frame], float(block.seconds[frame])))
+                novelty = self._novelty(images[frame], float(block.seconds[frame]), monitored)
+                self._find_object(block.first + frame, novelty)
             rows[frame] = self._object
         found = np.flatnonzero(rows[:, 4])
         boxes = block.cell_boxes(rows[found, :4], (1, 1))
         return Measurements(rows[:, 4], Detections.of(block.first + found, boxes, rows[found, 4], since=rows[found, 5]))
 
-    def _novelty(self, image: np.ndarray, seconds: float) -> np.ndarray:
+    def _novelty(self, image: np.ndarray, seconds: float, monitored: np.ndarray) -> np.ndarray:
         """Return each patch's distance to the memory, less the median, (rows, columns); then remember the image."""
         while self._past and seconds - self._past[0][0] > MAX_AGE_SECONDS:
             self._past.popleft()
         memory = self._normal + [tokens for time, tokens in self._past if seconds - time >= MIN_AGE_SECONDS]
         if not self._normal and len(memory) < FIRST_IMAGES <= len(self._past):
             memory = [self._past[index][1] for index in range(FIRST_IMAGES)]
-        tokens = _flat(image)
+        tokens, novelty = image[monitored], np.zeros(image.shape[:2])
         self._past.append((seconds, tokens))
-        if not memory or median(self._camera_speeds) > MIN_CAMERA_SPEED:
-            return np.zeros(image.shape[:2])
+        if not memory or not len(tokens) or median(self._camera_speeds) > MIN_CAMERA_SPEED:
+            return novelty
         distances = 1 - np.max([(tokens @ part.T).max(axis=1) for part in memory], axis=0)
         # A change of light raises all distances.
-        return np.asarray(np.maximum(distances - np.median(distances), 0)).reshape(image.shape[:2])
+        novelty[monitored] = np.maximum(distances - np.median(distances), 0)
+        return novelty
 
     def _find_object(self, frame: int, novelty: np.ndarray) -> None:
         since, before = self._previous or (frame, np.zeros_like(novelty))
@@ -89,10 +92,6 @@ class AppearanceCue(Cue):
         rows, columns = np.nonzero(parts == parts.flat[lasting.argmax()])
         box = np.array([columns.min(), rows.min(), columns.max() + 1, rows.max() + 1]) / np.tile(parts.shape[::-1], 2)
         self._object = np.array([*box, lasting.max(), since])
-
-
-def _flat(image: np.ndarray) -> np.ndarray:
-    return image.reshape(-1, image.shape[-1])
 
 
 def _coreset(tokens: np.ndarray) -> np.ndarray:

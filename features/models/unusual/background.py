@@ -40,17 +40,23 @@ class BackgroundModel:
         self.foreground, self.steady = np.zeros((2, *colours.shape[:2]), bool)
         self._disturbed = 0.0
 
-    def update(self, image: np.ndarray, elapsed: float, camera_moves: bool) -> bool:
-        """Process the next RGB image, `elapsed` seconds after the last. Return whether it could be compared."""
+    def update(
+        self, image: np.ndarray, elapsed: float, camera_moves: bool, monitored: np.ndarray | None = None
+    ) -> bool:
+        """Process the next RGB image, `elapsed` seconds after the last. Return whether it could be compared.
+
+        monitored  bool (height, width): the pixels to compare; None for all
+        """
         colours = _log_colours(image)
         if colours.shape != self.background.shape:
             self._restart(colours)
             return False
-        exposure = _exposure_change(colours, self.background)
+        monitored = np.ones(colours.shape[:2], bool) if monitored is None else monitored
+        exposure = _exposure_change(colours, self.background, monitored)
         matched = cv2.subtract(colours, exposure)
-        foreground = _contrast(matched, self.background) > FOREGROUND_CONTRAST
+        foreground = (_contrast(matched, self.background) > FOREGROUND_CONTRAST) & monitored
         limit = MAX_SUSPECT_FOREGROUND if camera_moves or self._disturbed else MAX_FOREGROUND
-        if np.count_nonzero(foreground & (self.age == 0)) > limit * foreground.size:
+        if np.count_nonzero(foreground & (self.age == 0)) > limit * np.count_nonzero(monitored):
             self._disturbed += elapsed
             if self._disturbed >= RESTART_SECONDS:
                 self._restart(colours)
@@ -89,9 +95,11 @@ def _log_colours(image: np.ndarray) -> np.ndarray:
     return np.asarray(cv2.LUT(cv2.GaussianBlur(image, (3, 3), 0), LOG_COLOURS))
 
 
-def _exposure_change(colours: np.ndarray, background: np.ndarray) -> tuple[float, ...]:
-    """Return the median difference of each channel, as an OpenCV scalar."""
-    differences = (colours[::5, ::5] - background[::5, ::5]).reshape(-1, 3)
+def _exposure_change(colours: np.ndarray, background: np.ndarray, monitored: np.ndarray) -> tuple[float, ...]:
+    """Return the median difference of each channel in the monitored pixels, as an OpenCV scalar."""
+    differences = (colours[::5, ::5] - background[::5, ::5])[monitored[::5, ::5]]
+    if not len(differences):
+        return (0.0,) * 4
     middle = len(differences) // 2
     return (*np.partition(differences, middle, axis=0)[middle].tolist(), 0.0)
 

@@ -18,6 +18,7 @@ from features.models.base import Features
 from features.models.unusual.alignment import Alignment
 from features.models.unusual.speeds import gated_window_speeds, window_speeds
 from features.store.artifact import Artifact
+from features.video.ignore_regions import resize_mask
 
 BLOCK_FRAMES = 250
 
@@ -45,6 +46,7 @@ class Block:
     motion       float32 (n, 2, rows, columns): velocities, in shorter frame sides per second
     people       tracked poses, with frames counted from the start of the block
     samples      name -> feature that only some frames have. Each value covers the frame, with rows and columns first
+    ignored      bool (height, width): the pixels that the user excluded, where samples are zero; None if there are none
     gated        whether `motion` was computed with the noise gate
     """
 
@@ -60,6 +62,7 @@ class Block:
     motion: np.ndarray | None = None
     people: People | None = None
     samples: Mapping[str, Samples] = field(default_factory=dict)
+    ignored: np.ndarray | None = None
     gated: bool = False
 
     @property
@@ -86,6 +89,10 @@ class Block:
     def _speeds(self) -> tuple[np.ndarray, np.ndarray]:
         assert self.motion is not None
         return gated_window_speeds(self.motion) if self.gated else next(window_speeds([self.motion]))
+
+    def monitored(self, grid: tuple[int, ...]) -> np.ndarray:
+        """Return bool (rows, columns): the cells of a grid or an image of shape `grid` without any ignored pixel."""
+        return np.ones(grid[:2], bool) if self.ignored is None else ~resize_mask(self.ignored, *grid[:2])
 
     def cell_boxes(self, cells: np.ndarray, grid: tuple[int, ...]) -> np.ndarray:
         """Convert boxes (k, 4) on a grid or an image of shape `grid` that covers the frame to pixels."""

@@ -13,14 +13,15 @@ from features.video.stored_regions import stored_mask
 def without_regions(block: Block, regions: tuple[str, ...]) -> Block:
     """Return an aligned block in whose regions nothing moves, nobody is, and the image is black.
 
-    The regions lie in the camera model's view, so they follow the scene if the camera shifts. Black stays black under
-    any change of brightness.
+    The regions lie in the camera model's view, so they follow the scene if the camera shifts. A cue that compares
+    samples must also skip the cells outside `Block.monitored`, since a blank is unlike any real picture.
     """
     if not regions:
         return block
     mask, motion = stored_mask(regions, *block.shape), block.motion
     return replace(
         block,
+        ignored=mask,
         motion=None if motion is None else motion * ~resize_mask(mask, *motion.shape[2:]),
         people=None if block.people is None else _people_outside(block.people, mask),
         samples={name: _blank(samples, mask) for name, samples in block.samples.items()},

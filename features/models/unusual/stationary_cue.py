@@ -6,10 +6,11 @@ from dataclasses import replace
 from math import ceil, expm1, log1p
 from statistics import median
 
+import cv2
 import numpy as np
 from scipy.ndimage import maximum_filter
 
-from features.models.unusual.background import ABSORB_SECONDS, BackgroundModel
+from features.models.unusual.background import ABSORB_SECONDS, KERNEL, BackgroundModel
 from features.models.unusual.blocks import Block
 from features.models.unusual.camera_motion import MIN_CAMERA_SPEED
 from features.models.unusual.cue import Cue, CueContext, Detections, Measurements, Statistics
@@ -110,19 +111,22 @@ class _RegionFinder:
         """Yield the index in the block of each thumbnail, and its regions."""
         thumbnails = block.thumbnails
         images = dict(zip(thumbnails.frames.tolist(), thumbnails.values, strict=True)) if thumbnails else {}
+        monitored = None
+        if thumbnails and block.ignored is not None:  # without the rim, into which the model blurs the blank
+            monitored = cv2.erode(block.monitored(thumbnails.values.shape[1:]).view(np.uint8), KERNEL) > 0
         self._recent = deque(self._recent, maxlen=max(1, round(MOTION_SECONDS * block.fps)))
         for frame, motion in enumerate(zip(block.speeds, block.camera_speeds.tolist(), strict=True)):
             self._recent.append(motion)
             if frame in images:
-                yield frame, self._regions(images[frame], float(block.seconds[frame]))
+                yield frame, self._regions(images[frame], float(block.seconds[frame]), monitored)
 
-    def _regions(self, image: np.ndarray, time: float) -> list[StaticRegion]:
+    def _regions(self, image: np.ndarray, time: float, monitored: np.ndarray | None) -> list[StaticRegion]:
         elapsed, self._time = time - self._time, time
         if self._model is None:
             self._model = BackgroundModel(image)
             return []
         camera_moves = median(camera for _, camera in self._recent) > MIN_CAMERA_SPEED
-        if not self._model.update(image, elapsed, camera_moves):
+        if not self._model.update(image, elapsed, camera_moves, monitored):
             return []
         return [self._discount_motion(region) for region in find_static_regions(self._model)]
 

@@ -32,7 +32,7 @@ def describe_sensitivity(detector: Detector) -> list[str]:
                 sentences.append(prefix + sentence)
     if detector.ignore:
         ignored = stored_mask(detector.ignore, *detector.cameras[0].camera.shape).mean()
-        sentences.append(f"{max(1, round(100 * ignored))} % of the frame is ignored")
+        sentences.insert(0, f"{max(1, round(100 * ignored))} % of the frame is ignored")
     return sentences
 
 
