@@ -126,6 +126,7 @@ class Scores:
 
     def __init__(self, artifact: Artifact) -> None:
         self._artifact = artifact
+        self._last_read: dict[str, tuple[int, np.ndarray]] = {}
         self.sources: tuple[str, ...] = tuple(artifact.meta["statistics"]["sources"])
         self._frames = np.asarray(artifact[VIDEO_OFFSETS][:])
         self._objects = np.asarray(artifact[OBJECT_OFFSETS][:])
@@ -411,7 +412,16 @@ class Scores:
     def _video_rows(self, name: str, offsets: np.ndarray, source: str) -> np.ndarray:
         """Return one video's slice of an array that concatenates all videos."""
         row = self._video_index(source)
-        return np.asarray(self._artifact[name][int(offsets[row]) : int(offsets[row + 1])])
+        start, stop = int(offsets[row]), int(offsets[row + 1])
+        # Short videos share a chunk, so the last chunks that were read are kept.
+        first, rows = self._last_read.get(name, (0, None))
+        if rows is None or start < first or stop > first + len(rows):
+            array = self._artifact[name]
+            step = array.spec.chunk_rows
+            first = start - start % step
+            rows = np.asarray(array[first : stop + -stop % step])
+            self._last_read[name] = first, rows
+        return rows[start - first : stop - first].copy()
 
     def _video_index(self, source: str) -> int:
         if source not in self._row:

@@ -257,7 +257,9 @@ def step_batches(
         steps["prepare"] = [_dataset_wide_batch("prepare", run.dataset.name)]
     for stage in run.stages.models:
         scored = settled and run.store.has("scores", run.scores_key(stage))
-        trained = settled and run.store.has("model", run.model_key(stage))  # the report reads it, too
+        # A new test video does not change a model, unless precomputed files make it displace a training video.
+        keyed = settled or (not run.videos.files and run.videos.known[run.training_rows(stage)].all())
+        trained = keyed and run.store.has("model", run.model_key(stage))  # the report reads it, too
         if not stage.learned and (everything or not trained):
             steps["train"].append(
                 _dataset_wide_batch("train", stage.label, _estimate_step_seconds(run, rates, "train", stage, devices))

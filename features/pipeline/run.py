@@ -22,6 +22,8 @@ from features.video.sampling import exact_seconds, frame_size, sampled_frames
 from features.video.scan import ScanCache
 from features.video.signature import file_changed_error
 
+MAX_CACHED_INDEX_FRAMES = 3_000_000  # a day of video at 30 frames per second; an index holds a timestamp for each
+
 
 @dataclass(frozen=True)
 class VideoSelection:
@@ -63,6 +65,8 @@ class Run:
     asked: float = field(default_factory=time.monotonic)
     # Cache of (kind, label) -> key of a model or its scores. These keys hash all videos, and planning needs them often.
     _model_keys: dict[tuple[str, str], str] = field(default_factory=dict, init=False, repr=False)
+    # Row -> final index. A step asks for each video's index many times, and parsing it costs more than using it.
+    _indexes: dict[int, VideoIndex] = field(default_factory=dict, init=False, repr=False)
 
     @property
     def called(self) -> str:
@@ -272,6 +276,14 @@ class Run:
 
     def index(self, row: int) -> VideoIndex:
         """Return a video's index: from this run, from a cached scan of the same content, or built now."""
+        if row in self._indexes:
+            return self._indexes[row]
+        index = self._read_index(row)
+        if not index.provisional and index.frames * (len(self._indexes) + 1) <= MAX_CACHED_INDEX_FRAMES:
+            self._indexes[row] = index
+        return index
+
+    def _read_index(self, row: int) -> VideoIndex:
         if row in self.videos.indexes:
             planned = VideoIndex.from_json(dict(self.videos.indexes[row]))
             final = self.scans.index_by_digest(planned.digest) if planned.provisional else None

@@ -204,6 +204,8 @@ def test_the_plan_counts_the_scoring_of_new_videos_only(lab: Lab) -> None:
     score(lab)
     assert pending() == ({}, 0)
     record(lab, "090006")
+    with chdir(lab.folder):
+        assert "train" not in lab.plan(**CONFIG).batches
     added, retrained = pending(), pending(models=[{"name": "unusual", "false_alarms": 2}])
     assert (added[0], retrained[0]) == ({"score": 1}, {"train": 1, "score": 5})
     assert steps.FIXED_JOBS * steps.JOB_START_SECONDS < added[1] < retrained[1]
