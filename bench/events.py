@@ -9,7 +9,6 @@ data (docs/development/testing.md). Writes bench/results/events.json.
 
 import argparse
 import csv
-import resource
 import tempfile
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack
@@ -31,7 +30,7 @@ from features.models.unusual.speed_cue import peak_region
 from features.store.library import Library
 
 DATASET = "events"
-CUES = ("speed", "stationary", "surge")  # `presence` is silent without normal footage
+CUES = ("speed", "stationary", "surge")  # the other cues of `motion` are silent without normal footage
 VARIANTS = {
     **{f"`{cue}` alone": [cue] for cue in CUES},
     **{f"without `{cue}`": [other for other in CUES if other != cue] for cue in CUES},
@@ -92,23 +91,23 @@ def main() -> None:
     labels = read_labels(shared("data", DATASET, needs=["labels.csv", "videos"]) / "labels.csv")
     with ExitStack() as stack:
         folder = (args.folder or Path(stack.enter_context(tempfile.TemporaryDirectory()))).absolute()
-        fresh = not (folder / "store").exists()
-        library, total, cpu = run_model(folder, "default", {})
+        library, cpu = run_model(folder, "default", {})
+        motion = cpu_seconds(folder / "default").get("motion")
         predictions = dict(model_predictions(library))
         rows = [summarise("default", labels, predictions, cpu)]
         for number, (name, cues) in enumerate(VARIANTS.items()):
-            variant, _, cpu = run_model(folder, f"variant{number}", {"use": cues})
+            variant, cpu = run_model(folder, f"variant{number}", {"use": cues})
             rows.append(summarise(name, labels, dict(model_predictions(variant)), cpu))
         for name in ("mean flow", "later is higher"):
             rows.append(summarise(name, labels, dict(baseline_predictions(library, name)), None))
     show(rows, labels)
-    if fresh:
-        print(f"\nThe default run took {total:.0f} CPU seconds, with features and report.")
+    if motion:
+        print(f"\nThe feature `motion` took {motion:.0f} CPU seconds.")
     for video in sorted(predictions, key=lambda video: -predictions[video].score) if args.videos else ():
         top, label = predictions[video], labels[video]
         verdict = "right" if is_right(label, top) else "-"
         print(f"{video:18} {label.kind:7} {top.score:5.1f} at {top.time:5.1f} s  {verdict:6} {top.words}")
-    save("events", {"default_cpu_s": round(total, 1) if fresh else None, "table": [asdict(row) for row in rows]})
+    save("events", {"motion_cpu_s": motion, "table": [asdict(row) for row in rows]})
 
 
 def read_labels(path: Path) -> dict[str, Label]:
@@ -125,22 +124,16 @@ def read_labels(path: Path) -> dict[str, Label]:
         }
 
 
-def run_model(folder: Path, name: str, options: Mapping[str, Any]) -> tuple[Library, float, float | None]:
-    """Run `unusual` with some options. Return the project, the CPU seconds of the run, and those of the model."""
+def run_model(folder: Path, name: str, options: Mapping[str, Any]) -> tuple[Library, float | None]:
+    """Run `unusual` with some options. Return the project, and the CPU seconds of fitting and scoring."""
     work, store = folder / name, folder / "store"
     videos = {"dataset": {"name": "folder", "as": DATASET}, "root": str(shared("data", DATASET, "videos"))}
     pipeline = {"features": default_features([]), "models": [{"name": "unusual", **options}]}
     write_config(work / "config.yaml", {**videos, **pipeline, "store": str(store), "work": str(work)})
-    before = _children_cpu_seconds()
-    run(work / "config.yaml", cores=1, target="score" if options else "all")
+    run(work / "config.yaml", cores=1, target="score")
     steps = cpu_seconds(work)
     model = round(steps["train"] + steps["score"], 1) if {"train", "score"} <= steps.keys() else None
-    return Library(store, project=work), _children_cpu_seconds() - before, model
-
-
-def _children_cpu_seconds() -> float:
-    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return usage.ru_utime + usage.ru_stime
+    return Library(store, project=work), model
 
 
 def model_predictions(library: Library) -> Iterator[tuple[str, Prediction]]:

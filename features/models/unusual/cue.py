@@ -120,7 +120,7 @@ class Cue(ABC):
     prior               its tail for any camera. It ranks events without normal footage, and is the calibration's prior
     ranking             a tail that replaces `prior` for a camera without normal footage
     share               its weight in the false-alarm budget, which all cues share
-    min_normal_seconds  with less normal footage the cue ranks events, but raises no alarm
+    min_normal_seconds  with less normal footage the cue ranks events, but raises no alarm; may be infinite
     smoothed            whether its measurements are despiked and smoothed over about a second
     calibrated          False if its measurements are log return periods already
     accompanies         whether its reason is named beside that of any other cue, even if that one scores higher

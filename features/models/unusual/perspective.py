@@ -35,7 +35,7 @@ def count_objects(speeds: np.ndarray, fps: float) -> np.ndarray:
     return np.asarray(counts.reshape(-1, NUM_BINS) / fps)
 
 
-def usual_speed_by_row(counts: np.ndarray, moving_seconds: float) -> np.ndarray:
+def usual_speed_by_row(counts: np.ndarray, moving_seconds: float, slope_penalty: float = SLOPE_PENALTY) -> np.ndarray:
     """Fit the log speed of objects as a linear function of the row, by quantile regression. Returns speeds (rows,).
 
     Objects are weighted by the distance covered, so a person who lingers counts no more than one who passes through.
@@ -51,7 +51,7 @@ def usual_speed_by_row(counts: np.ndarray, moving_seconds: float) -> np.ndarray:
     weights = counts[rows, bins] * np.exp(log_speeds)
     weights *= moving_seconds / weights.sum()
     levels, losses = np.transpose([_fit_level(log_speeds - slope * heights[rows], weights) for slope in SLOPES])
-    best = np.argmin(losses + SLOPE_PENALTY * SLOPES**2)
+    best = np.argmin(losses + slope_penalty * SLOPES**2)
     level = np.average([levels[best], np.log(PRIOR_OBJECT_SPEED)], weights=[moving_seconds, PRIOR_SECONDS])
     return np.asarray(np.exp(level + SLOPES[best] * heights))
 

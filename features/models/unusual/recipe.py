@@ -44,6 +44,7 @@ CUES = {
     "stationary": CueEntry("stationary_cue:StationaryCue", ("motion",), "thumbnails"),
     "surge": CueEntry("surge_cue:SurgeCue", ("motion",)),
     "presence": CueEntry("presence_cue:PresenceCue", ("motion",)),
+    "glimpse": CueEntry("glimpse_cue:GlimpseCue", ("motion",), "noise_gate"),
     "location": CueEntry("location_cue:LocationCue", ("poses", "tracks")),
     "appearance": CueEntry("appearance_cue:AppearanceCue", ("motion", "patches")),
 }

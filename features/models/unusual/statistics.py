@@ -25,7 +25,7 @@ def describe_sensitivity(detector: Detector) -> list[str]:
         prefix = f"camera {number}: " if len(detector.cameras) > 1 else ""
         for name, scale in score_scales(camera, detector.threshold).items():
             cue, amount = cue_class(name), scale.amount_at(detector.threshold)
-            if not can_alarm(camera, name):
+            if not can_alarm(camera, name) and np.isfinite(cue.min_normal_seconds):
                 needed = format_rough_duration(max(cue.min_normal_seconds, 1))
                 sentences.append(f"{prefix}alarms for '{cue.reasons[0]}' need at least {needed} of normal footage")
             elif np.isfinite(amount) and (sentence := cue.sensitivity(amount)):

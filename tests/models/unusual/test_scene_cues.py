@@ -1,4 +1,4 @@
-"""The cues `stationary`, `surge` and `presence`, on synthetic blocks."""
+"""The cues `stationary`, `surge`, `presence` and `glimpse`, on synthetic blocks."""
 
 from itertools import pairwise
 
@@ -10,6 +10,7 @@ from features.models.events import find_events, median_smooth
 from features.models.unusual.background import ABSORB_SECONDS
 from features.models.unusual.blocks import Block, Samples
 from features.models.unusual.cue import CueContext, Detections
+from features.models.unusual.glimpse_cue import MAX_RATIO, GlimpseCue
 from features.models.unusual.presence_cue import PresenceCue
 from features.models.unusual.stationary_cue import StationaryCue
 from features.models.unusual.surge_cue import SurgeCue
@@ -40,7 +41,7 @@ def block(images=None, motion=None):
     if images is not None:
         noisy = np.clip(images + np.random.default_rng(1).integers(-2, 3, images.shape), 0, 255)
         samples["thumbnails"] = Samples(np.arange(len(images)), noisy.astype(np.uint8))
-    return Block(0, np.arange(len(motion)) / FPS, FPS, SHAPE, motion=motion, samples=samples)
+    return Block(0, np.arange(len(motion)) / FPS, FPS, SHAPE, motion=motion, samples=samples, gated=True)
 
 
 def start(cue, footage, normal=None):
@@ -197,7 +198,17 @@ def test_presence_ignores_a_bird_and_needs_normal_footage():
     assert PresenceCue.prior(measure(PresenceCue, block(motion=intrusion()), block(motion=walkers(10))).amounts[-1]) < 2
 
 
-@pytest.mark.parametrize("cue", [StationaryCue, SurgeCue, PresenceCue])
+def test_a_glimpse_of_a_small_fast_object_is_held_but_needs_normal_footage():
+    motion = walkers(10)
+    motion[10, 0, 12, 30] = 1
+    found = measure(GlimpseCue, block(motion=motion), block(motion=walkers(60)))
+    assert found.amounts[10:12].tolist() == [MAX_RATIO] * 2
+    assert np.delete(found.amounts, [10, 11]).max() < 1.2
+    assert found.objects.boxes[found.objects.frames == 11] / 2.25 == pytest.approx(np.array([[30, 12, 31, 13]]))
+    assert not measure(GlimpseCue, block(motion=motion)).amounts.any()
+
+
+@pytest.mark.parametrize("cue", [StationaryCue, SurgeCue, PresenceCue, GlimpseCue])
 def test_results_do_not_depend_on_the_blocks(cue):
     motion = surge()
     motion[at(8), 1, 2:6, 30:34] = 0.1
