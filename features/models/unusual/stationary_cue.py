@@ -19,8 +19,9 @@ from features.models.unusual.static_regions import StaticRegion, find_static_reg
 
 MAP_SHAPE = 24, 32  # cells of the map of usual stays, whatever the frame's aspect ratio
 NEIGHBOURHOOD_CELLS = 5  # a stay in normal footage also counts this close to it
-# A stay is measured in units of this many seconds, plus this fraction of the longest normal stay at its location.
-BASE_SECONDS, USUAL_FRACTION = 1.0, 0.5
+# A stay counts once it exceeds the longest normal one at its location by this factor. Usual stays then measure 0, and do
+# not widen the tail for the rest of the frame. The base is added to both, and is the unit where nothing ever stays.
+USUAL_FACTOR, BASE_SECONDS = 1.5, 1.0
 MOTION_SECONDS = 1.0  # the camera's and a region's speed are medians over this time
 # A plain surface can look unchanged while it moves. Confidence rises from 0 to 1 between these speeds.
 SPEED_RANGE = 0.05, 0.015
@@ -84,8 +85,9 @@ class StationaryCue(Cue):
         """Return the rows of the most unusual regions in the timeline's frame `frame`."""
         rows = []
         for region in regions:
-            unit = BASE_SECONDS + USUAL_FRACTION * float(self._usual[_cells(region, MAP_SHAPE)].mean())
-            if (amount := region.confidence * log1p(_weighted_stay(region) / unit)) >= MIN_AMOUNT:
+            usual = USUAL_FACTOR * float(self._usual[_cells(region, MAP_SHAPE)].mean())
+            excess = log1p(_weighted_stay(region) / BASE_SECONDS) - log1p(usual / BASE_SECONDS)
+            if (amount := region.confidence * excess) >= MIN_AMOUNT:
                 since = max(first, frame - round((region.age + ARRIVAL_SECONDS) * fps))
                 rows.append((*region.box, amount, region.age, since))
         return np.reshape(sorted(rows, key=lambda row: -row[4])[:MAX_OBJECTS], (-1, 7))

@@ -145,7 +145,8 @@ def test_stays_are_learned_by_location():
     usual, elsewhere = (
         measure(StationaryCue, block(left_bag(place=place)), normal).amounts[-1] for place in (BAG, OTHER_BAG)
     )
-    assert usual < 1.1 < 2.8 < elsewhere
+    assert usual == 0
+    assert elsewhere > 2.8
 
 
 def test_a_stay_that_fills_the_video_is_an_event_at_its_start():
