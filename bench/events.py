@@ -3,18 +3,19 @@
     python -m bench.events
     python -m bench.events --folder /tmp/kept --videos  # resumes if it is interrupted, and lists each video
 
-Runs the pipeline with the defaults of `features run`, with each cue alone and with each cue left out. Needs external
-data (docs/development/testing.md). Writes bench/results/events.json.
+Runs the pipeline with the defaults of `features run`, then the model with each cue alone and with each left out. Needs
+external data (docs/development/testing.md). Writes bench/results/events.json.
 """
 
 import argparse
 import csv
 import tempfile
+import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import asdict, dataclass, replace
+from functools import partial
 from pathlib import Path
-from typing import Any
 
 import numpy as np
 from features.evaluate.moments import top_events
@@ -25,9 +26,13 @@ from bench.unusual import cpu_seconds, run
 from features.config.defaults import default_features
 from features.config.writer import write_config
 from features.evaluate.scores import Scores
+from features.extract.feature import Machine
+from features.models.base import Features
+from features.models.unusual.recipe import UnusualRecipe
 from features.models.unusual.smoothing import smooth_measurements
 from features.models.unusual.speed_cue import peak_region
 from features.store.library import Library
+from features.store.store import Store
 
 DATASET = "events"
 CUES = ("speed", "stationary", "surge")  # the other cues of `motion` are silent without normal footage
@@ -91,13 +96,13 @@ def main() -> None:
     labels = read_labels(shared("data", DATASET, needs=["labels.csv", "videos"]) / "labels.csv")
     with ExitStack() as stack:
         folder = (args.folder or Path(stack.enter_context(tempfile.TemporaryDirectory()))).absolute()
-        library, cpu = run_model(folder, "default", {})
-        motion = cpu_seconds(folder / "default").get("motion")
-        predictions = dict(model_predictions(library))
+        library, steps = run_defaults(folder)
+        motion, cpu = steps.get("motion"), steps["train"] + steps["score"] if "train" in steps else None
+        with library.read_named(f"{DATASET}/unusual", "scores") as artifact:
+            predictions = dict(model_predictions(library, Scores(artifact)))
         rows = [summarise("default", labels, predictions, cpu)]
-        for number, (name, cues) in enumerate(VARIANTS.items()):
-            variant, cpu = run_model(folder, f"variant{number}", {"use": cues})
-            rows.append(summarise(name, labels, dict(model_predictions(variant)), cpu))
+        for name, cues in VARIANTS.items():
+            rows.append(summarise(name, labels, *run_variant(library, cues)))
         for name in ("mean flow", "later is higher"):
             rows.append(summarise(name, labels, dict(baseline_predictions(library, name)), None))
     show(rows, labels)
@@ -124,30 +129,53 @@ def read_labels(path: Path) -> dict[str, Label]:
         }
 
 
-def run_model(folder: Path, name: str, options: Mapping[str, Any]) -> tuple[Library, float | None]:
-    """Run `unusual` with some options. Return the project, and the CPU seconds of fitting and scoring."""
-    work, store = folder / name, folder / "store"
+def run_defaults(folder: Path) -> tuple[Library, dict[str, float]]:
+    """Run the pipeline up to the scores. Return the project, and the CPU seconds of its steps if they are known."""
+    work, store = folder / "default", folder / "store"
     videos = {"dataset": {"name": "folder", "as": DATASET}, "root": str(shared("data", DATASET, "videos"))}
-    pipeline = {"features": default_features([]), "models": [{"name": "unusual", **options}]}
+    pipeline = {"features": default_features([]), "models": ["unusual"]}
     write_config(work / "config.yaml", {**videos, **pipeline, "store": str(store), "work": str(work)})
     run(work / "config.yaml", cores=1, target="score")
-    steps = cpu_seconds(work)
-    model = round(steps["train"] + steps["score"], 1) if {"train", "score"} <= steps.keys() else None
-    return Library(store, project=work), model
+    return Library(store, project=work), cpu_seconds(work)
 
 
-def model_predictions(library: Library) -> Iterator[tuple[str, Prediction]]:
+def run_variant(library: Library, cues: Sequence[str]) -> tuple[dict[str, Prediction], float]:
+    """Fit and score with some cues, on the stored features. Return the predictions and the CPU seconds."""
+    videos = [
+        Features(
+            library.source(DATASET, video.id),
+            video.frames,
+            video.height,
+            video.width,
+            "test",
+            partial(library.read, DATASET, video.id),
+            clock=partial(np.subtract, video.seconds, video.seconds[0]),
+        )
+        for video in library.dataset(DATASET).values()
+    ]
+    recipe, key, start = UnusualRecipe(use=tuple(cues)), "0" * 64, time.process_time()
+    model = recipe.load(Machine())
+    with tempfile.TemporaryDirectory() as scratch:
+        store = Store(Path(scratch, "store"))
+        with store.create("model", key, recipe=recipe, inputs={}) as out:
+            model.train(videos, out, Path(scratch), lambda line: None)
+        with store.open("model", key) as fitted, store.create("scores", key, recipe=recipe, inputs={}) as out:
+            model.score(fitted, videos, out, lambda line: None)
+        cpu = time.process_time() - start
+        with store.open("scores", key) as artifact:
+            return dict(model_predictions(library, Scores(artifact))), cpu
+
+
+def model_predictions(library: Library, scores: Scores) -> Iterator[tuple[str, Prediction]]:
     """Yield each video's name with the model's scores and the event that the report shows first."""
-    with library.read_named(f"{DATASET}/unusual", "scores") as artifact:
-        scores = Scores(artifact)
-        for video in library.dataset(DATASET).values():
-            source = library.source(DATASET, video.id)
-            prediction = Prediction(video.seconds - video.seconds[0], scores.frames(source))
-            for event in top_events(scores, source, video.fps, most=1):
-                box = None if event.box is None else np.divide(event.box, (video.width, video.height) * 2)
-                time = float(prediction.seconds[event.moment.peak])
-                prediction = replace(prediction, time=time, box=box, score=event.moment.score, words=event.told)
-            yield Path(video.id).name, prediction
+    for video in library.dataset(DATASET).values():
+        source = library.source(DATASET, video.id)
+        prediction = Prediction(video.seconds - video.seconds[0], scores.frames(source))
+        for event in top_events(scores, source, video.fps, most=1):
+            box = None if event.box is None else np.divide(event.box, (video.width, video.height) * 2)
+            peak = float(prediction.seconds[event.moment.peak])
+            prediction = replace(prediction, time=peak, box=box, score=event.moment.score, words=event.told)
+        yield Path(video.id).name, prediction
 
 
 def baseline_predictions(library: Library, name: str) -> Iterator[tuple[str, Prediction]]:

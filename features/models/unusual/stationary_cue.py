@@ -19,8 +19,8 @@ from features.models.unusual.static_regions import StaticRegion, find_static_reg
 
 MAP_SHAPE = 24, 32  # cells of the map of usual stays, whatever the frame's aspect ratio
 NEIGHBOURHOOD_CELLS = 5  # a stay in normal footage also counts this close to it
-# A stay counts once it exceeds the longest normal one at its location by this factor. Usual stays then measure 0, and do
-# not widen the tail for the rest of the frame. The base is added to both, and is the unit where nothing ever stays.
+# A stay counts once it exceeds the longest normal one at its location by this factor. Usual stays then measure 0, and
+# do not widen the tail for the rest of the frame. The base is added to both, and is the unit where nothing ever stays.
 USUAL_FACTOR, BASE_SECONDS = 1.5, 1.0
 MOTION_SECONDS = 1.0  # the camera's and a region's speed are medians over this time
 # A plain surface can look unchanged while it moves. Confidence rises from 0 to 1 between these speeds.
