@@ -156,7 +156,7 @@ def run_variant(library: Library, cues: Sequence[str]) -> tuple[dict[str, Predic
     recipe, key, start = UnusualRecipe(use=tuple(cues)), "0" * 64, time.process_time()
     model = recipe.load(Machine())
     with tempfile.TemporaryDirectory() as scratch:
-        store = Store(Path(scratch, "store"))
+        store = Store(Path(scratch, "store"), create=True)
         with store.create("model", key, recipe=recipe, inputs={}) as out:
             model.train(videos, out, Path(scratch), lambda line: None)
         with store.open("model", key) as fitted, store.create("scores", key, recipe=recipe, inputs={}) as out:
