@@ -12,6 +12,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from features.config.event_labeler import LABELER_DOWNLOAD_COMMAND
 from features.evaluate.evaluation import Evaluation, ResultRow
 from features.evaluate.events import DescribedEvent
 from features.evaluate.metrics import MetricValue
@@ -59,7 +60,7 @@ def test_page_opens_from_a_file_without_console_messages(chromium, tmp_path, dat
     seen = browse(chromium, tmp_path, (tmp_path / "report.html").as_uri(), "--dump-dom")
     assert "CONSOLE" not in seen.stderr
     headings = re.findall(r"<h2>([^<]+)</h2>", seen.stdout)
-    assert headings == ["Most unusual events", "Videos", "Results", "Details"]
+    assert headings == ["Timeline", "Most unusual events", "Videos", "Results", "Details"]
 
 
 def test_console_messages_are_detected(chromium, tmp_path):
@@ -92,10 +93,14 @@ def test_page_makes_no_further_requests(chromium, tmp_path):
     assert asked == ["/report.html"]
 
 
+def with_command() -> ReportData:
+    return replace(sample(False), names="to label events, run", to_name=LABELER_DOWNLOAD_COMMAND)
+
+
 @pytest.mark.parametrize(
     ("width", "data"),
-    [(1280, partial(sample, False)), (390, partial(sample, False)), (390, with_persons)],
-    ids=["wide", "narrow", "narrow with persons"],
+    [(1280, partial(sample, False)), (390, partial(sample, False)), (390, with_persons), (390, with_command)],
+    ids=["wide", "narrow", "narrow with persons", "narrow with a command"],
 )
 @pytest.mark.slow
 def test_no_horizontal_overflow(chromium, tmp_path, width, data):
@@ -162,7 +167,7 @@ def test_many_videos_can_be_paged_searched_and_sorted(chromium, tmp_path):
     videos = [ReportVideo(f"clip {number}", 9, curves={"net": np.arange(9.0)}, moments=events) for number in range(500)]
     data = ReportData("d", "c", "w", videos=videos, scorers=["net"])
     act = """
-        const shown = () => [...document.querySelectorAll('.card:not([hidden]) h3')].map(name => name.textContent);
+        const shown = () => [...document.querySelectorAll('.card:not([hidden]) h3 bdi')].map(name => name.textContent);
         const set = (id, value) => {
           document.getElementById(id).value = value;
           document.getElementById(id).dispatchEvent(new Event('input', {bubbles: true}));
