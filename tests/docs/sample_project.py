@@ -141,7 +141,8 @@ def make_weights(data: Path) -> None:
 
 
 def make_own(folder: Path) -> None:
-    """Create `/my/videos` and `/my/normal-videos`."""
+    """Create `/my/videos`, `/my/normal-videos` and `/my/new-videos`."""
+    write_video(folder / "elsewhere/my/new-videos/3.mp4", speed=9, seed=3)
     for number in (1, 2):
         write_video(folder / "elsewhere/my/normal-videos" / f"calm {number}.mp4", frames=50, seed=number)
         write_video(folder / "elsewhere/my/videos/test" / f"{number}.mp4", frames=50, speed=9, seed=number)

@@ -205,9 +205,10 @@ def command_error(example: Example) -> str:
 
 @contextlib.contextmanager
 def restore_files(folder: Path) -> Iterator[None]:
-    """Restore the folder's files and the store's manifests on exit."""
+    """Restore the folder's files, the generated configs and the store's manifests on exit."""
     there, places = set(folder.iterdir()), (folder, folder / "store/roots")
     files = {path: path.read_bytes() for place in places for path in place.iterdir() if path.is_file()}
+    files |= {path: path.read_bytes() for path in folder.glob("work/*/config.yaml")}
     yield
     for path in set(folder.iterdir()) - there:
         shutil.rmtree(path) if path.is_dir() else path.unlink()
