@@ -199,6 +199,7 @@ def make_files(folder: Path) -> None:
     shutil.copyfile("work/lobby/config.yaml", "my.yaml")
     for name in ("new.mp4", "film.mp4", "clip.mp4"):
         shutil.copyfile(folder / "elsewhere/my/videos/test/1.mp4", name)
+    Image.fromarray(np.tri(*SIZE, dtype=np.uint8) * 255).save("street.png")  # a mask for --ignore
     for what in ("scores", "tracks"):
         assert main(["export", what, "plaza/test", "--out", what]) == 0
     for place in ("elsewhere/lab", "elsewhere/data", "elsewhere/hub"):
