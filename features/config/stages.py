@@ -214,7 +214,7 @@ def unfreeze_recipe(value: Any) -> Any:
     if recipe is not None:
         with suppress(ValidationError):
             return recipe(**parameters)
-    raise ConfigError(f"the code for {recipe.kind} changed since the run was planned; restart snakemake")
+    raise ConfigError(f"the code for {value['kind']} changed since the run was planned; restart snakemake")
 
 
 def _recipe_class(kind: str, backend: str) -> type[Recipe]:

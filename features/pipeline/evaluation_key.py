@@ -13,6 +13,7 @@ from features.pipeline.run import Run, VideoSelection
 from features.store.digest import artifact_key, digest
 
 EVALUATED_SPLITS = ("test",)
+ALARM_METRICS_VERSION = 2  # apart from the recipe's version, so that evaluations without them keep their keys
 
 
 def resolve_evaluation(config: Config, stages: Stages, videos: Sequence[Video]) -> EvaluationRecipe:
@@ -53,6 +54,8 @@ def evaluation_inputs(recipe: EvaluationRecipe, run: Run) -> dict[str, list[str]
     rows = select_evaluated_videos(recipe, run).used
     videos, sources = [run.videos[row] for row in rows], [run.videos.digests[row] for row in rows]
     categories, by_camera = list(video_classes(videos).values()), video_cameras(videos)
+    alarming = any(hasattr(stage.recipe, "false_alarms") for stage in run.stages.models)
+    has_alarm_metrics = alarming and any(run.dataset.labels(video.id) is not None for video in videos)
     return {
         "sources": sources,
         "scores": [run.scores_key(stage) for stage in run.stages.models],
@@ -65,6 +68,7 @@ def evaluation_inputs(recipe: EvaluationRecipe, run: Run) -> dict[str, list[str]
         ),
         **({"cameras": [digest("cameras", [list(by_camera.values()), sources])]} if by_camera else {}),
         **({"footage": [digest("footage", footage)]} if (footage := training_footage(run)) else {}),
+        **({"alarms": [digest("alarms", ALARM_METRICS_VERSION)]} if has_alarm_metrics else {}),
         **{kind: [run.keys[kind][row] for row in rows] for kind in recipe.reads},
     }
 
