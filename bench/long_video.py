@@ -1,6 +1,7 @@
 """CPU time and memory for long videos: whole runs, seeking, random windows, reading RGB frames and segments.
 
-    python -m bench.long_video [ROW ...] [--footage DIR] [--seconds-1080p 300] [--seconds-4k 60] [--recipes equal new]
+    python -m bench.long_video [ROW ...] [--footage DIR] [--recipes equal new]
+                               [--seconds-1080p 300] [--seconds-4k 60] [--seconds-segments 3600]
 
 Every figure is a ratio of CPU times, child processes included, from one run of this script on one core. "Plain" is PyAV
 decoding every frame without converting it. It is measured on the first 20 seconds, with which the footage repeats, and
@@ -70,6 +71,7 @@ def main() -> None:
     parser.add_argument("--footage", type=Path, help="folder in which to keep the generated videos for later runs")
     parser.add_argument("--seconds-1080p", type=int, default=300, help="length of the 1080p run; 0 skips it")
     parser.add_argument("--seconds-4k", type=int, default=60, help="length of the 4K run; 0 skips it")
+    parser.add_argument("--seconds-segments", type=int, default=HOUR, help="length for `segments`, at least 600")
     parser.add_argument("--recipes", nargs="+", choices=RECIPES, default=list(RECIPES), help="recipes of `runs`")
     args = parser.parse_args()
     if unknown := set(args.rows) - set(names):
@@ -77,7 +79,14 @@ def main() -> None:
     clip = shared("data", "shanghaitech_clip", "01_0014.mp4")
     restart_with_huge_pages()
     lengths = {"1080p": args.seconds_1080p, "4K": args.seconds_4k}
-    rows = (partial(runs, lengths, args.recipes), seeking, windows, rgb, memory, segments)
+    rows = (
+        partial(runs, lengths, args.recipes),
+        seeking,
+        windows,
+        rgb,
+        memory,
+        partial(segments, args.seconds_segments),
+    )
     measures = dict(zip(names, rows, strict=True))
     with tempfile.TemporaryDirectory() as folder:
         for name in args.rows or names:
@@ -202,9 +211,9 @@ def to_rgb(frame: av.VideoFrame, converter: VideoReformatter) -> np.ndarray:
     return converter.reformat(frame, format="rgb24", threads=1).to_ndarray()
 
 
-def segments(footage: Footage) -> Iterator[tuple[str, Row]]:
-    """Share an hour between jobs and kill one. The frames are tiny, since only `overhead` depends on their size."""
-    yield "segments of an hour, 90p", measure_segments(footage("90p", HOUR), HOUR * FPS)
+def segments(seconds: int, footage: Footage) -> Iterator[tuple[str, Row]]:
+    """Share a video between jobs and kill one. The frames are tiny, since only `overhead` depends on their size."""
+    yield f"segments, 90p, {seconds} s", measure_segments(footage("90p", seconds), seconds * FPS)
 
 
 def memory(footage: Footage) -> Iterator[tuple[str, Row]]:
