@@ -54,6 +54,8 @@ RECIPES: dict[str, dict[str, Any]] = {
     "equal": {"frames": FRAMES, "motion": "dis"},
     "new": {"frames": FRAMES | {"scaler": "swscale"}, "motion": DEFAULT_MOTION},
 }
+# For `memory`. The stored grid, which grows with the video, is as large as by default, but flow costs far less.
+SMALL_FLOW = {"frames": FRAMES, "motion": DEFAULT_MOTION | {"size": 48}}
 PERIOD_SECONDS = BUSY_EVERY * PIECE_FRAMES // FPS
 BLOCK_FRAMES = 16
 WINDOWS, WINDOW_FRAMES, ROUNDS = 30, 16, 3
@@ -225,6 +227,7 @@ def memory(footage: Footage) -> Iterator[tuple[str, Row]]:
 def peak_megabytes(video: Path) -> float:
     """Return the peak memory of the largest process of `features run` on a video."""
     command = [sys.executable, "-c", PEAK_LAUNCHER, sys.executable, "-c", COMMAND, "run", str(video), "--cores", "1"]
+    command += ["--config", f"features={json.dumps(SMALL_FLOW)}"]
     with tempfile.TemporaryDirectory() as folder:
         environment = {**os.environ, "PYTHONPATH": str(PROJECT)}
         result = subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, check=False)
