@@ -13,8 +13,9 @@ class PersonCue(PoseCue):
     """Compares each tracked person with the nearest samples in a memory bank of normal poses."""
 
     reasons = REASONS
-    # The mean of five cameras. It has much weight, because the measurement means about the same for any camera.
-    prior = ReturnPeriodModel(2.8, 0.7, 100.0)
+    # A little heavier than the tails of five cameras, because a short recording lacks the rarer ways to walk. It is
+    # worth a minute of footage, because the measurement means about the same for any camera.
+    prior = ReturnPeriodModel(3.0, 0.9, 60.0)
     share = 0.5
     mark_field = "persons"
 
