@@ -18,13 +18,13 @@ from functools import partial
 from pathlib import Path
 
 import numpy as np
-from features.evaluate.moments import top_events
 from sklearn.metrics import roc_auc_score
 
 from bench.machine import save, shared
 from bench.unusual import cpu_seconds, run
 from features.config.defaults import default_features
 from features.config.writer import write_config
+from features.evaluate.events import top_events
 from features.evaluate.scores import Scores
 from features.extract.feature import Machine
 from features.models.base import Features

@@ -1,53 +1,35 @@
-"""LBR-SPR on all 12 test clips of UCSD Ped2, from raw video, with `config/ucsdped2.yaml`.
-
-    python -m bench.lbrspr --folder /tmp/kept                        # the published schedule; resumes by epoch
-    python -m bench.lbrspr --folder /tmp/kept --epochs 2 --warmup 1  # a shortened one
-
-An epoch takes about a quarter of an hour on one CPU core. Needs external data (docs/development/testing.md). Writes
-bench/results/lbrspr.json.
-"""
+"""LBR-SPR on all 12 test clips of UCSD Ped2, from raw video, with `config/ucsdped2.yaml`. Part of `bench.summary`."""
 
 import argparse
-import tempfile
-from contextlib import ExitStack
 from pathlib import Path
 
-from bench.machine import ped2_folder, save, shared
-from bench.unusual import PROJECT, percent, run
+from bench.machine import ped2_folder, shared
+from bench.unusual import PROJECT, run
 from bench.unusual_videos import PED2_LAST_LABELS, ped2_clips
 from features.config.schema import read_config_keys
 from features.config.writer import write_config
 from features.evaluate.evaluation import Evaluation
 from features.store.library import Library
 
+EPOCHS, WARMUP = 30, 5  # the published schedule. An epoch takes about a quarter of an hour on one CPU core
 
-def main() -> None:
-    """Run the benchmark, then print and save the results."""
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--epochs", type=int, default=30)
-    parser.add_argument("--warmup", type=int, default=5, help="epochs before self-paced weighting begins")
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    """Add the options of the training schedule."""
+    parser.add_argument("--epochs", type=int, default=EPOCHS, help="epochs of LBR-SPR")
+    parser.add_argument("--warmup", type=int, default=WARMUP, help="of these, epochs without self-paced weighting")
     parser.add_argument("--cores", type=int, default=2)
-    parser.add_argument("--folder", type=Path, help="keep the store and the checkpoints in this folder")
-    args = parser.parse_args()
-    schedule = {"epochs": args.epochs, "warmup": args.warmup}
-    with ExitStack() as stack:
-        folder = (args.folder or Path(stack.enter_context(tempfile.TemporaryDirectory()))).absolute()
-        evaluation = evaluate(folder, schedule, args.cores)
-    table: dict[str, dict[str, float | None]] = {}
-    for row in (row for row in evaluation.rows if row.role != "oracle"):
-        table.setdefault(row.system, {})[row.protocol] = percent(row, "micro_auc")
-    for system, aucs in table.items():
-        print(f"{system}:", ", ".join(f"{protocol} {auc}" for protocol, auc in aucs.items()))
-    save("lbrspr", {**schedule, "micro_auc": table})
 
 
 def evaluate(folder: Path, schedule: dict[str, int], cores: int) -> Evaluation:
-    """Compute the features, train and evaluate."""
+    """Compute the features, train and evaluate. An interrupted training resumes after its last epoch."""
     root, work = write_dataset(folder / "ucsdped2"), folder / "work" / "ucsdped2"
     weights = [str(shared("weights", needs=["onnx/yolox_nano.onnx"]))]
     paths = {"root": str(root), "weights": weights, "store": str(folder / "store"), "work": str(work)}
     models = [{"name": "lbrspr", "mode": "test", **schedule}]
-    write_config(work / "config.yaml", {**read_config_keys(PROJECT / "config/ucsdped2.yaml"), **paths, "models": models})
+    write_config(
+        work / "config.yaml", {**read_config_keys(PROJECT / "config/ucsdped2.yaml"), **paths, "models": models}
+    )
     run(work / "config.yaml", cores, target="evaluate")
     with Library(folder / "store", project=work).read_named("ucsdped2", "evaluation") as stored:
         return Evaluation.from_json(stored.meta["statistics"]["result"])
@@ -62,7 +44,3 @@ def write_dataset(root: Path) -> Path:
     more = (f"TestVideoFile{{end+1}}.gt_frame = [{first}:{last}];" for ((first, last),) in PED2_LAST_LABELS)
     (root / "UCSDped2.m").write_text("\n".join([*labels.splitlines()[:9], *more, ""]))
     return root
-
-
-if __name__ == "__main__":
-    main()

@@ -31,6 +31,7 @@ from features.evaluate.baselines import BASELINES
 from features.evaluate.evaluation import Evaluation, ResultRow
 from features.evaluate.scores import Scores
 from features.models.events import median_smooth
+from features.models.unusual.recipe import CUES
 from features.store.library import Library
 
 PROJECT = Path(__file__).resolve().parent.parent
@@ -39,11 +40,13 @@ ALL = float("inf")
 # The features that `attributes` needs (docs/models/attributes.md), in addition to the default frames.
 OBJECTS = {"flow": {"backend": "dis", "size": 480}, "boxes": "motion", "objects": "corrected"}
 SKELETONS = {"poses": "import", "tracks": "import"}
+SKELETON_DATASETS = ("skeletons", "avenue")
 # Without these files, `default_features` would silently choose other networks or none.
 PERSON_WEIGHTS = ("onnx/yolox_nano.onnx", "onnx/ultralight_simplepose_256x192.onnx")
 APPEARANCE_WEIGHTS = ("mobilenet_v2_imagenet.pt",)
 MODEL_STEPS = ("train", "score")
 MOTION_ONLY = "unusual without networks"
+MOTION_CUES = [name for name, cue in CUES.items() if cue.features == ("motion",)]
 MODEL_INPUTS = {"unusual": ["motion", "tracks"], MOTION_ONLY: ["motion"], "attributes": ["objects"]}
 # Feature -> the features that it depends on.
 DEPENDENCIES = {"boxes": ["flow"], "poses": ["boxes"], "tracks": ["poses"], "objects": ["flow", "boxes", "tracks"]}
@@ -66,13 +69,13 @@ class Case:
 
     def runs(self, networks: bool) -> tuple["RunConfig", "RunConfig"]:
         """Return the configs for `unusual`, with or without the person networks, and for `attributes`."""
-        if self.videos == "skeletons":
+        if self.videos in SKELETON_DATASETS:
             return RunConfig(["unusual"], SKELETONS), RunConfig(
                 ["attributes"], {**SKELETONS, "objects": {"look": "off"}}
             )
         weights = shared("weights", needs=[*(PERSON_WEIGHTS if networks else ()), *APPEARANCE_WEIGHTS])
         defaults = default_features([weights] if networks else [])
-        models = [*(["unusual"] if networks else []), {"name": "unusual", "label": MOTION_ONLY, "use": ["speed"]}]
+        models = [*(["unusual"] if networks else []), {"name": "unusual", "label": MOTION_ONLY, "use": MOTION_CUES}]
         return RunConfig(models, defaults), RunConfig(["attributes"], {"frames": defaults["frames"], **OBJECTS})
 
 
@@ -89,6 +92,7 @@ CASES = {
     "shanghaitech": Case("shanghaitech"),
     "shanghaitech_alone": Case("shanghaitech", normal=0),
     "skeletons": Case("skeletons", growing=(0, 20, 60, 240)),
+    "avenue": Case("avenue"),
     "plaza": Case("plaza"),
 }
 
@@ -172,7 +176,7 @@ def run_videos(name: str, seconds: float, folder: Path, cores: int, run_config: 
     """Run a config on the videos of a function in `bench.unusual_videos`. Return its library and its work folder."""
     videos = folder / f"{name}_{seconds:g}"
     work = videos.with_name(f"{videos.name}_{'attributes' if 'attributes' in run_config.models else 'unusual'}")
-    weights = [] if name == "skeletons" else [str(shared("weights"))]
+    weights = [] if name in SKELETON_DATASETS else [str(shared("weights"))]
     paths = {"weights": weights, "store": str(folder / "store"), "work": str(work)}
     config = work / "config.yaml"
     write_config(

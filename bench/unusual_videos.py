@@ -4,6 +4,7 @@ Each case function takes a folder to create and the seconds of normal footage, a
 these videos.
 """
 
+import tarfile
 import tempfile
 from collections.abc import Iterable, Mapping
 from functools import cache
@@ -87,6 +88,13 @@ def skeletons(folder: Path, seconds: float) -> Keys:
         write_tree(Path(scratch), folder)
     (folder / "testing").symlink_to(write_test_tree(folder.parent / "tested") / "testing")
     return {"dataset": "trajectories", "root": str(folder)}
+
+
+def avenue(folder: Path, seconds: float) -> Keys:
+    """Prepare the precomputed skeletons of HR-Avenue, always with all its training videos."""
+    with tarfile.open(shared("data", "hr_avenue_skeletons", "HR-Avenue.tar.xz")) as archive:
+        archive.extractall(folder, filter="data")
+    return {"dataset": {"name": "trajectories", "part": "avenue"}, "root": str(folder / "HR-Avenue")}
 
 
 def skeleton_archives() -> Path:

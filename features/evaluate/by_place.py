@@ -62,7 +62,8 @@ class PlaceBaseline:
 
     def _signature(self, video: MotionVideo) -> CameraSignature:
         with self._read(video.key) as artifact:
-            return CameraSignature(video.camera, artifact["view"][:], artifact["motion"].shape[2:])
+            _, _, rows, columns = artifact["motion"].shape
+            return CameraSignature(video.camera, artifact["view"][:], (rows, columns))
 
     def _motion(self, videos: Iterable[MotionVideo]) -> Iterator[Any]:
         for video in videos:

@@ -70,7 +70,7 @@ def file_events(scores: Scores, timeline: Timeline, file: ScoredFile, ranked: in
     """Return the events in one file of a timeline, highest first: every alarm, and up to `ranked` other events."""
     alarms = timeline.alarms_in(file.video)
     blind = [outage for outage in scores.outages(file.source) if outage.state in BLIND_STATES]
-    taken = [(span.first, span.last) for span in (*(part.moment for part, _ in alarms), *blind)]
+    taken = [(part.moment.first, part.moment.last) for part, _ in alarms] + [(each.first, each.last) for each in blind]
     gap = MIN_EVENT_GAP_SECONDS * file.fps
     others = (
         event

@@ -6,7 +6,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 import numpy as np
 
@@ -91,7 +91,8 @@ class LiveScorer:
         self.shortest = 2 * stage.recipe.window / stages.sampling.fps if stages.sampling.fps else 0.0
         self.label, self._features = stage.label, stages.below(stage)
         self._extractors = {kind: recipe.load(machine) for kind, recipe in self._features.items()}
-        self.model, self.trained = stage.recipe.load(machine), CachedModel(store.open("model", stage.learned))
+        self.model = stage.recipe.load(machine)
+        self.trained = cast("Artifact", CachedModel(store.open("model", stage.learned)))
 
     @cached_property
     def threshold(self) -> float | None:

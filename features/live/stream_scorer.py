@@ -13,6 +13,7 @@ from features.models.unusual.blocks import Block, read_blocks
 from features.models.unusual.cue import Detections
 from features.models.unusual.feedback import mark_from_evidence
 from features.models.unusual.model import UnusualModel
+from features.models.unusual.score_scale import can_alarm
 from features.models.unusual.scorer import Detector, FrameScores, TimelineScorer
 from features.models.unusual.statistics import describe_sensitivity, reason_phrases
 from features.models.unusual.video_scores import object_arrays, speed_ratios
@@ -21,7 +22,7 @@ from features.video.ignore_regions import fill_ignored
 
 @dataclass(frozen=True)
 class ViewStatus:
-    """The state of the camera's view from `seconds` on: `ok`, `covered`, `frozen`, `moved` or `unknown`."""
+    """The state of the camera's view from `seconds` on: `ok`, `covered`, `frozen`, `moved`, `unknown`, `untrained`."""
 
     state: str
     seconds: float
@@ -127,13 +128,20 @@ class TimelineStream:
             return
         held, first, stop = self._waiting, max(1, parts[0].first), stop or parts[-1].stop
         for part in (part for part in parts if part.first < stop):
-            yield ViewStatus(part.state, float(held.times[part.first - first + 1]))
+            yield ViewStatus(self._state(part), float(held.times[part.first - first + 1]))
         if (count := stop - first) <= 0:
             return
         rest = {"pictures": held.pictures[count:], "times": held.times[count:], "first": held.first + count}
         self._waiting = replace(held, seconds=float(held.times[count + 1]), lost=0.0, **rest)  # type: ignore[arg-type]
         scored = replace(held, pictures=held.pictures[: count + 2], times=held.times[: count + 2])
         yield scored, self._chunk_scores(parts, first, stop)
+
+    def _state(self, part: FrameScores) -> str:
+        """Return the state of the view, or `untrained` if none of its camera's cues is calibrated."""
+        if part.state != "ok" or part.camera is None or self._detector.threshold is None:
+            return part.state
+        camera = self._detector.cameras[part.camera]
+        return "ok" if any(can_alarm(camera, name) for name in camera.statistics) else "untrained"
 
     def _chunk_scores(self, parts: Sequence[FrameScores], first: int, stop: int) -> ChunkScores:
         scores = np.concatenate([part.scores for part in parts])[first - parts[0].first : stop - parts[0].first]

@@ -19,7 +19,7 @@ CLIP_NAME = re.compile(r".*_(?:\d+m\d\ds|frame\d+)(?:-\d+)?\.mp4")  # matches al
 MAX_STEM_CHARACTERS = 50  # of a video's name in a clip's; file systems allow 255 bytes
 OUTAGE_TEXTS = {
     "covered": "camera covered",
-    "frozen": "picture frozen",
+    "frozen": "image frozen",
     "moved": "camera moved",
     "unknown": "camera not recognised",
     "uncalibrated": "no normal footage to set an alarm threshold",

@@ -132,7 +132,7 @@ def summary_table(data: ReportData) -> ResultTable[ResultRow] | None:
     """Build the summary table of models and best baselines under the first protocol; None without results."""
     for table in protocol_tables(data)[:1]:
         models = [row for row in table.rows if row.role == "model"]
-        groups = [comparable_rows(table.rows, model) for model in models or [None]]
+        groups = [comparable_rows(table.rows, model) for model in models] or [comparable_rows(table.rows, None)]
         each = max(1, MAX_SUMMARY_BASELINES // len({model.baselines for model in models} or {()}))
         best = [row for group in groups for row in group[:each]]
         return replace(table, rows=[replace(row, notes=()) for row in table.rows if row.role == "model" or row in best])

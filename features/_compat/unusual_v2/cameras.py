@@ -14,6 +14,7 @@ from features._compat.unusual_v2.measure import (
     read_kinematics,
     speed_histograms,
 )
+from features.extract.motion.recipe import motion_grid
 from features.models.base import Features
 from features.models.unusual import camera_model
 from features.models.unusual.camera_signature import CameraSignature, match_camera, read_signature
@@ -71,11 +72,19 @@ def read_camera_models(model: Artifact) -> list[CameraModel]:
     return [_by_field(each) for each in camera_model.read_camera_models(model)]
 
 
+def _histograms(speed: Mapping[str, np.ndarray], shape: tuple[int, int]) -> SpeedHistograms:
+    """Return a speed cue's statistics as histograms. Later versions count by row only, so their map is empty."""
+    if "rows" in speed:
+        return SpeedHistograms(speed["rows"], speed["passages"], float(speed["moving"][0]))
+    rows, bins = speed["objects"].shape
+    return SpeedHistograms(speed["objects"], np.zeros((rows, motion_grid(*shape)[1], bins)), float(speed["moving"][0]))
+
+
 def _by_field(model: camera_model.CameraModel) -> CameraModel:
     speed, persons, hours = (model.statistics.get(name) for name in ("speed", "persons", "hours"))
     return CameraModel(
         model.camera,
-        SpeedHistograms(speed["rows"], speed["passages"], float(speed["moving"][0])) if speed else None,
+        _histograms(speed, model.camera.shape) if speed else None,
         PersonBank.from_arrays(persons) if persons else None,
         {
             name: model.rarity.get(name, cue_class(name).prior)

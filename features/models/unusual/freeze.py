@@ -69,7 +69,7 @@ class FreezeDetector:
         steady = min(moving) >= MIN_MOVER_PIXELS and moving[-1] >= MIN_PACE * max(moving)
         # Where something has left, the image shows what it showed before.
         arrived = np.count_nonzero(np.abs(np.array(earlier) - still).min(axis=0) > MIN_MOVER_CHANGE)
-        return steady and max(MIN_MOVER_PIXELS, moving[-1] / 8) <= arrived <= MAX_MOVER_FRACTION * still.size
+        return bool(steady and max(MIN_MOVER_PIXELS, moving[-1] / 8) <= arrived <= MAX_MOVER_FRACTION * still.size)
 
     def _noise_stopped(self) -> bool:
         """Return whether the images are identical, although they differed all the time while nothing moved."""

@@ -132,7 +132,7 @@ class UnusualRecipe(ModelRecipe):
     @classmethod
     def of_version(cls, version: int) -> "type[UnusualRecipe] | None":
         """Return the class for recipes of a version. Stored models of version 2 still score."""
-        return {cls.version: cls, UnusualRecipeV2.version: UnusualRecipeV2}.get(version)
+        return next((recipe for recipe in (cls, UnusualRecipeV2) if recipe.version == version), None)
 
     @property
     def reads(self) -> tuple[str, ...]:

@@ -34,7 +34,7 @@ IDENTITY = np.eye(2, 3)
 def grey_view(image: np.ndarray) -> np.ndarray:
     """Squeeze an RGB or greyscale image to float32 `VIEW_SHAPE`."""
     grey = cv2.cvtColor(image, cv2.COLOR_RGB2GRAY) if image.ndim == 3 else image
-    return cv2.resize(grey.astype(np.float32), VIEW_SHAPE[::-1], interpolation=cv2.INTER_AREA)
+    return np.asarray(cv2.resize(grey.astype(np.float32), VIEW_SHAPE[::-1], interpolation=cv2.INTER_AREA))
 
 
 def edge_map(view: np.ndarray) -> np.ndarray:
@@ -157,13 +157,13 @@ def _refine(edges: np.ndarray, reference: np.ndarray, proposal: np.ndarray) -> n
 
 
 def _warp(image: np.ndarray, warp: np.ndarray) -> np.ndarray:
-    return cv2.warpAffine(image, warp, image.shape[::-1], flags=cv2.INTER_LINEAR | cv2.WARP_INVERSE_MAP)
+    return np.asarray(cv2.warpAffine(image, warp, image.shape[::-1], flags=cv2.INTER_LINEAR | cv2.WARP_INVERSE_MAP))
 
 
 def _halve(image: np.ndarray) -> np.ndarray:
-    return cv2.resize(image, None, fx=0.5, fy=0.5, interpolation=cv2.INTER_AREA)
+    return np.asarray(cv2.resize(image, None, fx=0.5, fy=0.5, interpolation=cv2.INTER_AREA))
 
 
 def tile_means(image: np.ndarray) -> np.ndarray:
     """Return the mean of each tile of a float32 image, flattened."""
-    return cv2.resize(image, None, fx=1 / TILE, fy=1 / TILE, interpolation=cv2.INTER_AREA).ravel()
+    return np.asarray(cv2.resize(image, None, fx=1 / TILE, fy=1 / TILE, interpolation=cv2.INTER_AREA).ravel())

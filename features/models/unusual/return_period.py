@@ -66,7 +66,7 @@ def _fit_tail(maxima: np.ndarray, series: np.ndarray, prior: ReturnPeriodModel, 
 
     Consecutive seconds are strongly correlated, so the sample size is the number of peaks, not of seconds.
     """
-    seconds, active = len(maxima), np.count_nonzero(maxima)
+    seconds, active = len(maxima), int(np.count_nonzero(maxima))
     trust = active / (active + weight * SECONDS_PER_PEAK)
     high = trust * float(np.quantile(maxima, TAIL_QUANTILE)) + (1 - trust) * prior.high
     high = max(high, MIN_PRIOR_FRACTION * prior.high)

@@ -76,7 +76,7 @@ def _examine(model: BackgroundModel, window: tuple[slice, slice], mask: np.ndarr
     around = (cv2.dilate(mask.view(np.uint8), KERNEL, iterations=MAX_SHIFT) > 0) & ~grown
     free = around & ~model.foreground[window]
     # A region with other foreground around it is the resting part of something that moves, such as a foot.
-    whole = ramp(1 - np.count_nonzero(free) / max(1, np.count_nonzero(around)), *ATTACHED_RANGE)
+    whole = ramp(1 - int(free.sum()) / max(1, int(around.sum())), *ATTACHED_RANGE)
     if not whole:
         return 0.0
     inside = _sample(mask)

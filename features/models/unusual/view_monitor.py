@@ -93,7 +93,8 @@ class ViewMonitor:
     def _restart(self) -> None:
         """Forget the images of a stream that had another size or name."""
         self._tracker, self._freezes = ViewTracker(self._known), FreezeDetector()
-        self._current = self._sighting = Sighting("ok", self._assumed) if self._assumed else None
+        self._current: Sighting | None = Sighting("ok", self._assumed) if self._assumed else None
+        self._sighting: Sighting | None = self._current
         self._fixed = self._assumed  # the view, if it is not recognised from the images
         self._undecided: list[tuple[float, Sighting | None]] = []  # time and latest sighting of each frame
 

@@ -85,6 +85,15 @@ def test_scores_do_not_depend_on_the_cuts(store, trained, monkeypatch, seed):
     np.testing.assert_allclose(objects, expected.objects(whole.source), rtol=1e-5, atol=1e-4)
 
 
+@pytest.mark.integration
+def test_released_functions_read_and_use_a_current_model(store, trained):
+    from features.models.unusual import marks, memory, model
+
+    (place,), (video,) = memory.read(trained), write_files(store, *recording(1, 16, True), [], "test")
+    speeds = model.look_at(video, place, marks.Normal())["speed"].amounts
+    assert place.seconds == pytest.approx(30) and speeds.max() > 3 * np.median(speeds)
+
+
 @pytest.mark.parametrize("seed", range(10))
 def test_a_stream_is_smoothed_like_the_whole_array(seed):
     random = np.random.default_rng(seed)
