@@ -13,9 +13,10 @@ class PersonCue(PoseCue):
     """Compares each tracked person with the nearest samples in a memory bank of normal poses."""
 
     reasons = REASONS
-    # A little heavier than the tails of five cameras, because a short recording lacks the rarer ways to walk. It is
-    # worth a minute of footage, because the measurement means about the same for any camera.
-    prior = ReturnPeriodModel(3.0, 0.9, 60.0)
+    # A short recording lacks the rarer ways to walk. With each of five cameras left out in turn, the others needed a
+    # mean excess of 0.9 to 1.2 for one false alarm per hour after a minute of footage. The prior is worth that minute,
+    # because the measurement means about the same for any camera.
+    prior = ReturnPeriodModel(3.0, 1.1, 60.0)
     share = 0.5
     mark_field = "persons"
 
