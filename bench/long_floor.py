@@ -1,4 +1,4 @@
-"""The work that `motion` cannot avoid: decoding every frame, converting the sampled ones, and the flow calls."""
+"""The work that `motion` cannot avoid: decoding and checksumming every frame, converting the sampled ones, and flow."""
 
 import tempfile
 from collections import Counter
@@ -16,13 +16,17 @@ import numpy as np
 from features.datasets.base import Video
 from features.extract.feature import Machine, VideoInput
 from features.extract.frames.recipe import FramesRecipe
-from features.extract.motion.recipe import MotionExtractor, MotionRecipe
+from features.extract.motion.recipe import MotionExtractor, MotionRecipe, VelocityEstimator
 from features.recipe import Context
 from features.store.store import Store
 from features.video.confirmation import make_provisional_index
 from features.video.frame_converter import FrameConverter
 from features.video.readers import resize_frame
 from features.video.sampling import Sampling
+from features.video.seek_points import pixel_checksum
+
+# Exact seeking needs the checksums. Frames are shrunk once more, to the size that flow is computed at.
+PARTS = ("checksums", "conversion", "shrinking", "flow")
 
 
 class Stopwatch:
@@ -50,9 +54,9 @@ def decoded(video: Path) -> Iterator[av.VideoFrame]:
 
 
 def floor_parts(path: Path, features: Mapping[str, Any]) -> dict[str, float]:
-    """Compute `motion` in this process. Return the time of `conversion` and `flow` relative to that of decoding.
+    """Compute `motion` in this process. Return the time of each of `PARTS` relative to that of decoding.
 
-    Only the calls of PyAV and OpenCV are timed. The real extractor decides which frames need flow.
+    Only the calls of PyAV, zlib and OpenCV are timed. The real extractor decides which frames need flow.
     """
     cv2.setNumThreads(1)
     frames, watch = FramesRecipe.resolve(features["frames"], Context("folder", (), {})), Stopwatch()
@@ -65,10 +69,11 @@ def floor_parts(path: Path, features: Mapping[str, Any]) -> dict[str, float]:
         with (
             patch.object(VideoInput, "blocks", lambda self, rows: _blocks(self, rows, watch)),
             patch.object(extractor.backend, "match", watch.wrap("flow", extractor.backend.match)),
+            patch.object(VelocityEstimator, "resized", watch.wrap("shrinking", VelocityEstimator.resized)),
             Store(Path(folder, "store"), create=True).create("motion", "0" * 64, recipe=recipe, inputs={}) as out,
         ):
             extractor.extract(video, out, lambda frames: None)
-    return {name: watch.seconds.get(name, 0.0) / watch.seconds["decoding"] for name in ("conversion", "flow")}
+    return {name: watch.seconds.get(name, 0.0) / watch.seconds["decoding"] for name in PARTS}
 
 
 def _blocks(video: VideoInput, rows: int, watch: Stopwatch) -> Iterator[np.ndarray]:
@@ -86,6 +91,7 @@ def _sampled(video: VideoInput, watch: Stopwatch) -> Iterator[np.ndarray]:
 
     for number in range(video.index.frames):
         frame = watch.wrap("decoding", next)(source)
+        watch.wrap("checksums", pixel_checksum)(frame)
         converter = converter or FrameConverter(frame)
         if number in repeats:
             yield from [watch.wrap("conversion", convert)(converter, frame)] * repeats[number]

@@ -11,17 +11,18 @@ bench/results/long_video.json.
 """
 
 import argparse
+import csv
 import json
 import os
 import subprocess
 import sys
 import tempfile
+from collections import Counter
 from collections.abc import Callable, Iterator
 from functools import partial
 from importlib.util import find_spec
 from itertools import islice
 from pathlib import Path
-from resource import struct_rusage
 from statistics import median
 from time import process_time
 from typing import Any
@@ -56,6 +57,7 @@ RECIPES: dict[str, dict[str, Any]] = {
 }
 # For `memory`. The stored grid, which grows with the video, is as large as by default, but flow costs far less.
 SMALL_FLOW = {"frames": FRAMES, "motion": DEFAULT_MOTION | {"size": 48}}
+JOBS = {"motion_job": ("index", "motion"), "model_jobs": ("train", "score"), "report_job": ("evaluate", "report")}
 PERIOD_SECONDS = BUSY_EVERY * PIECE_FRAMES // FPS
 BLOCK_FRAMES = 16
 WINDOWS, WINDOW_FRAMES, ROUNDS = 30, 16, 3
@@ -106,18 +108,20 @@ def record(title: str, row: Row) -> None:
 def runs(lengths: dict[str, int], recipes: list[str], footage: Footage) -> Iterator[tuple[str, Row]]:
     """Compare `features run` on one video, from an empty store to the report, with plain decoding.
 
-    Start-up is the time of the same command for six seconds of tiny frames. The floor is decoding, conversion and flow.
+    Start-up is the time of the same command for six seconds of tiny frames. `motion_job`, `model_jobs` and `report_job`
+    divide the rest. Like the floor and its parts, they are multiples of plain decoding.
     """
     for camera, seconds in ((camera, seconds) for camera, seconds in lengths.items() if seconds):
         video = footage(camera, seconds)
         for name in recipes:
             options = "--config", f"features={json.dumps(RECIPES[name])}"
             parts = floor_parts(footage(camera, PERIOD_SECONDS), RECIPES[name])
-            start_up = total(run_command(footage("180p", 6), *options))
-            before, spent = plain_seconds(video, seconds), total(run_command(video, *options))
+            start_up, idle = run_command(footage("180p", 6), *options)
+            before, (spent, jobs) = plain_seconds(video, seconds), run_command(video, *options)
             plain = (before + plain_seconds(video, seconds)) / 2
             row = {"video_seconds": seconds, "run": spent, "start_up": start_up, "plain": plain}
             ratios = {"ratio": spent / plain, "ratio_without_start_up": (spent - start_up) / plain}
+            ratios |= {part: sum(jobs[rule] - idle[rule] for rule in rules) / plain for part, rules in JOBS.items()}
             yield f"features run, {camera}, {name}", row | ratios | parts | {"floor": 1 + sum(parts.values())}
 
 
@@ -186,26 +190,30 @@ def _windows_of(video: Path) -> Row:
 def rgb(footage: Footage) -> Iterator[tuple[str, Row]]:
     """Compare reading all frames as RGB with PyAV, which discards each frame.
 
-    PyAV cannot convert into a given buffer, so returning blocks takes one copy of each frame: that is the floor.
+    PyAV cannot convert into a given buffer, so returning blocks takes one copy of each frame (`one_copy`). A decoder in
+    a process of its own, whose crash loses only one video, takes another through shared memory: that is the floor.
     """
     video = footage("720p", 20)
     index = make_index(video)
-    block = np.ones((BLOCK_FRAMES, index.height, index.width, 3), np.uint8)
+    ring, block = np.ones((2, BLOCK_FRAMES, index.height, index.width, 3), np.uint8)
 
     def ours() -> None:
         for _ in read_blocks(video, index, Sampling(), BLOCK_FRAMES):
             pass
 
-    def pyav(in_blocks: bool) -> None:
+    def pyav(copies: int) -> None:
         converter = VideoReformatter()
         for number, frame in enumerate(decoded(video)):
             pixels = to_rgb(frame, converter)
-            if in_blocks:
-                block[number % BLOCK_FRAMES] = pixels
+            if copies:
+                ring[number % BLOCK_FRAMES] = pixels
+            if copies == 2 and (number + 1) % BLOCK_FRAMES == 0:
+                block[:] = ring
 
-    spent = in_turns({"ours": ours, "pyav": partial(pyav, False), "pyav_in_blocks": partial(pyav, True)})
-    ratios = {"ratio": spent["ours"] / spent["pyav"], "floor": spent["pyav_in_blocks"] / spent["pyav"]}
-    yield "reading RGB, 720p", spent | ratios | {"ratio_in_blocks": spent["ours"] / spent["pyav_in_blocks"]}
+    ways = {name: partial(pyav, copies) for copies, name in enumerate(("pyav", "pyav_one_copy", "pyav_two_copies"))}
+    spent = in_turns({"ours": ours, **ways})
+    ratios = {"ratio": "ours", "one_copy": "pyav_one_copy", "floor": "pyav_two_copies"}
+    yield "reading RGB, 720p", spent | {name: spent[way] / spent["pyav"] for name, way in ratios.items()}
 
 
 def to_rgb(frame: av.VideoFrame, converter: VideoReformatter) -> np.ndarray:
@@ -262,13 +270,8 @@ def cpu_seconds() -> float:
     return process_time() + ended.children_user + ended.children_system + running
 
 
-def total(usage: struct_rusage) -> float:
-    """Return the CPU time in a resource usage."""
-    return usage.ru_utime + usage.ru_stime
-
-
-def run_command(video: Path, *options: str) -> struct_rusage:
-    """Run `features run` on a video in an empty folder, and return its resource usage. Exits if it fails."""
+def run_command(video: Path, *options: str) -> tuple[float, Counter[str]]:
+    """Run `features run` on a video in an empty folder. Return its CPU time, and each rule's. Exits if it fails."""
     environment = {**os.environ, "PYTHONPATH": str(PROJECT)}
     environment.pop("PYTHONDONTWRITEBYTECODE", None)
     with tempfile.TemporaryDirectory() as folder, tempfile.TemporaryFile() as log:
@@ -278,7 +281,11 @@ def run_command(video: Path, *options: str) -> struct_rusage:
         if status:
             log.seek(0)
             raise SystemExit(f"features run failed:\n{log.read().decode()[-2000:]}")
-    return usage
+        rules: Counter[str] = Counter()
+        for file in Path(folder).glob("work/*/plans/*/benchmarks/*/*.tsv"):
+            rows = csv.DictReader(file.read_text().splitlines(), delimiter="\t")
+            rules[file.parent.name] += sum(float(row["cpu_time"]) for row in rows)
+    return usage.ru_utime + usage.ru_stime, rules
 
 
 if __name__ == "__main__":
