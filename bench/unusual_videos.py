@@ -80,7 +80,7 @@ def plaza(folder: Path, seconds: float) -> Keys:
 
 def skeletons(folder: Path, seconds: float) -> Keys:
     """Prepare the precomputed skeletons of five HR-ShanghaiTech cameras, with `seconds` of training data each."""
-    folder.mkdir()
+    folder.mkdir(parents=True)
     with tempfile.TemporaryDirectory() as scratch:
         for path in skeleton_archives().glob("training_*.npz"):
             with np.load(path) as arrays:

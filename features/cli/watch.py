@@ -117,7 +117,7 @@ def run(args: argparse.Namespace) -> int:
         )
     live = args.paced or not Path(args.source).is_file()
     args.out.mkdir(parents=True, exist_ok=True)
-    parts = read_chunks(args.source, stages.sampling, max(args.piece, scorer.shortest), live, args.paced)
+    parts = read_chunks(args.source, stages.sampling, max(args.piece, scorer.shortest), live, args.paced, causes=True)
     first = next((part for part in parts if isinstance(part, Chunk)), None)
     if first is None:
         raise SourceError(f"{args.source}: the source ended before there were enough frames to score")

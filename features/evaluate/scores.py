@@ -250,7 +250,7 @@ class Scores:
         times = self._video_rows(OBJECT_TIMES, self._objects, source)
         has_values = OBJECT_VALUES in self._artifact.names
         values = self._video_rows(OBJECT_VALUES, self._objects, source) if has_values else None
-        phrases = self._artifact.meta["statistics"].get("phrases", {})
+        phrases = self._statistic("phrases", dict)
         return SpeedMeasures(times, self.normal_seconds(source), values, phrases)
 
     def normal_seconds(self, source: str) -> float:
@@ -265,7 +265,7 @@ class Scores:
         threshold, statistics = self.threshold, self._artifact.meta["statistics"]
         if not (threshold and threshold.estimated) or source in statistics.get("strangers", ()):
             return 0.0
-        return float(statistics.get("normal_seconds", {}).get(source, 3600 * threshold.hours))
+        return float(self._statistic("normal_seconds", dict).get(source, 3600 * threshold.hours))
 
     def outages(self, source: str) -> list[Outage]:
         """Return the stretches of one video in which the model could not raise an alarm.
@@ -280,7 +280,7 @@ class Scores:
             NotStored: The video was not scored.
         """
         row, statistics = self._video_index(source), self._artifact.meta["statistics"]
-        outages = [Outage(*entry) for entry in statistics.get("outages", {}).get(source, ())]
+        outages = [Outage(*entry) for entry in self._statistic("outages", dict).get(source, ())]
         if not outages and source in statistics.get("strangers", ()):
             return [Outage(0, int(self._frames[row + 1] - self._frames[row]) - 1, "unknown")]
         return outages
@@ -294,18 +294,18 @@ class Scores:
         Returns:
             The camera's index, or None if it was not recognised or the model does not tell cameras apart.
         """
-        index = self._artifact.meta["statistics"].get("cameras", {}).get(source)
+        index = self._statistic("cameras", dict).get(source)
         return None if index is None or index < 0 else int(index)
 
     @property
     def timelines(self) -> tuple[tuple[str, ...], ...]:
         """The SHA-256 of the files in each series of consecutive recorder files that was scored as one."""
-        return tuple(map(tuple, self._artifact.meta["statistics"].get("timelines", ())))
+        return tuple(map(tuple, self._statistic("timelines", list)))
 
     @property
     def sensitivity(self) -> tuple[str, ...]:
         """Sentences on what it takes to raise an alarm, such as "alarms begin at about 2.1 times the usual speed"."""
-        return tuple(self._artifact.meta["statistics"].get("sensitivity", ()))
+        return tuple(self._statistic("sensitivity", list))
 
     @property
     def has_cells(self) -> bool:
@@ -377,7 +377,7 @@ class Scores:
         if not statistics.get("threshold"):
             return None
         threshold = from_record(AlarmThreshold, statistics["threshold"])
-        least = min(filter(None, statistics.get("normal_seconds", {}).values()), default=0.0)
+        least = min(filter(None, self._statistic("normal_seconds", dict).values()), default=0.0)
         return replace(threshold, hours=least / 3600) if least else threshold
 
     @property
@@ -408,6 +408,11 @@ class Scores:
         """
         kept = sources.items() if self.has_snapshots else ()
         return {video: self.snapshots(source) for video, source in kept if source in self._row}
+
+    def _statistic(self, name: str, kind: type) -> Any:
+        """Return an optional statistic, or an empty one. A plug-in model may use the same name for something else."""
+        value = self._artifact.meta["statistics"].get(name)
+        return value if isinstance(value, kind) else kind()
 
     def _video_rows(self, name: str, offsets: np.ndarray, source: str) -> np.ndarray:
         """Return one video's slice of an array that concatenates all videos."""

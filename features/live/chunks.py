@@ -37,15 +37,15 @@ class Chunk:
 
 
 def read_chunks(
-    source: str, sampling: Sampling, seconds: float, live: bool, paced: bool
+    source: str, sampling: Sampling, seconds: float, live: bool, paced: bool, causes: bool = False
 ) -> Iterator[Chunk | ConnectionEvent]:
     """Yield chunks of the given duration and the interruptions of a source, read in a background thread.
 
     At most two chunks are queued. If `live`, further chunks are dropped and counted in the next chunk's `lost`;
-    otherwise reading blocks.
+    otherwise reading blocks. For `causes`, see `reconnecting_frames`.
     """
     waiting: queue.Queue[Chunk | ConnectionEvent | BaseException | None] = queue.Queue(MAX_QUEUED_CHUNKS)
-    frames = reconnecting_frames(source, sampling, paced)
+    frames = reconnecting_frames(source, sampling, paced, causes)
     threading.Thread(
         target=_read_into_queue, args=(split_into_chunks(frames, sampling.fps, seconds), live, waiting), daemon=True
     ).start()

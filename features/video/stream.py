@@ -226,8 +226,12 @@ class ConnectionEvent:
     cause: str = ""
 
 
-def reconnecting_frames(source: str, sampling: Sampling, paced: bool = False) -> Iterator[LiveFrame | ConnectionEvent]:
+def reconnecting_frames(
+    source: str, sampling: Sampling, paced: bool = False, causes: bool = False
+) -> Iterator[LiveFrame | ConnectionEvent]:
     """Like `live_frames`, but reconnect with exponential backoff. Outages advance the time by wall-clock time.
+
+    With `causes`, each new reason why reconnecting fails is an event too.
 
     Raises SourceError if the source fails before its first frame.
     """
@@ -250,7 +254,9 @@ def reconnecting_frames(source: str, sampling: Sampling, paced: bool = False) ->
         except SourceError as error:
             if start is None:
                 raise
-            if offset is None and str(error) != cause:  # such as a changed password, which waiting does not fix
+            if (
+                causes and offset is None and str(error) != cause
+            ):  # such as a changed password, which waiting does not fix
                 cause = str(error)
                 yield ConnectionEvent(cause=cause)
         if offset is not None:

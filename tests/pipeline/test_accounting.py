@@ -205,6 +205,8 @@ def damage(path: Path) -> None:
 @pytest.mark.parametrize("kind, found_by", [("flow", "cubes"), ("cubes", "train"), ("flow", "evaluate")])
 def test_damaged_artifact_is_recomputed_and_reported(lab: Lab, kind: str, found_by: str) -> None:
     shutil.rmtree(lab.videos / "train")  # no job reads the cubes of training videos
+    if found_by == "evaluate":  # baselines read only labelled videos
+        label(lab, fußgänger=range(5), läufer=range(9, 14))
     done = run_jobs(lab, {found_by: lambda: damage(stored_paths(lab, kind)[0])})
     repaired = [name for receipts in done.values() for receipt in receipts for name in receipt.repaired]
     assert len(repaired) == 1 and repaired[0].startswith(f"{kind} of t")

@@ -91,7 +91,7 @@ def test_every_alarm_is_listed(tmp_path):
         ({"threshold": None}, "off", "Alarms are OFF (no normal footage to set an alarm threshold)."),
         ({"strangers": ["a", "b"]}, "off", "Alarms are OFF (camera not recognised)."),
         ({"strangers": ["a"]}, "incomplete", "Alarms were OFF for all or part of 1 of 2 videos (camera not"),
-        ({"outages": {"b": [[5, 9, "frozen"]]}}, "incomplete", "Alarms were OFF for all or part of 1 of 2 videos (pic"),
+        ({"outages": {"b": [[5, 9, "frozen"]]}}, "incomplete", "Alarms were OFF for all or part of 1 of 2 videos (ima"),
     ],
 )
 def test_unchecked_footage_is_never_an_all_clear(tmp_path, statistics, status, headline):

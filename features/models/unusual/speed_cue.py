@@ -18,7 +18,7 @@ from features.store.lazy import LazyArray
 
 CHUNK_FRAMES = 500  # number of frames held in memory at a time
 CAMERA_MOVES_REMARK = "the camera is moving; only motion relative to the background is scored"
-NO_MOTION_REMARK = "nothing moved; motion analysis cannot detect people who are standing or lying still"
+NO_MOTION_REMARK = "nothing moved; people who stand or lie still from the first frame are not detected"
 
 
 class SpeedCue(Cue):

@@ -217,6 +217,8 @@ def test_current_report_is_rebuilt_if_a_dependency_is_missing(
     page = tmp_path / "report.html"
     page.write_text('<meta name="features-shows" content="' + 64 * "a" + '">', encoding="utf-8")
     plan = plan_in(new_plan_folder(tmp_path), config, batches=missing, report=64 * "a")
+    assert Path(Workflow(plan, ROOM).results()[-1]).name == "plan.zip"  # the event files are missing
+    (tmp_path / "events.json").touch()
     assert [Path(name).name for name in Workflow(plan, ROOM).results()] == waits
 
 
