@@ -254,9 +254,7 @@ def reconnecting_frames(
         except SourceError as error:
             if start is None:
                 raise
-            if (
-                causes and offset is None and str(error) != cause
-            ):  # such as a changed password, which waiting does not fix
+            if causes and offset is None and str(error) != cause:  # such as a changed password
                 cause = str(error)
                 yield ConnectionEvent(cause=cause)
         if offset is not None:

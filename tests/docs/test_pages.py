@@ -237,6 +237,7 @@ def keys() -> dict[str, str]:
     return {r"^(3fa9c1|88b56e)$": str(score_keys["plaza"])[:12], "^77b0e2$": str(score_keys["ucsdped2"])[:12]}
 
 
+@pytest.mark.slow
 def test_documented_examples_work(project: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """All examples share one test because the project is slow to build."""
     for pattern, key in keys().items():
