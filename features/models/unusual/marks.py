@@ -170,7 +170,7 @@ def summarise_mark(mark: Mark) -> str:
         maxima = np.array(mark.persons)[:, 4:].max(axis=0)
         behaviours = [name for name, amount in zip(PERSON_PHRASES, maxima, strict=True) if amount >= maxima.max() / 2]
         parts.append(f"people who {' or '.join(behaviours)}")
-    parts += [f"this much of the cue '{cue}'" for cue, _ in mark.cues]
+    parts += [f"'{cue}' events up to this strength" for cue, _ in mark.cues]
     others = (area for _, areas in mark.cues for area in areas)
     sides = np.array([area[:4] for area in (*mark.speeds, *mark.persons, *others)])
     x1, y1, x2, y2 = (f"{100 * side:.0f}%" for side in (*sides[:, :2].min(axis=0), *sides[:, 2:].max(axis=0)))
