@@ -65,6 +65,7 @@ class ViewMonitor:
     def __init__(self, known: Sequence[CameraSignature], assumed: View | None = None) -> None:
         self._known, self._assumed, self._last_view = known, assumed, assumed
         self._stream: tuple[str, tuple[int, int]] | None = None
+        self._sighting: Sighting | None = None
         self._restart()
 
     def push(self, block: Block) -> list[Stretch]:
@@ -94,7 +95,7 @@ class ViewMonitor:
         """Forget the images of a stream that had another size or name."""
         self._tracker, self._freezes = ViewTracker(self._known), FreezeDetector()
         self._current: Sighting | None = Sighting("ok", self._assumed) if self._assumed else None
-        self._sighting: Sighting | None = self._current
+        self._sighting = self._current
         self._fixed = self._assumed  # the view, if it is not recognised from the images
         self._undecided: list[tuple[float, Sighting | None]] = []  # time and latest sighting of each frame
 
