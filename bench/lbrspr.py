@@ -30,7 +30,7 @@ def evaluate(folder: Path, schedule: dict[str, int], cores: int) -> Evaluation:
     write_config(
         work / "config.yaml", {**read_config_keys(PROJECT / "config/ucsdped2.yaml"), **paths, "models": models}
     )
-    run(work / "config.yaml", cores, target="evaluate")
+    run(work / "config.yaml", cores)
     with Library(folder / "store", project=work).read_named("ucsdped2", "evaluation") as stored:
         return Evaluation.from_json(stored.meta["statistics"]["result"])
 

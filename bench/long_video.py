@@ -11,13 +11,11 @@ bench/results/long_video.json.
 """
 
 import argparse
-import csv
 import json
 import os
 import subprocess
 import sys
 import tempfile
-from collections import Counter
 from collections.abc import Callable, Iterator
 from functools import partial
 from importlib.util import find_spec
@@ -57,7 +55,6 @@ RECIPES: dict[str, dict[str, Any]] = {
 }
 # For `memory`. The stored grid, which grows with the video, is as large as by default, but flow costs far less.
 SMALL_FLOW = {"frames": FRAMES, "motion": DEFAULT_MOTION | {"size": 48}}
-JOBS = {"motion_job": ("index", "motion"), "model_jobs": ("train", "score"), "report_job": ("evaluate", "report")}
 PERIOD_SECONDS = BUSY_EVERY * PIECE_FRAMES // FPS
 BLOCK_FRAMES = 16
 WINDOWS, WINDOW_FRAMES, ROUNDS = 30, 16, 3
@@ -108,20 +105,18 @@ def record(title: str, row: Row) -> None:
 def runs(lengths: dict[str, int], recipes: list[str], footage: Footage) -> Iterator[tuple[str, Row]]:
     """Compare `features run` on one video, from an empty store to the report, with plain decoding.
 
-    Start-up is the time of the same command for six seconds of tiny frames. `motion_job`, `model_jobs` and `report_job`
-    divide the rest. Like the floor and its parts, they are multiples of plain decoding.
+    Start-up is the time of the same command for six seconds of tiny frames. The floor adds its parts to plain.
     """
     for camera, seconds in ((camera, seconds) for camera, seconds in lengths.items() if seconds):
         video = footage(camera, seconds)
         for name in recipes:
             options = "--config", f"features={json.dumps(RECIPES[name])}"
             parts = floor_parts(footage(camera, PERIOD_SECONDS), RECIPES[name])
-            start_up, idle = run_command(footage("180p", 6), *options)
-            before, (spent, jobs) = plain_seconds(video, seconds), run_command(video, *options)
+            start_up = run_command(footage("180p", 6), *options)
+            before, spent = plain_seconds(video, seconds), run_command(video, *options)
             plain = (before + plain_seconds(video, seconds)) / 2
             row = {"video_seconds": seconds, "run": spent, "start_up": start_up, "plain": plain}
             ratios = {"ratio": spent / plain, "ratio_without_start_up": (spent - start_up) / plain}
-            ratios |= {part: sum(jobs[rule] - idle[rule] for rule in rules) / plain for part, rules in JOBS.items()}
             yield f"features run, {camera}, {name}", row | ratios | parts | {"floor": 1 + sum(parts.values())}
 
 
@@ -270,8 +265,8 @@ def cpu_seconds() -> float:
     return process_time() + ended.children_user + ended.children_system + running
 
 
-def run_command(video: Path, *options: str) -> tuple[float, Counter[str]]:
-    """Run `features run` on a video in an empty folder. Return its CPU time, and each rule's. Exits if it fails."""
+def run_command(video: Path, *options: str) -> float:
+    """Run `features run` on a video in an empty folder. Return its CPU time. Exits if it fails."""
     environment = {**os.environ, "PYTHONPATH": str(PROJECT)}
     environment.pop("PYTHONDONTWRITEBYTECODE", None)
     with tempfile.TemporaryDirectory() as folder, tempfile.TemporaryFile() as log:
@@ -281,11 +276,7 @@ def run_command(video: Path, *options: str) -> tuple[float, Counter[str]]:
         if status:
             log.seek(0)
             raise SystemExit(f"features run failed:\n{log.read().decode()[-2000:]}")
-        rules: Counter[str] = Counter()
-        for file in Path(folder).glob("work/*/plans/*/benchmarks/*/*.tsv"):
-            rows = csv.DictReader(file.read_text().splitlines(), delimiter="\t")
-            rules[file.parent.name] += sum(float(row["cpu_time"]) for row in rows)
-    return usage.ru_utime + usage.ru_stime, rules
+    return usage.ru_utime + usage.ru_stime
 
 
 if __name__ == "__main__":
