@@ -90,6 +90,10 @@ def resize_frame(picture: np.ndarray, height: int, width: int, quick: bool = Fal
         return picture
     import cv2  # imported lazily: most videos are not resized
 
+    from features.video.box_filter import box_downscale, box_factor
+
+    if exact_factor := box_factor(picture, height, width):
+        return box_downscale(picture, exact_factor)
     factor = min(picture.shape[0] // height, picture.shape[1] // width)
     if quick and factor:
         rows, columns = (side // factor for side in picture.shape[:2])
