@@ -1,13 +1,25 @@
 """Reuse of large buffers. Touching fresh memory costs as much as copying a frame into it."""
 
 import mmap
+import os
 import sys
+import weakref
 from math import prod
 
 import numpy as np
 
 # A caller usually holds one block while the next is filled.
 MAX_POOLED_BLOCKS = 2
+
+_forks = 0
+
+
+def _count_fork() -> None:
+    global _forks
+    _forks += 1
+
+
+os.register_at_fork(before=_count_fork)
 
 
 class SharedMemory:
@@ -22,6 +34,30 @@ class SharedMemory:
         if self._bytes.size != prod(shape):
             self._bytes = np.frombuffer(mmap.mmap(self._descriptor, prod(shape)), np.uint8)
         return self._bytes.reshape(shape)
+
+
+class LentSlots:
+    """The slots of a ring buffer that a caller holds as blocks. They must not be overwritten until it drops them."""
+
+    def __init__(self) -> None:
+        self._lent: dict[int, tuple[weakref.ref[np.ndarray], int]] = {}
+
+    def __len__(self) -> int:
+        return len(self._lent)
+
+    def lend(self, slot: int, frames: np.ndarray) -> np.ndarray:
+        """Return a view of a slot's frames whose lifetime is tracked."""
+        # NumPy makes every view of `owner` refer to it, because it is not itself a view of an array.
+        owner = np.frombuffer(frames.data, np.uint8)
+        self._lent[slot] = weakref.ref(owner), _forks
+        return owner.reshape(frames.shape)
+
+    def take_back(self) -> list[int]:
+        """Return the slots that are free again. One that a forked process may have inherited never is."""
+        free = [slot for slot, (owner, forks) in self._lent.items() if owner() is None and forks == _forks]
+        for slot in free:
+            del self._lent[slot]
+        return free
 
 
 class BlockPool:

@@ -22,13 +22,16 @@ from features.errors import FeaturesError, PackageMissing, SourceError, Transien
 from features.installation import pipeline_install_command
 from features.utils.system import anonymous_file, died_of_memory, memory_advice, single_threaded_environment
 from features.utils.timeout import ProcessTimeout
-from features.video.buffers import SharedMemory
+from features.video.buffers import MAX_POOLED_BLOCKS, BlockPool, LentSlots, SharedMemory
 from features.video.header import VideoHeader
 from features.video.index import IndexMismatch
 
 LOGGER = logging.getLogger("features")
 GIB = 1 << 30
 START_TIMEOUT = 120.0  # allows for imports from a slow network file system
+# Makes glibc on x86-64 copy frames of 2 MB or more past the CPU cache, in half the time. A ring of such frames exceeds
+# the cache anyway. Other systems ignore the setting.
+UNCACHED_COPIES = "glibc.cpu.x86_non_temporal_threshold=0x200000"
 START_CODE = (
     "import sys, json; sys.path[:] = json.loads(sys.argv[1]); from {module} import main; main(*map(int, sys.argv[2:]))"
 )
@@ -64,6 +67,7 @@ class Decoder:
         self._stderr = tempfile.TemporaryFile()  # noqa: SIM115 - lives as long as the process
         self._received = b""
         self._size = 0
+        self._lent = LentSlots()
         self.idle = False
         handle = self._shared.fileno()
         start = START_CODE.format(module=limits.worker)
@@ -74,7 +78,7 @@ class Decoder:
             stderr=self._stderr,
             bufsize=0,
             pass_fds=(handle,),
-            env=single_threaded_environment(),
+            env=_environment(),
         )
         try:
             self._next_message("start", START_TIMEOUT)
@@ -93,8 +97,8 @@ class Decoder:
 
     @property
     def usable(self) -> bool:
-        """Whether the process is alive and idle."""
-        return self.idle and self._process.poll() is None
+        """Whether the process is alive and idle, and no caller holds a part of its ring buffer."""
+        return self.idle and not self._lent and self._process.poll() is None
 
     def index(self, path: str) -> dict[str, Any]:
         """Index a source and return the result as JSON.
@@ -141,6 +145,32 @@ class Decoder:
 
         Raises the same errors as `index`.
         """
+        for slot, frames, _ in self._filled_slots(path, request, ring):
+            yield frames
+            self._release(slot)
+
+    def blocks(self, path: str, request: dict[str, Any], ring: RingShape) -> Iterator[np.ndarray]:
+        """Like `frames`, but the caller may keep and modify what it gets. Each slot must hold a whole block.
+
+        Blocks are lent without a copy. They are copied once the caller keeps too many, and at the end of the video, so
+        that the ring buffer is free for the next one.
+        """
+        pool = BlockPool()
+        for slot, frames, remaining in self._filled_slots(path, request, ring):
+            if len(self._lent) < MAX_POOLED_BLOCKS and remaining > ring[1]:
+                yield self._lent.lend(slot, frames)
+            else:
+                copy = pool.take(frames.shape)
+                copy[:] = frames
+                self._release(slot)
+                yield copy
+            for free in self._lent.take_back():
+                self._release(free)
+
+    def _filled_slots(
+        self, path: str, request: dict[str, Any], ring: RingShape
+    ) -> Iterator[tuple[int, np.ndarray, int]]:
+        """Request frames. Yield each filled slot's number, its frames, and the number of frames still to come."""
         size = prod(ring)
         if size != self._size:
             self._shared.truncate(size)
@@ -148,16 +178,16 @@ class Decoder:
         memory = self._memory.view(ring)
         remaining = len(request["numbers"] if "numbers" in request else range(*request["range"]))
         self._send_request({"ask": "frames", "path": path, "ring": ring, **request})
-        slot = 0
         while remaining:
-            filled = self._receive(path)["filled"]
-            remaining -= filled
+            message = self._receive(path)
+            remaining -= message["filled"]
             if not remaining:
                 # The caller may stop at the last frame, so read the end message now to free the process for reuse.
                 self._receive(path)
-            yield memory[slot, :filled]
-            self._send(b"\n")
-            slot = (slot + 1) % ring[0]
+            yield message["slot"], memory[message["slot"], : message["filled"]], remaining
+
+    def _release(self, slot: int) -> None:
+        self._send(b"%d\n" % slot)
 
     def end(self) -> None:
         """Kill the decoder process and close its pipes."""
@@ -227,6 +257,12 @@ class Decoder:
         """Return the last five lines of the decoder process's stderr."""
         self._stderr.seek(0)
         return self._stderr.read().decode(errors="replace").strip().splitlines()[-5:]
+
+
+def _environment() -> dict[str, str]:
+    """Return the environment of a decoder process. The user's tunables come last, so they take precedence."""
+    tunables = ":".join(filter(None, (UNCACHED_COPIES, os.environ.get("GLIBC_TUNABLES"))))
+    return single_threaded_environment() | {"GLIBC_TUNABLES": tunables}
 
 
 def _is_readable(descriptor: int, timeout: float) -> bool:

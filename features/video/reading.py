@@ -4,6 +4,7 @@ import logging
 from collections.abc import Generator, Iterator
 from dataclasses import dataclass
 from importlib.util import find_spec
+from math import prod
 from pathlib import Path
 from typing import Any, Literal
 
@@ -11,7 +12,7 @@ import numpy as np
 
 from features.errors import PackageMissing, SourceError
 from features.utils.run_lengths import encode_runs
-from features.video.buffers import BlockPool
+from features.video.buffers import MAX_POOLED_BLOCKS, BlockPool
 from features.video.checksums import frame_checksums
 from features.video.decoder import Decoder, DecoderLimits, RingShape, borrow_decoder
 from features.video.header import VideoHeader
@@ -22,6 +23,9 @@ from features.video.sampling import Sampling, Scaler, frame_size, sampled_frames
 RING_BYTES = 256 << 20
 SLOT_BYTES = 4 << 20
 SELECTED_BLOCK_ROWS = 16
+# A read of this many bytes lends its blocks instead of copying them. If the caller keeps one, the next read needs a new
+# decoder process, which would be too costly after a short read.
+MIN_LENDING_BYTES = 512 << 20
 
 ReaderName = Literal["decord", "pyav", "images"]
 DEFAULT_LIMITS = DecoderLimits()
@@ -276,7 +280,18 @@ def read_window(
 def _blocks(
     decoder: Decoder, path: Path, request: dict[str, Any], count: int, size: tuple[int, int]
 ) -> Iterator[np.ndarray]:
-    """Copy the `count` requested frames out of the ring buffer, and yield them in blocks."""
+    """Yield the `count` requested frames in blocks that the caller may keep."""
+    rows = request["block"]
+    whole_blocks: RingShape = (MAX_POOLED_BLOCKS + 2, rows, *size, 3)  # those in use, and two that are decoded ahead
+    if count * prod(size) * 3 >= MIN_LENDING_BYTES and prod(whole_blocks) <= RING_BYTES:
+        return decoder.blocks(str(path.absolute()), request, whole_blocks)
+    return _assembled_blocks(decoder, path, request, count, size)
+
+
+def _assembled_blocks(
+    decoder: Decoder, path: Path, request: dict[str, Any], count: int, size: tuple[int, int]
+) -> Iterator[np.ndarray]:
+    """Copy frames out of a ring buffer of small slots, and yield them in blocks."""
     rows = request["block"]
     filled = done = 0
     pool = BlockPool()

@@ -1,8 +1,8 @@
 """The decoder subprocess, which isolates the crashes, hangs and memory exhaustion that a damaged video can cause.
 
 It reads one JSON request per line from stdin and writes JSON messages to stdout. Frames go to the parent through a ring
-buffer in shared memory, where each slot holds frames of a single block. {"filled": n} announces n frames in the next
-slot, and the parent replies with an empty line once the slot is free again.
+buffer in shared memory, where each slot holds frames of a single block. {"filled": n, "slot": k} announces n frames
+in slot k, and the parent replies with the line `k` once that slot is free again.
 """
 
 import json
@@ -80,7 +80,7 @@ def main(shared: int, memory: int, threads: int) -> None:
     os.dup2(2, 1)  # keep library output off the message channel
     connection.send(ready=True)
     while True:
-        if request := connection.receive().strip():  # an empty line releases a slot after the last frame
+        if (request := connection.receive()).startswith(b"{"):  # other lines release slots after the last frame
             handle_request({**json.loads(request), "threads": threads}, shared, connection)
 
 
@@ -193,14 +193,15 @@ def fill_ring(frames: Iterator[np.ndarray], request: dict[str, Any], shared: int
     """Write frames into the ring buffer, waiting whenever no slot is free."""
     slots, rows = request["ring"][:2]
     ring = _shared_memory(shared).view(tuple(request["ring"]))
+    unused = iter(range(slots))
     row = slot = 0
     for number, frame in enumerate(frames, start=1):
-        if row == 0 and slot >= slots:
-            connection.receive()
-        ring[slot % slots, row] = frame
+        if row == 0 and (slot := next(unused, -1)) < 0:
+            slot = int(connection.receive())
+        ring[slot, row] = frame
         row += 1
         if row == rows or number % request["block"] == 0:
-            connection.send(filled=row)
-            row, slot = 0, slot + 1
+            connection.send(filled=row, slot=slot)
+            row = 0
     if row:
-        connection.send(filled=row)
+        connection.send(filled=row, slot=slot)
