@@ -93,8 +93,12 @@ def frame_size(index: VideoIndex, sampling: Sampling) -> tuple[int, int, float]:
     The longer side becomes exactly `max_side`. The other is rounded to whole pixels, so coordinates along it are off by
     less than half a sampled pixel.
     """
-    longer = max(index.height, index.width)
-    if sampling.max_side is None or longer <= sampling.max_side:
-        return index.height, index.width, 1.0
-    scale = longer / sampling.max_side
-    return max(1, int(index.height / scale + 0.5)), max(1, int(index.width / scale + 0.5)), scale
+    return limit_size(index.height, index.width, sampling.max_side)
+
+
+def limit_size(height: int, width: int, max_side: int | None) -> tuple[int, int, float]:
+    """Like `frame_size`, for source frames of this size."""
+    if max_side is None or max(height, width) <= max_side:
+        return height, width, 1.0
+    scale = max(height, width) / max_side
+    return max(1, int(height / scale + 0.5)), max(1, int(width / scale + 0.5)), scale

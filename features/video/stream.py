@@ -19,14 +19,14 @@ from features.utils.formatting import format_duration, format_timestamp
 from features.utils.urls import redact
 from features.video.colour import is_high_bit_depth
 from features.video.decoding import main_video_stream
-from features.video.display import to_square_pixels
+from features.video.display import stretched_size, to_square_pixels
 from features.video.frame_converter import FrameConverter
 from features.video.frame_limit import frame_size_problem
 from features.video.levels import LevelMeter
 from features.video.probe import measure_levels
 from features.video.rate import GAP_SECONDS, GAP_STEPS
 from features.video.readers import resize_frame
-from features.video.sampling import TICK_TOLERANCE, Sampling
+from features.video.sampling import TICK_TOLERANCE, Sampling, limit_size
 
 LOGGER = logging.getLogger("features")
 PROTOCOL_WHITELIST = "file,rtsp,rtp,rtmp,http,https,tls,tcp,udp,hls,crypto"
@@ -72,8 +72,7 @@ def live_frames(source: str, sampling: Sampling, paced: bool = False) -> Iterato
                     unmeasured = is_high_bit_depth(frame.format)
                 if unmeasured:
                     levels, unmeasured = _levels(source, converter.deep(frame))
-                full_size, last = to_square_pixels(converter.rgb(frame, levels), aspect), frame
-                resized, size = _downscale(full_size, sampling), (full_size.shape[0], full_size.shape[1])
+                (resized, size), last = _convert(frame, converter, aspect, levels, sampling), frame
             previous_time = seconds
             yield LiveFrame(seconds, resized, size)
         if not _is_finite(expand_camera_url(source), container):
@@ -199,13 +198,16 @@ def sample_stream(
         yield last, before
 
 
-def _downscale(picture: np.ndarray, sampling: Sampling) -> np.ndarray:
-    height, width = picture.shape[:2]
-    longer = max(height, width)
-    if sampling.max_side is None or longer <= sampling.max_side:
-        return picture
-    scale = longer / sampling.max_side
-    return resize_frame(picture, max(1, int(height / scale + 0.5)), max(1, int(width / scale + 0.5)))
+def _convert(
+    frame: Any, converter: FrameConverter, aspect: tuple[int, int], levels: tuple[int, int] | None, sampling: Sampling
+) -> tuple[np.ndarray, tuple[int, int]]:
+    """Return the RGB pixels that reading a stored video would give a PyAV frame, and its size before downscaling."""
+    upright = (frame.width, frame.height) if converter.position.swapped else (frame.height, frame.width)
+    full_size = stretched_size(*upright, aspect)
+    size = limit_size(*full_size, sampling.max_side)[:2]
+    if sampling.scaler == "swscale" and not levels and size != full_size:
+        return converter.rgb(frame, size=size), full_size
+    return resize_frame(to_square_pixels(converter.rgb(frame, levels), aspect), *size), full_size
 
 
 INITIAL_BACKOFF, MAX_BACKOFF = 1.0, 60.0  # reconnection backoff in seconds; doubles with each attempt

@@ -1,5 +1,7 @@
 """`scaler: swscale` gives nearly the pixels of OpenCV, under a different key."""
 
+from contextlib import closing
+from itertools import islice
 from pathlib import Path
 
 import numpy as np
@@ -9,6 +11,7 @@ from features.errors import ConfigError
 from features.extract.frames.recipe import FramesRecipe
 from features.video.reading import make_index, read_blocks
 from features.video.sampling import Sampling
+from features.video.stream import live_frames
 from tests.support.seekable_videos import VIDEOS
 
 
@@ -27,3 +30,15 @@ def test_only_the_new_scaler_enters_the_key() -> None:
     assert Sampling.from_parameters(fast.frozen()["parameters"]) == fast.sampling
     with pytest.raises(ConfigError, match="'scaler' needs 'max_side'"):
         FramesRecipe.resolve({"scaler": "swscale"})
+
+
+@pytest.mark.parametrize("scaler", ["opencv", "swscale"])
+@pytest.mark.parametrize("name", ["h264.mp4", "rotated.mov", "ten_bits.mp4"])
+def test_a_live_source_gives_the_pixels_of_the_stored_video(name: str, scaler: str, tmp_path: Path) -> None:
+    path, sampling = VIDEOS[name](tmp_path / name), Sampling(max_side=100, scaler=scaler)
+    index = make_index(path)
+    stored = next(read_blocks(path, index, sampling, 5, stop=5))
+    with closing(live_frames(str(path), sampling)) as frames:
+        live = list(islice(frames, 5))
+    assert np.array_equal([frame.picture for frame in live], stored)
+    assert {frame.size for frame in live} == {(index.height, index.width)}
