@@ -21,13 +21,15 @@ class Footage:
     """The sampled frames of a video from which its features were computed.
 
     Frames are decoded again from the source, on `threads` threads. A source without images (its index has the reader
-    `none`) yields blank frames of the recorded size.
+    `none`) yields blank frames of the recorded size. With `source_detail`, frames that are requested at some width may
+    be larger than the sampled ones, up to the size of the source.
     """
 
     path: Path
     index: VideoIndex
     sampling: Sampling
     threads: int = 1
+    source_detail: bool = False
 
     @cached_property
     def sampled(self) -> np.ndarray:
@@ -69,6 +71,8 @@ class Footage:
     def size(self, width: int | None = None) -> tuple[int, int]:
         """Return the frames' height and width, scaled down to fit `width` and the maximum aspect ratio."""
         height, full_width, _ = frame_size(self.index, self.sampling)
+        if self.source_detail and width is not None and full_width < width:
+            height, full_width = self.index.height, self.index.width
         if width is None or (full_width <= width and height <= MAX_ASPECT_RATIO * width):
             return height, full_width
         if height > MAX_ASPECT_RATIO * full_width:

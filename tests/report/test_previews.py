@@ -139,3 +139,12 @@ def test_a_costly_overview_shows_keyframes_outside_its_events() -> None:
     times, keys = np.arange(1000) / 10, np.arange(0, 1000, 20)
     event: Any = SimpleNamespace(first=105, peak=109, last=112)
     assert set(overview_frames(times, [event], keys).tolist()) == {*keys.tolist(), 106, 108, 109, 110, 112, 999}
+
+
+def test_preview_of_small_sampled_frames_has_the_detail_of_the_source(footage, tmp_path):
+    small = Footage(footage.path, footage.index, Sampling(max_side=32), source_detail=True)
+    scales = []
+    spec = PreviewSpec("a", [30], 30, lambda: lambda picture, _, scale: scales.append(scale) or picture)
+    (preview,) = make_previews(small, [spec], tmp_path / "films")
+    assert (small.size(), (preview.height, preview.width), scales) == ((24, 32), (72, 96), [3.0])
+    assert square(cv2.imread(str(tmp_path / preview.jpeg))[..., ::-1]) == pytest.approx(38, abs=2)

@@ -30,7 +30,7 @@ from features.store.digest import digest
 from features.video.ignore_regions import outline_ignored
 from features.video.stored_regions import stored_mask
 
-PREVIEW_VERSION = 4  # of the previews; increment it when the drawing changes
+PREVIEW_VERSION = 5  # of the previews; increment it when the drawing changes
 OVERVIEW_FPS = 5  # frame rate of a video's overview
 MAX_OVERVIEW_FRAMES = 600  # frames in an overview, not counting events, so long videos get a lower rate
 MARGIN_SECONDS = 1.0  # before and after an event
@@ -134,7 +134,7 @@ class PreviewBuilder:
     def footage(self) -> Footage:
         """The frames of the video."""
         video, index = self.run.videos[self.row], self.run.index(self.row)
-        return Footage(video.path, index, self.run.stages.sampling, self.threads)
+        return Footage(video.path, index, self.run.stages.sampling, self.threads, source_detail=True)
 
     def whole(self, video: ReportVideo, scorers: Sequence[ModelScores], short: bool) -> PreviewSpec:
         """Specify the overview of a video with the first model's overlays; only its first frame if `short`."""
