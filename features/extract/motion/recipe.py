@@ -29,6 +29,7 @@ from features.video.sampling import exact_seconds
 CELLS_PER_SIDE = 32  # along the shorter side of the frame
 VELOCITY_STEP = 0.002  # quantisation step, in shorter sides per second; a distant pedestrian moves ten times as fast
 CHUNK_ROWS = 64
+BLOCK_PIXELS = 2**20
 # At this size DIS `fast` picks up people 15 pixels tall, at a third of the cost of `medium`.
 DIS_DEFAULTS = {"quality": "fast", "size": 360}
 # The gate removes stray vectors, so it needs no variational refinement. That pays for finer patches: 128 pixels at
@@ -144,7 +145,7 @@ class MotionExtractor(Extractor):
         out.add(ArraySpec("motion", "int16", (2, *grid), CHUNK_ROWS, dims, units="1/s", scale_factor=VELOCITY_STEP))
         results, done = self.backend.in_order(self._tasks(video, grid, views, out)), 0
         velocities = np.zeros((2, *grid), np.float32)
-        while block := list(islice(results, self.machine.batch)):
+        while block := list(islice(results, self._block_rows(video))):
             rows = []
             for new in block:
                 velocities = velocities if new is None else new
@@ -162,6 +163,12 @@ class MotionExtractor(Extractor):
             out.append(THUMBNAILS, thumbnails)
             out.add(ArraySpec(THUMBNAIL_FRAMES, "int64", ()))
             out.append(THUMBNAIL_FRAMES, video.segment.frames[sorted(_view_frames(video))])
+
+    def _block_rows(self, video: VideoInput) -> int:
+        """Return how many frames to read and write at once. Small frames would cost more to pass on than to process."""
+        if self.recipe.uses_gpu:  # a network may take seconds per frame, and progress is reported per block
+            return self.machine.batch
+        return max(self.machine.batch, min(CHUNK_ROWS, BLOCK_PIXELS // (video.height * video.width)))
 
     def _tasks(
         self, video: VideoInput, grid: Grid, views: list[np.ndarray], out: ArtifactWriter
@@ -186,7 +193,7 @@ class MotionExtractor(Extractor):
 
     def _blocks(self, video: VideoInput, out: ArtifactWriter) -> Iterator[np.ndarray]:
         """Yield the video's blocks of frames, and write their thumbnails on the way."""
-        blocks, side = video.blocks(self.machine.batch), self.recipe.thumbnails
+        blocks, side = video.blocks(self._block_rows(video)), self.recipe.thumbnails
         if side is None:
             yield from blocks
             return
