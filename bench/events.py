@@ -3,8 +3,8 @@
     python -m bench.events
     python -m bench.events --folder /tmp/kept --videos  # resumes if it is interrupted, and lists each video
 
-Runs the pipeline with the defaults of `features run`, then the model with each cue alone and with each left out. Needs
-external data (docs/development/testing.md). Writes bench/results/events.json.
+Runs the pipeline with the defaults of `features run` and with the config `long-videos`, then the model with each cue
+alone and with each left out. Needs external data (docs/development/testing.md). Writes bench/results/events.json.
 """
 
 import argparse
@@ -16,6 +16,7 @@ from contextlib import ExitStack
 from dataclasses import asdict, dataclass, replace
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 from sklearn.metrics import roc_auc_score
@@ -23,10 +24,12 @@ from sklearn.metrics import roc_auc_score
 from bench.machine import save, shared
 from bench.unusual import cpu_seconds, run
 from features.config.defaults import default_features
+from features.config.schema import read_config_keys
 from features.config.writer import write_config
 from features.evaluate.events import top_events
 from features.evaluate.scores import Scores
 from features.extract.feature import Machine
+from features.installation import find_config_file
 from features.models.base import Features
 from features.models.unusual.recipe import UnusualRecipe
 from features.models.unusual.smoothing import smooth_measurements
@@ -35,6 +38,7 @@ from features.store.library import Library
 from features.store.store import Store
 
 DATASET = "events"
+SMALL_FRAMES = "long-videos"  # a shipped config
 CUES = ("speed", "stationary", "surge")  # the other cues of `motion` are silent without normal footage
 VARIANTS = {
     **{f"`{cue}` alone": [cue] for cue in CUES},
@@ -101,6 +105,7 @@ def main() -> None:
         with library.read_named(f"{DATASET}/unusual", "scores") as artifact:
             predictions = dict(model_predictions(library, Scores(artifact)))
         rows = [summarise("default", labels, predictions, cpu)]
+        rows.append(summarise(f"config `{SMALL_FRAMES}`", labels, run_small_frames(folder), None))
         for name, cues in VARIANTS.items():
             rows.append(summarise(name, labels, *run_variant(library, cues)))
         for name in ("mean flow", "later is higher"):
@@ -131,9 +136,21 @@ def read_labels(path: Path) -> dict[str, Label]:
 
 def run_defaults(folder: Path) -> tuple[Library, dict[str, float]]:
     """Run the pipeline up to the scores. Return the project, and the CPU seconds of its steps if they are known."""
-    work, store = folder / "default", folder / "store"
+    return run_features(folder / "default", default_features([]))
+
+
+def run_small_frames(folder: Path) -> dict[str, Prediction]:
+    """Return the predictions from the features of the config for long videos."""
+    library, _ = run_features(folder / SMALL_FRAMES, read_config_keys(find_config_file(SMALL_FRAMES))["features"])
+    with library.read_named(f"{DATASET}/unusual", "scores") as artifact:
+        return dict(model_predictions(library, Scores(artifact)))
+
+
+def run_features(work: Path, features: Mapping[str, Any]) -> tuple[Library, dict[str, float]]:
+    """Like `run_defaults`, for these features. The store is next to the work folder."""
+    store = work.parent / "store"
     videos = {"dataset": {"name": "folder", "as": DATASET}, "root": str(shared("data", DATASET, "videos"))}
-    pipeline = {"features": default_features([]), "models": ["unusual"]}
+    pipeline = {"features": features, "models": ["unusual"]}
     write_config(work / "config.yaml", {**videos, **pipeline, "store": str(store), "work": str(work)})
     run(work / "config.yaml", cores=1, target="score")
     return Library(store, project=work), cpu_seconds(work)

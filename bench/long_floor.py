@@ -22,7 +22,6 @@ from features.store.store import Store
 from features.video.confirmation import make_provisional_index
 from features.video.frame_converter import FrameConverter
 from features.video.readers import resize_frame
-from features.video.sampling import Sampling
 from features.video.seek_points import pixel_checksum
 
 # Exact seeking needs the checksums. Frames are shrunk once more, to the size that flow is computed at.
@@ -65,7 +64,7 @@ def floor_parts(path: Path, features: Mapping[str, Any]) -> dict[str, float]:
     with tempfile.TemporaryDirectory() as folder:
         index = make_provisional_index(path, Path(folder))
         assert index
-        video = VideoInput(Video(path.stem, path, "test"), index, Sampling("fps", **features["frames"]), {}, None)
+        video = VideoInput(Video(path.stem, path, "test"), index, frames.sampling, {}, None)
         with (
             patch.object(VideoInput, "blocks", lambda self, rows: _blocks(self, rows, watch)),
             patch.object(extractor.backend, "match", watch.wrap("flow", extractor.backend.match)),

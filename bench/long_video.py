@@ -1,13 +1,13 @@
 """CPU time and memory for long videos: whole runs, seeking, random windows, reading RGB frames and segments.
 
-    python -m bench.long_video [ROW ...] [--footage DIR] [--recipes equal new]
-                               [--seconds-1080p 300] [--seconds-4k 60] [--seconds-segments 3600]
+    python -m bench.long_video [ROW ...] [--footage DIR] [--recipes equal default new]
+                               [--seconds-1080p 3600] [--seconds-4k 1200] [--seconds-segments 3600]
 
 Every figure is a ratio of CPU times, child processes included, from one run of this script on one core. "Plain" is PyAV
-decoding every frame without converting it. It is measured on the first 20 seconds, with which the footage repeats, and
-scaled. Rows other than `runs` exclude start-up on both sides. A row's `floor` is the same ratio for only the library
-calls that its result needs. Needs the external test data and 2.5 GB of disk space. Updates
-bench/results/long_video.json.
+decoding every frame without converting it. It is measured on a part of the footage, which repeats every 20 seconds,
+and scaled. Rows other than `runs` exclude start-up on both sides. A row's `floor` is the same ratio for only the
+library calls that its result needs. Needs the external test data and 4.5 GB of disk space; `runs` takes about two
+hours. Updates bench/results/long_video.json.
 """
 
 import argparse
@@ -17,12 +17,13 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor, wait
 from functools import partial
 from importlib.util import find_spec
 from itertools import islice
 from pathlib import Path
 from statistics import median
-from time import process_time
+from time import process_time, thread_time
 from typing import Any
 
 import av
@@ -34,7 +35,9 @@ from bench.long_floor import decoded, floor_parts
 from bench.long_footage import BUSY_EVERY, FPS, PIECE_FRAMES, long_video
 from bench.long_segments import measure_segments
 from bench.machine import RESULTS, restart_with_huge_pages, save, shared
-from features.config.defaults import DEFAULT_MOTION
+from features.config.defaults import default_features
+from features.config.schema import read_config_keys
+from features.installation import find_config_file
 from features.video.confirmation import make_provisional_index
 from features.video.decoder import stop_idle_decoders
 from features.video.reading import make_index, read_blocks, read_window
@@ -47,17 +50,20 @@ PEAK_LAUNCHER = (
     "import resource, subprocess, sys; subprocess.run(sys.argv[1:], check=True, stdout=sys.stderr); "
     "print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss)"
 )
-FRAMES = {"fps": 10, "max_side": 640}
-# `equal` gives the same keys as the first releases. `new` is the default of `features run`, with the faster scaler.
+DEFAULTS = default_features([])
+# `equal` gives the same keys as the first releases, and `new` is the shipped config for long videos.
 RECIPES: dict[str, dict[str, Any]] = {
-    "equal": {"frames": FRAMES, "motion": "dis"},
-    "new": {"frames": FRAMES | {"scaler": "swscale"}, "motion": DEFAULT_MOTION},
+    "equal": DEFAULTS | {"motion": "dis"},
+    "default": DEFAULTS,
+    "new": read_config_keys(find_config_file("long-videos"))["features"],
 }
 # For `memory`. The stored grid, which grows with the video, is as large as by default, but flow costs far less.
-SMALL_FLOW = {"frames": FRAMES, "motion": DEFAULT_MOTION | {"size": 48}}
+SMALL_FLOW = DEFAULTS | {"motion": DEFAULTS["motion"] | {"size": 48}}
 PERIOD_SECONDS = BUSY_EVERY * PIECE_FRAMES // FPS
 BLOCK_FRAMES = 16
-WINDOWS, WINDOW_FRAMES, ROUNDS = 30, 16, 3
+WINDOWS, WINDOW_FRAMES, ROUNDS = 30, 16, 7
+RGB_SECONDS = 60
+PLAIN_SHARE = 0.1  # of the time during a run, for plain decoding
 HOUR = 3600
 
 Row = dict[str, Any]
@@ -70,8 +76,8 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("rows", nargs="*", metavar="ROW", help=f"any of {', '.join(names)} (default: all)")
     parser.add_argument("--footage", type=Path, help="folder in which to keep the generated videos for later runs")
-    parser.add_argument("--seconds-1080p", type=int, default=300, help="length of the 1080p run; 0 skips it")
-    parser.add_argument("--seconds-4k", type=int, default=60, help="length of the 4K run; 0 skips it")
+    parser.add_argument("--seconds-1080p", type=int, default=HOUR, help="length of the 1080p run; 0 skips it")
+    parser.add_argument("--seconds-4k", type=int, default=1200, help="length of the 4K run; 0 skips it")
     parser.add_argument("--seconds-segments", type=int, default=HOUR, help="length for `segments`, at least 600")
     parser.add_argument("--recipes", nargs="+", choices=RECIPES, default=list(RECIPES), help="recipes of `runs`")
     args = parser.parse_args()
@@ -113,11 +119,14 @@ def runs(lengths: dict[str, int], recipes: list[str], footage: Footage) -> Itera
             options = "--config", f"features={json.dumps(RECIPES[name])}"
             parts = floor_parts(footage(camera, PERIOD_SECONDS), RECIPES[name])
             start_up = run_command(footage("180p", 6), *options)
-            before, spent = plain_seconds(video, seconds), run_command(video, *options)
-            plain = (before + plain_seconds(video, seconds)) / 2
+            spent, per_frame = run_beside_plain(video, footage(camera, PERIOD_SECONDS), *options)
+            plain = per_frame * seconds * FPS
             row = {"video_seconds": seconds, "run": spent, "start_up": start_up, "plain": plain}
             ratios = {"ratio": spent / plain, "ratio_without_start_up": (spent - start_up) / plain}
-            yield f"features run, {camera}, {name}", row | ratios | parts | {"floor": 1 + sum(parts.values())}
+            yield (
+                f"features run, {camera}, {seconds} s, {name}",
+                row | ratios | parts | {"floor": 1 + sum(parts.values())},
+            )
 
 
 def seeking(footage: Footage) -> Iterator[tuple[str, Row]]:
@@ -185,30 +194,45 @@ def _windows_of(video: Path) -> Row:
 def rgb(footage: Footage) -> Iterator[tuple[str, Row]]:
     """Compare reading all frames as RGB with PyAV, which discards each frame.
 
-    PyAV cannot convert into a given buffer, so returning blocks takes one copy of each frame (`one_copy`). A decoder in
-    a process of its own, whose crash loses only one video, takes another through shared memory: that is the floor.
+    PyAV cannot convert into a given buffer, so returning blocks takes one copy of each frame: that is the floor.
     """
-    video = footage("720p", 20)
+    video = footage("720p", RGB_SECONDS)
     index = make_index(video)
-    ring, block = np.ones((2, BLOCK_FRAMES, index.height, index.width, 3), np.uint8)
+    blocks = np.ones((2 * BLOCK_FRAMES, index.height, index.width, 3), np.uint8)
 
-    def ours() -> None:
-        for _ in read_blocks(video, index, Sampling(), BLOCK_FRAMES):
-            pass
+    def ours() -> Iterator[object]:
+        yield from read_blocks(video, index, Sampling(), BLOCK_FRAMES)
 
-    def pyav(copies: int) -> None:
+    def pyav(copy: bool) -> Iterator[object]:
         converter = VideoReformatter()
         for number, frame in enumerate(decoded(video)):
             pixels = to_rgb(frame, converter)
-            if copies:
-                ring[number % BLOCK_FRAMES] = pixels
-            if copies == 2 and (number + 1) % BLOCK_FRAMES == 0:
-                block[:] = ring
+            if copy:
+                blocks[number % len(blocks)] = pixels
+            if (number + 1) % BLOCK_FRAMES == 0:
+                yield None
 
-    ways = {name: partial(pyav, copies) for copies, name in enumerate(("pyav", "pyav_one_copy", "pyav_two_copies"))}
-    spent = in_turns({"ours": ours, **ways})
-    ratios = {"ratio": "ours", "one_copy": "pyav_one_copy", "floor": "pyav_two_copies"}
-    yield "reading RGB, 720p", spent | {name: spent[way] / spent["pyav"] for name, way in ratios.items()}
+    ways = {"ours": ours, "pyav": partial(pyav, False), "pyav_one_copy": partial(pyav, True)}
+    rounds = [in_lockstep(ways) for _ in range(ROUNDS)]
+    ratios = {"ratio": "ours", "floor": "pyav_one_copy"}
+    medians = {name: median(spent[way] / spent["pyav"] for spent in rounds) for name, way in ratios.items()}
+    yield "reading RGB, 720p", {name: median(spent[name] for spent in rounds) for name in ways} | medians
+
+
+def in_lockstep(ways: dict[str, Callable[[], Iterator[object]]]) -> dict[str, float]:
+    """Return the CPU time of each reader, which take turns block by block. Child processes count for the first."""
+    readers, spent = {name: way() for name, way in ways.items()}, dict.fromkeys(ways, 0.0)
+    held, total = dict[str, object](), cpu_seconds()
+    while readers:
+        for name, reader in list(readers.items()):
+            start = thread_time()
+            try:
+                held[name] = next(reader)  # like a caller's loop variable
+            except StopIteration:
+                del readers[name]
+            spent[name] += thread_time() - start
+    first = next(iter(ways))
+    return spent | {first: cpu_seconds() - total - sum(spent.values()) + spent[first]}
 
 
 def to_rgb(frame: av.VideoFrame, converter: VideoReformatter) -> np.ndarray:
@@ -263,6 +287,24 @@ def cpu_seconds() -> float:
     ended = os.times()
     running = sum(sum(child.cpu_times()[:2]) for child in psutil.Process().children())
     return process_time() + ended.children_user + ended.children_system + running
+
+
+def run_beside_plain(video: Path, period: Path, *options: str) -> tuple[float, float]:
+    """Return the CPU time of `run_command`, and that of plain decoding per frame.
+
+    The speed of a shared machine drifts by tens of percent, so plain decoding is sampled throughout the run.
+    """
+    frames, spent = 0, 0.0
+    with ThreadPoolExecutor(1) as pool:
+        run = pool.submit(run_command, video, *options)
+        while not (run.done() and frames):
+            source = decoded(period)
+            for _ in range(BUSY_EVERY):
+                start = thread_time()
+                frames += sum(1 for _ in islice(source, PIECE_FRAMES))
+                spent += (piece := thread_time() - start)
+                wait([run], piece / PLAIN_SHARE - piece)
+        return run.result(), spent / frames
 
 
 def run_command(video: Path, *options: str) -> float:
