@@ -36,8 +36,8 @@ cv2.setNumThreads(1)
 video, last, found = cv2.VideoCapture(sys.argv[1]), None, []
 matcher = cv2.DISOpticalFlow.create(cv2.DISOPTICAL_FLOW_PRESET_MEDIUM)
 while True:
-    there, frame = video.read()
-    if not there:
+    success, frame = video.read()
+    if not success:
         break
     grey = cv2.cvtColor(frame, cv2.COLOR_BGR2GRAY)
     if last is not None:
@@ -46,14 +46,14 @@ while True:
 np.save("flow.npy", np.stack(found))
 """
 
-# Each Python process of a command writes down what it spent.
-DIARY = """
+# As `sitecustomize`, this makes each Python process of a command log its CPU time.
+CPU_LOG = """
 import atexit, os, sys
-def note():
+def log_cpu_time():
     spent = os.times()
-    with open(os.environ["DIARY"], "a") as diary:
-        print(sys.argv[0], spent.user + spent.system, spent.children_user + spent.children_system, file=diary)
-atexit.register(note)
+    with open(os.environ["CPU_LOG"], "a") as log:
+        print(sys.argv[0], spent.user + spent.system, spent.children_user + spent.children_system, file=log)
+atexit.register(log_cpu_time)
 """
 DECODED = """
 import sys
@@ -66,10 +66,10 @@ for path in sys.argv[1:]:
 """
 
 
-# What the two samples are cut from the street clips to: frames, width, height.
+# The frame count, width and height of two samples from the street clips.
 SAMPLES = {"short.mp4": (48, 856, 480), "small.mp4": (180, 360, 240)}
 
-Way = Callable[[Path], float]
+Variant = Callable[[Path], float]
 
 
 def main() -> None:
@@ -85,8 +85,8 @@ def main() -> None:
         base = Path(folder)
         short, small = (encoded(base / name, clips[0], *shape) for name, shape in SAMPLES.items())
 
-        def each(way: Callable[..., Way], *given: Any) -> dict[str, Way]:
-            return {name: way(code, *given) for name, code in versions.items()}
+        def each(variant: Callable[..., Variant], *given: Any) -> dict[str, Variant]:
+            return {name: variant(code, *given) for name, code in versions.items()}
 
         cases = {
             "features run, three street clips": each(run_of, clips),
@@ -94,12 +94,12 @@ def main() -> None:
             "flow of 180 frames, 360x240": {**each(flow_of, small), "simple": python(None, SIMPLE_FLOW, small)},
             "snakemake with nothing to do": {**each(idle, small), "simple": trivial},
         }
-        for title, ways in cases.items():
-            spent: dict[str, list[float]] = {name: [] for name in ways}
+        for title, variants in cases.items():
+            spent: dict[str, list[float]] = {name: [] for name in variants}
             for _ in range(args.rounds):
-                for name, way in ways.items():
-                    with tempfile.TemporaryDirectory(dir=base) as place:
-                        spent[name].append(way(Path(place)))
+                for name, variant in variants.items():
+                    with tempfile.TemporaryDirectory(dir=base) as directory:
+                        spent[name].append(variant(Path(directory)))
             rows.append({"what": title, **{name: round(median(found), 2) for name, found in spent.items()}})
             print(rows[-1], flush=True)
         parts = profile(base, clips, args.rounds)
@@ -107,46 +107,46 @@ def main() -> None:
 
 
 def encoded(path: Path, source: Path, frames: int, width: int, height: int, first: int = 0) -> Path:
-    """So many frames of a video from `first` on, at another size, as H.264 of 25 frames a second."""
+    """Transcode `frames` frames of a video, from `first` on, to H.264 of this size at 25 fps."""
     with av.open(str(path), "w") as out:
         stream = out.add_stream("libx264", rate=25, options={"crf": "23"})
         stream.width, stream.height, stream.pix_fmt = width, height, "yuv420p"
         with av.open(str(source)) as video:
             for number, frame in enumerate(islice(video.decode(video=0), first, first + frames)):
-                picture = frame.reformat(width, height, "yuv420p")
-                picture.pts, picture.time_base = number, Fraction(1, 25)
-                out.mux(stream.encode(picture))
+                resized = frame.reformat(width, height, "yuv420p")
+                resized.pts, resized.time_base = number, Fraction(1, 25)
+                out.mux(stream.encode(resized))
         out.mux(stream.encode())
     return path
 
 
-def run_of(code: Path, clips: Sequence[Path]) -> Way:
-    """`features run` on a folder of these videos, from nothing to the page."""
+def run_of(code: Path, clips: Sequence[Path]) -> Variant:
+    """`features run` on a folder of these videos, from an empty store to the report."""
 
-    def way(place: Path) -> float:
-        videos_in(place, *clips)
-        return processor_seconds(place, code, "-c", COMMAND, "run", "videos", "--cores", "1")
+    def variant(directory: Path) -> float:
+        videos_in(directory, *clips)
+        return python_cpu_seconds(directory, code, "-c", COMMAND, "run", "videos", "--cores", "1")
 
-    return way
+    return variant
 
 
 def profile(base: Path, clips: Sequence[Path], rounds: int) -> list[dict[str, Any]]:
     """Median seconds of each process of `features run`, and of decoding the videos once."""
     spent: dict[str, list[tuple[float, float]]] = {}
-    (base / "diary").mkdir()
-    (base / "diary" / "sitecustomize.py").write_text(DIARY)
+    (base / "site").mkdir()
+    (base / "site" / "sitecustomize.py").write_text(CPU_LOG)
     for number in range(rounds):
-        place = base / f"profile {number}"
-        videos_in(place, *clips)
-        file = place / "spent"
-        command = (place, PROJECT, "-c", COMMAND, "run", "videos", "--cores", "1")
-        processor_seconds(*command, PYTHONPATH=f"{PROJECT}:{base / 'diary'}", DIARY=str(file))
+        directory = base / f"profile {number}"
+        videos_in(directory, *clips)
+        file = directory / "spent"
+        command = (directory, PROJECT, "-c", COMMAND, "run", "videos", "--cores", "1")
+        python_cpu_seconds(*command, PYTHONPATH=f"{PROJECT}:{base / 'site'}", CPU_LOG=str(file))
         for line in file.read_text().splitlines():
             name, own, children = line.rsplit(" ", 2)
             job = Path(name).name.split(".")  # `tmpa1b2c3.index.py`
             part = job[1] if len(job) == 3 else "snakemake" if "snakemake" in name else "features"
             spent.setdefault(part, []).append((float(own), 0.0 if len(job) < 3 else float(children)))
-        alone = processor_seconds(place, None, "-c", DECODED, *map(str, clips))
+        alone = python_cpu_seconds(directory, None, "-c", DECODED, *map(str, clips))
         spent.setdefault("H.264 alone", []).append((alone, 0.0))
     rows = [
         {"part": part, "own": round(median(own), 2), "decoding": round(median(children), 2)}
@@ -156,62 +156,73 @@ def profile(base: Path, clips: Sequence[Path], rounds: int) -> list[dict[str, An
     return rows
 
 
-def flow_of(code: Path, video: Path) -> Way:
+def flow_of(code: Path, video: Path) -> Variant:
     """`snakemake flow` of a video that was never read."""
 
-    def way(place: Path) -> float:
-        videos_in(place, video)
-        return snakemake(place, code, "flow")
+    def variant(directory: Path) -> float:
+        videos_in(directory, video)
+        return snakemake(directory, code, "flow")
 
-    return way
+    return variant
 
 
-def python(code: Path | None, program: str, video: Path) -> Way:
+def python(code: Path | None, program: str, video: Path) -> Variant:
     """A program that gets the path of a video."""
-    return lambda place: processor_seconds(place, code, "-c", program, str(video))
+    return lambda directory: python_cpu_seconds(directory, code, "-c", program, str(video))
 
 
-def idle(code: Path, video: Path) -> Way:
+def idle(code: Path, video: Path) -> Variant:
     """`snakemake` when the store has everything."""
 
-    def way(place: Path) -> float:
-        videos_in(place, video)
-        snakemake(place, code, "all")
-        return snakemake(place, code, "all")
+    def variant(directory: Path) -> float:
+        videos_in(directory, video)
+        snakemake(directory, code, "all")
+        return snakemake(directory, code, "all")
 
-    return way
-
-
-def snakemake(place: Path, code: Path, target: str, config: str = CONFIG) -> float:
-    """The processor time of the workflow of a checkout."""
-    (place / "config.yaml").write_text(config)
-    words = ("-q", "all", "--cores", "1", "-s", str(code / "Snakefile"), "--configfile", "config.yaml", "--", target)
-    return processor_seconds(place, code, "-m", "snakemake", *words)
+    return variant
 
 
-def trivial(place: Path) -> float:
+def snakemake(directory: Path, code: Path, target: str, config: str = CONFIG) -> float:
+    """Return the CPU time of a checkout's workflow."""
+    (directory / "config.yaml").write_text(config)
+    arguments = (
+        "-q",
+        "all",
+        "--cores",
+        "1",
+        "-s",
+        str(code / "Snakefile"),
+        "--configfile",
+        "config.yaml",
+        "--",
+        target,
+    )
+    return python_cpu_seconds(directory, code, "-m", "snakemake", *arguments)
+
+
+def trivial(directory: Path) -> float:
     """`snakemake` with one rule that is done."""
-    (place / "Snakefile").write_text(TRIVIAL)
-    processor_seconds(place, None, "-m", "snakemake", "-q", "all", "--cores", "1")
-    return processor_seconds(place, None, "-m", "snakemake", "-q", "all", "--cores", "1")
+    (directory / "Snakefile").write_text(TRIVIAL)
+    python_cpu_seconds(directory, None, "-m", "snakemake", "-q", "all", "--cores", "1")
+    return python_cpu_seconds(directory, None, "-m", "snakemake", "-q", "all", "--cores", "1")
 
 
-def videos_in(place: Path, *videos: Path) -> None:
-    """Put links to videos into the place, as test videos."""
-    (place / "videos" / "test").mkdir(parents=True)
+def videos_in(directory: Path, *videos: Path) -> None:
+    """Link videos into a folder as its test videos."""
+    (directory / "videos" / "test").mkdir(parents=True)
     for video in videos:
-        (place / "videos" / "test" / video.name).symlink_to(video)
+        (directory / "videos" / "test" / video.name).symlink_to(video)
 
 
-def processor_seconds(place: Path, code: Path | None, *words: str, **variables: str) -> float:
-    """Run Python with the package of a checkout. Ends the program if it fails."""
+def python_cpu_seconds(directory: Path, code: Path | None, *arguments: str, **variables: str) -> float:
+    """Run Python with a checkout's package, and return its CPU time. Exits if it fails."""
     environment = {**os.environ, "PYTHONPATH": str(code or ""), **variables}
     environment.pop("PYTHONDONTWRITEBYTECODE", None)
-    with (place / "said").open("wb") as said:
-        process = subprocess.Popen([sys.executable, *words], cwd=place, env=environment, stdout=said, stderr=said)
+    with (directory / "output.log").open("wb") as log:
+        process = subprocess.Popen([sys.executable, *arguments], cwd=directory, env=environment, stdout=log, stderr=log)
         _, status, usage = os.wait4(process.pid, 0)
     if status:
-        raise SystemExit(f"{' '.join(words)[:200]} failed:\n{(place / 'said').read_text()[-2000:]}")
+        raise SystemExit(f"{' '.join(arguments)[:200]} failed:\n{(directory / 'output.log').read_text()[-2000:]}")
     return usage.ru_utime + usage.ru_stime
 
 

@@ -18,7 +18,7 @@ import numpy as np
 import torch
 
 import features
-from bench.commands import PROJECT, encoded, processor_seconds, snakemake, videos_in
+from bench.commands import PROJECT, encoded, python_cpu_seconds, snakemake, videos_in
 from bench.machine import save, shared
 from features.extract.clips.r2plus1d import R2Plus1dRecipe
 from features.extract.clips.r2plus1d_network import R2Plus1d
@@ -102,7 +102,7 @@ def time_pipeline(code: Path, weights: Path, videos: list[Path], folder: Path) -
 def time_reference(weights: Path, videos: list[Path], folder: Path) -> float:
     """Return the CPU seconds of the reference extractor's steps."""
     arguments = "-c", REFERENCE_SCRIPT, str(weights), *map(str, videos)
-    return processor_seconds(folder, PROJECT, *arguments, **dict([HUGE_PAGES_ENV]))
+    return python_cpu_seconds(folder, PROJECT, *arguments, **dict([HUGE_PAGES_ENV]))
 
 
 def require_same_features(ours: Path, reference: Path) -> None:
