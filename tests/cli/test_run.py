@@ -195,3 +195,13 @@ def test_default_features_use_the_available_weights(shared: Path) -> None:
 def test_legacy_features_get_their_original_default_model() -> None:
     assert default_model({"motion": "dis"}) == "unusual"
     assert default_model({"flow": "dis", "boxes": "motion", "objects": "corrected"}) == "attributes"
+
+
+def test_config_for_long_videos_differs_from_the_default_only_in_its_frames(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("features.config.event_labeler.has_model", lambda *_: True)
+    (tmp_path / "lobby").mkdir()
+    default, long = (prepare_config(parse_run("lobby", *more))[1] for more in ([], ["--config-file", "long-videos"]))
+    assert long["features"]["frames"] == {"fps": 10, "max_side": 228, "scaler": "swscale"}
+    assert long["features"]["motion"] == default["features"]["motion"]
+    assert (long["models"], long["names"]) == (default["models"], default["names"])

@@ -103,6 +103,9 @@ def _kept_choices(values: Mapping[str, Any], previous: Mapping[str, Any], featur
 
 def _videos_for_config(args: argparse.Namespace, videos: Path, config: Mapping[str, Any]) -> dict[str, Any]:
     """Return the keys that point a config file at VIDEOS, with a work folder apart from the default detector's."""
+    from features.config.defaults import has_default_model
+    from features.config.event_labeler import default_labeler_keys
+
     normal = {"normal": os.path.normpath(args.normal.absolute())} if args.normal else {}
     keys = location_keys(args, videos, args.name, **normal)
     dataset = config.get("dataset", {})
@@ -111,11 +114,14 @@ def _videos_for_config(args: argparse.Namespace, videos: Path, config: Mapping[s
         keys["dataset"] = {**dataset, **({"as": args.name} if args.name else {}), **normal}
     elif dataset.get("name") != "plaza":
         keys["dataset"] = {**keys["dataset"], **dataset, **({"as": args.name} if args.name else {}), **normal}
-    folders = config.get("weights", "weights")
+    listed = config.get("weights", "weights")
+    folders = [Path(folder).absolute() for folder in (listed if isinstance(listed, list) else [listed])]
+    if has_default_model(config.get("models")) and "names" not in config:  # its report advises the download
+        keys |= default_labeler_keys(folders)
     return {
         **keys,
         "work": config.get("work", f"{keys['work']}-{args.config_file.stem}"),
-        "weights": [str(Path(folder).absolute()) for folder in (folders if isinstance(folders, list) else [folders])],
+        "weights": [str(folder) for folder in folders],
     }
 
 
