@@ -16,11 +16,23 @@ def pool_to_cells(values: np.ndarray, grid: Grid) -> np.ndarray:
 
     For a mask, this is the fraction of each cell that it covers.
     """
-    planes = values.reshape(*values.shape[:2], -1).astype(np.float32)
+    planes = values.reshape(*values.shape[:2], -1).astype(np.float32, copy=False)
     # OpenCV resizes at most four channels at a time.
     parts = [np.ascontiguousarray(planes[..., start : start + 4]) for start in range(0, planes.shape[2], 4)]
     means = np.dstack([cv2.resize(part, grid[::-1], interpolation=cv2.INTER_AREA) for part in parts])
     return means.reshape(*grid, *values.shape[2:])
+
+
+def largest_mean_bound(values: np.ndarray, grid: Grid) -> float:
+    """Return a cheap lower bound of `pool_to_cells(values, grid).max()` for non-negative values (height, width).
+
+    It counts only the whole pixels of the cell that holds the largest value.
+    """
+    inside = []
+    for pixel, side, cells in zip(np.unravel_index(values.argmax(), values.shape), values.shape, grid, strict=True):
+        cell = int(pixel) * cells // side
+        inside.append(slice(-(-cell * side // cells), (cell + 1) * side // cells))
+    return float(values[tuple(inside)].sum()) * grid[0] * grid[1] / values.size
 
 
 def upsample_cells(cells: np.ndarray, height: int, width: int) -> np.ndarray:

@@ -223,7 +223,7 @@ class GrayBackend(PairBackend):
     def match(self, first: Sequence[np.ndarray], second: Sequence[np.ndarray]) -> np.ndarray:
         """Compute the flow of each pair, float32 (n, 2, height, width)."""
         flows = [self.algorithm().calc(one, other, None) for one, other in zip(first, second, strict=True)]
-        return np.stack([flow.transpose(2, 0, 1) for flow in flows])
+        return np.asarray((flows[0][None] if len(flows) == 1 else np.stack(flows)).transpose(0, 3, 1, 2))
 
 
 def pair_indices(pairing: Pairing, frames: int) -> np.ndarray:

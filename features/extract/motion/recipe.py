@@ -12,7 +12,7 @@ import numpy as np
 from pydantic import Field, SerializeAsAny
 
 from features.errors import ConfigError
-from features.extract.cells.grid import Grid, grid_shape, pool_to_cells
+from features.extract.cells.grid import Grid, grid_shape, largest_mean_bound, pool_to_cells
 from features.extract.cuts import STATES, Cuts
 from features.extract.feature import Extractor, Machine, Progress, VideoInput
 from features.extract.flow.backend import FlowGeometry, PairBackend, flow_geometry
@@ -324,10 +324,10 @@ class VelocityEstimator:
     def _is_duplicate(self, grey: np.ndarray) -> bool:
         """Return whether a frame repeats the previous one, that is, no grid cell has changed noticeably."""
         change = cv2.absdiff(grey, self.grey)
-        # The global mean is cheaper, and it is a lower bound for the largest cell mean.
-        return cv2.mean(change)[0] < 1.01 * DUPLICATE_THRESHOLD and bool(
-            pool_to_cells(change, self.grid).max() < DUPLICATE_THRESHOLD
-        )
+        # Two lower bounds of the largest cell mean, which are much cheaper, settle most frames.
+        if max(cv2.mean(change)[0], largest_mean_bound(change, self.grid)) >= 1.01 * DUPLICATE_THRESHOLD:
+            return False
+        return not change.any() or bool(pool_to_cells(change, self.grid).max() < DUPLICATE_THRESHOLD)
 
 
 def _repeat_previous() -> None:
