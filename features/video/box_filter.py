@@ -6,7 +6,7 @@ OpenCV vectorises only the factor 2, but 1080p and 4K become 640 pixels wide by 
 import cv2
 import numpy as np
 
-# The factor 4 is left to OpenCV, whose ARM builds have a separate implementation of it.
+# Powers of two are left to OpenCV, which may round them differently on some platforms.
 FACTORS = (3, 5, 6)
 STRIP_ROWS = 48  # of the result; the intermediate sums of a strip stay in the CPU cache
 
