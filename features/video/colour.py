@@ -23,7 +23,7 @@ def to_rgb24(frame: Any, converter: VideoReformatter) -> np.ndarray:
 
 
 def to_scaled_rgb24(frame: Any, converter: VideoReformatter, height: int, width: int) -> np.ndarray:
-    """Like `to_rgb24`, but scale by area averaging in the same step, which is two to three times as fast."""
+    """Like `to_rgb24`, but scale by area averaging in the same step, which is faster."""
     if frame.colorspace not in SUPPORTED_MATRICES and _is_yuv(frame.format):
         frame = VideoFrame.from_ndarray(np.ascontiguousarray(to_rgb24(frame, converter)), format="rgb24")
     return np.asarray(converter.reformat(frame, width, height, "rgb24", interpolation="AREA", threads=1).to_ndarray())

@@ -41,7 +41,7 @@ class FramesRecipe(PlainRecipe, FeatureRecipe, Extractor):
     max_side  frames whose longer side exceeds this many pixels are downscaled; None disables resizing
     codec     `lossless`, `jpeg`, or `none` to store nothing and let later features decode the video
     quality   JPEG quality from 1 to 100; 95 by default
-    scaler    library that applies `max_side` to videos: `opencv`, or `swscale`, which is two to three times as fast
+    scaler    library that applies `max_side` to videos: `opencv`, or `swscale`, which is faster
               and gives slightly different pixels
     """
 
