@@ -18,10 +18,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Add the options of the training schedule."""
     parser.add_argument("--epochs", type=int, default=EPOCHS, help="epochs of LBR-SPR")
     parser.add_argument("--warmup", type=int, default=WARMUP, help="of these, epochs without self-paced weighting")
+    parser.add_argument("--precision", choices=("float32", "bfloat16"), default="float32", help="of LBR-SPR")
     parser.add_argument("--cores", type=int, default=2)
 
 
-def evaluate(folder: Path, schedule: dict[str, int], cores: int) -> Evaluation:
+def evaluate(folder: Path, schedule: dict[str, int | str], cores: int) -> Evaluation:
     """Compute the features, train and evaluate. An interrupted training resumes after its last epoch."""
     root, work = write_dataset(folder / "ucsdped2"), folder / "work" / "ucsdped2"
     weights = [str(shared("weights", needs=["onnx/yolox_nano.onnx"]))]

@@ -100,7 +100,8 @@ def dataset_rows(name: str, folder: Path, cores: int) -> Iterator[Row]:
 
 def lbrspr_rows(folder: Path, args: argparse.Namespace) -> Iterator[Row]:
     """Yield LBR-SPR's micro AUC under its published protocol, beside that of its best baseline."""
-    evaluation = lbrspr.evaluate(folder, {"epochs": args.epochs, "warmup": args.warmup}, args.cores)
+    schedule = {"epochs": args.epochs, "warmup": args.warmup, "precision": args.precision}
+    evaluation = lbrspr.evaluate(folder, schedule, args.cores)
     rows = [row for row in evaluation.rows if row.protocol == LBRSPR_PROTOCOL and row.role != "oracle"]
     aucs = {row.system: unusual.percent(row, "micro_auc") or 0.0 for row in rows}
     result, best = aucs.pop("lbrspr"), max(aucs, key=aucs.__getitem__)
