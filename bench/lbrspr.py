@@ -1,17 +1,11 @@
-"""LBR-SPR on all 12 test clips of UCSD Ped2, from raw video, with `config/ucsdped2.yaml`. Part of `bench.summary`."""
+"""The options and the data of LBR-SPR's run on all 12 test clips of UCSD Ped2. Part of `bench.summary`."""
 
 import argparse
 from pathlib import Path
 
-from bench.machine import shared
-from bench.unusual import PROJECT, run
 from bench.unusual_videos import ped2_clips, ped2_intervals
-from features.config.schema import read_config_keys
-from features.config.writer import write_config
-from features.evaluate.evaluation import Evaluation
-from features.store.library import Library
 
-EPOCHS, WARMUP = 30, 5  # the published schedule. An epoch takes about a quarter of an hour on one CPU core
+EPOCHS, WARMUP = 30, 5  # the published schedule
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -20,20 +14,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--warmup", type=int, default=WARMUP, help="of these, epochs without self-paced weighting")
     parser.add_argument("--precision", choices=("float32", "bfloat16"), default="float32", help="of LBR-SPR")
     parser.add_argument("--cores", type=int, default=2)
-
-
-def evaluate(folder: Path, schedule: dict[str, int | str], cores: int) -> Evaluation:
-    """Compute the features, train and evaluate. An interrupted training resumes after its last epoch."""
-    root, work = write_dataset(folder / "ucsdped2"), folder / "work" / "ucsdped2"
-    weights = [str(shared("weights", needs=["onnx/yolox_nano.onnx"]))]
-    paths = {"root": str(root), "weights": weights, "store": str(folder / "store"), "work": str(work)}
-    models = [{"name": "lbrspr", "mode": "test", **schedule}]
-    write_config(
-        work / "config.yaml", {**read_config_keys(PROJECT / "config/ucsdped2.yaml"), **paths, "models": models}
-    )
-    run(work / "config.yaml", cores)
-    with Library(folder / "store", project=work).read_named("ucsdped2", "evaluation") as stored:
-        return Evaluation.from_json(stored.meta["statistics"]["result"])
 
 
 def write_dataset(root: Path) -> Path:

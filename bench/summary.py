@@ -1,4 +1,4 @@
-"""The results table of the manual: the default detector by kind of event and by dataset, with LBR-SPR on Ped2.
+"""The results tables of the manual: the published systems, and the default detector by kind of event and by dataset.
 
     python -m bench.summary --folder /tmp/kept   # everything; resumes if it is interrupted
     python -m bench.summary events plaza         # measure only these again, and print the whole table
@@ -10,14 +10,19 @@ The default detector runs without networks. LBR-SPR takes hours unless `--epochs
 import argparse
 import json
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 
-from bench import events, lbrspr, unusual
+import numpy as np
+
+from bench import events, lbrspr, published, unusual
+from bench.comparison import compare, compare_with_window_speed, format_interval, read_evaluation
 from bench.machine import RESULTS, save, shared
+from features.evaluate._bootstrap import bounds, draw_resamples, interval_quantiles
 from features.evaluate.scores import Scores
+from features.models.unusual.smoothing import smooth_measurements
 
 DATASETS = {
     "ped2": "UCSD Ped2, all clips",
@@ -26,22 +31,24 @@ DATASETS = {
     "avenue": "HR-Avenue skeletons, 10 of 21 videos",
     "plaza": "plaza (the demo), from pixels",
 }
-PARTS = ("events", *DATASETS, "lbrspr")
-# Only where the test set and the metric are the same. The manual gives the sources.
-PUBLISHED = {"ped2": "99.3 (HF2-VAD)", "lbrspr": "97.2"}
-LBRSPR_PROTOCOL = "lbrspr-published"
+PARTS = (*published.EXPERIMENTS, "events", *DATASETS)
 
 
 @dataclass(frozen=True)
 class Row:
-    """One row of the table, as text. `ms` is the CPU time per frame, including feature extraction."""
+    """One row of the table, as text.
+
+    interval, lead  the 95 % intervals of the result, and of its lead over the baseline
+    seeds           the result of each seed, if there are several
+    """
 
     data: str
     model: str
     result: str
     baseline: str
-    published: str = ""
-    ms: str = ""
+    interval: str = ""
+    lead: str = ""
+    seeds: str = ""
 
 
 def main() -> None:
@@ -60,7 +67,7 @@ def main() -> None:
             saved = RESULTS / "summary.json"
             parts = (json.loads(saved.read_text())["parts"] if saved.exists() else {}) | {part: rows}
             save("summary", {"parts": parts})
-    print("| data | model | result | baseline | published | CPU ms |\n|---|---|---|---|---|---|")
+    print("| data | model | result | baseline | 95 % interval | of the lead | seeds |\n|---|---|---|---|---|---|---|")
     for row in (row for part in PARTS for row in parts.get(part, ())):
         print("|", " | ".join(row.values()), "|")
 
@@ -69,44 +76,57 @@ def measure(part: str, folder: Path, args: argparse.Namespace) -> Iterator[Row]:
     """Run one part of the table."""
     if part == "events":
         return event_rows(folder)
-    return lbrspr_rows(folder, args) if part == "lbrspr" else dataset_rows(part, folder, args.cores)
+    return dataset_rows(part, folder, args.cores) if part in DATASETS else published_rows(part, folder, args)
 
 
 def event_rows(folder: Path) -> Iterator[Row]:
     """Yield one row for each kind of event: the mean AUC within a video, and the number of right top events."""
     labels = events.read_labels(shared("data", events.DATASET, needs=["labels.csv", "videos"]) / "labels.csv")
-    library, steps = events.run_defaults(folder)
+    library, _ = events.run_defaults(folder)
     with library.read_named(f"{events.DATASET}/unusual", "scores") as artifact:
         found = {"default": dict(events.model_predictions(library, Scores(artifact)))}
     found |= {name: dict(events.baseline_predictions(library, name)) for name in ("mean flow", "later is higher")}
     results = {name: events.summarise(name, labels, each, None).kinds for name, each in found.items()}
-    frames = sum(video.frames for video in library.dataset(events.DATASET).values())
-    ms = f"{1000 * sum(steps[name] for name in ('motion', 'train', 'score')) / frames:.0f}" if "motion" in steps else ""
     for kind, videos in events.videos_by_kind(labels).items():
         default, flow, later = (f"{kinds[kind][0]:.0f} / {kinds[kind][1]}" for kinds in results.values())
-        baselines = f"{flow} (mean flow); {later} (later is higher)"
-        yield Row(f"events: {kind} ({len(videos)})", "default", default, baselines, ms=ms if kind == "all" else "")
+        row = Row(
+            f"events: {kind} ({len(videos)})", "default", default, f"{flow} (mean flow); {later} (later is higher)"
+        )
+        if kind == "all":
+            ours, _, best = ([events.video_auc(labels[name], each[name]) for name in videos] for each in found.values())
+            row = replace(row, interval=interval_of_mean(ours), lead=interval_of_mean(np.subtract(ours, best)))
+        yield row
+
+
+def interval_of_mean(percentages: Sequence[float] | np.ndarray) -> str:
+    """Return the 95 % interval of a mean over videos, with the resamples that an evaluation uses."""
+    videos = len(percentages)
+    means = draw_resamples(videos) @ np.divide(percentages, 100 * videos)
+    return format_interval(bounds(means, interval_quantiles(videos)))
 
 
 def dataset_rows(name: str, folder: Path, cores: int) -> Iterator[Row]:
     """Yield the default detector's raw micro AUC on a dataset, beside that of its best baseline."""
     case = unusual.CASES[name]
-    model, *baselines = unusual.evaluate_config(case, case.normal, folder, cores, case.runs(networks=False)[0])
-    best = max(baselines, key=lambda row: row.raw or 0.0)
-    baseline = f"{best.raw:.1f} ({best.system.removesuffix(' (smoothed)')})"
-    ms = "" if model.ms is None else f"{model.ms:.{0 if model.ms > 5 else 1}f}"
-    yield Row(DATASETS[name], "default", f"{model.raw:.1f}", baseline, PUBLISHED.get(name, ""), ms)
+    config = case.runs(networks=False)[0]
+    library, _ = unusual.run_videos(case.videos, case.normal, folder, cores, config)
+    if "motion" in config.features:
+        (found,) = compare_with_window_speed(library, "raw", smooth_measurements)
+    else:
+        (found,) = compare(read_evaluation(library), "raw")
+    yield Row(DATASETS[name], "default", **found.cells())
 
 
-def lbrspr_rows(folder: Path, args: argparse.Namespace) -> Iterator[Row]:
-    """Yield LBR-SPR's micro AUC under its published protocol, beside that of its best baseline."""
-    schedule = {"epochs": args.epochs, "warmup": args.warmup, "precision": args.precision}
-    evaluation = lbrspr.evaluate(folder, schedule, args.cores)
-    rows = [row for row in evaluation.rows if row.protocol == LBRSPR_PROTOCOL and row.role != "oracle"]
-    aucs = {row.system: unusual.percent(row, "micro_auc") or 0.0 for row in rows}
-    result, best = aucs.pop("lbrspr"), max(aucs, key=aucs.__getitem__)
-    model = f"LBR-SPR, {args.epochs} of {lbrspr.EPOCHS} epochs"
-    yield Row(DATASETS["ped2"], model, f"{result:.1f}", f"{aucs[best]:.1f} ({best})", PUBLISHED["lbrspr"])
+def published_rows(name: str, folder: Path, args: argparse.Namespace) -> Iterator[Row]:
+    """Yield the micro AUC of a published system's variants under its protocol, beside that of the best baseline."""
+    experiment, caveat = published.EXPERIMENTS[name], ""
+    if name == "lbrspr":
+        schedule = {"epochs": args.epochs, "warmup": args.warmup, "precision": args.precision}
+        experiment = replace(experiment, models=[{**model, **schedule} for model in experiment.models])
+        caveat = f", {args.epochs} of {lbrspr.EPOCHS} epochs in {args.precision}"
+    for found in published.measure(experiment, folder, args.cores):
+        seeds = ", ".join(f"{auc:.1f}" for auc in found.aucs) if len(found.aucs) > 1 else ""
+        yield Row(experiment.data, found.model + caveat, **found.cells(), seeds=seeds)
 
 
 if __name__ == "__main__":

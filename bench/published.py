@@ -1,0 +1,120 @@
+"""The published systems, each from a shipped config and with its whole training schedule. Part of `bench.summary`."""
+
+import shutil
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from bench import lbrspr, unusual_videos
+from bench.comparison import Comparison, compare, compare_with_window_speed, read_evaluation
+from bench.machine import ped2_folder, shared
+from bench.unusual import ALL, PROJECT, run
+from examples.segments_from_npz import shanghaitech_weak
+from features.config.defaults import DEFAULT_MOTION
+from features.config.schema import read_config_keys
+from features.config.writer import write_config
+from features.store.library import Library
+
+DETECTOR, BACKBONE, CHECKPOINT = "onnx/yolox_nano.onnx", "mobilenet_v2_imagenet.pt", "stgnf/ShanghaiTech_85_9.tar"
+STGNF_SEEDS = [29, 0, 1]  # 29 is that of the reference checkpoint
+
+
+@dataclass(frozen=True)
+class Experiment:
+    """One run of a shipped config.
+
+    root      prepares the dataset in a folder, and returns its root
+    features  added to those of the config, or replacing them; with `motion`, the window speed is a baseline
+    """
+
+    data: str
+    config: str
+    root: Callable[[Path], Path]
+    weights: tuple[str, ...]
+    protocol: str
+    models: list[dict[str, Any]]
+    features: Mapping[str, Any]
+
+
+def write_skeletons(folder: Path) -> Path:
+    """Write the HR-ShanghaiTech skeletons of five cameras."""
+    shutil.rmtree(folder, ignore_errors=True)
+    return Path(unusual_videos.skeletons(folder, ALL)["root"])
+
+
+def write_segments(folder: Path) -> Path:
+    """Write the I3D segments of ShanghaiTech's weakly supervised split."""
+    needs = ["features_32seg_train.npz", "features_32seg_test.npz", "test_frame_mask.npz", "weak_split.json"]
+    shanghaitech_weak(shared("data", "shanghaitech_i3d", needs=needs), folder)
+    return folder
+
+
+EXPERIMENTS = {
+    "lbrspr": Experiment(
+        "UCSD Ped2, all clips",
+        "ucsdped2",
+        lbrspr.write_dataset,
+        (DETECTOR,),
+        "lbrspr-published",
+        [{"name": "lbrspr", "mode": "test"}],
+        {"motion": DEFAULT_MOTION},
+    ),
+    "attributes": Experiment(
+        "UCSD Ped2, all clips",
+        "ucsdped2",
+        lbrspr.write_dataset,
+        (DETECTOR, BACKBONE),
+        "gaussian-per-video",
+        [{"name": "attributes", "label": "attributes, published", "preset": "published"}, {"name": "attributes"}],
+        {"motion": DEFAULT_MOTION, "objects": {"look": {"preset": "mobilenet", "weights": BACKBONE, "side": 128}}},
+    ),
+    "stgnf": Experiment(
+        "HR-ShanghaiTech skeletons, 5 cameras",
+        "hr-shanghaitech",
+        write_skeletons,
+        (CHECKPOINT,),
+        "stgnf-per-video",
+        [
+            {"name": "stgnf", "label": "published", "windows": "published", "fill": True, "seeds": STGNF_SEEDS},
+            {"name": "stgnf", "label": "sound", "windows": "sound", "seeds": STGNF_SEEDS},
+            {"name": "stgnf", "label": "checkpoint", "weights": CHECKPOINT, "fill": True},
+        ],
+        {},
+    ),
+    "arnet": Experiment(
+        "ShanghaiTech, weakly supervised split",
+        "shanghaitech-weak",
+        write_segments,
+        (),
+        "raw",
+        [{"name": "arnet", "precision": "bfloat16", "seeds": [0, 1, 2]}],
+        {},
+    ),
+    "gru": Experiment(
+        "UCSD Ped2, test clips 1 to 8",
+        "ucsdped2-places",
+        lambda folder: ped2_folder(),
+        (DETECTOR, BACKBONE),
+        "raw",
+        [{"name": "gru", "folds": 4, "seeds": [0, 1, 2]}, {"name": "cells", "folds": 4}],
+        {"motion": DEFAULT_MOTION, "maps": {"backend": "mobilenet", "weights": BACKBONE}},
+    ),
+}
+
+
+def measure(experiment: Experiment, folder: Path, cores: int) -> list[Comparison]:
+    """Compute the features, train and evaluate. An interrupted training resumes from its last checkpoint."""
+    keys = read_config_keys(PROJECT / "config" / f"{experiment.config}.yaml")
+    root, work = experiment.root(folder / experiment.config), folder / "work" / experiment.config
+    weights = [str(shared("weights", needs=experiment.weights))] if experiment.weights else []
+    paths = {"root": str(root), "weights": weights, "store": str(folder / "store"), "work": str(work)}
+    features = {**keys["features"], **experiment.features}
+    protocols = list(dict.fromkeys([*keys["protocols"], experiment.protocol]))
+    changes = {"features": features, "models": experiment.models, "protocols": protocols}
+    write_config(work / "config.yaml", {**keys, **paths, **changes})
+    run(work / "config.yaml", cores)
+    library = Library(folder / "store", project=work)
+    if "motion" in features:
+        return compare_with_window_speed(library, experiment.protocol)
+    return list(compare(read_evaluation(library), experiment.protocol))
