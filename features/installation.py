@@ -2,7 +2,7 @@
 
 import json
 import sys
-from importlib.metadata import distribution
+from importlib.metadata import distributions
 from pathlib import Path
 
 PACKAGE_DIR = Path(__file__).parent
@@ -52,7 +52,9 @@ def pipeline_install_command() -> str:
 
     The package is not on a public index, so its name alone would resolve to nothing or to an unrelated package.
     """
-    origin = json.loads(distribution("vad-features").read_text("direct_url.json") or "{}")
+    # Building a wheel leaves an egg-info folder in the checkout. It can come first on the path, and records no origin.
+    records = (each.read_text("direct_url.json") for each in distributions(name="vad-features"))
+    origin = json.loads(next(filter(None, records), "{}"))
     url, version = origin.get("url"), origin.get("vcs_info")
     if not url:
         return "pip install 'FOLDER[pipeline]', where FOLDER is the project folder"

@@ -142,8 +142,18 @@ def test_install_command_uses_the_original_source(origin: str, command: str, mon
         def read_text(self, name: str) -> str:
             return origin if name == "direct_url.json" else ""
 
-    monkeypatch.setattr(installation, "distribution", lambda name: Distribution())
+    monkeypatch.setattr(installation, "distributions", lambda name: [Distribution()])
     assert pipeline_install_command() == command
+
+
+def test_install_command_ignores_a_leftover_egg_info(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    installed, leftover = tmp_path / "site/vad_features-0.1.0.dist-info", tmp_path / "checkout/vad_features.egg-info"
+    for folder, name in ((installed, "METADATA"), (leftover, "PKG-INFO")):
+        folder.mkdir(parents=True)
+        (folder / name).write_text("Name: vad-features\nVersion: 0.1.0\n")
+        monkeypatch.syspath_prepend(folder.parent)
+    (installed / "direct_url.json").write_text('{"url": "file:///p", "dir_info": {"editable": true}}')
+    assert pipeline_install_command() == "pip install --editable 'file:///p[pipeline]'"
 
 
 def test_no_instructions_install_by_bare_package_name(project: Path) -> None:
