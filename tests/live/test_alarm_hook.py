@@ -10,14 +10,13 @@ from features.live.alarm_hook import AlarmCommand, HookCall
 
 
 def test_command_gets_each_alarm_and_its_snapshot_in_order(tmp_path: Path) -> None:
+    """No call can finish until all are queued, so an `add` that waited for its call would report a timeout."""
     messages: list[str] = []
-    with AlarmCommand(
-        f'cd {tmp_path}; echo "$(cat) ${{ALARM_PICTURE##*/}}" >> said; sleep 0.1', messages.append
-    ) as command:
-        start = time.monotonic()
+    script = f'cd {tmp_path}; until [ -e queued ]; do sleep 0.01; done; echo "$(cat) ${{ALARM_PICTURE##*/}}" >> said'
+    with AlarmCommand(script, messages.append) as command:
         for number in range(3):
             command.add(HookCall(number, f'{{"alarm": {number}}}', f"{number}.jpg"))
-        assert time.monotonic() - start < 0.1
+        (tmp_path / "queued").touch()
     assert (tmp_path / "said").read_text().splitlines() == [
         f'{{"alarm": {number}}} {number}.jpg' for number in range(3)
     ]
@@ -42,15 +41,15 @@ def test_hanging_command_is_killed_with_its_children(tmp_path: Path, monkeypatch
     assert not (tmp_path / "late").exists()
 
 
-def test_queue_overflow_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_queue_overflow_is_reported_and_an_interrupt_does_not_wait(tmp_path: Path) -> None:
     messages: list[str] = []
-    with pytest.raises(KeyboardInterrupt), AlarmCommand("sleep 5", messages.append) as command:
+    script = f"sleep 5; touch {tmp_path}/finished"
+    with pytest.raises(KeyboardInterrupt), AlarmCommand(script, messages.append) as command:
         for number in range(alarm_hook.MAX_QUEUED_CALLS + 5):
             command.add(HookCall(number, "{}", None))
         assert messages and all("10 alarms are already queued" in line for line in messages)
-        start = time.monotonic()
         raise KeyboardInterrupt  # the user does not want to wait
-    assert time.monotonic() - start < 2
+    assert not (tmp_path / "finished").exists()
 
 
 def test_without_a_command_nothing_happens() -> None:
