@@ -1,5 +1,6 @@
-"""Everything that a plug-in needs: base classes for datasets, features, backends and models, and their helpers.
+"""The base classes of datasets, features, backends and models, and the helpers that most plug-ins need.
 
+A plug-in may also import from other modules: every released name without a leading underscore keeps working.
 Importing this module loads no network library, so plug-ins can be imported at planning time.
 """
 

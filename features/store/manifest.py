@@ -126,8 +126,7 @@ class Manifest:
     frozen     these recipes, serialised by `features.config.stages.Stages.frozen`, so that other runs can use its
                models
     facts      dataset -> per-video metadata (`features.store.video_metadata`), kept as JSON text because planning does
-               not need
-               it
+               not need it
     asked      the config's dataset and feature settings, see `features.config.schema.Config.asked`
     """
 
@@ -327,7 +326,6 @@ def read_manifests(read: Callable[[str], Manifest], names: Iterable[str]) -> lis
     """Read the named manifests, newest first. Damaged ones are logged and skipped.
 
     An artifact that none of the results refers to may therefore still be in use. Check `verify.find_damaged_records`
-    before
-    deleting any.
+    before deleting any.
     """
     return sorted(read_each(names, read), key=lambda root: root.time, reverse=True)
