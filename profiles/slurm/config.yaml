@@ -1,5 +1,5 @@
 # Profile for a SLURM cluster: snakemake --profile profiles/slurm
-# To adapt it to your cluster, copy this folder and edit the copy. docs/guides/slurm.md explains each line.
+# To adapt it to your cluster, copy this folder and edit the copy. See docs/guides/slurm.md.
 executor: slurm
 jobs: 100  # maximum number of concurrent jobs
 retries: 2  # a failed job gets more time and memory, and resumes where it stopped
