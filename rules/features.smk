@@ -1,5 +1,24 @@
 # Feature extraction. Each feature has a target rule (`snakemake flow`) and a rule that processes one batch of videos.
 # If the config lists variants, `flow` builds all of them and `flow-raft` builds one.
+#
+# What each feature reads. `PIPELINE.before` takes it from the recipe's `reads`, so it depends on the config:
+#
+#   frames         the video
+#   flow, motion   frames
+#   maps           frames
+#   boxes          frames; flow, with the motion backend `flow`
+#   poses          frames; boxes, for a top-down network
+#   tracks         poses or boxes; frames, for BoT-SORT's camera motion
+#   person_labels  poses, and the dataset's masks
+#   cubes          frames, boxes; flow, for flow cubes
+#   clips          frames; flow, for a flow stream
+#   objects        those of boxes, flow, poses and tracks that are configured; frames, for appearance embeddings
+#   things         the video, at full size
+#   cells          frames, flow
+#   patches        motion
+#
+# A job waits for `frames` only if they are stored as JPEG; otherwise it can decode the video itself.
+# An `import` backend reads precomputed files instead.
 
 
 for name, memory in PIPELINE.features.items():
