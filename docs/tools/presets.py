@@ -33,7 +33,7 @@ def _format_resize(view: View) -> str:
 def _format_crops(view: View) -> str:
     if view.side is None:
         return "whole frame"
-    center = f", center at index {CENTER_CROP[view.crops]}" if view.crops in CENTER_CROP else ""
+    center = f", centre at index {CENTER_CROP[view.crops]}" if view.crops in CENTER_CROP else ""
     return f"`{view.crops}`: {CROP_COUNTS[view.crops]} of {view.side}{center}"
 
 
@@ -55,7 +55,7 @@ def _format_flow(preset: ClipPreset) -> str:
 
 def settings_table() -> Iterator[str]:
     """Yield the table of each preset's network and preprocessing."""
-    yield "| preset | network | fps | resize | crops | normalization | flow | clips in n frames | labels per clip |"
+    yield "| preset | network | fps | resize | crops | normalisation | flow | clips in n frames | labels per clip |"
     yield "|---|---|---|---|---|---|---|---|---|"
     for name, preset in ALL_PRESETS.items():
         if preset.missing:

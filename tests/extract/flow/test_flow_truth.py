@@ -14,9 +14,9 @@ FRAMES = (5, 15, 25)
 NOISE = 3  # standard deviation of the sensor noise, in grey levels
 MOVING = 0.5  # px per frame
 
-# Upper bounds on the mean end-point error in px: over all pixels, and over moving ones (3.4 px per frame on average).
-# Measured: ultrafast 0.20 and 1.08, fast 0.16 and 1.33, medium 0.12 and 0.80, TV-L1 0.08 and 0.66, RAFT-small 0.13 and
-# 1.70 (thin limbs are lost at 1/8 resolution). Zero flow scores 0.10 and 3.4.
+# Upper bounds on the mean end-point error in px: over all pixels, and over moving ones (2.4 px per frame on average).
+# Measured: ultrafast 0.20 and 1.09, fast 0.16 and 1.33, medium 0.12 and 0.79, TV-L1 0.08 and 0.66, RAFT-small 0.12 and
+# 1.65 (thin limbs are lost at 1/8 resolution). Zero flow scores 0.06 and 2.35.
 BOUNDS = [
     ({"backend": "dis", "quality": "ultrafast"}, 0.3, 1.5),
     ({"backend": "dis", "quality": "fast"}, 0.25, 1.7),

@@ -91,7 +91,7 @@ class Noise:
     false: float = 0.0
 
 
-# The noise level used in docs/features/tracks.md.
+# The noise level used in docs/benchmarks/features.md.
 FAIR = Noise(missed=0.1, jitter=0.03, false=0.2)
 MIN_VISIBILITY = 0.3
 

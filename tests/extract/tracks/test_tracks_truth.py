@@ -1,7 +1,7 @@
 """Trackers evaluated on three plaza test clips, with simulated detections of the ground-truth boxes.
 
 The MOTA bound for the static camera was set before any result was seen. The others are rounded from the measurements in
-docs/features/tracks.md.
+docs/benchmarks/features.md.
 """
 
 from functools import cache
