@@ -1,5 +1,6 @@
-"""The `unusual` model: per-camera statistics of speed, pose and time of day, scored as log return periods.
+"""The `unusual` model: per-camera statistics of motion and people, scored as log return periods.
 
-Each cue (speed, people, time of day) yields a measurement per frame. A peaks-over-threshold model maps it to the log of
-its return period: the mean number of seconds of normal video between measurements at least as high.
+Each cue, such as speed, stationary objects, surges of movement, poses or the time of day, yields a measurement per
+frame. A peaks-over-threshold model maps it to the log of its return period: the mean number of seconds of normal video
+between measurements at least as high. `CUES` in `recipe.py` lists the cues that a config can select.
 """
