@@ -23,7 +23,7 @@ from sklearn.metrics import roc_auc_score
 
 from bench.machine import save, shared
 from bench.unusual import cpu_seconds, run
-from features.config.defaults import default_features
+from features.config.defaults import default_features, with_appearance
 from features.config.schema import read_config_keys
 from features.config.writer import write_config
 from features.evaluate.events import top_events
@@ -96,6 +96,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--folder", type=Path, help="keep the store in this folder")
     parser.add_argument("--videos", action="store_true", help="also list each video's top event with the defaults")
+    parser.add_argument("--appearance", action="store_true", help="also add that cue; needs facebook/dinov2-small")
     args = parser.parse_args()
     labels = read_labels(shared("data", DATASET, needs=["labels.csv", "videos"]) / "labels.csv")
     with ExitStack() as stack:
@@ -106,6 +107,9 @@ def main() -> None:
             predictions = dict(model_predictions(library, Scores(artifact)))
         rows = [summarise("default", labels, predictions, cpu)]
         rows.append(summarise(f"config `{SMALL_FRAMES}`", labels, run_small_frames(folder), None))
+        if args.appearance:
+            with_patches = run_predictions(folder / "appearance", with_appearance(default_features([])))
+            rows.append(summarise("with `appearance`", labels, with_patches, None))
         for name, cues in VARIANTS.items():
             rows.append(summarise(name, labels, *run_variant(library, cues)))
         for name in ("mean flow", "later is higher"):
@@ -141,7 +145,12 @@ def run_defaults(folder: Path) -> tuple[Library, dict[str, float]]:
 
 def run_small_frames(folder: Path) -> dict[str, Prediction]:
     """Return the predictions from the features of the config for long videos."""
-    library, _ = run_features(folder / SMALL_FRAMES, read_config_keys(find_config_file(SMALL_FRAMES))["features"])
+    return run_predictions(folder / SMALL_FRAMES, read_config_keys(find_config_file(SMALL_FRAMES))["features"])
+
+
+def run_predictions(work: Path, features: Mapping[str, Any]) -> dict[str, Prediction]:
+    """Return the default model's predictions from these features."""
+    library, _ = run_features(work, features)
     with library.read_named(f"{DATASET}/unusual", "scores") as artifact:
         return dict(model_predictions(library, Scores(artifact)))
 

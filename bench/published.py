@@ -66,7 +66,11 @@ EXPERIMENTS = {
         lbrspr.write_dataset,
         (DETECTOR, BACKBONE),
         "gaussian-per-video",
-        [{"name": "attributes", "label": "attributes, published", "preset": "published"}, {"name": "attributes"}],
+        [
+            {"name": "attributes", "label": "attributes, published", "preset": "published"},
+            {"name": "attributes"},
+            {"name": f"{PROJECT}/examples/mulde/mulde.py:Mulde", "seeds": [0, 1, 2]},
+        ],
         {"motion": DEFAULT_MOTION, "objects": {"look": {"preset": "mobilenet", "weights": BACKBONE, "side": 128}}},
     ),
     "stgnf": Experiment(
@@ -88,7 +92,7 @@ EXPERIMENTS = {
         write_segments,
         (),
         "raw",
-        [{"name": "arnet", "precision": "bfloat16", "seeds": [0, 1, 2]}],
+        [{"name": "arnet", "precision": "bfloat16"}],  # one seed takes half an hour
         {},
     ),
     "gru": Experiment(
