@@ -90,6 +90,14 @@ class DatasetMetadata(Mapping[str, VideoMetadata]):
             raise NotStored(f"no video {video!r} in {self.name}; the ID is wrong or the video could not be read")
         return VideoMetadata.from_row(video, self._rows[video])
 
+    # `Mapping` derives these two from a KeyError, which `NotStored` is not.
+    def __contains__(self, video: object) -> bool:
+        return video in self._rows
+
+    def get(self, key: str, default: Any = None) -> Any:
+        """Return the metadata of the video with this ID, or `default` if there is none."""
+        return self[key] if key in self._rows else default
+
     def __iter__(self) -> Iterator[str]:
         return iter(self._rows)
 

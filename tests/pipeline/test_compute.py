@@ -56,6 +56,9 @@ def test_gc_keeps_the_results_unless_keep_is_false(clip: Path) -> None:
     library = features.open("store", project="compute")
     (dataset,) = library.datasets()
     assert [Path(video.id).name for video in library.dataset(dataset).videos] == ["clip.mp4", "other.mp4"]
+    videos = library.dataset(dataset)
+    assert [name in videos for name in (*videos, "unknown")] == [True, True, False]
+    assert [videos.get(name) for name in (*videos, "unknown")][2] is None and videos.get(next(iter(videos))).frames
 
 
 def test_the_names_of_other_projects_stay_visible(clip: Path, monkeypatch: pytest.MonkeyPatch) -> None:
