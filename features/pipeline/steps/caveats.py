@@ -68,9 +68,8 @@ def _ground_truth_caveats(run: Run) -> list[str]:
     if not names:
         return []
     models = [stage.label for stage in run.stages.models if ground_truth_inputs(run, stage.reads.values())]
-    effect = (
-        f" The AUC of {' and '.join(models)} depends on them; expect lower values on real videos." if models else ""
-    )
+    listed = " and ".join(filter(None, [", ".join(models[:-1]), *models[-1:]]))
+    effect = f" The AUC of {listed} depends on them; expect lower values on real videos." if models else ""
     return [
         f"Ground truth: the {' and '.join(names)} come from the renderer and are not estimated from the frames.{effect}"
     ]
