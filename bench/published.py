@@ -68,6 +68,10 @@ EXPERIMENTS = {
         "gaussian-per-video",
         [
             {"name": "attributes", "label": "attributes, published", "preset": "published"},
+            *(
+                {"name": "attributes", "label": each, "preset": "published", "use": [each]}
+                for each in ("velocity", "look")
+            ),
             {"name": "attributes"},
             {"name": f"{PROJECT}/examples/mulde/mulde.py:Mulde", "seeds": [0, 1, 2]},
         ],
