@@ -50,24 +50,26 @@ markdown_extensions:
 
 nav:
   - Home: README.md
-  - Guides:
+  - From videos to a table:
       - guides/getting-started.md
-      - guides/install.md
       - guides/chain.md
-      - guides/own-videos.md
-      - guides/live.md
-      - guides/snakemake.md
-      - guides/slurm.md
-      - guides/weights.md
       - guides/store.md
       - guides/own-code.md
+      - guides/results.md
+      - guides/slurm.md
+  - More guides:
+      - guides/own-videos.md
+      - guides/install.md
+      - guides/weights.md
+      - guides/snakemake.md
       - guides/pytorch.md
+      - guides/sharing.md
+      - guides/privacy.md
       - guides/import-export.md
-      - guides/search.md
       - guides/reports.md
+      - guides/search.md
       - guides/audit.md
       - guides/match.md
-      - guides/privacy.md
   - Features:
       - features/frames.md
       - features/flow.md
@@ -105,10 +107,12 @@ nav:
       - reference/limitations.md
   - Benchmarks:
       - benchmarks/accuracy.md
+      - benchmarks/features.md
       - benchmarks/performance.md
   - Development:
       - development/architecture.md
       - development/plugins.md
       - development/testing.md
+      - development/decoding.md
       - development/compatibility.md
       - development/third-party-data.md

@@ -363,7 +363,6 @@ SKIPPED_BLOCKS = {
     'features.run("idea.yaml"': "it needs the page's files; tests/docs/test_own_code_guide.py runs it",
     '"farneback": ': "it is a line of a dictionary",
     "search(store, ": "it needs real networks; tests/cli/test_find.py has small ones",
-    "scores.snapshots(digest)": "no model has all of these; tests/evaluate/test_scores.py makes such scores",
     "<key>.flow.h5": "this store has no HDF5; tests/store/formats reads some",
 }
 
