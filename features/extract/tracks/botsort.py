@@ -21,8 +21,8 @@ class BotSortRecipe(OnlineTrackerRecipe):
     track_activation_threshold  minimum score of a box that starts a track
     minimum_consecutive_frames  number of matched boxes needed to confirm a track
     minimum_iou_threshold_first_assoc, minimum_iou_threshold_second_assoc, minimum_iou_threshold_unconfirmed_assoc
-               minimum IoU with the predicted box, times the score: for high-confidence boxes, for low-confidence
-               boxes, and for high-confidence boxes against unconfirmed tracks
+               minimum IoU with the predicted box: for high-confidence boxes, for low-confidence boxes, and for
+               unconfirmed tracks. The first and third apply to IoU times score
     high_conf_det_threshold  minimum score of a high-confidence box; boxes that score 0.1 or less are ignored
     instant_first_frame_activation  confirm the tracks of the first frame without a second box
     camera     camera motion estimation: `flow` tracks corners by optical flow, `orb` matches ORB features, and `still`

@@ -10,8 +10,8 @@ from features.extract.tracks.online import OnlineTrackerRecipe, with_box_recordi
 class OcSortRecipe(OnlineTrackerRecipe):
     """OC-SORT. Parameter names and defaults follow `trackers` 2.6.
 
-    minimum_consecutive_frames  number of consecutive boxes needed to confirm a track
-    minimum_iou_threshold  minimum IoU with the predicted box
+    minimum_consecutive_frames  consecutive matches after the first box that confirm a track; one at a video's start
+    minimum_iou_threshold  minimum IoU with the predicted or last box
     direction_consistency_weight  weight of the direction term, relative to a weight of 1 for IoU
     high_conf_det_threshold  boxes with a lower score are ignored
     delta_t  number of frames over which the direction is estimated
