@@ -21,7 +21,7 @@ from features.recipe import Context
 class GradientRecipe(PlainRecipe, BoxBackendRecipe, BoxBackend):
     """VEC's temporal gradient boxes: blur, difference to both neighbouring frames, threshold, find contours.
 
-    threshold   a pixel is moving if the sum of both differences exceeds this, in grey levels
+    threshold   a pixel is moving if the sum of both differences exceeds this in any colour channel
     blur        size of the Gaussian kernel in pixels; must be odd
     min_area    a contour's box must exceed this area, in pixels or, if below 1, as a fraction of the frame
     grow        margin in pixels, added to detections before they are masked out and to the resulting boxes

@@ -25,7 +25,8 @@ MAX_SIDE = 4096
 class TransformersDetectorRecipe(huggingface.HubRecipe, BoxBackendRecipe):
     """A Hugging Face detector. Labels are the model's class indices.
 
-    side   length in pixels of the input's shorter side, to trade accuracy for speed; None uses the model's setting
+    side   the input's shorter side in pixels (both sides for RT-DETR), to trade accuracy for speed; None uses the
+           model's setting
     floor  score threshold; boxes at or below it are dropped
     only   class names to keep, e.g. `[person, bicycle]`; all by default
     """
