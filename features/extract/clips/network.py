@@ -39,7 +39,7 @@ class NetworkRecipe(ClipBackendRecipe):
     view          input preprocessing
     weights       weights of the RGB network: a file in the `weights` directories, by default the pretrained weights;
                   `random` initialises them from `seed`
-    flow_weights  weights of the flow network, given like `weights`
+    flow_weights  weights of the flow network, if the backend has one, given like `weights`
     seed          seed for random weights
 
     Random weights are stored as None, and the artifact is marked `untrained`.

@@ -36,10 +36,10 @@ class Resize(RecipePart):
     """How frames are resized.
 
     rule    `none`: no resizing; `exact`: resize to `size`, ignoring the aspect ratio; `shorter`: resize the shorter
-            side to `size`, keeping the aspect ratio and rounding down; `at-least`: the same, but only if the shorter
-            side is below `size`
+            side to `size`, keeping the aspect ratio and rounding down; `at-least`: the same, but only enlarges, and
+            rounds to the nearest pixel
     size    side length in pixels, or `[height, width]` for `exact`
-    filter  library and interpolation method; Pillow and torch differ from OpenCV by many grey levels
+    filter  library and interpolation method; Pillow and `torch-antialiased` can differ from OpenCV by many grey levels
     """
 
     rule: ResizeRule
