@@ -58,7 +58,7 @@ class MotionRecipe(FrameBasedRecipe):
 
     flow        the optical flow recipe
     noise_gate  count a cell as moving only if it changes by more than its own noise, and skip the flow of still frames
-    thumbnails  also store two colour frames per second, with this shorter side in pixels
+    thumbnails  also store up to two colour frames per second, downscaled to this shorter side in pixels
     """
 
     kind: ClassVar[str] = "motion"
