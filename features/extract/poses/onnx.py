@@ -39,8 +39,8 @@ class OnnxPoseRecipe(PoseNetworkRecipe):
     origins    which boxes to use: `detector` (people only), `motion` or `imported`
     min_score  minimum score of a person box; motion and imported boxes have no score
     padding    factor by which boxes are enlarged; 1.25 as in mmpose, AlphaPose and GluonCV
-    heatmap    heatmap decoding: `shift` moves the peak a quarter cell towards its higher neighbour; `dark` is more
-               accurate
+    heatmap    heatmap decoding: `shift` moves the peak a quarter cell towards its higher neighbour; `dark` refines it
+               from the blurred heatmap
     blur       kernel size for `dark` in cells, odd: 11 for heatmaps trained with sigma 2, 17 for sigma 3
     simcc      keypoint score for SimCC: the `min` of both maxima, as in mmpose, or their `mean`, as in rtmlib
     nms        IoU threshold of non-maximum suppression, for YOLO pose models
