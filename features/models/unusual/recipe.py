@@ -73,7 +73,7 @@ class UnusualRecipe(ModelRecipe):
                   allow
     false_alarms  false alarms per hour of normal video that the alarm threshold aims at
     normal        events that users marked as normal; written by `features normal`
-    ignore        regions to leave out of training and scoring, as polygons in per cent; written by `--ignore`
+    ignore        regions to leave out of training and scoring, as polygons in per cent or masks; written by `--ignore`
     """
 
     backend: ClassVar[str] = "unusual"
