@@ -44,7 +44,7 @@ class AttributesRecipe(ModelRecipe):
     percentiles     for each attribute, the percentile of the normal scores that is scaled to 1; 99.9 by default
     clipped         clip attribute scores at 0, the score of a frame without objects
     false_alarms    false alarms per hour of normal video that the alarm threshold allows
-    seed            random seed for sampling the memory bank
+    seed            random seed for sampling the memory bank and fitting the mixture
     """
 
     backend: ClassVar[str] = "attributes"
