@@ -77,8 +77,7 @@ class SentencesRecipe(ModelRecipe):
     source            the model that embedded the clips, if it is not from open_clip; taken from `clips` in the config
     tokenizer         digest of a Hugging Face model's tokenizer files; not set in the config
     abnormal, normal  text prompts for each class, whose embeddings are averaged; by default 48 and 11 generic prompts
-    scale             logit scale: the score is 1 / (1 + exp(-scale * difference of the cosine similarities)). It does
-                      not change the AUC
+    scale             logit scale: the score is 1 / (1 + exp(-scale * difference of the cosine similarities))
     smooth            width of the moving average over clips; must be odd
     """
 
