@@ -103,10 +103,11 @@ KNOWN_RELEASES: Mapping[str, Mapping[str, Any]] = {
 class ClipImportRecipe(ClipBackendRecipe):
     """Precomputed clip or segment features. The values are unchanged; the recipe maps each row to its frames.
 
-    provenance  a description of how the features were extracted, or the name of a known release, which also sets the
-                other options
+    provenance  a description of how the features were extracted, or the name of a known release, which also sets
+                defaults for other options
     format      name of the file format, or `auto` to detect it from the file names
-    crop_axis   the crop axis of three-dimensional arrays, `first` or `second`; `auto` picks the axis of size 1, 5 or 10
+    crop_axis   the crop axis of three-dimensional arrays, `first` or `second`; `auto` picks the axis of size 1, 5 or
+                10, unless that is ambiguous
     layout      whether the rows are `clips` or `segments` (means of adjacent clips)
     length      clip length in frames
     stride      frames between the starts of consecutive clips
