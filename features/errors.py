@@ -1,4 +1,4 @@
-"""The exceptions that this package raises.
+"""This package's own exceptions.
 
 ```text
 FeaturesError

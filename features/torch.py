@@ -398,7 +398,7 @@ class Shuffled(Sampler[int]):
 
 
 class Streamed(Shuffled):
-    """A resumable sampler that reads each file once, sequentially. Use it for stores on a web server or slow disk.
+    """A resumable sampler that reads files in sequential runs. Use it for stores on a web server or slow disk.
 
     Each worker randomly interleaves 16 runs of consecutive windows. If `batch_size` and `workers` match the loader's,
     workers read the same part of a file only at the end of an epoch.
