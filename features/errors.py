@@ -1,4 +1,4 @@
-"""This package's own exceptions.
+"""The package's own exceptions.
 
 ```text
 FeaturesError
