@@ -42,7 +42,7 @@ class PoseImportRecipe(PoseBackendRecipe):
     format       name of the file format, or `auto` to detect it from the start of the file
     provenance   a description of how the poses were produced, or one of the known releases `gepc`, `stgnf`, `njust`,
                  `njust-hrnet`, `trajectories` or `poselift`
-    first_frame  index of a video's first frame in the files, 0 or 1; ignored if the files refer to images by name
+    first_frame  index of a video's first frame in the files, 0 or 1; ignored if they name a frame folder's images
     counted      what the frame indices count: the video's `frames`, or images that FFmpeg extracted at a `constant
                  rate`
     unpadded     what to do if frame keys sort differently as text and as numbers: `refuse` the file, or `sort`
