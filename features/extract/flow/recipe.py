@@ -28,9 +28,10 @@ class FlowRecipe(FrameBasedRecipe):
     size             size at which flow is computed: `[width, height]`, or the length of the shorter side (the other is
                      rounded down); None keeps the frame size
     pairing          which two frames each flow field is computed from: `forward`, `lbrspr` or `hf2vad`
-    steps_per_pixel  quantisation of the stored flow, in steps per pixel; the maximum error is half a step
+    steps_per_pixel  quantisation of the stored flow, in steps per pixel; the error is at most half a step, but values
+                     beyond 32,767 steps are clipped
     stored_size      `frame` stores flow at the frame size. `working` stores it at `size` and resizes it on reading,
-                     which is smaller and faster; `steps_per_pixel` then refers to pixels at `size`
+                     which is smaller and faster for larger frames; `steps_per_pixel` then refers to pixels at `size`
     """
 
     kind: ClassVar[str] = "flow"
