@@ -31,7 +31,7 @@ class MapsRecipe(FrameBasedRecipe):
     """Base recipe with the parameters shared by all `maps` backends.
 
     stride     spacing of the feature map's cells in pixels: 4, 8, 16 or 32
-    mean, std  input normalisation, (value - mean) / std, for RGB values from 0 to 255; timm models use their own
+    mean, std  input normalisation, (value - mean) / std, for RGB values from 0 to 255; timm models default to theirs
     weights    a file in the `weights` directories, by default the pretrained weights; `random` initialises them from
                `seed`
     seed       seed for random weights
