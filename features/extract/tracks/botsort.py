@@ -18,8 +18,8 @@ CMC_METHODS = {"flow": "sparseOptFlow", "orb": "orb"}
 class BotSortRecipe(OnlineTrackerRecipe):
     """BoT-SORT. Parameter names and defaults follow `trackers` 2.6, except for camera motion.
 
-    track_activation_threshold  minimum score of a box that starts a track
-    minimum_consecutive_frames  number of matched boxes needed to confirm a track
+    track_activation_threshold  minimum score of a high-confidence box that starts a track
+    minimum_consecutive_frames  number of matched boxes needed to confirm a track, but at least two
     minimum_iou_threshold_first_assoc, minimum_iou_threshold_second_assoc, minimum_iou_threshold_unconfirmed_assoc
                minimum IoU with the predicted box: for high-confidence boxes, for low-confidence boxes, and for
                unconfirmed tracks. The first and third apply to IoU times score
