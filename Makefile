@@ -21,7 +21,7 @@ SLURM := munge slurmctld slurmd slurm-client slurm-wlm-basic-plugins slurmdbd sl
 	bindfs fuse3
 
 # All but training_reads are helper modules; it needs arguments and extra packages.
-BENCHMARKS := $(filter-out $(addprefix bench/,machine.py comparison.py feeding_busy.py lbrspr.py published.py long_floor.py long_footage.py long_segments.py scale_chain.py scale_clips.py scale_runs.py unusual_videos.py training_reads.py),$(wildcard bench/*.py))
+BENCHMARKS := $(filter-out $(addprefix bench/,_%.py machine.py feeding_busy.py lbrspr.py long_floor.py long_footage.py long_segments.py scale_chain.py scale_clips.py scale_runs.py unusual_videos.py training_reads.py),$(wildcard bench/*.py))
 
 .PHONY: help setup demo test-fast test test-full test-gpu test-slurm check format docs site lock bench clean
 

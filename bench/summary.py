@@ -17,8 +17,8 @@ from pathlib import Path
 
 import numpy as np
 
-from bench import events, lbrspr, published, unusual
-from bench.comparison import compare, compare_with_window_speed, format_interval, read_evaluation
+from bench import _published, events, lbrspr, unusual
+from bench._comparison import compare, compare_with_window_speed, format_interval, read_evaluation
 from bench.machine import RESULTS, save, shared
 from features.evaluate._bootstrap import bounds, draw_resamples, interval_quantiles
 from features.evaluate.scores import Scores
@@ -31,7 +31,7 @@ DATASETS = {
     "avenue": "HR-Avenue skeletons, 10 of 21 videos",
     "plaza": "plaza (the demo), from pixels",
 }
-PARTS = (*published.EXPERIMENTS, "events", *DATASETS)
+PARTS = (*_published.EXPERIMENTS, "events", *DATASETS)
 
 
 @dataclass(frozen=True)
@@ -119,12 +119,12 @@ def dataset_rows(name: str, folder: Path, cores: int) -> Iterator[Row]:
 
 def published_rows(name: str, folder: Path, args: argparse.Namespace) -> Iterator[Row]:
     """Yield the micro AUC of a published system's variants under its protocol, beside that of the best baseline."""
-    experiment, caveat = published.EXPERIMENTS[name], ""
+    experiment, caveat = _published.EXPERIMENTS[name], ""
     if name == "lbrspr":
         schedule = {"epochs": args.epochs, "warmup": args.warmup, "precision": args.precision}
         experiment = replace(experiment, models=[{**model, **schedule} for model in experiment.models])
         caveat = f", {args.epochs} of {lbrspr.EPOCHS} epochs in {args.precision}"
-    for found in published.measure(experiment, folder, args.cores):
+    for found in _published.measure(experiment, folder, args.cores):
         seeds = ", ".join(f"{auc:.1f}" for auc in found.aucs) if len(found.aucs) > 1 else ""
         yield Row(experiment.data, found.model + caveat, **found.cells(), seeds=seeds)
 

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from bench import lbrspr, unusual_videos
-from bench.comparison import Comparison, compare, compare_with_window_speed, read_evaluation
+from bench._comparison import Comparison, compare, compare_with_window_speed, read_evaluation
 from bench.machine import ped2_folder, shared
 from bench.unusual import ALL, PROJECT, run
 from examples.segments_from_npz import shanghaitech_weak
