@@ -10,6 +10,8 @@ from features.evaluate.evaluation import Evaluation, ResultRow, System, evaluate
 from features.evaluate.protocols import find_protocols
 from features.evaluate.scores import Scores
 from features.models.unusual.speeds import gated_window_speeds
+from features.report.columns import HEADLINE_METRIC
+from features.report.results import best_baseline
 from features.store.library import Library
 
 WINDOW_SPEED = "window speed"
@@ -56,10 +58,10 @@ def read_evaluation(library: Library) -> Evaluation:
 def compare(evaluation: Evaluation, protocol: str) -> Iterator[Comparison]:
     """Yield each model of an evaluation, with its seeds as one."""
     rows = {row.system: row for row in evaluation.rows if row.protocol == protocol}
-    best = max((row for row in rows.values() if row.role == "baseline"), key=micro_auc)
     for row in (row for row in rows.values() if row.role == "model"):
         family = row.family_uncertainty or row.uncertainty
-        assert family is not None
+        best = best_baseline(list(rows.values()), HEADLINE_METRIC, row)
+        assert family is not None and best is not None
         if family.systems[0] == row.system:
             name = row.system.rpartition(" ")[0] if len(family.systems) > 1 else row.system
             aucs = [micro_auc(rows[seed]) for seed in family.systems]

@@ -23,6 +23,7 @@ from pathlib import Path
 from typing import Any
 
 from bench import unusual_videos
+from bench._comparison import read_evaluation
 from bench.machine import save, shared
 from features.config.defaults import default_features
 from features.config.writer import write_config
@@ -189,11 +190,14 @@ def run_videos(name: str, seconds: float, folder: Path, cores: int, run_config: 
 def evaluate_config(case: Case, seconds: float, folder: Path, cores: int, run_config: RunConfig) -> list[SystemRow]:
     """Run a config with `seconds` of normal footage. Return the rows of the models, then of the baselines."""
     library, work = run_videos(case.videos, seconds, folder, cores, run_config)
-    (dataset,) = library.datasets()
-    with library.read_named(dataset, "evaluation") as stored:
-        evaluation = Evaluation.from_json(stored.meta["statistics"]["result"])
-    frames = sum(video.frames for video in library.dataset(dataset).values())
     spent = cpu_seconds(work) if seconds == ALL else {}  # other runs reuse the test videos' features
+    return _system_rows(library, spent, run_config)
+
+
+def _system_rows(library: Library, spent: Mapping[str, float], run_config: RunConfig) -> list[SystemRow]:
+    """Return the rows of a finished run. `spent` holds each step's CPU seconds."""
+    evaluation, (dataset,) = read_evaluation(library), library.datasets()
+    frames = sum(video.frames for video in library.dataset(dataset).values())
     ms = {name: 1000 * spent[name] / frames for name in spent}
     systems = dict.fromkeys(row.system for row in evaluation.rows if row.role != "oracle")
     return [system_row(evaluation, system, ms, run_config.features) for system in systems]
