@@ -31,13 +31,16 @@ DATASETS = {
     "avenue": "HR-Avenue skeletons, 10 of 21 videos",
     "plaza": "plaza (the demo), from pixels",
 }
-PARTS = (*_published.EXPERIMENTS, "events", *DATASETS)
+PARTS = ("events", *DATASETS, *_published.EXPERIMENTS)
+# Only where the test set and the metric are the same. The manual gives the sources.
+PUBLISHED = {"ped2": "99.3 (HF2-VAD)", "lbrspr": "97.2", "attributes, published": "99.1", "arnet": "91.2"}
 
 
 @dataclass(frozen=True)
 class Row:
     """One row of the table, as text.
 
+    ms              the CPU time per frame, including feature extraction
     interval, lead  the 95 % intervals of the result, and of its lead over the baseline
     seeds           the result of each seed, if there are several
     """
@@ -46,6 +49,8 @@ class Row:
     model: str
     result: str
     baseline: str
+    published: str = ""
+    ms: str = ""
     interval: str = ""
     lead: str = ""
     seeds: str = ""
@@ -67,7 +72,8 @@ def main() -> None:
             saved = RESULTS / "summary.json"
             parts = (json.loads(saved.read_text())["parts"] if saved.exists() else {}) | {part: rows}
             save("summary", {"parts": parts})
-    print("| data | model | result | baseline | 95 % interval | of the lead | seeds |\n|---|---|---|---|---|---|---|")
+    head = ("data", "model", "result", "baseline", "published", "CPU ms", "95 % interval", "of the lead", "seeds")
+    print("|", " | ".join(head), f"|\n{'|---' * len(head)}|")
     for row in (row for part in PARTS for row in parts.get(part, ())):
         print("|", " | ".join(row.values()), "|")
 
@@ -82,11 +88,13 @@ def measure(part: str, folder: Path, args: argparse.Namespace) -> Iterator[Row]:
 def event_rows(folder: Path) -> Iterator[Row]:
     """Yield one row for each kind of event: the mean AUC within a video, and the number of right top events."""
     labels = events.read_labels(shared("data", events.DATASET, needs=["labels.csv", "videos"]) / "labels.csv")
-    library, _ = events.run_defaults(folder)
+    library, steps = events.run_defaults(folder)
     with library.read_named(f"{events.DATASET}/unusual", "scores") as artifact:
         found = {"default": dict(events.model_predictions(library, Scores(artifact)))}
     found |= {name: dict(events.baseline_predictions(library, name)) for name in ("mean flow", "later is higher")}
     results = {name: events.summarise(name, labels, each, None).kinds for name, each in found.items()}
+    frames = sum(video.frames for video in library.dataset(events.DATASET).values())
+    ms = f"{1000 * sum(steps[name] for name in ('motion', 'train', 'score')) / frames:.0f}" if "motion" in steps else ""
     for kind, videos in events.videos_by_kind(labels).items():
         default, flow, later = (f"{kinds[kind][0]:.0f} / {kinds[kind][1]}" for kinds in results.values())
         row = Row(
@@ -94,7 +102,7 @@ def event_rows(folder: Path) -> Iterator[Row]:
         )
         if kind == "all":
             ours, _, best = ([events.video_auc(labels[name], each[name]) for name in videos] for each in found.values())
-            row = replace(row, interval=interval_of_mean(ours), lead=interval_of_mean(np.subtract(ours, best)))
+            row = replace(row, ms=ms, interval=interval_of_mean(ours), lead=interval_of_mean(np.subtract(ours, best)))
         yield row
 
 
@@ -109,24 +117,28 @@ def dataset_rows(name: str, folder: Path, cores: int) -> Iterator[Row]:
     """Yield the default detector's raw micro AUC on a dataset, beside that of its best baseline."""
     case = unusual.CASES[name]
     config = case.runs(networks=False)[0]
-    library, _ = unusual.run_videos(case.videos, case.normal, folder, cores, config)
+    library, work = unusual.run_videos(case.videos, case.normal, folder, cores, config)
     if "motion" in config.features:
         (found,) = compare_with_window_speed(library, "raw", smooth_measurements)
     else:
         (found,) = compare(read_evaluation(library), "raw")
-    yield Row(DATASETS[name], "default", **found.cells())
+    model = unusual._system_rows(library, unusual.cpu_seconds(work), config)[0]
+    ms = "" if model.ms is None else f"{model.ms:.{0 if model.ms > 5 else 1}f}"
+    yield Row(DATASETS[name], "default", published=PUBLISHED.get(name, ""), ms=ms, **found.cells())
 
 
 def published_rows(name: str, folder: Path, args: argparse.Namespace) -> Iterator[Row]:
     """Yield the micro AUC of a published system's variants under its protocol, beside that of the best baseline."""
-    experiment, caveat = _published.EXPERIMENTS[name], ""
+    experiment, title = _published.EXPERIMENTS[name], ""
     if name == "lbrspr":
         schedule = {"epochs": args.epochs, "warmup": args.warmup, "precision": args.precision}
         experiment = replace(experiment, models=[{**model, **schedule} for model in experiment.models])
-        caveat = f", {args.epochs} of {lbrspr.EPOCHS} epochs in {args.precision}"
+        title = f"LBR-SPR, {args.epochs} of {lbrspr.EPOCHS} epochs"
+        title += "" if args.precision == "float32" else f" in {args.precision}"
     for found in _published.measure(experiment, folder, args.cores):
         seeds = ", ".join(f"{auc:.1f}" for auc in found.aucs) if len(found.aucs) > 1 else ""
-        yield Row(experiment.data, found.model + caveat, **found.cells(), seeds=seeds)
+        published = PUBLISHED.get(found.model, "")
+        yield Row(experiment.data, title or found.model, published=published, seeds=seeds, **found.cells())
 
 
 if __name__ == "__main__":
