@@ -5,6 +5,7 @@
 Needs external data (docs/development/testing.md). Writes bench/results/detectors.json.
 """
 
+import os
 import time
 from itertools import islice
 from pathlib import Path
@@ -29,6 +30,7 @@ DETECTORS = [
 
 def main() -> None:
     """Run the benchmark, then print and save the results."""
+    os.environ["OMP_NUM_THREADS"] = "1"  # before torch or onnxruntime is loaded
     weights = shared("weights", needs=[options["weights"] for _, _, options in DETECTORS])
     videos = shared("data", "neutral", "one-by-one-person-detection.mp4"), ped2_folder() / "clips/Test004.mkv"
     clips, rows = [read_frames(video) for video in videos], []

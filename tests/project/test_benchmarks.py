@@ -20,6 +20,7 @@ COMMANDS = [
 @pytest.mark.parametrize("command", COMMANDS)
 def test_a_benchmark_fails_without_its_data(command: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("FEATURES_SHARED", str(tmp_path))
+    monkeypatch.setenv("OMP_NUM_THREADS", "1")  # some scripts set it; this restores it afterwards
     monkeypatch.setattr(sys, "argv", command.split())
     with pytest.raises(SystemExit) as error:
         importlib.import_module(f"bench.{command.split()[0]}").main()
