@@ -55,7 +55,6 @@ SKIPPED_COMMANDS = {
     "features weights verify ": "it needs published weights",
     "features normal ": "it needs an alarm; tests/cli/test_normal.py has some",
     "features watch /dev/video0 ": "it needs a camera",
-    "features watch rtsp://camera.local/stream --model lobby --ignore ": "tests/cli/test_watch.py has masks",
     "read -rs ": "it is about the user's own shell",
     "features watch rtsp://admin:": "needs a camera with a login; see tests/utils/test_credentials.py",
     "features explore ": "it needs the viewer Rerun",
@@ -82,7 +81,6 @@ REPLACEMENTS = {
     r"^[AB]$": "plaza/test/1/flow",
     r"^flow-raft$": "flow",
     r"\.gif$": ".png",  # GIFs are slow to encode
-    r"^checked/clip1$": "checked/test/1",
     r"^STORE$": "store",
     r"^SCORE$": "1.5",
     r"^COMMAND$": "ls",

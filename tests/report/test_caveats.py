@@ -59,6 +59,14 @@ def test_features_derived_from_untrained_features_are_untrained():
     ]
 
 
+@pytest.mark.parametrize(("labels", "listed"), [("a", "a"), ("ab", "a and b"), ("abc", "a, b and c")])
+def test_models_on_ground_truth_are_listed(monkeypatch, labels, listed):
+    models = [SimpleNamespace(label=label, reads={}) for label in labels]
+    monkeypatch.setattr(caveats, "ground_truth_inputs", lambda *_: ["poses"])
+    (line,) = caveats._ground_truth_caveats(SimpleNamespace(stages=SimpleNamespace(features={}, models=models)))
+    assert f" The AUC of {listed} depends on them;" in line
+
+
 @pytest.mark.parametrize(("untracked", "mentioned"), [(53, True), (5, False)])
 def test_many_poses_without_a_track_are_mentioned(monkeypatch, untracked, mentioned):
     stages = resolve(read_config({"features": {"poses": "import", "tracks": "bytetrack"}}), "plaza")
