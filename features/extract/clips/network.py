@@ -38,7 +38,7 @@ class NetworkRecipe(ClipBackendRecipe):
 
     view          input preprocessing
     weights       weights of the RGB network: a file in the `weights` directories, by default the pretrained weights;
-                  `random` initialises them from `seed`
+                  `random` initialises them from `seed`. `transformers` takes no file
     flow_weights  weights of the flow network, if the backend has one, given like `weights`
     seed          seed for random weights
 

@@ -89,7 +89,7 @@ class View(RecipePart):
     fps        frame rate to resample to, using the true timestamps; None uses every frame
     resampling  which frames `fps` chooses: `previous` takes the last one at or before k / fps; `ffmpeg` follows
                FFmpeg's `fps` filter, and `mediapipe` MediaPipe's packet resampler
-    length     clip length in frames; not set for the tails `whole` and `long`
+    length     clip length in frames; the tails `whole` and `long` need None here and for `stride`
     stride     frames between the starts of consecutive clips
     tail       rule for the frames after the last full clip
     shown      zero-based indices of the clip's frames to pass to the network, e.g. `[0]` for only the first; fewer

@@ -55,8 +55,8 @@ class ObjectsRecipe(FrameBasedRecipe):
     tracks  tracks of these poses, which locate each person in the previous frame
     look    the network that computes each box's appearance embedding; None for no embeddings
     rules   `corrected`, or `published` to follow the reference code (talreiss/Accurate-Interpretable-VAD @88ebc02):
-            flow is in pixels at its working size, is resized to 224 x 224 per box, and is zero in a video's first
-            frame; a frame without boxes counts as one object
+            flow needs `pairing: hf2vad`, is in pixels at its working size, and is resized to 224 x 224 per box; a
+            frame without boxes counts as one object
     """
 
     kind: ClassVar[str] = "objects"

@@ -37,7 +37,7 @@ class PatchesRecipe(FeatureRecipe):
     model     a DINOv2 model: OWNER/NAME on the Hugging Face Hub, or a folder in a `weights` directory
     weights   defaults to the model's pretrained weights; `random` initialises them randomly, for tests only
     seed      seed for random weights
-    channels  values per token; a fixed random projection shortens longer tokens and roughly keeps their angles
+    channels  maximum values per token; a fixed random projection shortens longer tokens and roughly keeps their angles
     """
 
     kind: ClassVar[str] = PATCHES
