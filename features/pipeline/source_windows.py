@@ -11,6 +11,7 @@ from typing import Any
 
 import numpy as np
 
+from features.config.resolve import resolve
 from features.config.schema import Config, load_config
 from features.datasets.base import Video
 from features.errors import FeaturesError, NotStored, SourceError, StoreError
@@ -18,6 +19,7 @@ from features.pipeline.run_loader import open_dataset
 from features.store.library import Library
 from features.store.manifest import Manifest
 from features.store.store import Store
+from features.store.video_metadata import VideoMetadata
 from features.video.checksums import checksum_file, frame_checksums
 from features.video.index import VideoIndex
 from features.video.reading import DEFAULT_LIMITS, ReaderName, make_index, read_window, require_reader
@@ -71,8 +73,7 @@ def open_source_windows(
     require_reader(reader)
     dataset = library.called(dataset)
     manifest = next(each for each in library.roots_of(dataset) if each.facts.get(dataset))
-    recipes = (recipe["parameters"] for recipe in manifest.frozen.get("features", ()) if recipe["kind"] == "frames")
-    sampling = Sampling.from_parameters(next(recipes, {}))
+    sampling, stored = _sampling(manifest), library.dataset(dataset)
     is_local = isinstance(library.store, Store)
     if reader == "decord" and not (cache or is_local):
         raise StoreError("decord needs a local folder for frame checksums; pass unpacked=FOLDER")
@@ -84,10 +85,30 @@ def open_source_windows(
         if cache and index.reader != "images":
             _cache_checksums(video.path, index, cache)
         numbers = sampled_frames(index, sampling).astype(np.int32)
+        if not manifest.frozen:
+            _require_stored_shape(stored[video.id], len(numbers), frame_size(index, sampling)[:2])
         seconds: Any = array("d", index.seconds)  # a quarter of a tuple's memory, in every loader worker
         compact = replace(index, seconds=seconds)
         opened.append(SourceWindows(video.path, _signature(video.path), compact, sampling, numbers, reader, cache))
     return opened
+
+
+def _sampling(manifest: Manifest) -> Sampling:
+    """Return the sampling behind a manifest's features. A published manifest has config entries, but no recipes."""
+    if manifest.frozen:
+        recipes = (each["parameters"] for each in manifest.frozen.get("features", ()) if each["kind"] == "frames")
+        return Sampling.from_parameters(next(recipes, {}))
+    entry = manifest.asked.get("features", {}).get("frames", "native")
+    return resolve(Config.model_validate({"dataset": "folder", "features": {"frames": entry}}), "folder").sampling
+
+
+def _require_stored_shape(stored: VideoMetadata, frames: int, size: Sequence[int]) -> None:
+    """Raise StoreError unless the decoded frames have the number and (height, width) of those behind the features."""
+    if (frames, *size) != (stored.frames, stored.height, stored.width):
+        raise StoreError(
+            f"the store does not record how the frames of {stored.id} were sampled; "
+            "compute the features yourself, or request them without frames"
+        )
 
 
 def _cache_checksums(path: Path, index: VideoIndex, cache: Path) -> None:

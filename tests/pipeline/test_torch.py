@@ -13,11 +13,13 @@ import torch
 from torch.utils.data import DataLoader
 
 import features
+from features.cli import main
 from features.errors import NoSpace, NotStored, SourceError, StoreError
 from features.extract.frames.stored import StoredFrames
 from features.store import unpacked
 from features.store.commit import Disk
 from features.torch import Shuffled, Streamed, Windows, collate, persons
+from features.video.sampling import Sampling
 from tests.support.lab import Lab, write_video
 
 KINDS = ["flow", "boxes", "cubes"]
@@ -223,6 +225,17 @@ def test_frames_that_are_not_stored_are_decoded(finished: Lab, reader: Any) -> N
     stored = Windows(finished.folder / "store", "videos", ["frames"], length=3, stride=2)
     assert len(decoded) == len(stored) == 20 and decoded[0].shape == (3, 36, 48, 3)
     assert all(torch.equal(frames, stored[number]["frames"]) for number, frames in enumerate(decoded))
+
+
+def test_frames_of_a_published_store_have_its_sampling(finished, monkeypatch):
+    finished.run(features={"frames": {"fps": 20, "max_side": 48}, "flow": "dis"}, models=[])
+    store, published = finished.folder / "store", finished.folder / "published"
+    assert main(["publish", str(published), "videos/flow", "--store", str(store)]) == 0
+    own, theirs = (Windows(each, "videos", ["frames"], length=3, root=finished.videos) for each in (store, published))
+    assert own[1]["frames"].shape == (3, 36, 48, 3) and torch.equal(own[1]["frames"], theirs[1]["frames"])
+    monkeypatch.setattr("features.pipeline.source_windows._sampling", lambda manifest: Sampling())
+    with pytest.raises(StoreError, match="does not record how the frames"):
+        Windows(published, "videos", ["frames"], length=3, root=finished.videos)
 
 
 def test_moved_and_changed_videos_are_noticed(finished: Lab) -> None:
