@@ -118,6 +118,13 @@ def test_overrides_work_without_a_config_file(lab: Lab, features: Run, monkeypat
     assert written == {"dataset": "folder", "root": "lobby", "features": {"flow": "dis"}}
 
 
+def test_store_option_applies_without_videos(lab, features, monkeypatch):
+    monkeypatch.setattr(launcher, "run_workflow", in_this_process)
+    (lab.folder / "config.yaml").write_text("{dataset: folder, root: lobby, features: {flow: dis}, store: own}")
+    assert features("run", "--store", "other", "--cores", 1)[0] == 0
+    assert "flow" in features("ls", "--store", "other")[1] and not (lab.folder / "own").exists()
+
+
 def test_concurrent_runs_with_the_same_name_do_not_interfere(
     lab: Lab, features: Run, monkeypatch: pytest.MonkeyPatch
 ) -> None:
