@@ -46,9 +46,9 @@ class OnnxDetectorRecipe(OnnxFileRecipe, NamedClassesRecipe):
     """An ONNX detector. With dynamic shapes, the input is 320 x 320, or for a YOLO export its `imgsz` or 640.
 
     input    input scaling: `plain` (BGR, 0 to 255), `normalised` (BGR, with the mean and std of RTMDet and NanoDet),
-             `unit` (RGB, 0 to 1), or `auto` to choose by layout
+             `unit` (RGB, 0 to 1), or `auto` to choose from the file
     floor    score threshold; boxes at or below it are dropped
-    nms      IoU threshold of per-class non-maximum suppression; ignored for files with built-in NMS
+    nms      IoU threshold of per-class non-maximum suppression; ignored for the layouts `boxes` and `end-to-end`
     limit    maximum number of boxes per frame
     layout   output layout: `auto`, `yolox`, `yolox-decoded`, `nanodet`, `boxes`, `yolov5`, `ultralytics`, `end-to-end`
     decoder  decoder revision, set from the file; prevents the reuse of incorrectly decoded boxes

@@ -18,7 +18,8 @@ Channels = tuple[float, float, float]
 class PoseNetworkRecipe(OnnxFileRecipe, PoseBackendRecipe):
     """Base recipe of ONNX pose networks, with their input normalisation.
 
-    colour     channel order used in training: `rgb` for mmpose and GluonCV, `bgr` for rtmlib
+    colour     channel order: `rgb` for top-down mmpose and GluonCV networks, `bgr` for RTMO. MoveNet ignores it, `mean`
+               and `std`
     mean, std  input normalisation, (value - mean) / std, for values from 0 to 255, in the order of `colour`
     """
 

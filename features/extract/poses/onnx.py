@@ -43,7 +43,7 @@ class OnnxPoseRecipe(PoseNetworkRecipe):
                from the blurred heatmap
     blur       kernel size for `dark` in cells, odd: 11 for heatmaps trained with sigma 2, 17 for sigma 3
     simcc      keypoint score for SimCC: the `min` of both maxima, as in mmpose, or their `mean`, as in rtmlib
-    nms        IoU threshold of non-maximum suppression, for YOLO pose models
+    nms        IoU threshold of non-maximum suppression, for YOLO pose models that are not end-to-end
 
     Heatmap networks ignore `simcc`, and SimCC networks ignore `heatmap` and `blur`. MoveNet ignores all three, and the
     input normalisation.

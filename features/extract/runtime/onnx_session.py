@@ -35,7 +35,7 @@ class OnnxFileRecipe(BackendRecipe):
     example  a typical file name, for error messages
 
     weights  ONNX file, searched for in the `weights` directories
-    size     input height and width, for a model with a dynamic input size; None uses the model family's default
+    size     input height and width, if the model's are dynamic; None uses a YOLO export's `imgsz`, or else a default
     """
 
     uses_gpu: ClassVar[bool] = True
