@@ -55,7 +55,7 @@ class Lad2000Options(WeakOptions):
     )
     extractor: str = Field("i3d", description="folder of features: `i3d`, `c3d`, `c3d_ucf`")
     layer: str = Field("pool5", description="subfolder of C3D features: `pool5`, `fc6`, `fc7`")
-    modality: Literal["rgb", "flow", "combine"] = Field("combine", description="`combine` concatenates rgb and flow")
+    modality: Literal["rgb", "flow", "combine"] = Field("combine", description="subfolder: `rgb`, `flow`, `combine`")
 
 
 class Lad2000(WeakDataset):

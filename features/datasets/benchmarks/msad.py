@@ -34,7 +34,7 @@ class MsadOptions(WeakOptions):
     )
     supervised: bool = Field(
         False,
-        description="provide frame labels of abnormal training videos; only models that need them (`lad`) receive them",
+        description="provide frame labels of abnormal training videos to the models that need them, such as `lad`",
     )
 
 

@@ -41,7 +41,7 @@ class ShanghaiTechWeakOptions(WeakOptions):
     masks: Path | None = Field(None, description="folder of the frame masks, if they are not under root")
     supervised: bool = Field(
         False,
-        description="provide frame labels of abnormal training videos; only models that need them (`lad`) receive them",
+        description="provide frame labels of abnormal training videos to the models that need them, such as `lad`",
     )
 
 

@@ -50,8 +50,8 @@ class UBnormalOptions(SizedOptions):
 
     source: Literal["auto", "tracks", "arrays"] = Field(
         "auto",
-        description="`tracks`: the archive's lists of abnormal objects; `arrays`: STG-NF's frame arrays; `auto`: lists "
-        "if all scored clips have them, else arrays",
+        description="`tracks`: the archive's masks and object lists; `arrays`: STG-NF's frame arrays; `auto`: "
+        "`tracks` if they label all scored clips, else `arrays`",
     )
     supervised: bool = Field(
         False, description="also train on the 82 abnormal training videos; requires their masks and object lists"
