@@ -106,8 +106,8 @@ class ClipImportRecipe(ClipBackendRecipe):
     provenance  a description of how the features were extracted, or the name of a known release, which also sets
                 defaults for other options
     format      name of the file format, or `auto` to detect it from the file names
-    crop_axis   the crop axis of three-dimensional arrays, `first` or `second`; `auto` picks the axis of size 1, 5 or
-                10, unless that is ambiguous
+    crop_axis   the crop axis of three-dimensional arrays, `first` or `second`; `auto` picks the axis of size 5 or 10,
+                or the second if its size is 1, unless that is ambiguous
     layout      whether the rows are `clips` or `segments` (means of adjacent clips)
     length      clip length in frames
     stride      frames between the starts of consecutive clips
