@@ -21,8 +21,8 @@ class ArNetRecipe(BagModelRecipe):
     sample_size  videos per class in each step
     max_seqlen   maximum number of clips per video in a step
     epochs       number of epochs, each with one step per training video (4,760 steps in total for ShanghaiTech)
-    skip_padding  train `single` faster by not multiplying a batch's zero padding; the losses are the same, but
-                  gradients are rounded differently, so the model gets another key
+    skip_padding  train `single` faster by not multiplying a batch's zero padding; rounding differs, so the model gets
+                  another key
     """
 
     backend: ClassVar[str] = "arnet"

@@ -22,18 +22,18 @@ PRESETS: dict[str, dict[str, Any]] = {
 class LadRecipe(BagModelRecipe):
     """Hyperparameters of the LAD2000 model. Defaults are the reference settings for the LAD2000 dataset.
 
-    max_seqlen            clips per window; 10 in the presets of the other datasets
+    max_seqlen            clips per window; 10 in every preset but `lad2000`
     class_weight, score_weight  weights of the classification loss (cross-entropy) and the score loss (smooth L1);
                                 `--Lambda 1_10` in the reference code
-    sample_size           normal windows, and anomalous windows, per step, each from a different video; 4 for Avenue and
-                          Ped2
+    sample_size           windows in each half of a batch (normal and anomalous), at most one per video; 4 for Avenue
+                          and Ped2
     tries                 maximum attempts to sample a window with an anomalous frame from an anomalous video
     max_epoch, max_steps  training stops at whichever comes first; an epoch has one step per training video; 300 epochs
                           for Avenue and Ped2
     windows               how windows are built for scoring: `ordered`, or `published`, which reproduces a reference bug
                           that mixes the clips of different windows
-    unknown               how to treat anomalous training videos without frame labels: `refuse` raises an error;
-                          `abnormal` labels all their frames as anomalous
+    unknown               how to treat anomalous training videos without complete frame labels: `refuse` raises an
+                          error; `abnormal` labels all their frames as anomalous
     """
 
     backend: ClassVar[str] = "lad"

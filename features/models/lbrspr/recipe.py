@@ -24,7 +24,8 @@ _CUBES_PER_FRAME, _SECONDS_PER_CUBE = 6, 0.02
 class LbrsprRecipe(ModelRecipe):
     """Hyperparameters of LBR-SPR. Defaults are the reference settings for UCSD Ped2.
 
-    mode           `test` trains on the test videos, without labels; `merge` trains on the training and test videos
+    mode           `test` trains on the test videos, without labels; `merge` adds the training videos that are not
+                   labelled anomalous
     use_flow       add a second autoencoder that predicts optical flow from the frames; on by default if the cubes have
                    flow
     blocks         rows and columns of a grid over the frame, with one model per block; a cube belongs to the block that
