@@ -128,7 +128,7 @@ def run(
 
     Args:
         config: A config file, or the name of a shipped config. Without one, `changes` are the whole config, or
-            `config.yaml` is run if there are none.
+            if there are none, `config.yaml` or else the demo is run.
         cores: Number of CPU cores to use. Defaults to all.
         get_weights: Whether to download missing weight files.
         **changes: Top-level keys that replace those of the config, such as `models=["idea.py:Distance"]`.

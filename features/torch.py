@@ -52,7 +52,7 @@ class Windows(Dataset[Window]):
 
     Each item is a dict with these keys:
 
-    - `flow`, `maps`, `cells`, `frames` (if requested): a tensor of shape (length, ...).
+    - `flow`, `motion`, `maps`, `cells`, `frames` (if requested): a tensor of shape (length, ...).
     - A plug-in's feature: such a tensor if it has an array named after it, or only one array with a row per frame.
     - Any other requested kind: a dict of tensors with one row per entry, such as a box. Its `frame` column is the
       zero-based frame within the window. Clips are included if they start in the window.
@@ -71,7 +71,7 @@ class Windows(Dataset[Window]):
         recipes: Maps a kind to one of several stored variants, as in `Library.read`.
         unpacked: Cache folder for uncompressed copies of the arrays, which makes reading several times faster. Use a
             large, fast disk. Each array is unpacked on first read, and training runs can share the folder.
-        raw: Return flow and cells as the stored integers, which halves their size. See `scale`.
+        raw: Return flow, motion and cells as integers, which halves their size. See `scale`.
         root: The dataset's folder, if frames are decoded and the videos are not where the store's run found them.
         reader: Library that decodes the frames: "pyav" or "decord". The pixels are the same with either.
 
@@ -400,8 +400,8 @@ class Shuffled(Sampler[int]):
 class Streamed(Shuffled):
     """A resumable sampler that reads files in sequential runs. Use it for stores on a web server or slow disk.
 
-    Each worker randomly interleaves 16 runs of consecutive windows. If `batch_size` and `workers` match the loader's,
-    workers read the same part of a file only at the end of an epoch.
+    Each worker randomly interleaves up to 16 runs of consecutive windows. If `batch_size` and `workers` match the
+    loader's, workers read the same part of a file only at the end of an epoch.
 
     Args:
         windows: The dataset.
