@@ -203,6 +203,16 @@ def test_persons_are_those_tracked_through_the_whole_window(ids: list[int], foun
 ABSENT = ("snakemake", "pydantic", "rfc8785", "yaml", "cv2", "av", "decord", "torchvision", "onnxruntime", "matplotlib")
 
 
+def test_scores_are_read_without_the_pipeline(store):
+    code = (
+        f"import sys; sys.modules.update(dict.fromkeys({ABSENT})); import features\n"
+        "store = features.open(sys.argv[1]); (name,) = store.roots[0].named['scores']\n"
+        "with store.read_named(name, 'scores') as artifact:\n"
+        "    print(features.Scores(artifact).frames(store.source('videos', 'test/läufer')).ndim)"
+    )
+    assert subprocess.check_output([sys.executable, "-c", code, store], text=True) == "1\n"
+
+
 @pytest.mark.slow
 def test_the_tutorial_trains_on_a_store_without_the_pipeline(store: str, project: Path) -> None:
     code = (

@@ -1,6 +1,5 @@
 """Conversion between pixels and the cells of a grid that divides a frame evenly."""
 
-import cv2
 import numpy as np
 
 Grid = tuple[int, int]
@@ -16,6 +15,8 @@ def pool_to_cells(values: np.ndarray, grid: Grid) -> np.ndarray:
 
     For a mask, this is the fraction of each cell that it covers.
     """
+    import cv2  # stored scores are read without OpenCV
+
     planes = values.reshape(*values.shape[:2], -1).astype(np.float32, copy=False)
     # OpenCV resizes at most four channels at a time.
     parts = [np.ascontiguousarray(planes[..., start : start + 4]) for start in range(0, planes.shape[2], 4)]
@@ -37,4 +38,6 @@ def largest_mean_bound(values: np.ndarray, grid: Grid) -> float:
 
 def upsample_cells(cells: np.ndarray, height: int, width: int) -> np.ndarray:
     """Upsample cell values to float32 (height, width) by nearest neighbour."""
+    import cv2
+
     return np.asarray(cv2.resize(cells.astype(np.float32), (width, height), interpolation=cv2.INTER_NEAREST))
