@@ -20,7 +20,9 @@ def with_dependants(store: Store, keys: set[str]) -> list[tuple[str, str]]:
     inputs: dict[tuple[str, str], set[str]] = {}
     for stored in store.artifacts():
         with Artifact(stored.path) as artifact:
-            roles = artifact.meta["inputs"].values()
+            roles = list(artifact.meta["inputs"].values())
+            if "context" in artifact.meta["inputs"]:  # cached scores, which name other videos only by a digest
+                roles.append(keys)
         inputs[stored.kind, stored.key] = {key for role in roles for key in ([role] if isinstance(role, str) else role)}
     found, new = [], [(kind, key) for kind, key in inputs if key in keys]
     while new:

@@ -16,6 +16,7 @@ def test_a_wrong_artifact_is_discarded_with_its_dependants(tmp_path, monkeypatch
         ("flow", sound, {"source": "b" * 64}),
         ("model", model, {"flow": [sound, wrong]}),
         ("scores", scores, {"model": model, "flow": [sound]}),
+        ("video_scores", "5" * 64, {"flow": sound, "context": "c" * 64}),
     ]:
         with store.create(kind, key, recipe=Dis(), inputs=inputs):
             pass
