@@ -6,6 +6,7 @@ expects.
 """
 
 import argparse
+import sys
 from functools import partial
 from pathlib import Path
 
@@ -111,6 +112,8 @@ def _export_videos(args: argparse.Namespace) -> tuple[list[str], list[str]]:
     if len({video for _, video in videos}) < len(videos):
         raise ConfigError("two of these datasets have videos with the same name; export them to separate folders")
     if args.what not in ("clips", "poses") or args.format in TABLE_SUFFIXES:
+        if args.crop is not None:
+            print("--crop is ignored: it applies only to clips in a format such as rtfm", file=sys.stderr)
         return export_artifacts(library, videos, args.what, args.out, args.format or "csv", args.replace)
     if args.what == "clips":
         return export_clips(library, videos, args.out, args.format or "rtfm", args.crop, args.replace)

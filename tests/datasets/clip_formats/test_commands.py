@@ -121,6 +121,10 @@ class TestExport:
         features("export", "clips", "videos/test/2", "--format", "arnet", "--crop", "4", "--out", "out")
         np.testing.assert_array_equal(np.load("out/2/feature.npy"), clips(3, 10, seed=2)[:, 4])
 
+    def test_tables_say_that_they_ignore_the_crop(self, features):
+        code, _, errors = features("export", "clips", "videos/test/2", "--format", "csv", "--crop", "4", "--out", "out")
+        assert code == 0 and "--crop is ignored" in errors
+
     def test_for_rtfm_with_lists_and_ground_truth(self, features: Run) -> None:
         code, out, _ = features("export", "clips", "--layout", "rtfm", "--out", "out")
         assert code == 0
