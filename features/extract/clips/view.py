@@ -69,6 +69,7 @@ class FlowView(RecipePart):
     resize      resize rule for flow, if it differs from the rule for RGB frames
     multiple    edge-pad to a multiple of this size before cropping, as for RAFT
     mean, std   input normalisation, (level - mean) / std
+    revision    set automatically: 2 for `float` levels at `source`, which end at 255
     """
 
     backend: str | None = None
@@ -80,6 +81,14 @@ class FlowView(RecipePart):
     multiple: int = Field(1, ge=1)
     mean: float = 127.5
     std: float = Field(127.5, gt=0)
+    revision: int = Field(1, ge=1, le=2, exclude_if=lambda revision: revision == 1)
+
+    @model_validator(mode="before")
+    @classmethod
+    def _set_revision(cls, values: Any) -> Any:
+        """Keep the keys apart from those of revision 1, in which level 256 wrapped around to 0."""
+        affected = isinstance(values, Mapping) and (values.get("at"), values.get("levels")) == ("source", "float")
+        return {**values, "revision": 2} if affected else values
 
 
 class View(RecipePart):

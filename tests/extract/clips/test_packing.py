@@ -11,7 +11,7 @@ from features.extract.clips.batches import clip_batches
 from features.extract.clips.clip_indices import split_into_clips
 from features.extract.clips.network import with_shape_advice
 from features.extract.clips.transforms import resize_image
-from features.extract.clips.view import CropOrder, ResizeFilter, View
+from features.extract.clips.view import CropOrder, FlowView, ResizeFilter, View
 from features.extract.runtime.networks import NumpyRunner
 from features.extract.runtime.packed import PackedBatch, accepts_packed
 from tests.extract.clips.mock_video import MockVideo
@@ -52,6 +52,15 @@ def batches(changes: Mapping[str, Any], video: MockVideo, size: int, packed: boo
     view = View.model_validate(BASE | dict(changes))
     made = clip_batches(view, split_into_clips(view, video), video, size, view.streams if packed else ())
     return [inputs for batch in made for inputs in batch.inputs.values()]
+
+
+def test_the_fastest_flow_stays_the_highest_level_of_a_grey_image():
+    video = noise_video()
+    video.upstream["flow"]["flow"][:] = 20
+    flow = {"at": "source", "levels": "float"}
+    (inputs, *_) = batches({"stream": "flow", "crops": "centre", "flow": flow}, video, 2, False)
+    assert np.all(inputs == 1)
+    assert FlowView(**flow).model_dump()["revision"] == 2 and "revision" not in FlowView(levels="float").model_dump()
 
 
 def assert_same_bits(changes: Mapping[str, Any], video: MockVideo, size: int, device: str = "cpu") -> None:
