@@ -46,7 +46,7 @@ GROUPS = {
         "view": "render a video with its anomaly scores or features",
         "explore": "open a video with its features and scores in the Rerun viewer",
         "find": "search videos by text, such as 'a person with a backpack'",
-        "runs": "list the results of all runs, or compare two",
+        "runs": "list the results of runs, or compare two",
         "why": "explain how an artifact differs from the most similar one",
         "provenance": "trace an artifact back to its source videos and weights",
         "diff": "compare two artifacts or two sets of clip features",
@@ -64,7 +64,7 @@ GROUPS = {
         "du": "show disk usage by dataset and kind",
         "verify": "find damaged artifacts",
         "pin": "protect the results of a dataset from deletion",
-        "gc": "delete artifacts that no config refers to",
+        "gc": "list or delete artifacts that no config or pin refers to",
     },
 }
 COMMANDS = {name: line for group in GROUPS.values() for name, line in group.items()}

@@ -69,15 +69,15 @@ class Config(BaseModel):
     )
     index: Literal["auto", "packets", "decode"] = Field(
         "auto",
-        description="how frames are counted: `decode` in a pass of its own, `packets` from the container and confirmed "
-        "while the first feature is computed, or `auto`, which uses packets for large videos; results are the same",
+        description="how frames are counted: `decode` in a pass of its own, `packets` from the container if possible, "
+        "confirmed while the first feature is computed, or `auto`: packets for large videos; keys are the same",
     )
-    batch: int | None = Field(None, ge=1, description="videos per job; by default, jobs take about ten minutes")
+    batch: int | None = Field(None, ge=1, description="videos per job; by default, usually up to ten minutes of work")
     segment_frames: int | None = Field(
         None,
         ge=0,
-        description="frames per segment of a long video, each computed by its own job; `0` computes videos whole; by "
-        "default, segments have 5,000 frames and jobs take up to about ten minutes",
+        description="videos of at least twice this many frames are computed in segments where possible, one job each; "
+        "`0` computes videos whole; the default is 5,000, and lets a job take several segments",
     )
     features: dict[str, Choices] = Field(
         default_factory=dict,
@@ -90,16 +90,16 @@ class Config(BaseModel):
         "class, `FILE.py:NAME`",
     )
     missing_labels: Literal["error", "skip"] = Field(
-        "error", description="what to do with a model whose training labels are missing: `error` or `skip`"
+        "error", description="what to do with a model whose training labels or videos are missing: `error` or `skip`"
     )
     on_demand: tuple[str, ...] = Field(
         (),
-        description="features to compute only for the videos of which a model, a baseline or another feature reads "
-        "them, such as `[flow, cubes]`",
+        description="features to compute only for the videos where a model, a baseline, the report or another feature "
+        "reads them, such as `[flow, cubes]`",
     )
     learned: str = Field(
         "",
-        description="name of another dataset, or its config file, whose features and trained models are used without "
+        description="name of another dataset, or its config file, whose recipes and trained models are used without "
         "retraining",
     )
     only: dict[str, DatasetExtras] = Field(
