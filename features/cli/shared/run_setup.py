@@ -28,7 +28,7 @@ def prepare_config(args: argparse.Namespace) -> tuple[Path, dict[str, Any] | Non
     _check_options(args, videos)
     if args.weights != DEFAULT_WEIGHT_DIRS and not uses_defaults(args):
         changes = {"weights": [escape_path(str(folder.absolute())) for folder in args.weights], **changes}
-    if args.store and videos is None:
+    if args.store:
         changes["store"] = [escape_path(str(path.absolute())) for path in stores.store_paths(args)]
     if videos is None and not changes and not args.ignore:
         file = configs.config_to_run(args)
