@@ -35,7 +35,7 @@ class Farneback(PairBackend):
 
     recipe: FarnebackRecipe
     min_side: ClassVar[int] = 32
-    """Smaller frames are upscaled to this size before they are passed to `encode`."""
+    """Smaller frames are padded to this size before they are passed to `encode`."""
 
     def encode(self, frames: np.ndarray) -> Sequence[np.ndarray]:
         """Convert uint8 (n, height, width, 3) RGB frames to uint8 (height, width) grayscale."""

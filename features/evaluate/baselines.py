@@ -243,9 +243,7 @@ BASELINES: dict[str, Baseline] = {
             "highest ratio of a window's mean speed to the usual speed at that location in the training footage",
             relative_window_speed,
         ),
-        Baseline(
-            CONSTANT_BASELINE, 1, (), "the same score for all frames: the chance level of each metric", constant_score
-        ),
+        Baseline(CONSTANT_BASELINE, 1, (), "the same score for all frames", constant_score),
         Baseline("frame number", 1, (), "index of the frame in its video", frame_number),
         Baseline("video length", 1, (), "number of frames in the video", video_length),
         Baseline(

@@ -89,7 +89,7 @@ PRESETS: dict[str, ClipPreset] = {
     "piergiaj": ClipPreset(
         "i3d",
         source="piergiaj/pytorch-i3d @05783d1, charades_dataset_full.py, extract_features.py",
-        remark="the whole video is one input, with an embedding every 8 frames; the authors used 24 fps",
+        remark="up to 1600 frames are one input, with an embedding every 8 frames; the authors used 24 fps",
         view={
             "length": None,
             "stride": None,
@@ -158,7 +158,7 @@ PRESETS: dict[str, ClipPreset] = {
     "mist": ClipPreset(
         "i3d",
         source="fjchange/MIST_VAD, datasets/dataset.py, make_h5.py",
-        remark="the whole frame is resized (on ShanghaiTech to 320 x 240); the original's JPEG step is skipped",
+        remark="the whole frame is resized; the original has a JPEG step, and uses 320 x 240 on ShanghaiTech",
         view={
             **CLIPS_OF_16,
             "tail": "drop",
@@ -244,7 +244,7 @@ PRESETS: dict[str, ClipPreset] = {
     "lagovad": ClipPreset(
         "clip",
         source="Kamino666/LaGoVAD-PreVAD @873de76, tools/extract_feat_clip.py",
-        remark="resizes to a square; one user got closer to the paper with a centre crop (resize: shorter 224)",
+        remark="resizes to a square; one user got closer to the paper with a centre crop",
         view={
             "length": 8,
             "stride": 8,
