@@ -24,7 +24,12 @@ NESTED_CLASSES = {
 # Fields that a config does not set: recorded values, and nested classes whose options it sets directly.
 HIDDEN_FIELDS = {"arguments", "checkout", "own", "release", "keep", "view"}
 # Defaults that depend on the rest of the config, or that differ from the default of the recipe's field.
-DEFAULT_OVERRIDES = {("lbrspr", "use_flow"): "", ("stgnf", "fill"): "", ("cells", "by_place"): "`false`"}
+DEFAULT_OVERRIDES = {
+    ("lbrspr", "use_flow"): "",
+    ("stgnf", "fill"): "",
+    ("cells", "by_place"): "`false`",
+    ("patches", "model"): "`facebook/dinov2-small`",
+}
 # A docstring line `name, other_name  description`, with its indented continuation lines.
 FIELD_DESCRIPTION = re.compile(r"^(\w+(?:, \w+)*)(?: |\n) +(\S.*(?:\n {2,}.*)*)", re.MULTILINE)
 # Docstrings use Python literals, but configs are YAML.

@@ -1,7 +1,7 @@
 """A cache of artifacts as memory-mapped `.npy` files, which are much faster to read but much larger.
 
-Files are named by artifact key, so they never go stale. Any number of processes can share the folder, and it can be
-deleted at any time.
+Files are named by artifact key, so they go stale only if an artifact is replaced. Any number of processes can share
+the folder, and it can be deleted at any time.
 """
 
 from functools import cached_property

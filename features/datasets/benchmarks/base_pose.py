@@ -25,7 +25,7 @@ TRACKED_PERSON_SUFFIX = "_alphapose_tracked_person.json"
 class PoseDatasetOptions(DatasetOptions):
     """Options of all pose-based datasets."""
 
-    labels: Literal["auto", "none"] = Field("auto", description="`none` ignores all labels")
+    labels: Literal["auto", "none"] = Field("auto", description="`none` ignores the frame labels")
 
 
 class SizedOptions(PoseDatasetOptions):
