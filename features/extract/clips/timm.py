@@ -22,6 +22,7 @@ class TimmClipsRecipe(NetworkRecipe):
     """A timm image model without its head. A clip's embedding is the mean over its frames.
 
     model      timm model name, optionally with a weights tag, e.g. `resnet50.a1_in1k`, or a directory saved by timm
+               as safetensors
     arguments  architecture arguments from config.json
     head       keep the final layer; for CLIP models, it projects into the space shared with text
     release    timm version, because another version may build a different network under the same name
