@@ -111,9 +111,9 @@ class ClipImportRecipe(ClipBackendRecipe):
     layout      whether the rows are `clips` or `segments` (means of adjacent clips)
     length      clip length in frames
     stride      frames between the starts of consecutive clips
-    tail        rule for the frames after the last full clip; `auto` picks the first rule that gives the right clip
-                count
-    counts      what to do if no tail rule fits: `refuse` the file, or `spread` the clips evenly over the video
+    tail        rule for the frames after the last full clip; `auto` picks the first rule, up to `one-more`, that
+                gives the right clip count
+    counts      what to do if `tail` does not fit: `refuse` the file, or `spread` the clips evenly over the video
     rule        how frames are assigned to segments: in `even` parts, or by the rule that produced the segments
     """
 
