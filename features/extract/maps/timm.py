@@ -15,6 +15,7 @@ class TimmMapsRecipe(MapsRecipe):
     """Feature maps from a timm model.
 
     model      timm model name, optionally with a weights tag, e.g. `resnet18.a1_in1k`, or a directory saved by timm
+               as safetensors
     arguments  architecture arguments from config.json
     release    timm version, because another version may build a different network under the same name
     """
