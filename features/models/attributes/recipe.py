@@ -37,7 +37,7 @@ class AttributesRecipe(ModelRecipe):
                     by default all that the objects have
     directions      number of direction bins in the velocity histogram: 1, 2, 4 or 8; 1 uses speed only
     speed           unit of velocity: `heights` (box heights per second), `pixels` (pixels per frame), or `persons`
-                    (pixels per frame, divided by the box height for people, as in the reference code for ShanghaiTech)
+                    (pixels per frame, divided by the box height for motion boxes and detections of class 0)
     components      number of components in the Gaussian mixture of normal velocities
     regularisation  value added to the mixture's variances, in the squared unit of `speed`
     memory          maximum number of objects in the memory bank, sampled as whole frames; None keeps all
