@@ -1,7 +1,7 @@
 """PyTorch datasets and samplers for a store: windows of frames with their features, labels and timestamps.
 
-Requires only torch and the packages for reading a store, not those of the pipeline. Only frames that are
-decoded from the videos need those too.
+Requires only torch and the packages for reading a store. JPEG frames and resized flow also need OpenCV, and frames
+that are decoded from the videos need the pipeline's packages.
 
 Example:
     ```python
@@ -444,7 +444,7 @@ class Streamed(Shuffled):
             state: The result of `state`.
 
         Raises:
-            StoreError: The state comes from a different sampler class or a different number of items.
+            StoreError: The state comes from a different sampler class, number of items or number of processes.
         """
         super().restore(state)
         self.batch_size, self.workers = state["batch_size"], state["workers"]

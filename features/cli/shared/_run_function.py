@@ -29,8 +29,9 @@ class RunResult:
     """The results of `features.run`.
 
     Attributes:
-        rows: One dict per model, baseline and oracle, with the columns of `features runs --csv`. Metrics are fractions
-            under the config's first protocol, or None where they are undefined. Empty if the videos have no labels.
+        rows: One dict per model (averaged over its seeds), baseline and oracle, with the columns of
+            `features runs --csv`. Metrics are fractions under the config's first protocol, or None where they are
+            undefined. Empty if the videos have no labels.
         report: The path of the HTML report.
         failed: Model label or video ID -> why it failed. Empty if everything was done.
     """
