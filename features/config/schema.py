@@ -60,7 +60,8 @@ class Config(BaseModel):
     weights: tuple[Path, ...] = Field((Path("weights"),), description="one or more folders to search for weight files")
     published: dict[str, Path] = Field(
         default_factory=dict,
-        description="precomputed features: a mapping from `poses`, `boxes`, `clips` or `flow` to a folder or a file",
+        description="precomputed features: a mapping from `poses`, `boxes`, `clips` or `flow` to a folder, or to a "
+        "file that covers many videos",
     )
     format: Literal["zarr", "hdf5"] = Field("zarr", description="file format of new artifacts; the store reads both")
     device: str = Field("auto", description="device to compute on: `auto`, `cpu`, `cuda` or `cuda:N`")
@@ -104,7 +105,7 @@ class Config(BaseModel):
     )
     only: dict[str, DatasetExtras] = Field(
         default_factory=dict,
-        description="mapping from a dataset name to `features` and `models` that are added for it alone",
+        description="mapping from a dataset's `name` (not `as`) to `features` and `models` that are added for it alone",
     )
     names: Choice = Field(
         "",
