@@ -123,6 +123,7 @@ def test_store_option_applies_without_videos(lab, features, monkeypatch):
     (lab.folder / "config.yaml").write_text("{dataset: folder, root: lobby, features: {flow: dis}, store: own}")
     assert features("run", "--store", "other", "--cores", 1)[0] == 0
     assert "flow" in features("ls", "--store", "other")[1] and not (lab.folder / "own").exists()
+    assert prepare_config(parse_run("--store", "./own")) == (Path("config.yaml"), None)
     _, values = prepare_config(parse_run("lobby", "--store", "other", "--config", "store=own"))
     assert values["store"] == [str(lab.folder / "other")]
 

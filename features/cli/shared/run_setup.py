@@ -9,7 +9,7 @@ from typing import Any
 from features.cli.shared import arguments, configs, stores
 from features.cli.shared.ignore_option import convert_regions
 from features.errors import ConfigError
-from features.utils.paths import escape_path
+from features.utils.paths import escape_path, expand_path
 
 DEFAULT_WEIGHT_DIRS = [Path("weights")]
 
@@ -28,7 +28,7 @@ def prepare_config(args: argparse.Namespace) -> tuple[Path, dict[str, Any] | Non
     _check_options(args, videos)
     if args.weights != DEFAULT_WEIGHT_DIRS and not uses_defaults(args):
         changes = {"weights": [escape_path(str(folder.absolute())) for folder in args.weights], **changes}
-    if args.store:
+    if _overrides_store(args, changes):
         changes["store"] = [escape_path(str(path.absolute())) for path in stores.store_paths(args)]
     if videos is None and not changes and not args.ignore:
         file = configs.config_to_run(args)
@@ -52,6 +52,15 @@ def prepare_config(args: argparse.Namespace) -> tuple[Path, dict[str, Any] | Non
     if videos and values.get("models") and not read_marks(values):
         values["models"] = with_marks(values["models"], read_marks(configs.config_values(file)))
     return file, values | _ignore_keys(args.ignore, values, file if videos else None)
+
+
+def _overrides_store(args: argparse.Namespace, changes: Mapping[str, Any]) -> bool:
+    """Return whether --store differs from the store that the config writes to. If not, the file can run unchanged."""
+    if not args.store:
+        return False
+    listed = {**configs.config_values(args.config_file), **changes}.get("store") or "store"
+    first = listed[0] if isinstance(listed, list) else listed
+    return Path(expand_path(str(first))).resolve() != stores.store_paths(args)[0].resolve()
 
 
 def _ignore_keys(texts: Sequence[str], values: Mapping[str, Any], project: Path | None) -> dict[str, Any]:
