@@ -25,7 +25,7 @@ def load_trained_stages(
     `learned` is a dataset name, or a config file if several configs trained on the same dataset. `weights` are the
     folders to search for weight files that have moved since.
 
-    A store never decides which plug-in file runs. Each `FILE.py:NAME` must be in `own_code`, or in the config file `learned`.
+    A store never chooses a plug-in file: each `FILE.py:NAME` must be in `own_code` or in the config file `learned`.
 
     Raises StoreError if the store knows neither name, ConfigError if there is no trained model or it comes from an
     incompatible version, and MissingWeights.

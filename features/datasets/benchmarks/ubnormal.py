@@ -54,7 +54,9 @@ class UBnormalOptions(SizedOptions):
         "`tracks` if they label all scored clips, else `arrays`",
     )
     supervised: bool = Field(
-        False, description="also train on the 82 abnormal training videos; requires their masks and object lists"
+        False,
+        description="add the 82 abnormal training videos, which one-class models then take for normal; requires their "
+        "masks and object lists",
     )
     scored: Literal["test", "validation"] = Field(
         "test", description="`validation` scores the validation videos instead"

@@ -72,7 +72,7 @@ PRESETS: dict[str, ClipPreset] = {
     "deepmind": ClipPreset(
         "i3d",
         source="README and thread 77 of google-deepmind/kinetics-i3d",
-        remark="400 logits per video; the video must be only a few seconds long",
+        remark="400 logits per video; only for short videos",
         view={
             "fps": 25.0,
             "resampling": "mediapipe",
