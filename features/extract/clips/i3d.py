@@ -23,7 +23,8 @@ class I3dRecipe(NetworkRecipe):
                epsilon
     layer      output layer: `features` (1024 dimensions, after the average pool) or `logits`
     pooling    `window`: the reference 2 x 7 x 7 average pool, then the mean over time, for 224 x 224 inputs; `mean`:
-               global average pooling, for any input size; `steps`: like `window`, but with one embedding per 8 frames
+               global average pooling, for any input size; `steps`: like `window`, without the mean over time, so
+               64 frames give 7 embeddings
     precision  `float32`, or `float16` autocast, which is for GPUs and changes the results
     """
 
