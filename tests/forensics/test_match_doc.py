@@ -40,7 +40,7 @@ def test_every_variation_is_documented(text: str) -> None:
 def test_documented_thresholds_match_the_code(text: str) -> None:
     flat = " ".join(text.split())
     assert f"by more than {TOLERANCE:.0e} of the largest".replace("e-04", "e-4") in flat
-    assert f"centred cosine of {MIN_SHIFTED_COSINE} ({MIN_ALIGNED_COSINE} for no change)" in flat
+    assert f"centred cosine of {MIN_SHIFTED_COSINE}; a smaller shift, or none, needs {MIN_ALIGNED_COSINE}" in flat
     assert f"reach a correlation of {MIN_SAME_VIDEO_CORRELATION}" in flat
     assert f"more than {MAX_COMPARED_CLIPS} clips" in flat
     assert f"at a cosine of {MIN_MATCH_COSINE} and a centred cosine of {MIN_MATCH_CENTRED_COSINE}." in flat
