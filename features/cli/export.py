@@ -73,10 +73,19 @@ def run(args: argparse.Namespace) -> int:
         raise ConfigError(f"{args.what!r} is exported for the config's whole dataset; omit the videos")
     if not whole and not args.videos:
         raise ConfigError(f"specify the videos whose {args.what} to export, e.g. plaza/test; `features ls` lists them")
+    if args.crop is not None and not _selects_crops(args):
+        print("--crop is ignored: it applies only to clips in a format such as rtfm", file=sys.stderr)
     written, missing = _export_dataset(args) if whole else _export_videos(args)
     lines = [*written, *(["", "not exported", *dict.fromkeys(missing)] if missing else [])]
     print("\n".join(map(printable, lines)))
     return 1 if missing else 0
+
+
+def _selects_crops(args: argparse.Namespace) -> bool:
+    """Return whether this export can select a crop. Tables hold all crops, and only clips have any."""
+    from features.exchange.export.tables import TABLE_SUFFIXES
+
+    return args.what == "clips" and (bool(args.layout) or args.format not in TABLE_SUFFIXES)
 
 
 def _export_dataset(args: argparse.Namespace) -> tuple[list[str], list[str]]:
@@ -112,8 +121,6 @@ def _export_videos(args: argparse.Namespace) -> tuple[list[str], list[str]]:
     if len({video for _, video in videos}) < len(videos):
         raise ConfigError("two of these datasets have videos with the same name; export them to separate folders")
     if args.what not in ("clips", "poses") or args.format in TABLE_SUFFIXES:
-        if args.crop is not None:
-            print("--crop is ignored: it applies only to clips in a format such as rtfm", file=sys.stderr)
         return export_artifacts(library, videos, args.what, args.out, args.format or "csv", args.replace)
     if args.what == "clips":
         return export_clips(library, videos, args.out, args.format or "rtfm", args.crop, args.replace)

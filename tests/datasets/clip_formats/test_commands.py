@@ -124,6 +124,8 @@ class TestExport:
     def test_tables_say_that_they_ignore_the_crop(self, features):
         code, _, errors = features("export", "clips", "videos/test/2", "--format", "csv", "--crop", "4", "--out", "out")
         assert code == 0 and "--crop is ignored" in errors
+        assert "--crop is ignored" in features("export", "labels", "--crop", "4", "--out", "labels")[2]
+        assert "--crop is ignored" not in features("export", "clips", "videos/test/2", "--crop", "4", "--out", "one")[2]
 
     def test_for_rtfm_with_lists_and_ground_truth(self, features: Run) -> None:
         code, out, _ = features("export", "clips", "--layout", "rtfm", "--out", "out")
