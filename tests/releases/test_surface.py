@@ -10,7 +10,7 @@ import pytest
 
 from tests.releases.keep import answers, surface
 from tests.releases.samples import release_samples
-from tests.releases.signatures import accepts_same_calls, broken_names
+from tests.releases.signatures import accepts_same_calls, broken_names, public_modules
 
 NOW = surface()
 
@@ -111,3 +111,10 @@ def test_a_lost_name_is_found() -> None:
         "features.utils.formatting:gone",
         "features.gone:",
     ]
+
+
+def test_private_modules_are_not_recorded() -> None:
+    modules = public_modules()
+    assert {"features", "features.evaluate.metrics", "features._compat.watch"} <= modules.keys()
+    released = ("features._compat.watch", "features._compat.unusual_v2")
+    assert [name for name in modules if "._" in name and not name.startswith(released)] == []
