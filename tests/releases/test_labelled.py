@@ -74,10 +74,11 @@ def test_gc_keeps_the_per_video_scores(features: Run) -> None:
 
 
 @pytest.mark.integration
-def test_a_run_reuses_everything_and_scores_a_new_video_with_the_stored_models(lab: Lab) -> None:
+def test_a_run_reuses_everything_and_scores_a_new_video_with_the_stored_models(lab: Lab, request) -> None:
     done = computed(lab.run(**LABELLED_CONFIG))
-    # Only `unusual` is fitted again, because its calibration was corrected.
-    assert set(done) <= {"index", "train", "score", "evaluate"} and len(done["train"]) == len(done["score"]) == 1
+    refitted = int("f2814bc6" in request.node.name)  # its `unusual`, whose calibration was corrected
+    assert set(done) <= {"index", "train", "score", "evaluate"}
+    assert len(done.get("train", ())) == len(done.get("score", ())) == refitted
     parts = listed_parts("videos/unusual", "scores")
     write_video(lab.videos / "test" / "normal" / "new.mp4", frames=48, speed=2, seed=9)
     shutil.copy("clips/stroll_i3d.npy", "clips/new_i3d.npy")

@@ -25,10 +25,12 @@ from features.config.schema import load_config
 from features.datasets.benchmarks.shanghaitech_weak import ShanghaiTechWeak
 from features.datasets.benchmarks.trajectories import TrajectoryDataset
 from features.errors import MissingWeights, NotStored
+from features.pipeline import launcher
 from features.pipeline.receipts import write_receipt
 from tests.datasets.weak_layouts import TEST, TRAIN
 from tests.releases.samples import RELEASES, release_samples
 from tests.support.hub_folders import saved
+from tests.support.in_process import in_this_process
 from tests.support.lab import Lab, computed, do, order, write_video
 from tests.support.plugin_backends import install
 
@@ -56,8 +58,17 @@ UCF: dict[str, Any] = {
     "models": [],
 }
 LOBBY: dict[str, Any] = {"root": "lobby", "features": {"flow": "dis", "motion": "dis"}, "models": []}
-# External URLs and folders -> their replacements here.
+# The config of the page on own code, whose first block is `idea.py`.
+IDEA: dict[str, Any] = {
+    "dataset": PLAZA["dataset"],
+    "store": "idea-store",
+    "work": "idea-work",
+    "features": {"clips": {"backend": "idea.py:embed", "length": 8, "resize": [72, 96]}},
+    "models": ["idea.py:Distance"],
+}
+# External URLs, folders and the demo's model -> their replacements here.
 REPLACEMENTS = {"https://example.org/store": "store", "/scratch/plain": "plain", "/my/videos": "lobby"}
+REPLACEMENTS |= {"plaza/unusual": "plaza/attributes"}
 # Pages that list outputs which no single model has. Their lines may raise this error, but no other.
 LISTS = {"evaluation": NotStored, "reference-metrics": NotStored}
 
@@ -104,13 +115,19 @@ def known(world: Path) -> dict[str, Any]:
 
 @pytest.mark.parametrize("page", release_samples("programs/docs/*.py"))
 @pytest.mark.filterwarnings("ignore")  # warnings from other packages
-def test_a_page_runs(page: Path, known: dict[str, Any]) -> None:
+def test_a_page_runs(page: Path, known: dict[str, Any], monkeypatch: pytest.MonkeyPatch) -> None:
     text = page.read_text(encoding="utf-8")
+    if page.stem == "guides-own-code":
+        Path("idea.py").write_text(text.partition("# %%")[0], encoding="utf-8")
+        Path("idea.yaml").write_text(json.dumps(IDEA), encoding="utf-8")
+        monkeypatch.setattr(launcher, "run_workflow", in_this_process)
     for there, here in REPLACEMENTS.items():
         text = text.replace(there, here)
     for statement in ast.parse(text).body:
         with suppress(*[LISTS[page.stem]] if page.stem in LISTS else []):
             exec(compile(ast.Module([statement], []), page, "exec"), known)
+    if page.stem == "guides-own-code":
+        assert not known["result"].failed and known["result"].rows
 
 
 @pytest.mark.parametrize("file", release_samples("programs/config/*.yaml"))
