@@ -4,10 +4,10 @@ import sys
 
 import pytest
 
+from features._user_code.digest import find_dependencies
+from features._user_code.loader import ProgramLoader
+from features._user_code.modules import read_program
 from features.errors import ConfigError, UserCodeError
-from features.utils._code_digest import find_dependencies
-from features.utils._code_loader import ProgramLoader
-from features.utils._code_modules import read_program
 
 IDEA = '''"""An idea."""
 import numpy as np
