@@ -6,4 +6,5 @@ with program_imports():
     from features.pipeline.job import run_job
     from features.pipeline.steps.extract import extract_batch
 
-run_job(snakemake, lambda job: extract_batch(job, snakemake.params.feature))  # noqa: F821
+if __name__ == "__main__":  # a spawned worker process imports this file too
+    run_job(snakemake, lambda job: extract_batch(job, snakemake.params.feature))  # noqa: F821

@@ -6,4 +6,5 @@ with program_imports():
     from features.pipeline.job import run_job
     from features.pipeline.steps.prepare import prepare
 
-run_job(snakemake, prepare)  # noqa: F821
+if __name__ == "__main__":  # a spawned worker process imports this file too
+    run_job(snakemake, prepare)  # noqa: F821

@@ -6,4 +6,5 @@ with program_imports():
     from features.pipeline.job import run_job
     from features.pipeline.steps.report import write_report
 
-run_job(snakemake, write_report)  # noqa: F821
+if __name__ == "__main__":  # a spawned worker process imports this file too
+    run_job(snakemake, write_report)  # noqa: F821

@@ -1,19 +1,28 @@
 """Finding and parsing a Python file and the user's own modules that it imports, without running any of them."""
 
+# ruff: noqa: PTH112, PTH113  (Path's methods raise for a folder that cannot be read; Python skips it)
+
 import ast
 import importlib.util
+import os
 import site
 import sys
 import sysconfig
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cache
+from importlib.machinery import EXTENSION_SUFFIXES, FrozenImporter, PathFinder
 from pathlib import Path
 
 from features.errors import ConfigError
+from features.installation import workflow_folder
 
 Import = ast.Import | ast.ImportFrom
+# Libraries even if they are built from source. A process cannot import them twice.
+_FRAMEWORKS = frozenset(
+    {"torch", "torchvision", "triton", "tensorflow", "jax", "jaxlib", "numpy", "scipy", "sklearn", "cv2", "av"}
+)
 
 
 @dataclass(frozen=True)
@@ -32,20 +41,47 @@ class Module:
         return self.name if self.path.name == "__init__.py" else self.name.rpartition(".")[0]
 
 
+@dataclass(frozen=True)
+class _Location:
+    """A module's file, which a namespace package lacks, and the folders of its submodules."""
+
+    file: Path | None
+    folders: list[Path]
+
+
 @dataclass
 class Program:
     """A file and the user's own modules that it imports, directly or not.
 
-    roots    folders that are searched for top-level modules before the import path
-    only     if set, the one top-level package that counts as the user's own
-    modules  import name -> module; the first is the entry point
-    foreign  top-level names of the other imports
+    roots        folders that come first on the import path, as a script's folder does
+    only         if set, the one top-level package that counts as the user's own
+    modules      import name -> module; the first is the entry point
+    foreign      top-level names of the other imports
+    path         the import path that the code is expected to have
+    fallbacks    folders that the loader appends to the import path
+    guesses      folders that the code may add to the import path; searched last
+    folder       the working folder that the code is expected to have
+    scripts      names of the modules that are run by their path, so that any part may be used
+    binaries     import name -> own extension module
+    named_files  (module, line, file) for the other files that a call names
     """
 
     roots: list[Path]
     only: str = ""
     modules: dict[str, Module] = field(default_factory=dict)
     foreign: set[str] = field(default_factory=set)
+    path: list[Path] = field(default_factory=list)
+    fallbacks: list[Path] = field(default_factory=list)
+    guesses: list[Path] = field(default_factory=list)
+    folder: Path = field(default_factory=Path.cwd)
+    scripts: set[str] = field(default_factory=set)
+    binaries: dict[str, Path] = field(default_factory=dict)
+    named_files: set[tuple[str, int, Path]] = field(default_factory=set)
+    _found: dict[str, _Location] = field(default_factory=dict)
+    _completed: set[str] = field(default_factory=set)
+
+    def __post_init__(self) -> None:
+        self.path = [*self.roots, *(() if self.only else (Path(each).resolve() for each in inherited_path()))]
 
     @property
     def entry(self) -> Module:
@@ -54,10 +90,9 @@ class Program:
 
     def add(self, name: str, path: Path | None = None) -> None:
         """Add a module and what it imports, unless it is not the user's own. Raises ConfigError for invalid Python."""
-        if name in self.modules or not (path := path or self._find(name)):
+        if name in self._completed or not (module := self.read(name, path)):
             return
-        module = self.modules[name] = _parse(name, path)
-        self.roots += [folder for folder in _added_to_path(module) if folder not in self.roots]
+        self._completed.add(name)
         for parent in _with_parents(name)[:-1]:
             self.add(parent)
         for node in ast.walk(module.tree):
@@ -68,31 +103,69 @@ class Program:
             with suppress(ConfigError):  # it may never be imported
                 self.add(imported)
 
-    def _find(self, name: str) -> Path | None:
-        top, *_ = parts = name.split(".")
-        if top not in self.foreign and top != "features" and top not in sys.stdlib_module_names:
-            for root in self._roots_of(top):
-                for path in (root.joinpath(*parts, "__init__.py"), root.joinpath(*parts[:-1], f"{parts[-1]}.py")):
-                    if path.is_file():
-                        return path
-        return None
+    def complete(self) -> None:
+        """Add what the modules may import on any branch, from the import path as it is now."""
+        for name in list(self.modules):
+            self.add(name)
 
-    def _roots_of(self, top: str) -> list[Path]:
-        """Return the folders in which a top-level name may be the user's own, in Python's order of precedence."""
-        if self.only:
-            return self.roots if top == self.only else []
-        if regular := [root for root in self.roots if _is_regular(root, top)]:
-            return regular[:1]
-        if (origin := _origin(top)) and not is_installed(origin):  # on PYTHONPATH, or an editable installation
-            return [] if _is_compiled(origin) else [origin.parents[origin.name == "__init__.py"]]
-        namespaces = [] if origin else [root for root in (*self.roots, *_own_path()) if (root / top).is_dir()]
-        if not namespaces:
+    def read(self, name: str, path: Path | None = None) -> Module | None:
+        """Add one module, without its imports. None unless Python would take it from the user's own source."""
+        if name not in self.modules and (path := path or self._own_file(name)):
+            if path.suffix == ".py":
+                self.modules[name] = _parse(name, path)
+            else:
+                self.binaries[name] = path
+        return self.modules.get(name)
+
+    def read_script(self, file: Path) -> Module:
+        """Add a file that is run by its path."""
+        file = file.resolve()
+        known = next((name for name in self.scripts if self.modules[name].path == file), None)
+        if known is None:
+            self.scripts.add(known := f"<script {len(self.scripts)}>")
+            self.modules[known] = replace(_parse(known, file), title=f"{file.parent.name}/{file.name}")
+        return self.modules[known]
+
+    def _own_file(self, name: str) -> Path | None:
+        top = name.partition(".")[0]
+        if self.only and top != self.only:
+            return None
+        if (location := self._locate(name)) is None:
+            self.foreign |= set() if self._locate(top) else {top}
+            return None
+        file = location.file
+        itself = top in sys.stdlib_module_names and file == self.entry.path  # as in `import random` in random.py
+        if file and not self.only and (itself or not is_own(top, file)):
             self.foreign.add(top)
-        return namespaces
+            return None
+        self.foreign -= {top} if file else set()
+        return file
+
+    def _locate(self, name: str) -> _Location | None:
+        """Find a module as Python's importer does. As there, the first import of a name decides."""
+        if name not in self._found:
+            parent, _, last = name.rpartition(".")
+            if parent:
+                package = self._locate(parent)
+                location = _search(last, package.folders) if package else None
+            else:
+                location = None if name == "features" else self._locate_top(name)
+            if location is None:
+                return None
+            self._found[name] = location
+        return self._found[name]
+
+    def _locate_top(self, name: str) -> _Location | None:
+        if name in sys.builtin_module_names or FrozenImporter.find_spec(name):
+            return None
+        on_path = _search(name, [*self.path, *self.fallbacks])
+        if on_path and on_path.file:
+            return on_path
+        return _from_other_finders(name) or _search(name, [*self.path, *self.fallbacks, *self.guesses])
 
 
-def read_program(file: Path) -> Program:
-    """Read a file and the own modules that it imports. Raises ConfigError if one is missing or invalid."""
+def locate_entry(file: Path) -> tuple[str, Path, list[Path]]:
+    """Return the import name of a file, its real path, and the folders that it needs on the import path."""
     if not file.is_file():
         raise ConfigError(f"there is no file {file}; FILE.py:NAME starts from the folder of the config")
     file = file.resolve()
@@ -102,9 +175,20 @@ def read_program(file: Path) -> Program:
         parts, root = [root.name, *parts], root.parent
     if "." in file.stem or parts[0] in ("features", "__main__", *sys.stdlib_module_names):
         parts, root = [f"_user_{file.stem.replace('.', '_')}"], file.parent
-    program = Program(list(dict.fromkeys([file.parent, root])))
-    program.add(".".join(parts), file)
-    return program
+    # In a package, a module named like the package must not hide it.
+    hides = root != file.parent and _search(parts[0], [file.parent])
+    return ".".join(parts), file, list(dict.fromkeys([root, file.parent] if hides else [file.parent, root]))
+
+
+def inherited_path() -> list[str]:
+    """Return this process's import path without the folder of the job scripts, whose names are also common ones."""
+    scripts = os.path.realpath(workflow_folder() / "scripts")
+    return [each for each in sys.path if os.path.realpath(each) != scripts]
+
+
+def is_main_block(node: ast.If) -> bool:
+    """Return whether a statement is `if __name__ == "__main__"`."""
+    return isinstance(node.test, ast.Compare) and ast.unparse(node.test) == "__name__ == '__main__'"
 
 
 def imported_names(module: Module, node: Import, alias: ast.alias) -> list[str]:
@@ -129,26 +213,33 @@ def _libraries() -> list[Path]:
     return [path for folder in folders for path in (Path(folder), Path(folder).resolve())]
 
 
-def _own_path() -> list[Path]:
-    return [path for folder in sys.path if not is_installed(path := Path(folder).absolute())]
+def is_own(top: str, file: Path) -> bool:
+    """Return whether a module of this top-level package is the user's own."""
+    return not is_installed(file) and top not in _FRAMEWORKS
 
 
-def _origin(top: str) -> Path | None:
-    """Return the file that the import path has for a top-level name. Nothing is imported."""
-    with suppress(ImportError, ValueError):
-        spec = importlib.util.find_spec(top)
-        return Path(spec.origin) if spec and spec.origin and spec.has_location else None
+def _search(name: str, folders: Iterable[Path]) -> _Location | None:
+    """Find a package, a module or else the parts of a namespace package in folders."""
+    parts = []
+    for folder in folders:
+        if os.path.isdir(package := folder / name):
+            if os.path.isfile(package / "__init__.py"):
+                return _Location(package / "__init__.py", [package])
+            parts.append(package)
+        for suffix in (*EXTENSION_SUFFIXES, ".py"):
+            if os.path.isfile(file := folder / f"{name}{suffix}"):
+                return _Location(file, [])
+    return _Location(None, parts) if parts else None
+
+
+def _from_other_finders(name: str) -> _Location | None:
+    """Find a top-level module that is not on the import path, such as an editable installation. Nothing is imported."""
+    for finder in sys.meta_path:
+        if finder is not PathFinder and "editable" in type(finder).__module__ + getattr(finder, "__module__", ""):
+            with suppress(ImportError, ValueError):
+                if (spec := finder.find_spec(name, None)) and spec.origin and spec.has_location:
+                    return _Location(Path(spec.origin), [*map(Path, spec.submodule_search_locations or ())])
     return None
-
-
-def _is_compiled(origin: Path) -> bool:
-    """Return whether a package has extension modules, like a torch built from source. It cannot be imported afresh."""
-    folders = ("", "*/") if origin.name == "__init__.py" else ()
-    return origin.suffix != ".py" or any(any(origin.parent.glob(f"{folder}*.so")) for folder in folders)
-
-
-def _is_regular(root: Path, top: str) -> bool:
-    return (root / f"{top}.py").is_file() or (root / top / "__init__.py").is_file()
 
 
 def _with_parents(name: str) -> list[str]:
@@ -167,7 +258,8 @@ def _parse(name: str, path: Path) -> Module:
         raise ConfigError(f"{path} cannot be read as Python code ({error}); correct it") from None
 
 
-def _strings(node: ast.AST) -> list[str]:
+def strings_in(node: ast.AST) -> list[str]:
+    """Return the string literals of an expression, from left to right."""
     constants = (each for each in ast.walk(node) if isinstance(each, ast.Constant))
     ordered = sorted(constants, key=lambda each: (each.lineno, each.col_offset))
     return [each.value for each in ordered if isinstance(each.value, str)]
@@ -178,25 +270,11 @@ def _calls(module: Module, functions: Sequence[str]) -> Iterator[ast.Call]:
     return (call for call in calls if ast.unparse(call.func).endswith(tuple(functions)))
 
 
-def _added_to_path(module: Module) -> Iterator[Path]:
-    """Yield the folders that a module may add to `sys.path`: the strings of the call, from its folder or a parent.
-
-    A wrong guess cannot leave a stale result, because the loader rejects own modules that were not found here.
-    """
-    if b"sys.path" in module.source:
-        for call in _calls(module, ("sys.path.insert", "sys.path.append")):
-            strings = _strings(call)
-            relative = Path(*(part.lstrip("/") for part in strings))  # as in f"{HERE}/../lib"
-            bases = [*module.path.parents[:3], *([Path("/")] if "".join(strings).startswith("/") else [])]
-            folders = ((base / relative).resolve() for base in bases)
-            yield from (folder for folder in folders if folder.is_dir())
-
-
 def _dynamic_imports(module: Module) -> Iterator[str]:
     """Yield the modules that calls such as `importlib.import_module(name)` name, and all of the caller's package."""
     if b"import_module" in module.source or b"__import__" in module.source:
         for call in _calls(module, ("import_module", "__import__")):
-            names = (name for name in _strings(call) if all(part.isidentifier() for part in name.split(".")))
+            names = (name for name in strings_in(call) if all(part.isidentifier() for part in name.split(".")))
             yield from (each for name in names for each in _with_parents(name))
             if module.package:
                 top = module.path.parents[module.package.count(".")]

@@ -5,8 +5,8 @@ import sys
 import pytest
 
 from features._user_code.digest import find_dependencies
+from features._user_code.import_order import read_program
 from features._user_code.loader import ProgramLoader
-from features._user_code.modules import read_program
 from features.errors import ConfigError, UserCodeError
 
 IDEA = '''"""An idea."""

@@ -1,0 +1,35 @@
+"""The GPU settings under which the user's own code and plug-ins run."""
+
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+
+from features.extract.runtime._precision import ieee_float32
+from features.extract.runtime.devices import _inference_lock
+
+_precision = ExitStack()
+_users: list[str] = []
+
+
+@contextmanager
+def own_code_on(device: str) -> Iterator[None]:
+    """Make a GPU this thread's current one, so that `.cuda()` means it, and compute in full float32 there.
+
+    Unlike `deterministic_float32`, it lets other threads work meanwhile. The precision lasts until the last one leaves.
+    """
+    if not device.startswith("cuda"):
+        yield
+        return
+    import torch
+
+    with _inference_lock:
+        if not _users:
+            _precision.enter_context(ieee_float32())
+        _users.append(device)
+    try:
+        with torch.cuda.device(device):
+            yield
+    finally:
+        with _inference_lock:
+            _users.remove(device)
+            if not _users:
+                _precision.close()
