@@ -103,11 +103,14 @@ def _add_clips(parser: argparse._ArgumentGroup) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Import the files and print the counts and failures. Return 1 if anything failed."""
+    from features.config._store_variable import warn_of_ignored_variable
     from features.exchange.importer import RemarkCollector, import_all, import_config
 
     parameters = _parameters(args)
     tracks = parameters.pop("tracks", None)
     config, kinds = import_config(configs.load_config_from_args(args), args.what, args.folder, parameters, tracks)
+    if "store" not in configs.parse_overrides(args.config):
+        warn_of_ignored_variable(config)
     # The name ignores the options, so that a repeated import replaces the previous one.
     name = config_name([args.config_file], {"features": {args.what: "import"}})
     with RemarkCollector() as remarks:

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from features.cli.shared import arguments, configs, output
 from features.cli.shared.progress import show_progress
+from features.cli.shared.runner import _lock_work_folder
 from features.errors import ConfigError
 from features.installation import find_config_file
 from features.store.naming import config_name
@@ -43,6 +44,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Compute the missing results and print the matrix."""
+    from features.config._store_variable import warn_of_ignored_variable
     from features.config.schema import load_config, open_store
     from features.report.columns import find_metric
     from features.report.matrix import build_matrix
@@ -50,6 +52,7 @@ def run(args: argparse.Namespace) -> int:
 
     metric = find_metric(args.metric)
     names = dict(zip(dataset_names(args.configs), args.configs, strict=True))
+    warn_of_ignored_variable(load_config(args.configs[0]))
     failed = [_run(file, args.cores, f"{name}: training and scoring") for name, file in names.items()]
     cells = {(name, name): config_name([file], {}) for name, file in names.items()}
     for tested, trained in permutations(names, 2):
@@ -119,8 +122,10 @@ def _run(file: Path, cores: int, title: str) -> bool:
     from features.pipeline.receipts import failed_videos
 
     print(title, file=sys.stderr, flush=True)
-    folder = new_plan_folder(load_config(file).work)
-    show_progress(run_workflow(file, folder, cores))
+    work = load_config(file).work
+    with _lock_work_folder(work):
+        folder = new_plan_folder(work)
+        show_progress(run_workflow(file, folder, cores))
     return bool(failed_videos(folder))
 
 

@@ -12,13 +12,15 @@ locally or on a cluster.
 
 import argparse
 import json
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
+from typing import Any
 
 from features.cli.shared import arguments, configs
 from features.cli.shared.ignore_option import add_ignore
 from features.cli.shared.run_setup import DEFAULT_WEIGHT_DIRS, prepare_config, uses_defaults
-from features.cli.shared.runner import read_events, run_config, text_output
+from features.cli.shared.runner import _finished_run, read_events, text_output
+from features.store.naming import config_name
 from features.utils.system import usable_cores
 
 EXAMPLE = """
@@ -72,12 +74,27 @@ def run(args: argparse.Namespace) -> int:
     """Generate a config if needed, run it, and print the results."""
     with text_output(args.json):
         file, values = prepare_config(args)
-        status = run_config(file, values, args.cores, args.get_weights)
-        if uses_defaults(args) and values and "features" not in configs.parse_overrides(args.config):
+        changes = configs.parse_overrides(args.config)
+        if not (args.videos or args.test or args.store) and "store" not in changes:
+            _check_store_variable(file, values)
+        origin = "" if uses_defaults(args) else config_name([args.config_file], changes)
+        with _finished_run(file, values, args.cores, args.get_weights, origin) as status:
+            events = read_events(file) if args.json else None
+        if uses_defaults(args) and values and "features" not in changes:
             print(end=_weights_tip(args.weights) if "motion" in values["features"] else "")
     if args.json:
-        print(json.dumps(read_events(file), indent=1))
+        print(json.dumps(events, indent=1))
     return status
+
+
+def _check_store_variable(file: Path, values: Mapping[str, Any] | None) -> None:
+    from features.config._store_variable import warn_of_ignored_variable
+    from features.config.schema import read_config_keys
+    from features.pipeline.checks.config_errors import check_config
+
+    warn_of_ignored_variable(
+        check_config(read_config_keys(file)) if values is None else check_config(values, typed=False)
+    )
 
 
 def _weights_tip(weights: Sequence[Path]) -> str:

@@ -5,6 +5,7 @@ from pathlib import Path
 
 from features.config.stages import Stages
 from features.errors import ConfigError, StoreError
+from features.pipeline.evaluation_key import evaluation_key
 from features.pipeline.run import Run
 from features.store.digest import digest
 from features.store.manifest import Manifest, new_manifest
@@ -17,17 +18,22 @@ def write_manifest(run: Run, evaluation: str, facts: str | None = None) -> None:
     `facts` is the video metadata from `features.pipeline.ground_truth.video_metadata_json`; None keeps it as stored.
     """
     manifest, previous = build_manifest(run, evaluation), stored_manifest(run)
-    metadata = previous.facts if facts is None and previous else {run.called: facts or "{}"}
-    replace_manifest(run.store, previous, replace(manifest, facts=metadata))
+    if facts is not None:
+        manifest = replace(manifest, facts={run.called: facts or "{}"})
+    elif previous:
+        manifest = replace(manifest, facts=previous.facts, facts_digest=previous.facts_digest)
+    else:
+        manifest = replace(manifest, facts={run.called: "{}"}, facts_digest="")
+    replace_manifest(run.store, previous, manifest)
 
 
 def replace_manifest(store: Store, former: Manifest | None, root: Manifest) -> None:
     """Replace a config's manifest.
 
-    If the recipes changed since the last run, the previous manifest is kept under another name, so that its artifacts
-    stay protected and can still be opened by recipe.
+    If the recipes or overrides changed since the last run, the previous manifest is kept under another name, so that
+    its artifacts stay protected and can still be opened by recipe.
     """
-    if former and former.recipes != root.recipes:
+    if former and root._supersedes(former):
         store.write_root(former.earlier_name, former)
     store.write_root(root.name, root)
 
@@ -37,7 +43,14 @@ def build_manifest(run: Run, evaluation: str) -> Manifest:
     datasets, features = {run.called: _source_digests(run)}, {run.called: _feature_keys(run)}
     named, recipes = _named_keys(run, evaluation), (recipes_digest(run.stages), run.stages.frozen())
     manifest = new_manifest(Path.cwd(), datasets, features, named, run.named, run.config.own_folder, *recipes)
-    return replace(manifest, asked=run.config.asked)
+    return replace(manifest, asked=run.config.asked, facts_digest=run._metadata_digest, origin=run.origin)
+
+
+def _stored_evaluation(run: Run) -> str:
+    """Return the key of the run's evaluation if it is stored, else "". It is known only if all scores are stored."""
+    scored = all(run.store.has("scores", run.scores_key(stage)) for stage in run.stages.models)
+    key = evaluation_key(run) if scored else ""
+    return key if key and run.store.has("evaluation", key) else ""
 
 
 def recipes_digest(stages: Stages) -> str:
@@ -56,7 +69,7 @@ def stored_manifest(run: Run) -> Manifest | None:
 
 
 def is_manifest_current(former: Manifest | None, now: Manifest) -> bool:
-    """Return whether the stored manifest is up to date. One from an older version without video metadata is not.
+    """Return whether the stored manifest is up to date. One from an older version without `facts_digest` is not.
 
     Frozen recipes are compared by name only, since they also hold weight paths, which are resolved again when a model
     is reused.
@@ -64,6 +77,7 @@ def is_manifest_current(former: Manifest | None, now: Manifest) -> bool:
     return (
         former is not None
         and former.facts.keys() == former.datasets.keys()
+        and (former.facts_digest, former.origin) == (now.facts_digest, now.origin)
         and former.frozen.keys() == now.frozen.keys()
         and (
             (former.datasets, former.features, former.named, former.place, former.recipes, former.asked)

@@ -73,6 +73,7 @@ class Plan:
     report    digest of the report's content; the page embeds it and is rewritten if it differs
     named     name of the config: its files plus command-line overrides
     devices   rule -> device, for rules that run in their own partition; the others use the config's device
+    origin    for a generated config, the name of the config and overrides that it was generated from
     """
 
     folder: Path
@@ -85,6 +86,7 @@ class Plan:
     report: str
     named: str = ""
     devices: Mapping[str, str] = field(default_factory=dict)
+    origin: str = ""
 
     def device(self, rule: str) -> str:
         """Return the device of a rule's jobs."""
@@ -225,6 +227,7 @@ def load_plan(folder: Path) -> Plan:
         report=header["report"],
         named=header["named"],
         devices=header.get("devices", {}),
+        origin=header.get("origin", ""),
     )
 
 
@@ -247,6 +250,7 @@ def _serialise_header(plan: Plan) -> dict[str, Any]:
         "report": plan.report,
         "named": plan.named,
         "devices": dict(plan.devices),
+        "origin": plan.origin,
     }
 
 

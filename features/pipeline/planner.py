@@ -19,6 +19,7 @@ import numpy as np
 
 from features.config.schema import Config, open_store
 from features.config.stages import ModelStage
+from features.config.writer import _origin_of
 from features.extract.pretrained.weights import allow_missing_weights
 from features.extract.runtime.gpus import resolves_to_gpu
 from features.pipeline.checks.required_weights import require_weights
@@ -27,7 +28,14 @@ from features.pipeline.estimates.measurements import MeasuredRates, measured_rat
 from features.pipeline.estimates.sizes import check_disk_space, expected_frames, with_header_estimates
 from features.pipeline.evaluation_key import EVALUATED_SPLITS, evaluation_key, report_digest, resolve_evaluation
 from features.pipeline.inspection import inspect_run
-from features.pipeline.manifest import build_manifest, check_name_available, is_manifest_current, stored_manifest
+from features.pipeline.manifest import (
+    _stored_evaluation,
+    build_manifest,
+    check_name_available,
+    is_manifest_current,
+    recipes_digest,
+    stored_manifest,
+)
 from features.pipeline.plan import Batch, Plan, batch_id, create_plan_folder, new_plan_path, write_plan
 from features.pipeline.run import Run
 from features.pipeline.segment_jobs import segment_batches, segment_job_counts
@@ -61,11 +69,15 @@ def gc_disabled() -> Iterator[None]:
 
 @dataclass(frozen=True)
 class PlanDraft:
-    """A plan that exists only in memory, which is enough for a dry run or `--dag`."""
+    """A plan that exists only in memory, which is enough for a dry run or `--dag`.
+
+    `stale_manifest` means that the survey is due even for a target whose artifacts are all stored.
+    """
 
     plan: Plan
     run: Run
     members: Members
+    stale_manifest: bool = False
 
 
 @gc_disabled()
@@ -86,7 +98,8 @@ def draft_plan(
 
     Raises ConfigError, DatasetError, or NoSpace if the results do not fit on the disk.
     """
-    run, rates = inspect_run(config, named), measured_rates(config.work, update_cache=False)
+    run = replace(inspect_run(config, named), origin=_origin_of(named, config.work))
+    rates = measured_rates(config.work, update_cache=False)
     check_disk_space(run)
     batches, members = feature_batches(run, rates, cores, devices)
     settled = bool(run.videos.known.all())
@@ -106,8 +119,18 @@ def draft_plan(
         report="" if pending or not settled or failures else report_digest(run),
         named=named,
         devices=devices,
+        origin=run.origin,
     )
-    return PlanDraft(plan, run, members)
+    stale = "survey" in plan.batches and (len(plan.batches) == 1 or not settled or not _has_current_manifest(run))
+    return PlanDraft(plan, run, members, stale)
+
+
+def _has_current_manifest(run: Run) -> bool:
+    """Return whether a survey would leave the manifest as it is. All videos must be indexed."""
+    previous = stored_manifest(run)
+    if previous is None or previous.recipes != recipes_digest(run.stages):  # saves hashing all videos' labels
+        return False
+    return is_manifest_current(previous, build_manifest(run, _stored_evaluation(run)))
 
 
 @gc_disabled()

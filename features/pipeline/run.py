@@ -13,6 +13,7 @@ from features.datasets.annotations.folder_annotations import abnormal_runs
 from features.datasets.base import Annotation, Dataset, Video
 from features.models.base import Supervision
 from features.pipeline._demand import needed_videos
+from features.pipeline._metadata_digest import metadata_digest
 from features.pipeline._recordings import build_index
 from features.pipeline.sources import index_video, scan_cache_for
 from features.pipeline.videos import RunVideos, complete_rows
@@ -53,6 +54,7 @@ class Run:
     present  feature -> bool (videos,), True if the store has the artifact
     failed   feature -> row -> recorded failure of this feature or of one of its inputs
     asked    monotonic time at which the store was queried
+    origin   for a generated config, the name of the config and overrides that it was generated from
     """
 
     config: Config
@@ -65,6 +67,7 @@ class Run:
     present: Mapping[str, np.ndarray]
     failed: Mapping[str, Mapping[int, Failure]]
     asked: float = field(default_factory=time.monotonic)
+    origin: str = ""
     # Cache of (kind, label) -> key of a model or its scores. These keys hash all videos, and planning needs them often.
     _model_keys: dict[tuple[str, str], str] = field(default_factory=dict, init=False, repr=False)
     # Row -> final index. A step asks for each video's index many times, and parsing it costs more than using it.
@@ -79,6 +82,11 @@ class Run:
     def needed(self) -> dict[str, np.ndarray]:
         """Feature -> bool (videos,): True except for the videos that the config key `on_demand` leaves out."""
         return needed_videos(self)
+
+    @cached_property
+    def _metadata_digest(self) -> str:
+        """The digest of the videos' names, splits and labels, which both the manifest and the report depend on."""
+        return metadata_digest(self)
 
     def missing(self, name: str) -> np.ndarray:
         """Return bool (videos,): True where this feature is needed, and the store has neither it nor a failure."""

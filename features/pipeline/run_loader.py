@@ -74,7 +74,8 @@ def open_batch_run(job: Job) -> Run:
 def _run_from_plan(plan: Plan, videos: RunVideos, group: int | None) -> Run:
     config, stages = plan.config, plan.stages
     failures = transient_failures(plan, list(stages.features), group)
-    return build_run(config, plan.named, open_dataset(config), stages, open_store(config), videos, failures)
+    run = build_run(config, plan.named, open_dataset(config), stages, open_store(config), videos, failures)
+    return replace(run, origin=plan.origin)
 
 
 def transient_failures(plan: Plan, features: Sequence[str], group: int | None = None) -> dict[str, Mapping[str, str]]:

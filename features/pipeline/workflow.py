@@ -4,6 +4,7 @@ import os
 import re
 import sys
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from types import MappingProxyType
 from typing import Any
@@ -16,6 +17,7 @@ from features.errors import ConfigError, FeaturesError
 from features.extract.feature import FeatureRecipe
 from features.installation import default_config
 from features.pipeline._code_changes import code_notices
+from features.pipeline._report_outputs import has_outputs
 from features.pipeline.checks.config_errors import check_config
 from features.pipeline.checks.required_weights import describe_missing_weights, required_weights
 from features.pipeline.checks.trainable import UntrainableModels
@@ -73,6 +75,7 @@ class Workflow(JobResources):
         self._dependencies = Dependencies(plan)
         self._draft, self._unsaved = draft, False
         self._untrainable = untrainable
+        self._stale_manifest = bool(draft and draft.stale_manifest)
         # Requested features that are not in the config, so that each is reported only once.
         self._reported_missing: set[str] = set()
         self.features = dict.fromkeys(names("feature"), FeatureRecipe.memory)
@@ -94,7 +97,8 @@ class Workflow(JobResources):
     def all(self, *rules: str) -> InputFunction:
         """Return an input function for the receipts of all batches of these rules.
 
-        It prints a notice for a requested feature that is not in the config.
+        It prints a notice for a requested feature that is not in the config. A target whose artifacts are all stored
+        still waits for the survey if the manifest is stale, since programs read names and labels from that.
         """
 
         def receipts(wildcards: Wildcards) -> list[str]:
@@ -107,7 +111,9 @@ class Workflow(JobResources):
                     f"features: nothing to do for {name}: it is not listed under 'features' in the config",
                     file=sys.stderr,
                 )
-            return self._receipts_of_rules(*rules)
+            surveyed = not {*rules}.isdisjoint({*self.plan.stages.recipes, "train", "score", "evaluate"})
+            survey = self._receipts_of_rules("survey") if surveyed and self._stale_manifest else []
+            return self._receipts_of_rules(*rules) or survey
 
         return receipts
 
@@ -181,19 +187,21 @@ class Workflow(JobResources):
     def results(self, wildcards: Wildcards = None) -> list[str]:
         """Return the inputs of the report rule.
 
-        They include the plan file if there is work to do or the existing report is from another run. Snakemake skips a
-        report that is newer than all receipts, but the plan file is always newer still.
+        Snakemake does not build the missing inputs of an output that exists. So if there is work to do, or the report
+        is stale or incomplete, they include a file that is newer than the report: the plan.
         """
         if self._untrainable:
             sys.exit(f"features: {self._untrainable}")
         self._apply_options()
         receipts = self._receipts_of_jobs(self._dependencies.final)
-        current = self.plan.report and read_report_digest(Path(self.report)) == self.plan.report
-        if current and not receipts and (self.plan.config.work / "events.json").exists():
+        if not receipts and _is_report_current(self.plan.config.work, self.plan.report):
             return []
-        if self._unsaved:  # there is no plan file; the scratch store is just as new
-            return receipts or [str(scratch_store() / "format")]
-        return [*receipts, str(self.plan.folder / "plan.zip")]
+        # A dry run has no plan file; the scratch store is just as new.
+        newer = scratch_store() / "format" if self._unsaved else self.plan.folder / "plan.zip"
+        with suppress(FileNotFoundError):
+            if self._run and Path(self.report).stat().st_mtime >= newer.stat().st_mtime:  # another machine's clock
+                self._run.dag.forcefiles.add(self.report)
+        return [*receipts, str(newer)]
 
     def end(self) -> None:
         """Exit with status 1 and one line if any video failed. All other work is done by then."""
@@ -315,6 +323,11 @@ def _draft(
         return draft_plan(config, cores, named, folder, devices), ""
     except UntrainableModels as error:
         return draft_plan(config.model_copy(update={"models": ()}), cores, named, folder, devices), str(error)
+
+
+def _is_report_current(work: Path, digest: str) -> bool:
+    """Return whether the report has this digest, which is "" if unknown, and all its files are in place."""
+    return bool(digest) and read_report_digest(work / "report.html") == digest and has_outputs(work, digest)
 
 
 def read_report_digest(page: Path) -> str:

@@ -59,7 +59,7 @@ def make_previews(footage: Footage, takes: Sequence[PreviewSpec], folder: Path) 
 
     Raises SourceError if the video cannot be read. No partial files are left behind.
     """
-    if missing := [spec for spec in takes if not _touch_cached(folder / f"{spec.name}.mp4")]:
+    if missing := [spec for spec in takes if not _is_cached(spec, folder)]:
         _encode_previews(footage, missing, folder)
     return [_preview_record(footage, spec, folder.name) for spec in takes]
 
@@ -98,6 +98,12 @@ def _encode_joined(clips: Sequence[Path], starts: Sequence[float], path: Path, s
             with av.open(str(clip)) as file:
                 for frame in file.decode(video=0):
                     encode(start + (frame.time or 0.0), frame.to_ndarray(width=width, height=height, format="rgb24"))
+
+
+def _is_cached(spec: PreviewSpec, folder: Path) -> bool:
+    """Return whether a preview has its poster and, unless it is a single frame, its clip."""
+    clip = folder / f"{spec.name}.mp4"
+    return _touch_cached(clip) and (len(spec.numbers) == 1 or clip.exists())
 
 
 def _touch_cached(clip: Path) -> bool:

@@ -138,7 +138,7 @@ def add_manifest(store: Store | RemoteStore, root: Manifest) -> None:
     existing = store.root(root.name) if root.name in store.root_names() else root
     # On a tie the incoming copy wins, since it may list more videos of the same manifest.
     newer, older = sorted((root, existing), key=lambda each: each.time, reverse=True)
-    if newer.recipes != older.recipes:
+    if newer._supersedes(older):
         store.write_root(older.earlier_name, older)
     store.write_root(root.name, newer)
 

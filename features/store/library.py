@@ -110,12 +110,36 @@ class Library:
         Raises:
             StoreError: `config` matches none of the configs in the store.
         """
+        if self._named_roots or self._config is None:
+            return self._named_roots
+        exact = naming._filter_by_origin(self._generated_roots, self._config, exact=True)
+        return naming._newest_per_config(exact or self._generated_roots)
+
+    @cached_property
+    def _named_roots(self) -> list[Manifest]:
+        """The current manifests that have the selected config's name. Empty if it only ran as a generated config."""
         roots = naming.drop_replaced_datasets(self._read_manifests(earlier=False))
-        return roots if self._config is None else naming.filter_by_config(roots, self._config)
+        try:
+            return roots if self._config is None else naming.filter_by_config(roots, self._config)
+        except StoreError:
+            if self._generated_roots:
+                return []
+            raise
+
+    @cached_property
+    def _generated_roots(self) -> list[Manifest]:
+        """The manifests of all versions of the configs that were generated from the selected one, newest first."""
+        if self._config is None:
+            return []
+        return naming._filter_by_origin(read_manifests(self._read_manifest, self._selected_names()), self._config)
 
     @cached_property
     def earlier_roots(self) -> list[Manifest]:
         """The manifests that the selected configs had before they were changed, newest first."""
+        if not self._named_roots:
+            origins = {(root.project, root.origin) for root in self.roots}
+            versions = (root for root in self._generated_roots if (root.project, root.origin) in origins)
+            return [root for root in versions if not any(root is current for current in self.roots)]
         chosen = {(root.project, root.config) for root in self.roots}
         return [root for root in self._read_manifests(earlier=True) if (root.project, root.config) in chosen]
 

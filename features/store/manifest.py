@@ -6,7 +6,8 @@ columnar with one row per video, which loads a million videos in a second:
     {"version": 1, "project": ..., "owner": ..., "path": ..., "time": ..., "config": ..., "place": ...,
      "recipes": ..., "frozen": ..., "asked": ...,
      "datasets": {dataset: {"videos": [video ID, ...], "sources": "<digests>", "features": {kind: "<keys>"},
-                            "facts": "<JSON: per-video metadata, see `features.store.video_metadata`>"}},
+                            "facts": "<JSON: per-video metadata, see `features.store.video_metadata`>",
+                            "facts_digest": ..., "origin": ...}},
      "named": {kind: {name: key}}}
 
 Digests and keys have 64 hex digits each and are concatenated in video order. 64 zeros mark a missing entry.
@@ -42,6 +43,8 @@ _FIELD_TYPES = {
     **dict.fromkeys(("datasets", "named", "frozen", "asked"), dict),
     "config": str | None,
 }
+# Stored in the entry of a config's only dataset, since earlier versions reject new fields at the top level.
+_ENTRY_FIELDS = ("facts_digest", "origin")
 _FROZEN_FIELD_TYPES = {
     **dict.fromkeys(("features", "names"), list),
     **dict.fromkeys(("models", "learned", "variants", "of_models"), dict),
@@ -128,6 +131,8 @@ class Manifest:
     facts      dataset -> per-video metadata (`features.store.video_metadata`), kept as JSON text because planning does
                not need it
     asked      the config's dataset and feature settings, see `features.config.schema.Config.asked`
+    facts_digest  digest of the inputs of `facts`, which tells planning whether they are current; "" if unknown
+    origin     if `config` is a generated file, the name of the config and overrides that it was generated from
     """
 
     project: str
@@ -143,6 +148,8 @@ class Manifest:
     frozen: Mapping[str, Any] = field(default_factory=dict)
     facts: Mapping[str, str] = field(default_factory=dict)
     asked: Mapping[str, Any] = field(default_factory=dict)
+    facts_digest: str = ""
+    origin: str = ""
 
     @property
     def name(self) -> str:
@@ -154,13 +161,20 @@ class Manifest:
 
     @property
     def earlier_name(self) -> str:
-        """The file stem under which the manifest is kept once the config's recipes have changed."""
-        return f"{self.name}.{self.recipes[:16]}"
+        """The file stem under which the manifest is kept once the config's recipes or origin have changed."""
+        version = (
+            hashlib.sha256(f"{self.recipes} {self.origin!a}".encode()).hexdigest() if self.origin else self.recipes
+        )
+        return f"{self.name}.{version[:16]}"
+
+    def _supersedes(self, former: "Manifest") -> bool:
+        """Return whether the `former` manifest of the same name must be kept under its `earlier_name`."""
+        return former.recipes != self.recipes or former.origin not in ("", self.origin)
 
     @property
     def pin_name(self) -> str:
         """The file stem of a pinned copy, which survives any change to the config."""
-        return f"{self.earlier_name}{PIN_SUFFIX}"
+        return f"{self.name}.{self.recipes[:16]}{PIN_SUFFIX}"
 
     def key(self, dataset: str, video: str, feature: str) -> str | None:
         """Return the key of one feature of a video, or None if the manifest has none."""
@@ -248,6 +262,7 @@ def serialise_manifest(root: Manifest) -> bytes:
     datasets = {
         name: _to_columns(name, videos, root.features.get(name, {}))
         | ({"facts": root.facts[name]} if name in root.facts else {})
+        | {field_name: text for field_name in _ENTRY_FIELDS if (text := getattr(root, field_name))}
         for name, videos in root.datasets.items()
     }
     content = {**head, "datasets": datasets, "named": {kind: dict(names) for kind, names in root.named.items()}}
@@ -302,17 +317,18 @@ def _from_json(content: Mapping[str, Any]) -> Manifest:
             if name in record and not isinstance(record[name], kind):
                 raise ValueError(f"{name} is {record[name]!r:.40}")
     datetime.fromtimestamp(content["time"])  # raises for an invalid timestamp
-    datasets, features, facts = {}, {}, {}
+    datasets, features, facts, texts = {}, {}, {}, dict.fromkeys(_ENTRY_FIELDS, "")
     for name, columns in content["datasets"].items():
         sources = PackedDigests(columns["sources"])
         datasets[name] = DigestColumn(_require_strings(columns["videos"]), sources)
         features[name] = {kind: DigestColumn(sources, PackedDigests(v)) for kind, v in columns["features"].items()}
         if "facts" in columns:
             (facts[name],) = _require_strings([columns["facts"]])
+        texts = {each: _require_strings([columns.get(each, "")])[0] for each in _ENTRY_FIELDS}
     named = [(kind, key) for kind, keys in content["named"].items() for key in keys.values()]
     for kind, key in [*named, *((kind, _NO_DIGEST) for by_feature in features.values() for kind in by_feature)]:
         object_path(kind_of(kind), key, "")  # raises for an invalid kind or key
-    return from_record(Manifest, {**content, "datasets": datasets, "features": features, "facts": facts})
+    return from_record(Manifest, {**content, **texts, "datasets": datasets, "features": features, "facts": facts})
 
 
 def _require_strings(values: Any) -> list[str]:

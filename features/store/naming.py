@@ -77,6 +77,24 @@ def filter_by_config(roots: Sequence[Manifest], config: Path | str) -> list[Mani
     return [root for root in roots if root.config in (None, *selected)]
 
 
+def _filter_by_origin(roots: Sequence[Manifest], config: Path | str, exact: bool = False) -> list[Manifest]:
+    """Select the manifests whose config was generated from `config`: with any further overrides, unless `exact`."""
+
+    def matches(root: Manifest) -> bool:
+        names = (str(config), _relative(Path(root.path), config))
+        return root.origin in names or (not exact and root.origin.startswith(tuple(f"{name} " for name in names)))
+
+    return [root for root in roots if root.origin and matches(root)]
+
+
+def _newest_per_config(roots: Sequence[Manifest]) -> list[Manifest]:
+    """Keep the newest manifest of each config and dataset. A generated config counts as its origin."""
+    newest: dict[tuple[str | None, ...], Manifest] = {}
+    for root in sorted(roots, key=lambda root: -root.time):
+        newest.setdefault((root.project, root.origin or root.config, *root.datasets), root)
+    return list(newest.values())
+
+
 def resolve_folder_alias(roots: Sequence[Manifest], name: str) -> str:
     """Replace the alias `folder` at the start of a name with the dataset's name in the store.
 
@@ -147,6 +165,8 @@ def ambiguity_error(what: str, roots: Sequence[Manifest]) -> StoreError:
     """Build the error for a name that differs between these manifests, with advice on how to choose one."""
     projects = {root.project: root.path for root in roots}
     configs = {root.config: root.config or "" for root in roots}
+    if len(configs) == 1:  # the same file was generated with different overrides
+        configs = {root.origin: root.origin or root.config or "" for root in roots}
     scope, option, choices = (
         ("project", "--project", projects) if len(projects) > 1 else ("config", "--config-file", configs)
     )

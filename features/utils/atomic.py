@@ -15,14 +15,18 @@ import shutil
 import socket
 import stat
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import cache, partial
 from itertools import takewhile
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from features.errors import ConfigError, Unwritable
 from features.utils._optional_modes import acquire_lock
+
+if TYPE_CHECKING:
+    from filelock import BaseFileLock
 
 ABANDONED_SECONDS = 86_400.0  # a temporary file unmodified for this long counts as abandoned
 _HOST = re.sub(r"[^A-Za-z0-9-]", "-", socket.gethostname())[:40] or "host"
@@ -94,27 +98,37 @@ def _temporary_sibling(path: Path) -> Iterator[Path]:
 
 
 @contextmanager
-def file_lock(path: Path) -> Iterator[None]:
-    """Hold an exclusive inter-process lock on `path`, waiting for it if necessary.
+def file_lock(path: Path, on_wait: Callable[[], object] | None = None) -> Iterator[None]:
+    """Hold an exclusive inter-process lock on `path`. If it is taken, call `on_wait` and wait for it.
 
     Anyone with write access to the folder can take the lock. File systems without locks fall back to a lease file.
     """
-    from filelock import BaseFileLock, FileLock, SoftFileLease  # not needed for reading
+    from filelock import Timeout  # not needed for reading
 
-    mode = path.parent.stat().st_mode & 0o666
-    lock: BaseFileLock
     try:
-        lock = acquire_lock(partial(FileLock, path.with_name(f".{path.name}.lock"), fallback_to_soft=False), mode)
-    except OSError as error:
-        if error.errno not in _NO_LOCKS:
-            raise
-        lease_path = path.with_name(f".{path.name}.lease")
-        lease = partial(SoftFileLease, lease_path, lease_duration=EXPIRY_SECONDS, heartbeat_interval=HEARTBEAT_SECONDS)
-        lock = acquire_lock(lease, mode)
+        lock = _acquire_file_lock(path, timeout=0 if on_wait else -1)
+    except Timeout:
+        assert on_wait
+        on_wait()
+        lock = _acquire_file_lock(path, timeout=-1)
     try:
         yield
     finally:
         lock.release()
+
+
+def _acquire_file_lock(path: Path, timeout: float) -> "BaseFileLock":
+    from filelock import FileLock, SoftFileLease
+
+    mode = path.parent.stat().st_mode & 0o666
+    try:
+        lock_path = path.with_name(f".{path.name}.lock")
+        return acquire_lock(partial(FileLock, lock_path, timeout=timeout, fallback_to_soft=False), mode)
+    except OSError as error:
+        if error.errno not in _NO_LOCKS:
+            raise
+    lease = partial(SoftFileLease, lease_duration=EXPIRY_SECONDS, heartbeat_interval=HEARTBEAT_SECONDS)
+    return acquire_lock(partial(lease, path.with_name(f".{path.name}.lease"), timeout=timeout), mode)
 
 
 def fsync_file(path: Path) -> None:

@@ -23,7 +23,7 @@ from features.pipeline.steps.index import index_batch
 from features.pipeline.steps.prepare import prepare, survey
 from features.pipeline.steps.report import write_report
 from features.pipeline.steps.train import score_model, train_model
-from features.pipeline.workflow import read_report_digest
+from features.pipeline.workflow import _is_report_current
 
 STEPS: dict[str, Callable[[Job], Receipt]] = {
     "prepare": prepare,
@@ -68,7 +68,7 @@ def do_all(plan: Plan) -> None:
     for rule in order(plan):
         for batch in plan.batches.get(rule, ()):
             write_receipt(plan, do(plan, rule, batch.id))
-    if not plan.report or read_report_digest(plan.config.work / "report.html") != plan.report:
+    if plan.batches or not _is_report_current(plan.config.work, plan.report):
         write_receipt(plan, write_report(Job(plan, "report", "report", 1)))
 
 

@@ -26,7 +26,9 @@ def add_config(parser: argparse.ArgumentParser, use: str = "default: config.yaml
     """Add the --config-file and --config options. `use` ends the help text of --config-file."""
     use = f"config file, or the name of a bundled config such as ucsdped2; {use}"
     parser.add_argument("--config-file", type=find_config_file, default=DEFAULT_CONFIG, metavar="FILE", help=use)
-    parser.add_argument("--config", nargs="*", default=[], metavar="KEY=VALUE", help="override keys of the config file")
+    parser.add_argument(
+        "--config", nargs="*", action="extend", default=[], metavar="KEY=VALUE", help="override keys of the config file"
+    )
 
 
 def add_lookup_options(parser: argparse.ArgumentParser) -> None:

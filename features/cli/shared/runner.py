@@ -2,15 +2,16 @@
 
 import json
 import sys
-from collections.abc import Mapping
-from contextlib import AbstractContextManager, nullcontext, redirect_stdout
+from collections.abc import Iterator, Mapping
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, redirect_stdout
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from features.cli.shared import configs
 from features.cli.shared.progress import show_progress
-from features.errors import ConfigError, FeaturesError
+from features.errors import ConfigError, FeaturesError, Unwritable
+from features.utils.formatting import printable
 
 if TYPE_CHECKING:
     from features.pipeline.run import Run
@@ -20,15 +21,69 @@ def run_config(file: Path, values: Mapping[str, Any] | None, cores: int, get_wei
     """Run a config file with a progress display, then print the summary.
 
     `values` are the keys of a new config, which is written to `file` once it is validated. With `get_weights`, missing
-    weight files are downloaded without a prompt.
+    weight files are downloaded without a prompt. It waits for any other run in the same work folder.
 
     Returns 0, or 1 if a video or a model failed.
     """
-    from features.cli.plan import brief_plan
+    with _finished_run(file, values, cores, get_weights) as status:
+        return status
+
+
+@contextmanager
+def _finished_run(
+    file: Path, values: Mapping[str, Any] | None, cores: int, get_weights: bool, origin: str | None = None
+) -> Iterator[int]:
+    """Run like `run_config` and yield the status. No other run can replace the results until the block ends.
+
+    `origin` names the config and overrides that `values` come from; None keeps the origin of `file`.
+    """
     from features.config.schema import read_config_keys
     from features.config.writer import write_config
-    from features.pipeline._idle_run import is_up_to_date
     from features.pipeline.checks.config_errors import check_config
+    from features.pipeline.checks.weights_prompt import get_missing_weights
+    from features.pipeline.inspection import inspect_run
+
+    config = check_config(read_config_keys(file)) if values is None else check_config(values, typed=False)
+    planned = inspect_run(config)  # before the lock, so that an invalid config creates no folder
+    if values is not None:
+        _check_name_unused(file, values)
+    downloaded = get_missing_weights(planned, get_weights)
+    with _lock_work_folder(config.work) as waited:
+        if values is not None:
+            _check_name_unused(file, values)
+            write_config(file, values, origin)
+        elif waited:  # the other run may have generated this file again
+            config = check_config(read_config_keys(file))
+        yield _run_locked(file, inspect_run(config) if downloaded or waited else planned, cores, get_weights)
+
+
+@contextmanager
+def _lock_work_folder(work: Path) -> Iterator[bool]:
+    """Lock a work folder, which holds one generated config and one report. Yields whether it had to wait."""
+    from features.utils.atomic import file_lock, make_folder
+
+    waited = False
+
+    def announce() -> None:
+        nonlocal waited
+        waited = True
+        notice = f"waiting for another run in {work}; to run both at once, give each its own 'work' folder"
+        print(printable(notice), file=sys.stderr, flush=True)
+
+    with ExitStack() as stack:
+        try:
+            make_folder(work)
+            stack.enter_context(file_lock(work / "run", announce))
+        except OSError as error:
+            raise Unwritable(f"cannot write {work} ({error.strerror}); check the disk and your permissions") from error
+        yield waited
+
+
+def _run_locked(file: Path, planned: "Run", cores: int, get_weights: bool) -> int:
+    """Run the config in `file`, whose work folder is locked, and print its results."""
+    from features.cli.plan import brief_plan
+    from features.config.writer import _origin_of
+    from features.pipeline._idle_run import is_up_to_date
     from features.pipeline.checks.weights_prompt import get_missing_weights
     from features.pipeline.inspection import inspect_run
     from features.pipeline.launcher import run_workflow
@@ -37,16 +92,9 @@ def run_config(file: Path, values: Mapping[str, Any] | None, cores: int, get_wei
     from features.pipeline.reuse_summary import update_summary
     from features.store.naming import config_name
 
-    config = check_config(read_config_keys(file)) if values is None else check_config(values, typed=False)
-    planned = inspect_run(config)
-    if values is not None:
-        _check_name_unused(file, values)
-    if get_missing_weights(planned, get_weights):
-        planned = inspect_run(config)
-    if values is not None:
-        write_config(file, values)
+    config, named = planned.config, config_name([file], {})
     print(brief_plan(planned), file=sys.stderr, flush=True)
-    if is_up_to_date(replace(planned, named=config_name([file], {}))):
+    if is_up_to_date(replace(planned, named=named, origin=_origin_of(named, config.work))):
         update_summary(planned)
         _print_results(planned)
         return 0
@@ -61,10 +109,10 @@ def run_config(file: Path, values: Mapping[str, Any] | None, cores: int, get_wei
         # Only indexing reveals that a video is not a copy of a stored one. The survey then fails if weights are
         # missing.
         if _must_replan(folder) or get_missing_weights(inspect_run(config), get_weights):
-            return run_config(file, values, cores, get_weights)
+            return _run_locked(file, inspect_run(config), cores, get_weights)
         raise
     if _must_replan(folder):
-        return run_config(file, values, cores, get_weights)
+        return _run_locked(file, inspect_run(config), cores, get_weights)
     if not receipt_path(folder, "report", "report").exists():
         update_summary(planned)
     _print_results(planned)
@@ -124,5 +172,6 @@ def _check_name_unused(file: Path, values: Mapping[str, Any]) -> None:
     if same or previous.get("learned") or not root or not Path(root).exists():
         return
     raise ConfigError(
-        f"{file.parent.name!r} already names the training videos in {root}; choose another name with --name NAME"
+        f"{file.parent.name!r} already names the training videos in {root}; choose another name with --name NAME, "
+        "or another 'work' folder"
     )

@@ -63,6 +63,8 @@ def public_manifest(root: Manifest, wanted: Collection[tuple[str, str]], title: 
         facts={name: _filter_facts(text, videos[name]) for name, text in root.facts.items()},
         path=title,
         place="",
+        facts_digest="",
+        origin="",
         frozen={},
         config=None if root.config is None else _public_config_name(root.config),
         features=features,

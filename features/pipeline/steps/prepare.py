@@ -4,11 +4,10 @@ from features.datasets.precomputed.boxes import check_boxes
 from features.errors import SourceError
 from features.pipeline.checks.required_weights import require_weights
 from features.pipeline.estimates.sizes import check_disk_space
-from features.pipeline.evaluation_key import evaluation_key
 from features.pipeline.ground_truth import video_metadata_json
 from features.pipeline.job import Job
 from features.pipeline.job_logging import LOGGER
-from features.pipeline.manifest import write_manifest
+from features.pipeline.manifest import _stored_evaluation, write_manifest
 from features.pipeline.receipts import Receipt
 from features.pipeline.run import Run
 from features.pipeline.run_loader import open_dataset, open_job_run
@@ -30,10 +29,9 @@ def prepare(job: Job) -> Receipt:
 def survey(job: Job) -> Receipt:
     """Validate all videos and write the manifest. Raises the errors of `validate_videos`."""
     run, receipt = validate_videos(job)
-    # A stored evaluation gets no job that would name it. Its key is known only if all scores are stored.
-    scored = all(run.store.has("scores", run.scores_key(stage)) for stage in run.stages.models)
-    key = evaluation_key(run) if scored else ""
-    write_manifest(run, key if key and run.store.has("evaluation", key) else "", video_metadata_json(run))
+    _ = run._metadata_digest  # before the labels are copied, so that the next run notices an edit in between
+    # A stored evaluation gets no job that would name it.
+    write_manifest(run, _stored_evaluation(run), video_metadata_json(run))
     return receipt
 
 

@@ -19,6 +19,7 @@ from features.datasets.base import Annotation, Recording, Video
 from features.errors import ConfigError, WeightsError
 from features.extract.feature import Machine
 from features.extract.flow.dis import DisRecipe
+from features.pipeline._report_outputs import record_outputs
 from features.pipeline.plan import SHARD_SIZE, Batch, Plan, batch_id, load_plan, new_plan_folder, write_plan
 from features.pipeline.planner import delete_old_plans
 from features.pipeline.workflow import HUGE_PAGES_ENV, PLAN_VARIABLE, Workflow, load_workflow
@@ -218,7 +219,8 @@ def test_current_report_is_rebuilt_if_a_dependency_is_missing(
     page.write_text('<meta name="features-shows" content="' + 64 * "a" + '">', encoding="utf-8")
     plan = plan_in(new_plan_folder(tmp_path), config, batches=missing, report=64 * "a")
     assert Path(Workflow(plan, ROOM).results()[-1]).name == "plan.zip"  # the event files are missing
-    (tmp_path / "events.json").touch()
+    (tmp_path / "summary.txt").write_text("done", encoding="utf-8")
+    record_outputs(tmp_path, 64 * "a", [page])
     assert [Path(name).name for name in Workflow(plan, ROOM).results()] == waits
 
 

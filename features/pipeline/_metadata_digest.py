@@ -1,0 +1,34 @@
+"""The digest of what a manifest says about each video, computed without reading the videos' indexes."""
+
+import hashlib
+import json
+from typing import TYPE_CHECKING
+
+import numpy as np
+
+from features.datasets.base import Dataset
+from features.errors import DatasetError
+
+if TYPE_CHECKING:
+    from features.pipeline.run import Run
+
+
+def metadata_digest(run: "Run") -> str:
+    """Hash the frame sampling, and the name, split, annotation and frame labels of each usable video."""
+    hasher, videos = hashlib.sha256(run.stages.recipes["frames"].digest.encode()), run.videos
+    for video, source, problem, frames in zip(
+        videos, videos.digests, videos.problems, videos.frames.tolist(), strict=True
+    ):
+        if source and not problem:
+            labels = _label_bytes(run.dataset, video.id, frames)
+            row = (video.id, source, video.split, video.annotation, video.recording, len(labels))
+            hasher.update(json.dumps(row, default=vars).encode() + labels)
+    return hasher.hexdigest()
+
+
+def _label_bytes(dataset: Dataset, video: str, frames: int) -> bytes:
+    try:
+        labels = dataset.labels_for(video, frames)
+    except DatasetError:  # the survey reports it, unless frames that cannot be decoded explain it
+        return b"invalid"
+    return b"none" if labels is None else np.ascontiguousarray(labels, np.int8).tobytes()

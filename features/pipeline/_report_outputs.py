@@ -1,0 +1,29 @@
+"""The list of files that the report job wrote, which tells a later run whether they are all still there."""
+
+import json
+from collections.abc import Iterable
+from pathlib import Path
+
+from features.utils.atomic import write_text
+
+OUTPUT_LIST = ".outputs.json"  # in the work folder
+
+
+def record_outputs(work: Path, digest: str, files: Iterable[Path]) -> None:
+    """Record the sizes of a report's files. Call it last, so that an interrupted report does not count as written."""
+    sizes = {file.relative_to(work).as_posix(): file.stat().st_size for file in files}
+    write_text(work / OUTPUT_LIST, json.dumps({"report": digest, "sizes": sizes}, indent=1))
+
+
+def has_outputs(work: Path, digest: str) -> bool:
+    """Return whether the last report had this digest, and none of its files is missing or has another size."""
+    try:
+        record = json.loads((work / OUTPUT_LIST).read_bytes())
+        return (
+            record["report"] == digest
+            and all((work / name).stat().st_size == size for name, size in record["sizes"].items())
+            # Its size varies, since a run without work updates its counts.
+            and (work / "summary.txt").stat().st_size > 0
+        )
+    except (OSError, ValueError, LookupError, TypeError, AttributeError):
+        return False

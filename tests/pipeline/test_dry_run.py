@@ -1,0 +1,130 @@
+"""After a change to a finished project, the dry run and the graph list the jobs that the real run starts."""
+
+import os
+import random
+import re
+import subprocess
+import sys
+import time
+from collections import Counter
+from pathlib import Path
+
+import pytest
+
+from tests.slurm.test_mock_cluster import SRUN, program
+from tests.support.finished_project import CHANGES, run_in_process, write_project
+from tests.support.paths import PROJECT
+
+pytestmark = pytest.mark.integration
+
+LOCAL = ("--workflow-profile", PROJECT / "profiles/default", "--cores", 1)
+SLURM = ("--profile", PROJECT / "profiles/slurm", "--slurm-init-seconds-before-status-checks", 1)
+# Runs each job at once. It is then in no queue, so its output decides whether it succeeded.
+SBATCH = """
+for last; do :; done
+sh -c "${last#--wrap=}" >> jobs.log 2>&1 < /dev/null
+echo $$ | tee -a submitted
+"""
+
+
+@pytest.fixture
+def project(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.delenv("FEATURES_PLAN", raising=False)
+    write_project()
+    run_in_process()
+
+
+@pytest.fixture
+def cluster(tmp_path, monkeypatch):
+    """Mocks of SLURM's programs, first on PATH."""
+    (folder := tmp_path / "bin").mkdir()
+    monkeypatch.setenv("PATH", str(folder), prepend=":")
+    scripts = {
+        "sbatch": SBATCH,
+        "srun": SRUN,
+        "sinfo": "echo 'main*|12:00:00|2|50000|(null)'",
+        "squeue": "sed 's/$/|COMPLETED|None/' submitted",
+        **dict.fromkeys(("sacct", "sacctmgr", "scontrol", "scancel"), "true"),
+    }
+    for name, script in scripts.items():
+        program(folder / name, script)
+
+
+def snakemake(*words):
+    command = [sys.executable, "-m", "snakemake", "--snakefile", PROJECT / "Snakefile", "--configfile", "config.yaml"]
+    result = subprocess.run([*map(str, (*command, *words))], capture_output=True, text=True, check=False)
+    assert result.returncode == 0, result.stderr
+    return result
+
+
+def step(name):
+    """Reduce a rule's name or a node's label to the name of its receipts' folder."""
+    return re.split("[ ,_]", name)[0]
+
+
+def dry_run(*options):
+    result = snakemake(*options, "--dry-run")
+    rows = dict(re.findall(r"^(\w+) +(\d+)$", result.stdout + result.stderr, re.MULTILINE))
+    return Counter({step(rule): int(count) for rule, count in rows.items() if rule not in ("all", "total")})
+
+
+def graph(*options):
+    """Count the solid nodes. Jobs that need not run are dashed."""
+    nodes = re.findall(r'label = "([^"]*)".*style="rounded"', snakemake(*options, "--dag").stdout)
+    return Counter(step(label) for label in nodes if label != "all")
+
+
+def real_run(*options):
+    before = set(Path("work").glob("plans/*/receipts/*/*.json"))
+    snakemake(*options)
+    return Counter(path.parent.name for path in set(Path("work").glob("plans/*/receipts/*/*.json")) - before)
+
+
+def check(changes, options):
+    for name in changes:
+        CHANGES[name]()
+    listed, drawn = dry_run(*options), graph(*options)
+    started = real_run(*options)
+    assert started["report"] == 1, changes
+    assert listed == drawn == started, changes
+
+
+def shuffled(seed):
+    return random.Random(seed).sample(sorted(CHANGES), len(CHANGES))
+
+
+def test_a_new_feature_and_a_random_change(project):
+    check(["feature", shuffled(0)[0]], LOCAL)
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(1200)
+def test_every_change_in_a_random_order(project):
+    for name in shuffled(1):
+        check([name], LOCAL)
+    assert not dry_run(*LOCAL) and not graph(*LOCAL)
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(1200)
+@pytest.mark.parametrize("seed", [2, 3])
+def test_random_changes_under_the_slurm_profile(project, cluster, seed):
+    check(shuffled(seed)[:3], SLURM)
+    assert Path("submitted").read_text()
+    assert not dry_run(*SLURM) and not graph(*SLURM)
+
+
+@pytest.mark.slow
+def test_a_report_from_a_clock_that_is_ahead_hides_no_work(project):
+    os.utime("work/report.html", (time.time() + 3600,) * 2)
+    check(["training labels"], LOCAL)
+
+
+@pytest.mark.slow
+def test_a_feature_target_stores_edited_labels_once(project):
+    CHANGES["training labels"]()
+    CHANGES["protocol"]()  # work that the target does not need
+    assert dry_run("clips", *LOCAL) == {"survey": 1, "clips": 1}
+    assert real_run("clips", *LOCAL) == {"survey": 1}
+    assert not dry_run("clips", *LOCAL)
