@@ -1,34 +1,54 @@
-"""What the confidence intervals add to an evaluation, and how often they contain the true value.
+"""How often the 95 % intervals hold the true value, how often equal methods differ, and what the intervals cost.
 
     python -m bench.intervals
 
-The cost is measured on the labels of UCF-Crime's 290 test videos, for five seeds of a model with random clip scores and
-the baselines that need no features. The coverage is that of the lead between two simulated models that are equally
-good, whose errors are shared by the frames of a video.
+Test sets are drawn with replacement from a pool of scored videos, whose own result is the true value. The cost is
+measured on the labels of UCF-Crime's 290 test videos, for five seeds of a model with random clip scores and the
+baselines that need no features. Needs external data (docs/development/testing.md).
 """
 
 import json
 import time
+from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from unittest import mock
 
 import numpy as np
+from sklearn.metrics import average_precision_score, roc_auc_score
 
+from bench._test_sets import ShanghaiTech, Videos, simulate
 from bench.machine import save, shared
 from features.datasets.base import NORMAL
-from features.evaluate._intervals import ProtocolIntervals
+from features.evaluate._intervals import Bounds, ProtocolIntervals
 from features.evaluate.baselines import available_baselines
 from features.evaluate.evaluation import System, evaluate
-from features.evaluate.metrics import LabelledFrames
+from features.evaluate.metrics import LabelledFrames, pool_frames
 from features.evaluate.protocols import find_protocols
 
 SEEDS, CLIP_FRAMES = 5, 16
-VIDEO_COUNTS, TRIALS = (6, 12, 36), 400
+TRIALS, TRAINED_SEEDS, SEED_COUNTS = 1000, 18, (1, 2, 3, 5)
+Size = int | tuple[int, int]  # of a test set: videos of any kind, or abnormal and normal ones
 
 
 def main() -> None:
     """Run the benchmark, then print and save the results."""
-    result = {"added_time": added_time(), "coverage": {count: coverage(count) for count in VIDEO_COUNTS}}
+    data = ShanghaiTech()
+    seeds, baseline = data.arnet(TRAINED_SEEDS), data.minus_length()
+    pools: dict[str, tuple[Videos, Videos, Sequence[Size]]] = {
+        "logistic regression": (data.logistic_regression(), baseline, [18, 36, 72]),
+        "AR-Net": (seeds[0], baseline, [(4, 60), (8, 60), (8, 28), (12, 0), (20, 60), (44, 155)]),
+        "simulated": (*simulate(1.8, 0), [(4, 4), (4, 60), (8, 60)]),
+        "simulated, uneven lengths": (*simulate(1.8, 1.1), [(8, 60), (18, 18)]),
+        "simulated, rare errors": (*simulate(3.3, 0.3), [(12, 0)]),
+    }
+    result = {
+        "coverage": {
+            name: {str(size): coverage(model, rival, size) for size in sizes}
+            for name, (model, rival, sizes) in pools.items()
+        },
+        "false_verdicts": {"AR-Net": false_verdicts(seeds), "simulated": false_verdicts(simulated_seeds())},
+        "added_time": added_time(),
+    }
     print(json.dumps(result, indent=1))
     save("intervals", result)
 
@@ -57,8 +77,6 @@ def added_time() -> float:
 
         return call
 
-    import sklearn.metrics  # noqa: F401 (its import is not part of either time)
-
     with ExitStack() as stack:
         for name in ("add", "of"):
             stack.enter_context(mock.patch.object(ProtocolIntervals, name, timed(getattr(ProtocolIntervals, name))))
@@ -83,18 +101,52 @@ def clip_scores(rng: np.random.Generator, labels: np.ndarray) -> np.ndarray:
     return np.repeat(clips, CLIP_FRAMES)[: len(labels)]
 
 
-def coverage(videos: int) -> float:
-    """Return the fraction of trials in which the interval of the lead contains its true value of zero."""
+def coverage(model: Videos, rival: Videos, size: Size) -> dict[str, float]:
+    """Return the fraction of the intervals of the AUC, its lead and the AP that hold the true value."""
+    rng, abnormal = np.random.default_rng(0), np.array([video.labels.any() for video in model])
+    counts = size if isinstance(size, tuple) else (size,)
+    groups = [np.flatnonzero(each) for each in ((abnormal, ~abnormal) if len(counts) > 1 else (abnormal | True,))]
+    weights = sum(np.isin(np.arange(len(model)), rows) * n / len(rows) for rows, n in zip(groups, counts, strict=True))
+    auc, ap = (pooled(metric, model, weights) for metric in (roc_auc_score, average_precision_score))
+    lead = auc - pooled(roc_auc_score, rival, weights)
+    found: list[list[Bounds | None]] = []
+    while len(found) < TRIALS:
+        rows = np.concatenate([rng.choice(group, count) for group, count in zip(groups, counts, strict=True)])
+        by_auc, by_ap = ProtocolIntervals("micro_auc"), ProtocolIntervals("ap")
+        for intervals, name, videos in ((by_auc, "model", model), (by_auc, "rival", rival), (by_ap, "model", model)):
+            intervals.add(name, [videos[row] for row in rows])
+        if (result := by_auc.of(["model"], [["rival"]])).interval:
+            found.append([result.interval, result.leads["rival"], by_ap.of(["model"]).interval])
+    (low, high), truths = np.array(found, np.float64).transpose(2, 0, 1), np.array([auc, lead, ap])
+    covered = dict(zip(("auc", "lead", "ap"), ((low <= truths) & (truths <= high)).mean(axis=0).tolist(), strict=True))
+    return {"true_auc": auc, "width": float((high - low)[:, 0].mean()), **covered}
+
+
+def pooled(metric: Callable[..., float], videos: Videos, weights: np.ndarray) -> float:
+    """Return a metric of scikit-learn over all frames, with a weight for each video."""
+    frames = pool_frames(dict(zip(map(str, range(len(videos))), videos, strict=True)))
+    return float(metric(frames.labels, frames.scores, sample_weight=weights.repeat([len(v.labels) for v in videos])))
+
+
+def false_verdicts(seeds: Sequence[Videos]) -> dict[int, float]:
+    """Return number of seeds per side -> how often one method differs significantly from itself with other seeds."""
+    rng, intervals = np.random.default_rng(0), ProtocolIntervals("micro_auc")
+    for seed, videos in enumerate(seeds):
+        intervals.add(str(seed), videos)
+
+    def is_significant(count: int) -> bool:
+        ours, theirs = rng.permutation(len(seeds))[: 2 * count].astype(str).reshape(2, count).tolist()
+        low, high = intervals.of(ours, [theirs]).leads[theirs[0]]
+        return not low <= 0 <= high
+
+    return {count: float(np.mean([is_significant(count) for _ in range(TRIALS)])) for count in SEED_COUNTS}
+
+
+def simulated_seeds() -> list[Videos]:
+    """Return seeds that differ in their quality, on 200 videos that hardly differ: the hardest case for a verdict."""
     rng, labels = np.random.default_rng(0), np.repeat(np.array([0, 1], np.int8), (20, 10))
-    intervals, covered = ProtocolIntervals("micro_auc"), 0
-    for _ in range(TRIALS):
-        for name in ("a", "b"):
-            offsets, gains = rng.normal(0, 0.5, (videos, 1)), rng.normal(1, 1, (videos, 1))
-            scores = offsets + gains * labels + rng.normal(0, 0.3, (videos, len(labels)))
-            intervals.add(name, [LabelledFrames(labels, row) for row in scores])
-        low, high = intervals.of(["a"], [["b"]]).leads["b"]
-        covered += low <= 0 <= high
-    return covered / TRIALS
+    noise = rng.normal(size=(200, len(labels)))
+    return [[LabelledFrames(labels, row + gain * labels) for row in noise] for gain in rng.normal(1.5, 0.3, 200)]
 
 
 if __name__ == "__main__":

@@ -16,11 +16,11 @@ from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 
 import numpy as np
+from scipy import stats
 
 from bench import _published, events, lbrspr, unusual
 from bench._comparison import compare, compare_with_window_speed, format_interval, read_evaluation
 from bench.machine import RESULTS, save, shared
-from features.evaluate._bootstrap import bounds, draw_resamples, interval_quantiles
 from features.evaluate.scores import Scores
 from features.models.unusual.smoothing import smooth_measurements
 
@@ -107,10 +107,9 @@ def event_rows(folder: Path) -> Iterator[Row]:
 
 
 def interval_of_mean(percentages: Sequence[float] | np.ndarray) -> str:
-    """Return the 95 % interval of a mean over videos, with the resamples that an evaluation uses."""
-    videos = len(percentages)
-    means = draw_resamples(videos) @ np.divide(percentages, 100 * videos)
-    return format_interval(bounds(means, interval_quantiles(videos)))
+    """Return Student's 95 % interval of a mean over videos, which is what the jackknife gives for a mean."""
+    values = np.divide(percentages, 100)
+    return format_interval(np.clip(stats.t.interval(0.95, len(values) - 1, values.mean(), stats.sem(values)), -1, 1))
 
 
 def dataset_rows(name: str, folder: Path, cores: int) -> Iterator[Row]:

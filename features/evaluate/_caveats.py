@@ -8,11 +8,22 @@ TRAINED_ON_TEST_LABELS = "trained on test labels"
 TRAINED_ON_TEST_VIDEOS = "trained on test videos"
 SNAPSHOT_FROM_TEST_LABELS = "snapshot chosen on test labels"
 USES_TEST_LABELS = "uses test labels"
+TRAINING_FRAMES_AS_NORMAL = "training frames counted as normal"
+NOT_AS_PUBLISHED = "videos or labels differ from the published benchmark"
 
 
 def saw_test_labels(caveats: Iterable[str]) -> bool:
-    """Return whether a result depends on the test labels, and so cannot be compared with others."""
-    return not {TRAINED_ON_TEST_LABELS, SNAPSHOT_FROM_TEST_LABELS, USES_TEST_LABELS}.isdisjoint(caveats)
+    """Return whether a result depends on the test labels, and so cannot be compared with others.
+
+    Copies of some test videos in the training split count, since that split says which of them are normal.
+    """
+    leaks = TRAINED_ON_TEST_LABELS, SNAPSHOT_FROM_TEST_LABELS, USES_TEST_LABELS, f"{TRAINED_ON_TEST_VIDEOS} ("
+    return any(caveat.startswith(leaks) for caveat in caveats)
+
+
+def part_of_split(used: int, expected: int, split: str) -> list[str]:
+    """Return the caveat on a result that lacks videos of the `test` or `training` split."""
+    return [f"{used:,} of {expected:,} {split} videos"] if used < expected else []
 
 
 def untrained_weights(features: Sequence[str]) -> list[str]:

@@ -10,9 +10,9 @@ from pydantic import TypeAdapter, ValidationError
 
 from features.datasets.base import NORMAL
 from features.errors import DatasetError, StoreError
-from features.evaluate._bootstrap import Uncertainty
 from features.evaluate._caveats import SNAPSHOT_FROM_TEST_LABELS, USES_TEST_LABELS
-from features.evaluate._intervals import ProtocolIntervals
+from features.evaluate._classification import Classification, Confusion, accuracy, confusion_tables
+from features.evaluate._intervals import ProtocolIntervals, Uncertainty
 from features.evaluate._segment_map import segment_maps
 from features.evaluate._video_level import VIDEO_LEVEL_AUC, highest_scores, is_abnormal
 from features.evaluate.alarm_metrics import AlarmEvaluator, AlarmMetrics
@@ -27,6 +27,7 @@ from features.evaluate.metrics import (
     camera_aucs,
     camera_metrics,
     class_aucs,
+    padded_macro_auc,
     pool_frames,
     rates_above,
     roc_points,
@@ -59,6 +60,7 @@ class System:
         timelines: Series of IDs of consecutive videos, across which an alarm continues.
         caveats: Short phrases that accompany its results in every output, such as "trained on test videos".
         family: Shared by models that differ only in their seed. Their mean gets intervals of its own.
+        classifications: Video ID -> its true and predicted class, if the model predicts anomaly classes.
     """
 
     name: str
@@ -73,6 +75,7 @@ class System:
     timelines: Sequence[Sequence[str]] = ()
     caveats: tuple[str, ...] = ()
     family: str = ""
+    classifications: Mapping[str, Classification] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -80,8 +83,9 @@ class ResultRow:
     """The metrics of one system under one protocol.
 
     metrics     by name: micro_auc, macro_auc, ap, eer, eer_nearest_fpr, eer_nearest_fnr, f1, f1_elsewhere,
-                video_level_auc, segment_map, segment_map_0.1 to segment_map_0.5; with `classes` or `video_labels` also
-                auc_abnormal; with `classes` also ap_trapezoid, far_normal, far; with several cameras also camera_auc
+                video_level_auc, segment_map, segment_map_0.1 to segment_map_0.5, padded_macro_auc; with `classes` or
+                `video_labels` also auc_abnormal; with `classes` also ap_trapezoid, far_normal, far; with several
+                cameras also camera_auc; for a classifier also class_accuracy and window_class_accuracy
     video_auc   video ID -> AUC of that video alone
     fpr, tpr    points of the pooled ROC curve, subsampled for plotting; empty if it is undefined. Without frame labels,
                 it is the curve of the videos
@@ -93,6 +97,7 @@ class ResultRow:
     caveats     short phrases that accompany these metrics in every output
     uncertainty         the 95 % intervals of the AUC; None if it is undefined, and in evaluations of earlier releases
     family_uncertainty  the same for the mean over the model's seeds, if it has several
+    confusion   name of an accuracy metric -> true class -> predicted class -> count
     """
 
     system: str
@@ -110,6 +115,7 @@ class ResultRow:
     caveats: tuple[str, ...] = ()
     uncertainty: Uncertainty | None = None
     family_uncertainty: Uncertainty | None = None
+    confusion: Mapping[str, Confusion] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -217,6 +223,7 @@ def evaluate(
     fps: Mapping[str, float] | None = None,
     cameras: Mapping[str, str] | None = None,
     video_labels: Mapping[str, bool] | None = None,
+    rank_by_ap: bool = False,
 ) -> Evaluation:
     """Evaluate several systems on the same videos.
 
@@ -231,6 +238,7 @@ def evaluate(
         cameras: Video ID -> camera. Enables the per-camera metrics.
         video_labels: Video ID -> whether it has an anomaly. Videos without frame labels count in `video_level_auc`
             only. Any mapping, even an empty one, enables `auc_abnormal`: frame labels decide for the other videos.
+        rank_by_ap: Whether the benchmark's headline is the AP, which then gets intervals too.
 
     Returns:
         The results, with one row per system and protocol. There are no rows without systems or labelled videos.
@@ -243,7 +251,8 @@ def evaluate(
         return Evaluation(protocols=infos, notes=tuple(notes))
     labels = {video: check_labels(video, values) for video, values in labels.items()}
     truth = _Truth.of(labels, VideoGroups(classes, cameras or {}), video_labels, systems[0].scores)
-    intervals = {protocol.name: ProtocolIntervals(truth.headline_metric) for protocol in protocols}
+    headline = "ap" if rank_by_ap and truth.headline_metric != VIDEO_LEVEL_AUC else ""
+    intervals = {protocol.name: ProtocolIntervals(truth.headline_metric, headline) for protocol in protocols}
     rows = [row for system in systems for row in _evaluate_system(system, truth, protocols, intervals)]
     families = {system.name: system.family for system in systems}
     return Evaluation(
@@ -251,7 +260,7 @@ def evaluate(
         infos,
         {video: _count_labels(values) for video, values in truth.all_labels.items()},
         tuple(dict.fromkeys([*notes, *_missing_snapshot_notes(systems, protocols)])),
-        (*_one_class_warnings(labels), *_below_chance_warnings(rows)),
+        tuple(_below_chance_warnings(rows)),
         tuple(
             evaluate_threshold(each.name, each.threshold, each.scores, labels, fps, each.timelines)
             for each in systems
@@ -320,28 +329,37 @@ def _evaluate_system(
     for protocol in protocols:
         row = ResultRow(system.name, system.role, protocol.name, {}, notes=notes, baselines=system.baselines)
         if not protocol.picks:
-            yield _with_metrics(replace(row, caveats=caveats), protocol, scores, truth, intervals[protocol.name])
+            row = _with_metrics(replace(row, caveats=caveats), protocol, scores, truth, intervals[protocol.name])
+            yield _with_class_accuracy(row, system)
         elif truth.labels and (picked := best_snapshot(system.snapshots, truth.all_labels)):
             row = replace(row, notes=(*notes, picked[1]), caveats=(*caveats, SNAPSHOT_FROM_TEST_LABELS))
             yield _with_metrics(row, protocol, picked[0], truth, intervals[protocol.name])
 
 
+def _with_class_accuracy(row: ResultRow, system: System) -> ResultRow:
+    tables = confusion_tables(system.classifications.values())
+    accuracies = {name: accuracy(table) for name, table in tables.items()}
+    return replace(row, metrics={**row.metrics, **accuracies}, confusion=tables)
+
+
 def _with_metrics(
     row: ResultRow, protocol: Protocol, scores: ScoresByVideo, truth: _Truth, intervals: ProtocolIntervals
 ) -> ResultRow:
-    """Post-process the scores with one protocol, fill in the row's metrics and curves, and resample its AUC."""
+    """Post-process the scores with one protocol, fill in the row's metrics and curves, and jackknife its AUC."""
     whole = _apply_protocol(protocol, scores, truth)
     videos = {video: LabelledFrames.known(whole[video].labels, whole[video].scores) for video in truth.labels}
     highest = highest_scores(whole, truth.stated)
     video_auc = {video: auc(frames) for video, frames in videos.items()}
     by_camera = camera_aucs(videos, truth.groups.cameras)
     metrics = all_metrics(videos, video_auc) | camera_metrics(by_camera)
+    metrics["macro_auc"] = _naming_excluded(metrics["macro_auc"], video_auc)
     abnormal = {video: frames for video, frames in videos.items() if is_abnormal(frames, truth.stated.get(video))}
     if truth.groups.classes is not None:
         metrics |= video_metrics(videos, abnormal)
     elif truth.by_video:
         metrics["auc_abnormal"] = auc(pool_frames(abnormal))
     metrics |= {VIDEO_LEVEL_AUC: _video_level_auc(highest)} | segment_maps(list(videos.values()))
+    metrics["padded_macro_auc"] = padded_macro_auc(videos)
     units = highest if truth.headline_metric == VIDEO_LEVEL_AUC else videos
     pooled = pool_frames(units)
     if not pooled.one_class:
@@ -370,6 +388,13 @@ def _apply_protocol(protocol: Protocol, scores: ScoresByVideo, truth: _Truth) ->
     processed = {video: values for part in (framed, unframed) if part for video, values in protocol.apply(part).items()}
     skip = protocol.skip_first
     return {video: LabelledFrames(values[skip:], processed[video][skip:]) for video, values in truth.all_labels.items()}
+
+
+def _naming_excluded(macro: MetricValue, video_auc: Mapping[str, MetricValue]) -> MetricValue:
+    """Add the videos that have no AUC to the macro AUC's note."""
+    listed = [f"{video} ({result.reason})" for video, result in video_auc.items() if result.value is None]
+    more = f" and {len(listed) - MAX_LISTED_VIDEOS} more" if len(listed) > MAX_LISTED_VIDEOS else ""
+    return replace(macro, note=f"{macro.note}: {', '.join(listed[:MAX_LISTED_VIDEOS])}{more}") if macro.note else macro
 
 
 def _video_level_auc(highest: Mapping[str, LabelledFrames]) -> MetricValue:
@@ -442,15 +467,6 @@ def _missing_snapshot_notes(systems: Sequence[System], protocols: Sequence[Proto
 
 def _count_labels(labels: np.ndarray) -> FrameCounts:
     return FrameCounts(len(labels), int((labels == 1).sum()), int((labels == UNKNOWN_LABEL).sum()))
-
-
-def _one_class_warnings(labels: LabelsByVideo) -> list[str]:
-    """Warn about videos with only one label class, for which the AUC is undefined."""
-    reasons = {video: LabelledFrames.known(values, values).one_class for video, values in labels.items()}
-    listed = [f"{video} ({reason})" for video, reason in reasons.items() if reason]
-    more = f" and {len(listed) - MAX_LISTED_VIDEOS} more" if len(listed) > MAX_LISTED_VIDEOS else ""
-    named = ", ".join(listed[:MAX_LISTED_VIDEOS])
-    return [f"videos excluded from the macro AUC because their AUC is undefined: {named}{more}"] if listed else []
 
 
 def _below_chance_warnings(rows: Sequence[ResultRow]) -> list[str]:

@@ -213,6 +213,20 @@ def macro_auc(per_video: Mapping[str, MetricValue]) -> MetricValue:
     return _mean_auc(per_video, "video")
 
 
+def padded_macro_auc(videos: Mapping[str, LabelledFrames]) -> MetricValue:
+    """Average the per-video AUCs after adding a normal frame that scores 0 and an abnormal one that outscores all.
+
+    This is AI-VAD's macro AUC (talreiss/Accurate-Interpretable-VAD @0e74767, evaluate.py). Videos of one class count,
+    and get almost full marks, so it is far above the macro AUC.
+    """
+    aucs = []
+    for frames in (each for each in videos.values() if len(each.labels)):
+        normal, abnormal = np.sort(np.append(frames.scores[frames.labels == 0], 0)), frames.scores[frames.labels == 1]
+        ordered = sum(np.searchsorted(normal, abnormal, side).sum() for side in ("left", "right")) / 2 + len(normal)
+        aucs.append(ordered / (len(normal) * (len(abnormal) + 1)))
+    return MetricValue(float(np.mean(aucs))) if aucs else MetricValue(None, "no frame with a known label")
+
+
 def _mean_auc(aucs: Mapping[str, MetricValue], unit: str) -> MetricValue:
     """Average per-video or per-camera AUCs, skipping and noting those that are undefined."""
     values = [metric.value for metric in aucs.values() if metric.value is not None]

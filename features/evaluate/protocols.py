@@ -26,6 +26,7 @@ class Protocol:
     published     whether it reproduces reference code, for comparison only
     defect        its methodological flaw, or ""
     picks         whether it selects the snapshot that is best on the test labels; systems without snapshots get no row
+    merges        whether a run also evaluates the training videos, as normal; models that do not score them get no row
     """
 
     name: str
@@ -36,6 +37,7 @@ class Protocol:
     published: bool = False
     defect: str = ""
     picks: bool = False
+    merges: bool = False
 
 
 def per_video(change: Callable[[np.ndarray], np.ndarray]) -> Callable[[VideoScoreMap], dict[str, np.ndarray]]:
@@ -114,6 +116,15 @@ PROTOCOLS: dict[str, Protocol] = {
             moving_mean_over_all,
             published=True,
             defect="smoothing crosses video boundaries, and zero padding affects both ends",
+        ),
+        Protocol(
+            "lbrspr-merge",
+            1,
+            "as lbrspr-published, over the training videos and then the test videos; training frames count as normal",
+            moving_mean_over_all,
+            published=True,
+            defect="the added normal frames are those that the model was trained on, and smoothing crosses videos",
+            merges=True,
         ),
         Protocol(
             "gaussian-per-video",

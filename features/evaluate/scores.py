@@ -348,6 +348,14 @@ class Scores:
         assert scores is not None
         return ScoreMaps(scores, attention)
 
+    def _predicted_classes(self) -> dict[str, tuple[str, Mapping[str, int]]]:
+        """Return SHA-256 -> the video's predicted class and its windows' counts by class. Most models have none."""
+        classes = self._statistic("categories", list)
+        if len(classes) != len(self.sources) or not all(isinstance(name, str) for name in classes):
+            return {}
+        windows = self._statistic("window_categories", list) or [{}] * len(classes)
+        return dict(zip(self.sources, zip(classes, windows, strict=True), strict=True))
+
     @property
     def remarks(self) -> tuple[str, ...]:
         """The model's caveats about these scores."""

@@ -62,6 +62,11 @@ class FoldsRecipe(ModelRecipe):
         return self.model.taught
 
     @property
+    def scoring_revision(self) -> int:  # type: ignore[override]
+        """The wrapped model's revision."""
+        return self.model.scoring_revision
+
+    @property
     def by_camera(self) -> bool:
         """Whether the wrapped model uses cameras."""
         return self.model.by_camera

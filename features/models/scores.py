@@ -169,6 +169,7 @@ class ConcatScoresWriter:
         self._ends = {VIDEO_OFFSETS: 0, OBJECT_OFFSETS: 0}
         self._sources: list[str] = []
         self._remarks: list[str] = []
+        self._classes: dict[str, list[object]] = {}
 
     def add(self, spec: ArraySpec) -> None:
         """Declare an array, unless a previous model already declared it."""
@@ -186,10 +187,13 @@ class ConcatScoresWriter:
         self._out.append(name, rows)
 
     def note(self, sources: Sequence[str] = (), remarks: Sequence[str] = (), **facts: object) -> None:
-        """Collect sources and remarks. Other statistics, such as a threshold, are model-specific and dropped."""
+        """Collect sources, remarks and predicted classes. Other statistics, such as a threshold, are dropped."""
+        for name in ("categories", "window_categories"):
+            if isinstance(per_video := facts.get(name), list):
+                self._classes.setdefault(name, []).extend(per_video)
         self._sources += sources
         self._remarks += [remark for remark in remarks if remark not in self._remarks]
 
     def close(self, *remarks: str) -> None:
         """Record the sources of all models, and `remarks` followed by the models' own remarks."""
-        self._out.note(sources=self._sources, remarks=[*remarks, *self._remarks])
+        self._out.note(sources=self._sources, remarks=[*remarks, *self._remarks], **self._classes)

@@ -41,11 +41,19 @@ def needed_videos(run: "Run") -> dict[str, np.ndarray]:
 
 def _add_direct_reads(run: "Run", needed: dict[str, np.ndarray]) -> None:
     """Mark what the models, the baselines and the report read."""
-    from features.pipeline.evaluation_key import EVALUATED_SPLITS, evaluated_features, resolve_evaluation
+    from features.pipeline.evaluation_key import (
+        EVALUATED_SPLITS,
+        _merged_features,
+        evaluated_features,
+        resolve_evaluation,
+    )
 
     stages, evaluated = run.stages, _in_splits(run, EVALUATED_SPLITS)
-    for name in evaluated_features(resolve_evaluation(run.config, stages, run.videos.listed), stages):
+    evaluation = resolve_evaluation(run.config, stages, run.videos.listed)
+    for name in evaluated_features(evaluation, stages):
         needed[name] |= evaluated
+    for name in _merged_features(evaluation, run):
+        needed[name] |= _in_splits(run, ("train",))
     for stage in stages.models:
         rows = _rows_of_model(run, stage)
         for name, recipe in stages.features.items():

@@ -3,9 +3,14 @@
 from collections.abc import Iterable, Sequence
 
 from features.config.stages import ModelStage
+from features.datasets.base import Split
+from features.datasets.benchmarks._official import official_videos
 from features.evaluate import _caveats
 from features.models.folds import SAME_VIDEOS, FoldsRecipe
 from features.pipeline.run import Run
+
+# The words with which a dataset's note says that it is not the whole benchmark.
+NOT_COMPARABLE = "not comparable with published"
 
 
 def untrained_features(run: Run, names: Iterable[str]) -> tuple[str, ...]:
@@ -30,7 +35,38 @@ def seed_family(stage: ModelStage) -> str:
 
 def model_caveats(run: Run, stage: ModelStage, evaluated: Sequence[int]) -> tuple[str, ...]:
     """Return the caveats of a model that is evaluated on the videos in these rows."""
-    return (*_test_leak(run, stage, evaluated), *input_caveats(run, stage.reads.values()), *_schedule(run, stage))
+    inputs = input_caveats(run, stage.reads.values())
+    return (*_test_leak(run, stage, evaluated), *inputs, *_schedule(run, stage), *_missing_training(run, stage))
+
+
+def dataset_caveats(run: Run, evaluated: int) -> tuple[str, ...]:
+    """Return the caveats that all results share, if the headline metric counts `evaluated` test videos."""
+    missing = _caveats.part_of_split(evaluated, _expected_videos(run, "test"), "test")
+    return tuple(missing or _other_differences(run))
+
+
+def _expected_videos(run: Run, split: Split) -> int:
+    """Return the size of a split: that of the published benchmark, unless more videos were found."""
+    return max(_listed_videos(run, split), official_videos(run.dataset).get(split, 0))
+
+
+def _listed_videos(run: Run, split: Split) -> int:
+    return sum(video.split == split for video in run.videos.listed)
+
+
+def _other_differences(run: Run) -> list[str]:
+    """Return a caveat if a benchmark's notes deny that it is comparable, although no video is missing."""
+    if run.dataset.own or any(_listed_videos(run, split) < _expected_videos(run, split) for split in ("train", "test")):
+        return []
+    return [_caveats.NOT_AS_PUBLISHED] if any(NOT_COMPARABLE in note for note in run.dataset.notes()) else []
+
+
+def _missing_training(run: Run, stage: ModelStage) -> list[str]:
+    """Return a caveat if videos of the training split are absent or failed, and the model would train on them."""
+    if stage.learned or "train" not in stage.recipe.trains_on:
+        return []
+    failed = sum(run.videos.listed[row].split == "train" for row in run.trained_on(stage).failed)
+    return _caveats.part_of_split(_listed_videos(run, "train") - failed, _expected_videos(run, "train"), "training")
 
 
 def input_caveats(run: Run, names: Iterable[str]) -> tuple[str, ...]:
@@ -41,8 +77,10 @@ def input_caveats(run: Run, names: Iterable[str]) -> tuple[str, ...]:
 
 
 def declared_caveats(run: Run) -> list[Sequence[str]]:
-    """Return the caveats that depend on the dataset's name. No other input of an evaluation's key determines them."""
-    return [ground_truth_inputs(run, run.stages.features), *(_schedule(run, stage) for stage in run.stages.models)]
+    """Return the caveats that no other input of an evaluation's key determines: by name, or by absent videos."""
+    of_models = ([*_schedule(run, stage), *_missing_training(run, stage)] for stage in run.stages.models)
+    of_dataset = [str(_expected_videos(run, "test")), *_other_differences(run)]
+    return [ground_truth_inputs(run, run.stages.features), of_dataset, *of_models]
 
 
 def _schedule(run: Run, stage: ModelStage) -> list[str]:

@@ -4,10 +4,12 @@ from collections.abc import Sequence
 
 from features.config.event_labeler import resolve_labeler
 from features.config.schema import Config
-from features.config.stages import Stages
+from features.config.stages import ModelStage, Stages
 from features.datasets.base import Video
+from features.datasets.benchmarks._official import ranks_by_ap
 from features.errors import ConfigError
 from features.evaluate._caveats import RESULTS_ROLE
+from features.evaluate.protocols import find_protocols
 from features.evaluate.recipe import EvaluationRecipe, build_evaluation_recipe
 from features.extract.frames.recipe import FramesRecipe
 from features.pipeline._result_caveats import declared_caveats, seed_family
@@ -17,7 +19,7 @@ from features.store.digest import artifact_key, digest
 
 EVALUATED_SPLITS = ("test",)
 ALARM_METRICS_VERSION = 2  # apart from the recipe's version, so that evaluations without them keep their keys
-_RESULTS_VERSION = 1  # likewise, of the intervals, caveats and metrics that only labelled videos have
+_RESULTS_VERSION = 2  # likewise, of the intervals, caveats and metrics that only labelled videos have
 
 
 def resolve_evaluation(config: Config, stages: Stages, videos: Sequence[Video]) -> EvaluationRecipe:
@@ -54,6 +56,28 @@ def select_evaluated_videos(recipe: EvaluationRecipe, run: Run) -> VideoSelectio
     return run.select(evaluated_features(recipe, run.stages), EVALUATED_SPLITS)
 
 
+def _merges_training(config: Config) -> bool:
+    """Return whether a protocol of the config also evaluates the training videos."""
+    return any(protocol.merges for protocol in find_protocols(config.protocols))
+
+
+def _merged_stages(run: Run) -> list[ModelStage]:
+    """Return the models that such a protocol evaluates: those that score the training videos."""
+    return [stage for stage in run.stages.models if "train" in stage.recipe.scores_on and _merges_training(run.config)]
+
+
+def _merged_features(recipe: EvaluationRecipe, run: Run) -> list[str]:
+    """Return the features that such a protocol needs of the training videos."""
+    read = [name for stage in _merged_stages(run) for name in stage.reads.values()]
+    return list(dict.fromkeys([*recipe.reads, *read])) if read else []
+
+
+def _select_merged_videos(recipe: EvaluationRecipe, run: Run) -> VideoSelection:
+    """Select the training videos that such a protocol counts as normal: all that are not labelled abnormal."""
+    features = _merged_features(recipe, run)
+    return run.select(features, ("train",), "") if features else VideoSelection([], {})
+
+
 def evaluation_inputs(recipe: EvaluationRecipe, run: Run) -> dict[str, list[str]]:
     """Return role -> keys and digests of everything that an evaluation depends on.
 
@@ -76,6 +100,7 @@ def evaluation_inputs(recipe: EvaluationRecipe, run: Run) -> dict[str, list[str]
             else {}
         ),
         **_results_input(run, videos, sources),
+        **_merged_input(recipe, run),
         **({"cameras": [digest("cameras", [list(by_camera.values()), sources])]} if by_camera else {}),
         **({"footage": [digest("footage", footage)]} if (footage := training_footage(run)) else {}),
         **({"alarms": [digest("alarms", ALARM_METRICS_VERSION)]} if has_alarm_metrics else {}),
@@ -89,7 +114,17 @@ def _results_input(run: Run, videos: Sequence[Video], sources: Sequence[str]) ->
         return {}
     abnormal = [video.annotation.abnormal if video.annotation else None for video in videos]
     families = [seed_family(stage) for stage in run.stages.models]
-    return {RESULTS_ROLE: [digest("results", [_RESULTS_VERSION, abnormal, sources, declared_caveats(run), families])]}
+    content = [_RESULTS_VERSION, abnormal, sources, declared_caveats(run), families, ranks_by_ap(run.dataset)]
+    return {RESULTS_ROLE: [digest("results", content)]}
+
+
+def _merged_input(recipe: EvaluationRecipe, run: Run) -> dict[str, list[str]]:
+    """Return the input that covers the evaluated training videos, in their order; none if there are none."""
+    videos = [
+        [run.videos[row].id, run.videos.digests[row], *(run.keys[kind][row] for kind in recipe.reads)]
+        for row in _select_merged_videos(recipe, run).used
+    ]
+    return {"merged": [digest("merged", videos)]} if videos else {}
 
 
 def video_classes(videos: Sequence[Video]) -> dict[str, str]:

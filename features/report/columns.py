@@ -98,6 +98,18 @@ METRICS = (
         "Average precision of temporal segments, averaged over the IoU thresholds 0.1 to 0.5. All anomalies count as "
         "one class, so it is not comparable with a mean over anomaly classes.",
     ),
+    MetricColumn(
+        "padded_macro_auc",
+        "Macro AUC, padded",
+        "AI-VAD's macro AUC: each video gets one more normal frame that scores 0, and one more abnormal frame with the "
+        "highest score. It is not comparable with the macro AUC.",
+    ),
+    MetricColumn("class_accuracy", "Class accuracy", "Fraction of the videos whose class is predicted correctly."),
+    MetricColumn(
+        "window_class_accuracy",
+        "Class accuracy, windows",
+        "Fraction of the windows of clips that are given their video's class, as in the reference code of LAD2000.",
+    ),
 )
 HEADLINE_METRIC = METRICS[0]
 LOCALISATION_METRICS = (

@@ -95,10 +95,9 @@ def test_mismatched_snapshot_counts_are_rejected() -> None:
 
 def test_list_of_single_class_videos_is_truncated() -> None:
     labels = {**LABELS, **{f"quiet {number}": np.zeros(2, int) for number in range(9)}}
-    (warning,) = evaluate_one(
-        {v: np.arange(len(row)) * 1.0 for v, row in labels.items()}, labels, PROTOCOLS[:1]
-    ).warnings
-    assert warning.endswith("quiet 4 (only normal frames) and 4 more")
+    result = evaluate_one({v: np.arange(len(row)) * 1.0 for v, row in labels.items()}, labels, PROTOCOLS[:1])
+    assert not result.warnings
+    assert result.rows[0].metrics["macro_auc"].note.endswith("quiet 4 (only normal frames) and 4 more")
 
 
 def test_models_and_baselines_share_one_table() -> None:

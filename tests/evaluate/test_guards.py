@@ -61,7 +61,7 @@ def test_training_on_the_test_videos_is_noted() -> None:
 
 def test_videos_of_one_class_are_named() -> None:
     result = evaluate_one({**SCORES, "c": np.zeros(2)}, {**LABELS, "c": np.ones(2, int)}, RAW)
-    assert any("c (only abnormal frames)" in warning for warning in result.warnings)
+    assert any("c (only abnormal frames)" in note for note in result.rows[0].notes)
     assert result.row("model", "raw").video_auc["c"].value is None
 
 

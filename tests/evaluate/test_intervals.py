@@ -1,12 +1,14 @@
-"""Intervals by resampling videos, against scikit-learn's weighted AUC."""
+"""Jackknife intervals over videos, against scikit-learn and SciPy."""
 
 import json
 
 import numpy as np
 import pytest
-from sklearn.metrics import roc_auc_score
+from scipy import special, stats
+from sklearn.metrics import average_precision_score, roc_auc_score
 
-from features.evaluate import _bootstrap
+from features.evaluate import _jackknife
+from features.evaluate._intervals import NO_ERRORS, ProtocolIntervals, effective_videos
 from features.evaluate.evaluation import Evaluation, System, evaluate
 from features.evaluate.metrics import LabelledFrames, pool_frames
 from features.evaluate.protocols import find_protocols
@@ -23,15 +25,48 @@ def scored(labels, gain, seed):
     return {video: gain * row + rng.normal() + rng.normal(0, 0.3, len(row)) for video, row in labels.items()}
 
 
-@pytest.mark.parametrize(("frames", "decimals", "error"), [(30, 9, 1e-12), (3000, 0, 1e-12), (3000, 9, 1e-4)])
-def test_each_resample_has_the_auc_of_its_videos(frames, decimals, error, monkeypatch):
-    monkeypatch.setattr(_bootstrap, "BLOCK_VIDEOS", 5)
-    labels = labelled(12, frames)
-    videos = {video: LabelledFrames(labels[video], row.round(decimals)) for video, row in scored(labels, 1, 0).items()}
-    pooled, resamples = pool_frames(videos), _bootstrap.draw_resamples(12)[:8]
-    assert (resamples.sum(axis=1) == 12).all()
-    expected = [roc_auc_score(pooled.labels, pooled.scores, sample_weight=row.repeat(frames)) for row in resamples]
-    assert _bootstrap.resampled_aucs(list(videos.values()), resamples) == pytest.approx(expected, abs=error)
+def left_out(metric, labels, scores):
+    """Return a metric of scikit-learn on all videos, and without each."""
+    videos = {video: LabelledFrames(labels[video], scores[video]) for video in labels}
+    pooled = [pool_frames({name: each for name, each in videos.items() if name != out}) for out in ("", *videos)]
+    whole, *without = [metric(each.labels, each.scores) for each in pooled]
+    return whole, np.array(without)
+
+
+@pytest.mark.parametrize(("frames", "decimals"), [(30, 9), (3000, 0), (3000, 9)])
+def test_leaving_out_a_video_gives_the_metric_of_the_others(frames, decimals):
+    labels = labelled(10, frames) | {"all abnormal": np.ones(7, np.int8)}
+    scores = {video: row.round(decimals) for video, row in scored(labels, 1, 0).items()}
+    videos = [LabelledFrames(labels[video], scores[video]) for video in labels]
+    binned = 1e-3 if (frames, decimals) == (3000, 9) else 1e-12
+    for ours, theirs, error in (
+        (_jackknife.jackknife_auc, roc_auc_score, 1e-12),
+        (_jackknife.jackknife_ap, average_precision_score, binned),
+    ):
+        whole, without = left_out(theirs, labels, scores)
+        assert ours(videos).value == pytest.approx(whole, abs=1e-12)
+        assert ours(videos).without == pytest.approx(without, abs=error)
+
+
+def test_the_intervals_are_students_of_the_pseudo_values():
+    labels = labelled(16)
+    scores, base = scored(labels, 1, 0), scored(labels, 0.5, 1)
+    row = evaluate([System("m", "model", scores), System("b", "baseline", base)], labels, RAW, rank_by_ap=True).rows[0]
+    for metric, found in ((roc_auc_score, row.uncertainty), (average_precision_score, row.uncertainty.headline)):
+        (whole, without), (rival, rival_without) = (left_out(metric, labels, each) for each in (scores, base))
+        logits = stats.t.interval(0.95, 7, special.logit(whole), stats.sem(15 * special.logit(without)))
+        assert found.interval == pytest.approx(special.expit(logits))
+        lead = stats.t.interval(0.95, 7, whole - rival, stats.sem(15 * (without - rival_without)))
+        assert found.leads["b"] == pytest.approx(np.clip(lead, -1, 1))
+    assert (row.uncertainty.metric, row.uncertainty.headline.metric) == ("micro_auc", "ap")
+
+
+def test_one_long_anomaly_counts_as_few_videos():
+    def videos(*lengths):
+        return [LabelledFrames(np.repeat([0, 1], [50, length]), np.zeros(50 + length)) for length in lengths]
+
+    assert effective_videos(videos(10, 10, 10, 10, 0, 0)) == 4
+    assert effective_videos(videos(70, 10, 10, 10, 0, 0)) == pytest.approx(100**2 / 5200)
 
 
 def test_repeating_frames_does_not_narrow_the_interval():
@@ -52,12 +87,12 @@ def test_the_lead_is_paired():
         System("same", "model", {video: np.exp(row) for video, row in base.items()}),
         System("base", "baseline", base),
     ]
-    result = evaluate(systems, labels, RAW)
+    result = evaluate(systems, labels, RAW, rank_by_ap=True)
     better, same, baseline = (row.uncertainty for row in result.rows)
     assert better.interval[0] < baseline.interval[1], "the two intervals overlap"
     assert better.leads["base"][0] > 0 and same.leads["base"] == (0, 0)
     assert Evaluation.from_json(json.loads(json.dumps(result.to_json(), allow_nan=False))) == result
-    assert evaluate(systems, labels, RAW) == result
+    assert evaluate(systems, labels, RAW, rank_by_ap=True) == result
 
 
 def test_seeds_get_the_interval_of_their_mean():
@@ -69,6 +104,30 @@ def test_seeds_get_the_interval_of_their_mean():
     assert np.ptp(family[1]) < min(np.ptp(row.uncertainty.interval) for row in rows)
 
 
+def test_if_only_the_seeds_vary_the_lead_has_welchs_interval():
+    rng, labels = np.random.default_rng(0), np.repeat([0, 1], 50)
+    noise, intervals, aucs = rng.normal(size=100), ProtocolIntervals("micro_auc"), []
+    for seed, gain in enumerate(rng.uniform(0.5, 1.5, 8)):
+        intervals.add(str(seed), [LabelledFrames(labels, noise + gain * labels)] * 10)
+        aucs.append(roc_auc_score(labels, noise + gain * labels))
+    expected = stats.ttest_ind(aucs[:3], aucs[3:], equal_var=False).confidence_interval()
+    assert intervals.of(list("012"), [list("34567")]).leads["3"] == pytest.approx(tuple(expected))
+
+
+@pytest.mark.parametrize(("abnormal", "least"), [(4, 0.88), (8, 0.92)])
+def test_the_interval_covers_with_few_abnormal_videos(abnormal, least):
+    rng, covered = np.random.default_rng(0), []
+    labels = np.outer(np.arange(abnormal + 60) < abnormal, np.arange(12) < 4).astype(np.int8)
+    truth = stats.norm.cdf(1.8 / np.sqrt(2 * (0.5**2 + 0.6**2) + 1))
+    for _ in range(500):
+        offsets, gains = rng.normal(0, 0.5, (len(labels), 1)), rng.normal(1.8, 1, (len(labels), 1))
+        intervals = ProtocolIntervals("micro_auc")
+        intervals.add("m", list(map(LabelledFrames, labels, rng.normal(offsets + gains * labels, 0.6))))
+        if bounds := intervals.of(["m"]).interval:
+            covered.append(bounds[0] <= truth <= bounds[1])
+    assert len(covered) > 480 and np.mean(covered) >= least
+
+
 @pytest.mark.parametrize(
     ("videos", "reason"), [(5, "5, and 6 are needed"), (7, "3 with abnormal footage, and 4 are needed"), (8, "")]
 )
@@ -78,6 +137,8 @@ def test_too_few_videos_give_a_reason_instead(videos, reason):
     assert found.reason.endswith(reason) and (found.interval is None) == bool(reason)
 
 
-def test_few_videos_widen_the_quantiles():
-    assert _bootstrap.interval_quantiles(6)[0] == pytest.approx(0.00243, abs=1e-5)  # Φ(-2.571 √1.2)
-    assert _bootstrap.interval_quantiles(10**6) == pytest.approx((0.025, 0.975), abs=1e-5)
+def test_a_perfect_result_has_a_lead_but_no_interval():
+    labels = labelled(20)
+    systems = [System("m", "model", scored(labels, 99, 0)), System("b", "baseline", scored(labels, 0, 0))]
+    found = evaluate(systems, labels, RAW).rows[0].uncertainty
+    assert (found.interval, found.reason) == (None, NO_ERRORS) and found.leads["b"][0] > 0

@@ -114,3 +114,13 @@ def test_segment_map_by_hand():
     found = segment_maps([hit, false, LabelledFrames(labels, np.ones(10))])
     assert [found[f"segment_map_{iou}"].value for iou in (0.1, 0.2, 0.3)] == [0.25, 0.25, 0]
     assert segment_maps([false])["segment_map"].reason == "no abnormal frame"
+
+
+def test_the_padded_macro_auc_is_that_of_ai_vad():
+    rng = np.random.default_rng(0)
+    labels = {"mixed": rng.integers(2, size=50), "normal": np.zeros(9, int), "abnormal": np.ones(9, int)}
+    scores = {video: rng.normal(size=len(row)).round() for video, row in labels.items()}
+    top = np.finfo(np.float64).max
+    expected = np.mean([roc_auc_score([0, *row, 1], [0, *scores[video], top]) for video, row in labels.items()])
+    (row,) = evaluate([System("m", "model", scores)], labels, find_protocols(["raw"])).rows
+    assert row.metrics["padded_macro_auc"].value == pytest.approx(expected)

@@ -47,7 +47,7 @@ def test_hf2vad_removes_a_single_spike_and_skips_four_frames() -> None:
 def test_every_protocol_has_a_one_line_description() -> None:
     for name, protocol in PROTOCOLS.items():
         assert protocol.name == name and protocol.description and "\n" not in protocol.description
-        assert protocol.published == ("published" in name or protocol.picks)
+        assert protocol.published == ("published" in name or protocol.picks or protocol.merges)
         assert protocol.defect or not protocol.published
 
 

@@ -94,6 +94,7 @@ def test_frame_labels_add_classes_and_figures(lab, capsys):
     lab.run(features=CLIPS, models=SEEDS)
     row, (listed,) = table(capsys)["net"], json.loads(runs(capsys, "--json"))
     assert row["caveat"] == f"trained on test videos (1 of 9); {OWN}"
+    assert row["lead"] == "" and listed["lead"] is None
     assert float(row["class_auc:Fire"]) == listed["classes"]["Fire"]["with_normal"]
     assert f"{100 * float(row['class_auc:Theft']):.2f} ± " in runs(capsys, "--per-class")
     assert "Model & Fire & Theft & Caveat" in runs(capsys, "--per-class", "--latex")

@@ -1,5 +1,6 @@
 """Losses, training and scoring of the LAD2000 model, from `clips`."""
 
+from collections import Counter
 from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
@@ -60,21 +61,21 @@ class Lad(Model[LadRecipe]):
     def score(
         self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: ProgressCallback
     ) -> None:
-        """Score each video's frames, and record its predicted class."""
+        """Score each video's frames, and record the predicted classes of the video and of its windows."""
         recipe = self.recipe
         statistics = model.meta["statistics"]
         build = partial(LadNetwork, int(statistics["channels"]), len(statistics["classes"]), recipe)
-        categories: list[str] = []
+        names, categories, window_categories = statistics["classes"], [], []
 
         def frame_scores(networks: Sequence[LadNetwork], clips: Clips, frames: int) -> np.ndarray:
-            """Score a video's frames, and record its predicted class in `categories`."""
-            category, scores = score_frames(networks, clips, frames, recipe)
-            categories.append(statistics["classes"][category])
+            probabilities, scores = _classify_and_score(networks, clips, frames, recipe)
+            categories.append(names[probabilities.mean(axis=0).argmax()])
+            window_categories.append(dict(Counter(names[index] for index in probabilities.argmax(axis=1))))
             return scores
 
         networks = load_networks(model, build, recipe.snapshots, self.device)
         score_clip_videos(networks, videos, out, recipe.snapshots, frame_scores, progress)
-        out.note(categories=categories)
+        out.note(categories=categories, window_categories=window_categories)
 
 
 def step_losses(network: LadNetwork, sampler: LadSampler, recipe: LadRecipe, step: int) -> Tensor:
@@ -99,6 +100,14 @@ def score_frames(
 
     A frame gets the maximum score over all windows that contain it.
     """
+    probabilities, scores = _classify_and_score(networks, clips, frames, recipe)
+    return int(probabilities.mean(axis=0).argmax()), scores
+
+
+def _classify_and_score(
+    networks: Sequence[LadNetwork], clips: Clips, frames: int, recipe: LadRecipe
+) -> tuple[np.ndarray, np.ndarray]:
+    """Return the last network's class probabilities (windows, classes), and the frame scores (networks, frames)."""
     features = mean_over_crops(clips.features)
     windows = window_clips(len(clips), recipe.max_seqlen, recipe.windows)
     outputs = [score_windows(network, features, windows) for network in networks]
@@ -108,7 +117,7 @@ def score_frames(
     scores = np.stack(
         [clip_to_frame_scores(each[nonempty], start[nonempty], stop[nonempty], frames) for each in maxima]
     )
-    return int(outputs[-1][0].mean(axis=0).argmax()), scores
+    return outputs[-1][0], scores
 
 
 @deterministic_float32()

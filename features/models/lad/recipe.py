@@ -39,6 +39,7 @@ class LadRecipe(BagModelRecipe):
     backend: ClassVar[str] = "lad"
     taught: ClassVar[Supervision] = "frames"
     worker: ClassVar[str] = "features.models.lad.model:Lad"
+    scoring_revision: ClassVar[int] = 1
     published_schedule: ClassVar[Mapping[str, str]] = {"max_epoch": "epochs", "max_steps": "steps"}
 
     max_seqlen: int = Field(5, ge=1)

@@ -1,27 +1,34 @@
 """The `evaluate` step: compute the metrics of every model and baseline on the same videos, and store them."""
 
 import time
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import replace
 
 import numpy as np
 
+from features.config.stages import ModelStage
 from features.datasets.base import Video
+from features.datasets.benchmarks._official import ranks_by_ap
 from features.errors import StoreError
+from features.evaluate._caveats import TRAINING_FRAMES_AS_NORMAL
+from features.evaluate._classification import Classification
 from features.evaluate.cells import ScoreMaps
 from features.evaluate.curves import write_curves
-from features.evaluate.evaluation import System, evaluate
+from features.evaluate.evaluation import Evaluation, ProtocolInfo, System, evaluate
 from features.evaluate.localisation import LOCALISATION_NOTE, MaskedVideo, evaluate_localisation
 from features.evaluate.metrics import UNKNOWN_LABEL
 from features.evaluate.oracles import ORACLES
-from features.evaluate.protocols import find_protocols
+from features.evaluate.protocols import Protocol, find_protocols
 from features.evaluate.recipe import EvaluationRecipe
 from features.evaluate.scores import Scores
 from features.evaluate.timelines import group_timelines
-from features.pipeline._result_caveats import model_caveats, seed_family
+from features.pipeline._result_caveats import dataset_caveats, model_caveats, seed_family
 from features.pipeline.artifact_wait import artifact_lock, require_artifacts
 from features.pipeline.evaluation_key import (
+    _merged_features,
+    _merged_stages,
+    _select_merged_videos,
     all_test_videos_annotated,
     evaluated_features,
     evaluation_inputs,
@@ -58,6 +65,8 @@ def evaluate_scores(job: Job) -> Receipt:
     key = artifact_key(recipe.digest, [entry for listed in inputs.values() for entry in listed])
     videos = select_evaluated_videos(recipe, run)
     failed = require_artifacts(run, videos, evaluated_features(recipe, run.stages))
+    if (merged := _select_merged_videos(recipe, run)).used:
+        failed |= require_artifacts(run, merged, _merged_features(recipe, run))
     receipt = job.receipt(recipe=recipe.digest, failed=failed)
     parts, start = PartStore(run.store), time.perf_counter()
     with artifact_lock(run.store, "evaluation", key) as must_compute:
@@ -90,14 +99,22 @@ def _write_evaluation(
 
     with ExitStack() as stack:
         systems = [
-            *_models(run, recipe, rows, stack, snapshots=any(protocol.picks for protocol in protocols)),
+            *(_model(run, recipe, stage, rows, videos.used, stack) for stage in run.stages.models),
             *_baselines(run, recipe, rows, [video for video in rows if video in labelled or video in by_video], parts),
             *(_oracle(name, frames, labels, by_video) for name in recipe.oracles),
         ]
+        caveats = dataset_caveats(run, _count_evaluated(labelled, by_video))
+        systems = [replace(system, caveats=(*system.caveats, *caveats)) for system in systems]
         notes += [*_variant_notes(run), *_remarks(run)]
         by_class = video_classes(listed) if all_test_videos_annotated(run.videos.listed) else None
         fps = {video: run.fps(rows[video]) for video in labelled}
-        evaluation = evaluate(systems, labelled, protocols, notes, by_class, fps, video_cameras(listed), by_video)
+        on_test, cameras = [protocol for protocol in protocols if not protocol.merges], video_cameras(listed)
+        evaluation = evaluate(
+            systems, labelled, on_test, notes, by_class, fps, cameras, by_video, ranks_by_ap(run.dataset)
+        )
+        if len(on_test) < len(protocols):
+            merged = _evaluate_with_training(run, recipe, rows, labelled, protocols, caveats, parts)
+            evaluation = _combine(evaluation, merged, protocols)
         localisation = evaluate_localisation(_masked_videos(run, rows), systems)
     for warning in evaluation.warnings:
         LOGGER.warning("%s", warning)
@@ -111,33 +128,98 @@ def _write_evaluation(
     )
 
 
+def _count_evaluated(labels: Mapping[str, np.ndarray], abnormal: Mapping[str, bool]) -> int:
+    """Count the videos in the headline metric: those with frame labels, unless only whole videos are abnormal."""
+    framed = {video for video, values in labels.items() if (values != UNKNOWN_LABEL).any()}
+    by_video = any(abnormal.values()) and not any((values == 1).any() for values in labels.values())
+    return len(framed.union(abnormal) if by_video else framed)
+
+
+def _evaluate_with_training(
+    run: Run,
+    recipe: EvaluationRecipe,
+    test: Mapping[str, int],
+    labels: Mapping[str, np.ndarray],
+    protocols: Sequence[Protocol],
+    caveats: Sequence[str],
+    parts: PartStore,
+) -> Evaluation:
+    """Evaluate the training videos, as normal, and then the test videos, under the protocols that do so."""
+    merging, stages = [protocol for protocol in protocols if protocol.merges], _merged_stages(run)
+    training = {run.videos[row].id: row for row in _select_merged_videos(recipe, run).used}
+    left_out = ", ".join(stage.label for stage in run.stages.models if stage not in stages or not training)
+    notes = [
+        f"not evaluated under {each.name} (no scores of training videos): {left_out}" for each in merging if left_out
+    ]
+    if not (training and labels):
+        return Evaluation(notes=tuple(notes))
+    rows = training | {video: test[video] for video in labels}
+    normal = {video: np.zeros(run.frames(row), np.int8) for video, row in training.items()}
+    with ExitStack() as stack:
+        models = [_model(run, recipe, stage, rows, list(test.values()), stack) for stage in stages]
+        systems = [
+            replace(system, threshold=None, caveats=(*system.caveats, *caveats, TRAINING_FRAMES_AS_NORMAL))
+            for system in (*models, *BaselineSystems(run, rows, parts).build(list(recipe.baselines)))
+        ]
+        return evaluate(systems, {**normal, **labels}, merging, notes)
+
+
+def _combine(on_test: Evaluation, merged: Evaluation, protocols: Sequence[Protocol]) -> Evaluation:
+    """Add the rows of the protocols that include training videos, and restore the config's order of protocols."""
+    return replace(
+        on_test,
+        rows=(*on_test.rows, *merged.rows),
+        protocols=tuple(ProtocolInfo(p.name, p.version, p.description, p.published, p.defect) for p in protocols),
+        notes=(*on_test.notes, *merged.notes),
+        warnings=(*on_test.warnings, *merged.warnings),
+    )
+
+
 def _video_labels(videos: Sequence[Video], labels: Mapping[str, np.ndarray]) -> dict[str, bool]:
     """Return video ID -> whether it is labelled abnormal. Empty if these labels alone would give no metric."""
     abnormal = {video.id: video.annotation.abnormal for video in videos if video.annotation}
     return abnormal if labels or len(set(abnormal.values())) > 1 else {}
 
 
-def _models(
-    run: Run, recipe: EvaluationRecipe, rows: Mapping[str, int], stack: ExitStack, snapshots: bool
-) -> Iterator[System]:
-    """Yield the models with their scores, which stay open as long as `stack`."""
+def _model(
+    run: Run,
+    recipe: EvaluationRecipe,
+    stage: ModelStage,
+    rows: Mapping[str, int],
+    test: Sequence[int],
+    stack: ExitStack,
+) -> System:
+    """Return a model with its scores for `rows`, which stay open as long as `stack`. `test` has the test videos."""
     sources = {video: run.videos.digests[row] for video, row in rows.items()}
-    for stage in run.stages.models:
-        scores = Scores(stack.enter_context(run.store.open("scores", run.scores_key(stage))))
-        yield System(
-            stage.label,
-            "model",
-            scores.by_video(sources),
-            training=run.training_note(stage),
-            threshold=scores.threshold,
-            snapshots=scores.snapshots_by_video(sources) if snapshots else {},
-            objects=_object_score_reader(scores, sources) if scores.objects_in_all else None,
-            maps=_score_map_reader(scores, sources) if scores.has_cells else None,
-            baselines=comparable_baselines(list(recipe.baselines), stage) if recipe.smoothings else (),
-            timelines=group_timelines(scores, sources),
-            caveats=model_caveats(run, stage, list(rows.values())),
-            family=seed_family(stage),
-        )
+    scores = Scores(stack.enter_context(run.store.open("scores", run.scores_key(stage))))
+    snapshots = any(protocol.picks for protocol in find_protocols(run.config.protocols))
+    return System(
+        stage.label,
+        "model",
+        scores.by_video(sources),
+        training=run.training_note(stage),
+        threshold=scores.threshold,
+        snapshots=scores.snapshots_by_video(sources) if snapshots else {},
+        objects=_object_score_reader(scores, sources) if scores.objects_in_all else None,
+        maps=_score_map_reader(scores, sources) if scores.has_cells else None,
+        baselines=comparable_baselines(list(recipe.baselines), stage) if recipe.smoothings else (),
+        timelines=group_timelines(scores, sources),
+        caveats=model_caveats(run, stage, test),
+        family=seed_family(stage),
+        classifications=_classifications(run, stage, scores, test),
+    )
+
+
+def _classifications(run: Run, stage: ModelStage, scores: Scores, rows: Sequence[int]) -> dict[str, Classification]:
+    """Pair a model's predicted classes with the true ones. Empty unless all test videos have one."""
+    predicted = scores._predicted_classes()
+    if not predicted or not all_test_videos_annotated(run.videos.listed):
+        return {}
+    return {
+        video.id: Classification(video.annotation.category, *predicted[run.videos.digests[row]])
+        for row in rows
+        if (video := run.videos[row]).annotation
+    }
 
 
 def _object_score_reader(scores: Scores, sources: Mapping[str, str]) -> Callable[[str], np.ndarray]:

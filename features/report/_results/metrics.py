@@ -1,7 +1,10 @@
 """Which metrics lead a report, and the columns that only exports have."""
 
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 
+from features.evaluate._classification import CLASS_ACCURACY
+from features.evaluate._intervals import Uncertainty
 from features.evaluate._video_level import VIDEO_LEVEL_AUC
 from features.evaluate.evaluation import ResultRow
 from features.report.columns import HEADLINE_METRIC, MetricColumn, find_metric, metric_result, metric_value
@@ -10,22 +13,40 @@ from features.report.columns import HEADLINE_METRIC, MetricColumn, find_metric, 
 PAPER_METRICS = ("ap", "auc_abnormal", VIDEO_LEVEL_AUC)
 
 
+def headline_uncertainty(row: ResultRow | None) -> Uncertainty | None:
+    """Return the intervals of the metric that ranks a row's evaluation."""
+    return (row.uncertainty.headline or row.uncertainty) if row and row.uncertainty else None
+
+
 def headline_metric(row: ResultRow | None) -> MetricColumn:
-    """Return the metric that ranks a row's evaluation: the micro AUC, unless only whole videos are labelled."""
+    """Return the metric that ranks a row's evaluation: its AUC, or the AP if the benchmark leads with that."""
+    uncertainty = headline_uncertainty(row)
+    return find_metric(uncertainty.metric) if uncertainty else HEADLINE_METRIC
+
+
+def ranked_by_auc(row: ResultRow) -> ResultRow:
+    """Return the row with the AUC as its headline, whatever the benchmark. Released fields of exports refer to it."""
+    own, of_family = (each and replace(each, headline=None) for each in (row.uncertainty, row.family_uncertainty))
+    return replace(row, uncertainty=own, family_uncertainty=of_family)
+
+
+def auc_metric(row: ResultRow | None) -> MetricColumn:
+    """Return a row's AUC: the micro AUC, unless only whole videos are labelled."""
     return find_metric(row.uncertainty.metric) if row and row.uncertainty else HEADLINE_METRIC
 
 
 def headline_name(row: ResultRow) -> str:
     """Return the name of that metric within a sentence."""
     title = headline_metric(row).title
-    return title[0].lower() + title[1:]
+    return title if title.isupper() else title[0].lower() + title[1:]
 
 
 def summary_metrics(rows: Sequence[ResultRow]) -> list[MetricColumn]:
     """Return the columns of a short results table."""
     first = headline_metric(next(iter(rows), None))
-    others = [find_metric(key) for key in PAPER_METRICS if any(key in row.metrics for row in rows)]
-    return [first, *others] if first is HEADLINE_METRIC else [first]
+    keys = [first.key] if first.key == VIDEO_LEVEL_AUC else [first.key, HEADLINE_METRIC.key, *PAPER_METRICS]
+    others = [key for key in (*keys, CLASS_ACCURACY) if any(key in row.metrics for row in rows)]
+    return [find_metric(key) for key in dict.fromkeys([first.key, *others])]
 
 
 def undefined_notes(rows: Sequence[ResultRow], metrics: Iterable[MetricColumn]) -> list[str]:

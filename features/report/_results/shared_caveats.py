@@ -1,0 +1,43 @@
+"""The caveats that all results share, which a page states once instead of beside every number."""
+
+import re
+from collections.abc import Sequence
+from dataclasses import replace
+
+from features.evaluate._caveats import ground_truth, saw_test_labels
+from features.evaluate.evaluation import ResultRow
+from features.report.data import ModelInfo, ReportData
+
+# Caveats on the input. It is enough that all models share them, since baselines without input never have them.
+OF_INPUT = re.compile(r"ground-truth .*|.* training videos")
+
+
+def shared_caveats(rows: Sequence[ResultRow]) -> list[str]:
+    """Return the caveats of every row. A use of the test labels stays in its row, where it decides the ranking."""
+    common = (caveat for row in rows[:1] for caveat in row.caveats if all(caveat in each.caveats for each in rows))
+    return [caveat for caveat in common if not saw_test_labels([caveat])]
+
+
+def state_once(data: ReportData, of_input: bool = True) -> tuple[ReportData, list[str]]:
+    """Remove the shared caveats from a report's rows, and return sentences that state them."""
+    rows = data.evaluation.rows
+    of_all = shared_caveats(rows)
+    of_models = shared_caveats([row for row in rows if row.role == "model"]) if of_input else []
+    of_models = [caveat for caveat in of_models if OF_INPUT.fullmatch(caveat) and caveat not in of_all]
+    shared = {*of_all, *of_models}
+    has_baselines = any(row.role != "model" and set(row.caveats).intersection(of_models) for row in rows)
+    subjects = {"all results": of_all, "all models" + ", and baselines with the same input" * has_baselines: of_models}
+
+    def without(info: ModelInfo) -> ModelInfo:
+        return replace(
+            info, ground_truth=tuple(name for name in info.ground_truth if ground_truth([name])[0] not in shared)
+        )
+
+    kept = tuple(replace(row, caveats=tuple(each for each in row.caveats if each not in shared)) for row in rows)
+    data = replace(
+        data,
+        evaluation=replace(data.evaluation, rows=kept),
+        models=list(map(without, data.models)),
+        baselines=list(map(without, data.baselines)),
+    )
+    return data, [f"Caveat for {subject}: {'; '.join(caveats)}." for subject, caveats in subjects.items() if caveats]
