@@ -14,6 +14,10 @@ from features.validation import require_known
 # An area below 1 is a fraction of the frame. Other datasets use the geometric mean of LBR-SPR's four fractions: 0.0026,
 # or 14 x 14 pixels at 320 x 240.
 DEFAULT_MIN_AREA = 0.0026
+# In square pixels, for detections outside the papers' presets. A fraction would drop every distant person of a large
+# frame: 0.0026 is a person of 116 pixels at 1080p.
+MIN_DETECTION_AREA = 64
+_DEFAULT_THRESHOLDS = DetectionFilter(score=0.2, min_area=MIN_DETECTION_AREA)
 
 LBRSPR_THRESHOLDS = {
     "ucsdped1": DetectionFilter(score=0.2, min_area=100),
@@ -84,7 +88,7 @@ def preset_backends(preset: Any, dataset: str) -> Mapping[str, Mapping[str, Any]
 
 
 def preset_thresholds(preset: str | None, dataset: str) -> DetectionFilter:
-    """Return a preset's detection thresholds for a dataset, defaulting to LBR-SPR's."""
+    """Return a preset's detection thresholds for a dataset. Without a paper's preset, its datasets get LBR-SPR's."""
     if preset in ("vec", "hf2vad"):
         return VEC_THRESHOLDS.get(dataset, VEC_DEFAULT_THRESHOLDS)
-    return LBRSPR_THRESHOLDS.get(dataset, LBRSPR_DEFAULT_THRESHOLDS)
+    return LBRSPR_THRESHOLDS.get(dataset, LBRSPR_DEFAULT_THRESHOLDS if preset == "lbrspr" else _DEFAULT_THRESHOLDS)
