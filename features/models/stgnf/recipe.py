@@ -47,6 +47,8 @@ class StgnfRecipe(ModelRecipe):
     fill             interpolate missing joints; always on with `sound`, and off by default with `published`
     frame_order      `integer`, or `string` to sort frame numbers as text, as the reference code does when they are not
                      zero-padded; only with `published`
+    min_body_size    lower bound in pixels on the body size that `sound` divides by, about a fifth of a person's height;
+                     None uses 1 % of the frame height, which shrinks people below 5 % of it
     seg_len          frames per window, a multiple of 4
     seg_stride       stride of the training windows, in frames; scoring uses a stride of 1
     num_transform    number of augmented variants of each training window: original, flipped, sheared, ...
@@ -70,6 +72,7 @@ class StgnfRecipe(ModelRecipe):
     windows: Literal["published", "sound"] = "sound"
     fill: bool = True
     frame_order: Literal["integer", "string"] = "integer"
+    min_body_size: float | None = Field(None, gt=0, exclude_if=lambda size: size is None)
     seg_len: int = Field(24, ge=4, multiple_of=4)
     seg_stride: int = Field(6, ge=1)
     num_transform: int = Field(2, ge=1, le=NUM_TRANSFORMS)
@@ -94,6 +97,8 @@ class StgnfRecipe(ModelRecipe):
             )
         if self.windows == "sound" and self.frame_order == "string":
             raise ValueError("'frame_order: string' requires 'windows: published'; remove 'frame_order'")
+        if self.windows != "sound" and self.min_body_size is not None:
+            raise ValueError("'min_body_size' requires 'windows: sound'; remove 'min_body_size'")
         return self
 
     @property

@@ -35,7 +35,9 @@ class PoseSamples:
 
 def window_rule(recipe: StgnfRecipe) -> PoseWindowRule:
     """Return the window rule that a recipe selects."""
-    return SoundRule() if recipe.windows == "sound" else PublishedRule(recipe.fill, recipe.frame_order)
+    if recipe.windows == "sound":
+        return SoundRule(recipe.min_body_size)
+    return PublishedRule(recipe.fill, recipe.frame_order)
 
 
 @contextmanager

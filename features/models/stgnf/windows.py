@@ -158,7 +158,10 @@ MIRRORED18 = [OPENPOSE18.index((*FLIP_INDICES, len(FLIP_INDICES))[joint]) for jo
 
 @dataclass(frozen=True)
 class SoundRule(PoseWindowRule):
-    """The corrected window rule, without the defects of the reference code."""
+    """The corrected window rule, without the defects of the reference code.
+
+    min_body_size  lower bound on the body size in pixels; None for `MIN_BODY_SIZE` of the frame height
+    """
 
     name: ClassVar[str] = "sound"
     differences: ClassVar[tuple[str, ...]] = (
@@ -169,6 +172,8 @@ class SoundRule(PoseWindowRule):
         "a flip swaps left and right joints",
         "a person's score in a frame is the mean over all windows that contain the frame",
     )
+
+    min_body_size: float | None = None
 
     def cut(self, person: PoseTrack, seg_len: int, stride: int) -> PoseWindows:
         """Cut all windows of `seg_len` consecutive frames that have at most 2 missing frames.
@@ -205,7 +210,8 @@ class SoundRule(PoseWindowRule):
         body = points - points.mean(axis=3, keepdims=True)
         size = np.sqrt((body**2).mean(axis=(1, 2, 3)))
         centred = points - points.mean(axis=(2, 3), keepdims=True)
-        return np.asarray(centred / np.maximum(size, MIN_BODY_SIZE * height)[:, None, None, None], np.float32)
+        minimum = self.min_body_size or MIN_BODY_SIZE * height
+        return np.asarray(centred / np.maximum(size, minimum)[:, None, None, None], np.float32)
 
     def on_frames(self, starts: np.ndarray, scores: np.ndarray, seg_len: int) -> tuple[np.ndarray, np.ndarray]:
         """Give each frame the mean score of the windows that contain it."""

@@ -10,6 +10,8 @@ from hypothesis import strategies as st
 from features.datasets.keypoints import to_openpose18
 from features.datasets.people import make_people
 from features.errors import SourceError
+from features.models.stgnf.recipe import StgnfRecipe
+from features.models.stgnf.samples import window_rule
 from features.models.stgnf.tracks import PoseTrack, split_into_tracks
 from features.models.stgnf.windows import NUM_TRANSFORMS, PoseWindowRule, PublishedRule, SoundRule
 from tests.models.stgnf.closed_form import walking
@@ -191,3 +193,12 @@ def test_filling_is_optional_for_the_published_rule() -> None:
     left_wrist = 7
     assert (PUBLISHED.cut(track, 4, 1).joints[..., left_wrist] == 0).all()
     assert (PublishedRule(fill=True).cut(track, 4, 1).joints[..., left_wrist] > 0).all()
+
+
+def test_a_distant_person_in_a_large_frame_keeps_their_size_with_min_body_size() -> None:
+    near = SoundRule().cut(person(list(range(8))), 8, 1).joints
+    far = near * np.float32(30 / np.ptp(near[:, 1]))  # 30 pixels tall
+    rule = window_rule(StgnfRecipe(min_body_size=2))
+    np.testing.assert_allclose(rule.normalised(far, 2160), rule.normalised(near, 2160), atol=1e-4)
+    assert SoundRule().normalised(far, 2160).std() < rule.normalised(far, 2160).std() / 2
+    assert "min_body_size" not in StgnfRecipe().content()["parameters"]
