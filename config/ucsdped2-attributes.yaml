@@ -7,7 +7,7 @@ store: store
 work: work/ucsdped2-attributes
 
 features:
-  flow: {backend: dis, size: 480}
+  flow: dis
   boxes: {backend: import, files: [vec_boxes_train.npz, vec_boxes_test.npz]}
   objects: {look: {preset: mobilenet, weights: mobilenet_v2-b0353104.pth, side: 128}}  # torchvision's weights
 

@@ -7,6 +7,7 @@ from typing import Any
 import numpy as np
 
 from features.errors import DatasetError
+from features.models.attributes._scene import HEIGHT_LINES, fit_height_lines, in_scene_heights, view_of
 from features.models.attributes.density import ScoreScaler, VelocityGmm, max_per_frame
 from features.models.attributes.memory import (
     HoldoutGroups,
@@ -53,6 +54,8 @@ class Attributes(Model[AttributesRecipe]):
         ordered = sorted(videos, key=lambda video: video.source)
         groups = HoldoutGroups.of(ordered)
         objects = list(_bank_objects(ordered, self.recipe))
+        lines = fit_height_lines(ordered, objects) if self.recipe.speed == "scene" else {}
+        objects = [in_scene_heights(part, video, lines) for part, video in zip(objects, ordered, strict=True)]
         aspect = _person_aspect_ratio(objects)
         banks = {name: _build_bank(name, ordered, objects, groups, aspect) for name in self.recipe.use}
         banks = {name: bank for name, bank in banks.items() if len(np.unique(bank.groups)) > 1}
@@ -72,6 +75,7 @@ class Attributes(Model[AttributesRecipe]):
             "scales": {name: [scale.low, scale.high] for name, scale in scorer.scales.items()},
             "groups": {"sources": list(groups.sources), "part": groups.part, "first": groups.first},
             "remarks": list(_remarks(banks, groups, transductive)),
+            **({HEIGHT_LINES: lines} if lines else {}),
         }
         threshold = {} if transductive else {"threshold": _calibrate_threshold(scorer, ordered, groups, statistics)}
         out.note(objects=count, videos=len(videos), **statistics, **threshold)
@@ -98,6 +102,12 @@ class Attributes(Model[AttributesRecipe]):
             progress(f"video {number} of {len(videos)}: {video.frames} frames")
         writer.close()
         out.note(**{name: statistics[name] for name in ("remarks", "threshold") if name in statistics})
+        if (lines := statistics.get(HEIGHT_LINES)) and (unseen := sum(view_of(video) not in lines for video in videos)):
+            remark = (
+                f"the training objects do not show the camera and frame size of {format_count(unseen, 'video')}, so "
+                "speeds there are in box heights; add normal footage of that view"
+            )
+            out.note(remarks=[*statistics["remarks"], remark])
 
 
 def frame_scores(judge: AttributeScorer, parts: Mapping[str, np.ndarray], frames: np.ndarray, count: int) -> np.ndarray:
@@ -167,6 +177,7 @@ def _score_objects(
             rows = np.flatnonzero(group_ids == group)
             for batch in np.split(rows, range(BATCH_SIZE, len(rows), BATCH_SIZE)):
                 objects = read_attributes(artifact, scorer.recipe, batch)
+                objects = in_scene_heights(objects, video, statistics.get(HEIGHT_LINES, {}))
                 columns = []
                 for name in scorer.known:
                     values = _attribute_values(objects, name, statistics["posture_shape"])

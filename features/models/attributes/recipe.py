@@ -6,6 +6,7 @@ from typing import Any, ClassVar, Literal, Self
 from pydantic import Field
 
 from features.errors import ConfigError
+from features.extract.boxes.backend import DETECTOR
 from features.extract.objects.recipe import ObjectsRecipe
 from features.extract.parameters import validate_options
 from features.models.base import ModelRecipe, entry_parameters
@@ -36,8 +37,12 @@ class AttributesRecipe(ModelRecipe):
     use             attributes whose scores are summed: `velocity`, `posture` (pose) and `look` (appearance embedding);
                     by default all that the objects have
     directions      number of direction bins in the velocity histogram: 1, 2, 4 or 8; 1 uses speed only
-    speed           unit of velocity: `heights` (box heights per second), `pixels` (pixels per frame), or `persons`
-                    (pixels per frame, divided by the box height for motion boxes and detections of class 0)
+    speed           unit of velocity: `heights` (box heights per second), `scene` (per second, heights of a typical
+                    object at that row of the frame), `pixels` (pixels per frame), or `persons` (pixels per frame,
+                    divided by the box height for motion boxes and the class `person_label`)
+    person_label    class of people for `speed: persons`; by default the detector's, or -1 for boxes without a class
+    slow            whether slow objects can be anomalous; if False, objects below the median speed score at most the
+                    median of the training objects
     components      number of components in the Gaussian mixture of normal velocities
     regularisation  value added to the mixture's variances, in the squared unit of `speed`
     memory          maximum number of objects in the memory bank, sampled as whole frames; None keeps all
@@ -54,7 +59,9 @@ class AttributesRecipe(ModelRecipe):
 
     use: tuple[str, ...] = Field(min_length=1)
     directions: Literal[1, 2, 4, 8] = 8
-    speed: Literal["heights", "pixels", "persons"] = "heights"
+    speed: Literal["heights", "pixels", "persons", "scene"] = "heights"
+    person_label: int | None = Field(0, ge=-1, exclude_if=lambda label: label == 0)
+    slow: bool = Field(True, exclude_if=lambda slow: slow)
     components: int = Field(5, ge=1)
     regularisation: float = Field(1e-3, gt=0)
     memory: int | None = Field(10_000, ge=100)
@@ -83,7 +90,11 @@ class AttributesRecipe(ModelRecipe):
             **(reference_settings(context.dataset) if preset == "published" else {}),
             **entry,
         }
+        if parameters.get("speed") == "persons" and "velocity" in (parameters["use"] or ()):
+            parameters.setdefault("person_label", _person_label(objects))
         recipe = validate_options(cls, "model attributes", parameters)
+        if recipe.speed == "scene" and objects.boxes is None:
+            raise ConfigError("model 'attributes': speed: scene needs 'boxes'; with poses alone, set speed: heights")
         if missing := [name for name in recipe.use if name not in objects.attributes]:
             available = ", ".join(objects.attributes) or "none"
             raise ConfigError(f"model 'attributes': the objects have no {missing[0]!r}; available: {available}")
@@ -95,9 +106,24 @@ class AttributesRecipe(ModelRecipe):
         return ("objects",)
 
     @property
+    def by_camera(self) -> bool:
+        """Whether speeds are measured against the scene, which differs by camera."""
+        return self.speed == "scene"
+
+    @property
     def else_trains_on(self) -> tuple[str, ...]:
         """The test split: without normal videos, each test video is scored against all the others."""
         return ("test",)
+
+
+def _person_label(objects: ObjectsRecipe) -> int | None:
+    """Return the label of the objects' people. Imported boxes and the boxes of poses have none, and all count."""
+    if objects.boxes is None:
+        return -1
+    detector = objects.boxes.detector
+    if detector is None:
+        return 0  # motion boxes count by their origin, so the default and its keys are right
+    return detector.person if detector.origin == DETECTOR else -1
 
 
 def reference_settings(dataset: str) -> dict[str, Any]:

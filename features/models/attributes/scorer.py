@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass
+from functools import cached_property
 
 import numpy as np
 
@@ -34,6 +35,8 @@ class AttributeScorer:
         """Fit a scorer. The scales come from the scores of the bank's own objects; see `score_bank`."""
         mixture = _fit_velocity_gmm(recipe, known)
         own = score_bank(known, mixture)
+        if mixture is not None:
+            own["velocity"] = cls(recipe, known, {}, mixture).raw("velocity", known["velocity"].values)
         scales = {name: ScoreScaler.of(own[name], recipe.percentiles.get(name, 99.9)) for name in known}
         return cls(recipe, known, scales, mixture)
 
@@ -47,9 +50,19 @@ class AttributeScorer:
         if name == "velocity":
             assert self.mixture is not None
             scores[valid] = self.mixture.unlikely(values[valid])
+            if not self.recipe.slow:
+                speed, score = self._velocity_medians
+                scores = np.where(values.sum(axis=1) < speed, np.minimum(scores, score), scores)
         else:
             scores[valid] = nearest_distance(values[valid], self.known[name].values)
         return scores
+
+    @cached_property
+    def _velocity_medians(self) -> tuple[float, float]:
+        """The median speed and the median raw score of the bank's objects."""
+        assert self.mixture is not None
+        velocities = self.known["velocity"].values
+        return float(np.median(velocities.sum(axis=1))), float(np.median(self.mixture.unlikely(velocities)))
 
     def scaled(self, name: str, raw: np.ndarray) -> np.ndarray:
         """Scale raw scores (n,) so that 0 is the most typical normal object and 1 a very unusual one."""
