@@ -119,7 +119,7 @@ def _one_or_many(name: str) -> dict[str, Any]:
 def _feature_schema(name: str) -> dict[str, Any]:
     """Build the schema of a feature from the options of all its backends."""
     backends = select_classes(name if name in BUILTIN else f"feature {name}")
-    selectors = [selector for selector in (f"{name} kept", f"{name} view") if selector in NESTED_CLASSES]
+    selectors = [each for each in (f"{name} kept", f"{name} tiles", f"{name} view") if each in NESTED_CLASSES]
     nested = [(name, cls) for selector in selectors for cls in select_classes(selector).values()]
     owners: dict[str, dict[str, list[str]]] = {}  # option -> description -> backends
     for backend, cls in [*backends.items(), *nested]:

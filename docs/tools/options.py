@@ -17,6 +17,7 @@ from features.registry import BUILTIN, find
 # Selector -> class that is nested in a recipe and has its own table.
 NESTED_CLASSES = {
     "boxes kept": "features.extract.boxes.select:DetectionFilter",
+    "boxes tiles": "features.extract.boxes.recipe:BoxesRecipe",
     "clips view": "features.extract.clips.view:View",
     "clips resize": "features.extract.clips.view:Resize",
     "clips flow": "features.extract.clips.view:FlowView",

@@ -276,6 +276,10 @@ class FeatureRecipe(BackendRecipe):
         """Estimate the CPU seconds per frame that a GPU does not shorten."""
         return 0.002 * (height * width) / 1e6
 
+    def _seconds_per_video(self, height: int, width: int) -> float:
+        """Estimate the CPU seconds that the networks need once for each video, however long it is."""
+        return 0.0
+
     def estimated_extra_memory(self, height: int, width: int) -> int:
         """Estimate the bytes that a job needs beyond `memory` for frames of this size."""
         return 0

@@ -121,6 +121,9 @@ class BoxBackend(ABC):
         """Return one float32 (k, 6) table per frame: x1, y1, x2, y2 in pixels, score (or NaN), label (or -1).
 
         `found` holds each frame's boxes (k, 4 or more) from earlier backends. Motion backends mask out these regions.
+
+        A detector that reads nothing but pixels also gets blocks whose frames are the tiles of one frame. Take the
+        image size from `block.frames`, not from the video.
         """
 
 

@@ -5,8 +5,18 @@ from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
 
 import numpy as np
+from pydantic import Field
 
 from features.errors import ConfigError
+from features.extract.boxes._tiling.missed_people import (
+    PROBE,
+    PROBE_FRAMES,
+    PeopleProbe,
+    finer_tile,
+    probe_statistics,
+    probed_frames,
+)
+from features.extract.boxes._tiling.tiles import DEFAULT_TILE_SCORE, MIN_TILE, Tiling, supports_tiles
 from features.extract.boxes.backend import (
     COCO80,
     COLUMNS,
@@ -37,7 +47,8 @@ from features.validation import require_known
 LOGGER = logging.getLogger(__name__)
 
 OFF_VALUES = (None, False, "off", "none")
-ENTRY_KEYS = ("preset", "backend", "detector", "motion", *DetectionFilter.model_fields)
+_TILE_KEYS = ("tile", "tile_score")
+ENTRY_KEYS = ("preset", "backend", "detector", "motion", *DetectionFilter.model_fields, *_TILE_KEYS)
 
 
 class BoxExtractor(Extractor):
@@ -53,20 +64,43 @@ class BoxExtractor(Extractor):
         self.classes = next((classes for classes in detector_classes if [*classes.values()] != [*COCO80]), None)
         # The label to warn about. A detector with motion boxes is a reference preset, whose rule is deliberate.
         self._person = backends[0].person if len(backends) == 1 and keep and not keep.per_class else None
+        # Both are set by `BoxesRecipe.load`.
+        self._tiling: Tiling | None = None
+        self._probe: PeopleProbe | None = None
 
     def extract(self, video: VideoInput, out: ArtifactWriter, progress: Progress) -> None:
         """Write the `boxes` table, keeping only a few frames in memory."""
         table = TableWriter(out, "boxes", COLUMNS)
         counts = np.zeros(3, int)
+        # A chunk of a live stream has no reader, and is too short to be worth the probe.
+        probe = self._probe if video.index.reader != "none" else None
+        chosen, samples = probed_frames(video) if probe else set(), []
         for block in blocks_with_neighbours(video, frames_per_block(video.height, video.width, self.batch)):
-            for boxes in self.find(block):
+            for number, frame, boxes in zip(block.numbers, block.frames, self.find(block), strict=True):
                 table.frame(boxes)
                 counts += _count_origins(boxes)
+                if number in chosen:
+                    samples.append((FrameBlock(video, number, np.broadcast_to(frame.copy(), (3, *frame.shape))), boxes))
             progress(block.numbers.stop)
         table.close()
         out.note(boxes=_by_origin(counts))
         if self.classes is not None:
             out.note(classes=self.classes)
+        if probe:  # last, so that it cannot change the boxes of a detector that keeps state
+            out.note(**self._run_probe(probe, video, samples))
+
+    def _run_probe(
+        self, probe: PeopleProbe, video: VideoInput, samples: Sequence[tuple[FrameBlock, np.ndarray]]
+    ) -> dict[str, Any]:
+        """Return the statistics on missed people. A plug-in that cannot take tiles gets none, but keeps its boxes."""
+        try:
+            return probe_statistics(video, [probe.count(*sample) for sample in samples])
+        except Exception as error:
+            if type(probe.detector).__module__.startswith("features."):
+                raise
+            self._probe = None
+            LOGGER.warning("boxes: cannot check for missed people, because the detector fails on tiles: %r", error)
+            return {}
 
     def find(self, block: FrameBlock) -> list[np.ndarray]:
         """Return float32 (k, 7) rows of the `boxes` table for each frame of a block."""
@@ -74,6 +108,8 @@ class BoxExtractor(Extractor):
         boxes = [np.empty((0, 7), np.float32)] * len(block.numbers)
         for backend, origin in self.backends:
             tables = backend.boxes(block, boxes)
+            if origin == DETECTOR and self._tiling is not None:
+                tables = [self._detect_on_tiles(self._tiling, block, *pair) for pair in enumerate(tables)]
             if origin == DETECTOR and self.keep is not None:
                 tables = [self._filter(self.keep, rows, height, width) for rows in tables]
             boxes = [
@@ -81,6 +117,11 @@ class BoxExtractor(Extractor):
                 for earlier, rows in zip(boxes, tables, strict=True)
             ]
         return boxes
+
+    def _detect_on_tiles(self, tiling: Tiling, block: FrameBlock, row: int, whole: np.ndarray) -> np.ndarray:
+        """Add the tiles' boxes to those of a whole frame. A box that the filter will drop must not displace one."""
+        confident = whole[whole[:, 4] > self.keep.score] if self.keep else whole
+        return tiling.detect(self.backends[0][0], block, row, confident)
 
     def _filter(self, keep: DetectionFilter, boxes: np.ndarray, height: int, width: int) -> np.ndarray:
         """Filter a frame's detections, and warn once if the box of another class removes a person."""
@@ -100,6 +141,9 @@ class BoxesRecipe(FrameBasedRecipe):
     """Per-frame boxes: the detections that pass `keep`, plus motion boxes where nothing was detected.
 
     Imported boxes are not filtered, and `keep` is None for them.
+
+    tile        also detect on overlapping squares of this many pixels of the sampled frame, to find small people
+    tile_score  a detection on a tile must score above this, as well as above `score`
     """
 
     kind: ClassVar[str] = "boxes"
@@ -111,6 +155,8 @@ class BoxesRecipe(FrameBasedRecipe):
     detector: BoxBackendRecipe | None
     motion: BoxBackendRecipe | None
     keep: DetectionFilter | None
+    tile: int | None = Field(default=None, ge=MIN_TILE, exclude_if=lambda tile: tile is None)
+    tile_score: float | None = Field(default=None, ge=0, le=1, exclude_if=lambda score: score is None)
 
     @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "BoxesRecipe":
@@ -124,7 +170,8 @@ class BoxesRecipe(FrameBasedRecipe):
         if detector is None and motion is None:
             raise ConfigError("boxes: neither a detector nor motion is set; choose a preset, e.g. boxes: motion")
         keep = _resolve_keep(detector, preset_thresholds(preset, context.dataset), entry)
-        return cls(frames=input_frames_recipe(context), detector=detector, motion=motion, keep=keep)
+        parts = {"frames": input_frames_recipe(context), "detector": detector, "motion": motion, "keep": keep}
+        return validate_options(cls, "boxes", parts | _resolve_tiles(detector, entry))
 
     @property
     def backends(self) -> tuple[BoxBackendRecipe, ...]:
@@ -137,14 +184,33 @@ class BoxesRecipe(FrameBasedRecipe):
         return box_invariants("boxes", self.detector) if self.checks_values else ()
 
     def estimated_seconds(self, height: int, width: int) -> float:
-        """Estimate the CPU seconds per frame, summed over the backends."""
-        return sum(backend.estimated_seconds(height, width) for backend in self.backends)
+        """Estimate the CPU seconds per frame, summed over the backends and the tiles."""
+        whole = sum(backend.estimated_seconds(height, width) for backend in self.backends)
+        return whole + (self._tile_seconds(self.tile, height, width) if self.tile else 0.0)
+
+    def _seconds_per_video(self, height: int, width: int) -> float:
+        """Estimate the CPU seconds of the probe for missed people."""
+        if self._probed_label is None:
+            return 0.0
+        return PROBE_FRAMES * self._tile_seconds(finer_tile(self.tile, height, width), height, width)
+
+    def _tile_seconds(self, side: int, height: int, width: int) -> float:
+        """Estimate the CPU seconds to detect on the tiles of one frame."""
+        each = self.backends[0].estimated_seconds(min(side, height), min(side, width))
+        return len(Tiling(side, 0).windows(height, width)) * each
+
+    @property
+    def _probed_label(self) -> int | None:
+        """The label of people if the detector can be checked for missing them, and otherwise None."""
+        detector = self.detector
+        return detector.person if detector and supports_tiles(detector) and not detector.untrained else None
 
     @property
     def cheaper_choice(self) -> str:
         """The smallest detector instead of a much larger one, or else fewer frames."""
         large = self.detector is not None and self.detector.estimated_seconds(480, 640) > 0.1 and self.uses_gpu
-        return "boxes: {preset: yolo-nano, per_class: true}" if large else super().cheaper_choice
+        tile = f", tile: {self.tile}" if self.tile else ""
+        return f"boxes: {{preset: yolo-nano, per_class: true{tile}}}" if large else super().cheaper_choice
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """Estimate the size as a dozen rows of seven float32 values per frame, plus offsets."""
@@ -152,7 +218,12 @@ class BoxesRecipe(FrameBasedRecipe):
 
     def load(self, machine: Machine) -> BoxExtractor:
         """Load the detector and return the extractor."""
-        return BoxExtractor(self.backends, self.keep, machine)
+        extractor = BoxExtractor(self.backends, self.keep, machine)
+        if self.keep and self.tile:
+            extractor._tiling = Tiling(self.tile, max(self.keep.score, self.tile_score or 0))
+        if self.keep and (person := self._probed_label) is not None:
+            extractor._probe = PeopleProbe(extractor.backends[0][0], person, self.keep, self.tile)
+        return extractor
 
     @property
     def segmentable(self) -> bool:
@@ -165,8 +236,10 @@ class BoxesRecipe(FrameBasedRecipe):
         return Cuts(overlap, overlap, frames_per_block(video.height, video.width, machine.batch))
 
     def finish_join(self, video: VideoInput, segments: Sequence[Artifact], out: ArtifactWriter) -> None:
-        """Count the boxes of all segments."""
+        """Count the boxes and the missed people of all segments."""
         out.note(boxes=_by_origin(np.sum([_count_origins(segment["boxes"][:]) for segment in segments], axis=0)))
+        if probes := [notes[PROBE] for segment in segments if PROBE in (notes := segment.meta["statistics"])]:
+            out.note(**probe_statistics(video, probes))
 
 
 def _count_origins(boxes: np.ndarray) -> np.ndarray:
@@ -188,7 +261,10 @@ def _normalise_entry(choice: str | Mapping[str, Any]) -> dict[str, Any]:
     if "backend" not in entry:
         return _nest_detector_parameters(entry)
     backend: type[BoxBackendRecipe] = find("boxes", str(entry["backend"]))
-    return {"motion" if backend.origin == MOTION else "detector": entry}
+    if backend.origin == MOTION:
+        return {"motion": entry}
+    outer = {*DetectionFilter.model_fields, *_TILE_KEYS} - backend.model_fields.keys()
+    return {name: entry.pop(name) for name in sorted(outer & entry.keys())} | {"detector": entry}
 
 
 def _nest_detector_parameters(entry: dict[str, Any]) -> dict[str, Any]:
@@ -230,6 +306,17 @@ def _role_parameters(role: str, defaults: Mapping[str, Any] | None, entry: Mappi
     if defaults is None or setting.get("backend", defaults["backend"]) != defaults["backend"]:
         return dict(setting)
     return {**defaults, **setting}
+
+
+def _resolve_tiles(detector: BoxBackendRecipe | None, entry: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the recipe's parameters for tiles; none if `tile` is off."""
+    if entry.get("tile") in OFF_VALUES:
+        if "tile_score" in entry:
+            raise ConfigError("boxes: 'tile_score' has no effect without 'tile'; set tile, or remove it")
+        return {}
+    if not supports_tiles(detector):
+        raise ConfigError("boxes: 'tile' needs a detector that works on frames alone; set one, or remove 'tile'")
+    return {"tile": entry["tile"], "tile_score": entry.get("tile_score", DEFAULT_TILE_SCORE)}
 
 
 def _resolve_keep(

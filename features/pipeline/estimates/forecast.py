@@ -62,7 +62,9 @@ class Forecast:
             decoding, per_frame = 0.0, per_frame + costs.READING_STORED * sizes.prod(axis=1)[size_index] / 1e6
         else:
             per_frame = per_frame + costs.TO_RGB * videos.heights * videos.widths / 1e6
-        seconds = np.asarray(decoding + self.frames(rule) * per_frame)
+        per_video = np.array([recipe._seconds_per_video(h, w) for h, w in sizes.tolist()])[size_index]
+        per_video = per_video * (self.frames(rule) > 0) / (costs.GPU_SPEEDUP if on_gpu else 1.0)
+        seconds = np.asarray(decoding + self.frames(rule) * per_frame + per_video)
         if recipe.decodes or recipe.kind not in recipe.roles:
             return seconds
         files = self._files(rule)

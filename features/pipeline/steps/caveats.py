@@ -1,4 +1,4 @@
-"""Caveats on a run's results: random weights, ground-truth inputs, no detections and untracked poses."""
+"""Caveats on a run's results: random weights, ground-truth inputs, missed objects and untracked poses."""
 
 from collections.abc import Iterable
 
@@ -14,6 +14,7 @@ from features.extract.poses.recipe import PosesRecipe
 from features.extract.poses.table import IDS, POSES
 from features.extract.things.recipe import ThingsRecipe
 from features.extract.tracks.recipe import TracksRecipe
+from features.pipeline._missed_people import missed_people_warnings
 from features.pipeline._result_caveats import ground_truth_inputs as ground_truth_inputs
 from features.pipeline._result_caveats import is_ground_truth as is_ground_truth
 from features.pipeline._result_caveats import untrained_features as untrained_features
@@ -48,6 +49,7 @@ def collect_caveats(run: Run) -> list[str]:
         *_untrained_caveats(run),
         *_ground_truth_caveats(run),
         *_no_detection_caveats(run),
+        *missed_people_warnings(run),
         *_untracked_caveats(run),
     ]
 

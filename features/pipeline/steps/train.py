@@ -13,6 +13,7 @@ from features.errors import StoreError, UserCodeError
 from features.extract.runtime.devices import configure_machine
 from features.models.base import Features, Model
 from features.models.scores import SCORES
+from features.pipeline._missed_people import warn_of_missed_people
 from features.pipeline.artifact_wait import artifact_lock, require_artifacts
 from features.pipeline.estimates._models import declared_seconds
 from features.pipeline.job import Job
@@ -56,6 +57,7 @@ def train_model(job: Job) -> Receipt:
     resume = job.plan.config.work / "checkpoints" / key
 
     def train(model: Model[Any], videos: Sequence[Features], out: ArtifactWriter) -> None:
+        warn_of_missed_people(run)
         make_folder(resume)
         model.train(videos, out, resume, LOGGER.info)
 
