@@ -6,6 +6,7 @@ config lists several stores, only the first is checked in full. Use --store to s
 """
 
 import argparse
+import os
 import sys
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict
@@ -26,6 +27,7 @@ from features.store.verify import (
     verify_artifact,
 )
 from features.utils import formatting
+from features.utils.paths import escape_path
 from features.utils.quoting import quote_shell
 
 EXAMPLE = """
@@ -159,7 +161,8 @@ def _recompute(args: argparse.Namespace) -> int:
     from features.pipeline.recompute import recompute
 
     fraction = parse_fraction(args.recompute, "--recompute")
-    changes = {"store": args.store} if args.store else {}
+    located = args.store or os.environ.get("FEATURES_STORE")
+    changes = {"store": [escape_path(str(path)) for path in stores.store_paths(args)]} if located else {}
     keys = [stores.open_library(args).locate(reference)[1] for reference in args.artifacts]
     results = list(recompute(configs.load_config_from_args(args, **changes), fraction, only=keys))
     rows = [(each.kind, each.video, name, f"{value:g}") for each in results for name, value in each.largest.items()]

@@ -23,6 +23,7 @@ from features.config.writer import _origin_of
 from features.extract.pretrained.weights import allow_missing_weights
 from features.extract.runtime.gpus import resolves_to_gpu
 from features.pipeline.checks.required_weights import require_weights
+from features.pipeline.estimates._models import declared_seconds
 from features.pipeline.estimates.forecast import Forecast
 from features.pipeline.estimates.measurements import MeasuredRates, measured_rates
 from features.pipeline.estimates.sizes import check_disk_space, expected_frames, with_header_estimates
@@ -322,13 +323,20 @@ def _dataset_wide_batch(rule: str, name: str, seconds: float = 0.0) -> Batch:
 
 
 def _estimate_step_seconds(run: Run, rates: MeasuredRates, rule: str, stage: ModelStage, devices: Devices) -> float:
-    """Estimate the seconds of a dataset-wide step; 0 if no earlier run measured this recipe on this device."""
+    """Estimate the seconds of a dataset-wide step from earlier runs on this device, or else from a network's recipe.
+
+    0 if there is neither.
+    """
     recipe = stage.recipe if rule == "train" else stage.scores
     device = "cuda" if stage.recipe.uses_gpu and resolves_to_gpu(devices.get(rule, run.config.device)) else "cpu"
-    if not rates.measured(rule, recipe.digest, device):
+    measured = rates.measured(rule, recipe.digest, device)
+    if not measured and not (rule == "train" and stage.recipe.uses_gpu):
         return 0.0
     frames = expected_frames(with_header_estimates(run.videos), run.stages.sampling)
-    return float(frames.sum() / rates.of(rule, recipe.digest, device=device))
+    if measured:
+        return float(frames.sum() / rates.of(rule, recipe.digest, device=device))
+    rows = run.training_rows(stage)
+    return declared_seconds(run, stage, rule, rows, frames[rows], device == "cuda") or 0.0
 
 
 def delete_old_plans(work: Path) -> None:

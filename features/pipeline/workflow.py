@@ -293,6 +293,8 @@ def load_workflow(
         draft, untrainable = _draft(checked, resources.groups, config_name(files, changes), plan_folder, devices)
     except FeaturesError as error:
         sys.exit(f"features: {error}")
+    if sum(word in ("--config", "-C") for word in sys.argv) > 1:
+        print("features: Snakemake reads only the last --config; put all KEY=VALUE pairs after one", file=sys.stderr)
     for label, reason in draft.run.stages.skipped.items():
         print(f"features: skipping model {label}: {reason}", file=sys.stderr)
     os.environ[PLAN_VARIABLE] = str(draft.plan.folder)

@@ -22,6 +22,8 @@ def describe_outages(table: EventTable) -> str:
         return ""
     affected = f"{len(table.outages_by_video):,} of {format_count(len(table.videos), 'video')}"
     rest = "" if table.alarms else " Nothing was found in the remaining footage."
+    if table.alarms and any(outage.state == "frozen" for outage in table.outages):
+        rest = " A frozen image is still scored, in case the scene is only quiet, so it can raise an alarm."
     return f"Alarms were OFF for all or part of {affected} ({causes}).{rest}"
 
 

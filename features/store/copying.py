@@ -3,16 +3,19 @@
 Only artifacts that the target lacks are copied, so an interrupted copy can be resumed.
 """
 
+import re
 from collections.abc import Callable, Collection, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from features.errors import Damaged, NotStored
+from features.store.digest import digest
 from features.store.hub import HUB_PREFIX, HubStore
 from features.store.layout import kind_of
 from features.store.library import Library
 from features.store.manifest import Manifest
+from features.store.naming import RESULT_KEYS
 from features.store.ranges import is_remote
 from features.store.remote import RemoteStore
 from features.store.renaming import RenamingStore
@@ -90,12 +93,19 @@ def copy_named(
     wanted = {artifact: None for _, _, keys in matches for artifact in keys}
     with TemporaryDirectory(prefix="features-") as folder:
         source = library.store
-        if only_named and isinstance(source, Store):
-            source = RenamingStore(source, roots.values(), Path(folder))
+        damaged: list[str] = []
+        if only_named:
+            if not isinstance(source, Store):  # only local files can be rewritten
+                source, missing = Store(Path(folder, "fetched"), create=True), wanted.keys() - _existing(target, wanted)
+                damaged = copy_all(library.store, missing, source, lambda _: None).damaged
+            # The Hub reads the files only when it commits them.
+            source = RenamingStore(source, roots.values(), Path(folder), keep=isinstance(target, HubStore))
         copied = copy_all(source, wanted, target, progress)
+        if isinstance(target, RemoteStore):
+            target.finish()
+    copied.damaged += damaged
+    copied.absent -= len(damaged)
     copied.projects = sorted({root.path for root in roots.values()})
-    if isinstance(target, RemoteStore):
-        target.finish()
     return copied
 
 
@@ -104,15 +114,30 @@ def _shared_part(root: Manifest, names: Sequence[str], target: Store | RemoteSto
 
     A dataset whose models, scores or evaluations are selected keeps all its videos.
     """
-    selection = select_by_names(root, names)
-    in_target = target.root(root.name).datasets if root.name in target.root_names() else {}
+    selection, hidden, existing = select_by_names(root, names), _with_hidden_overrides(root), target.root_names()
+    known = next((each for each in (root, hidden) if each.name in existing), None)
+    in_target = target.root(known.name).datasets if known else {}
     videos: dict[str, Collection[str]] = {}
     for dataset, all_videos in root.datasets.items():
         if selection.results_of(dataset) or dataset in names:
             videos[dataset] = all_videos
         elif dataset in selection.videos or dataset in in_target:
             videos[dataset] = {*selection.videos.get(dataset, ()), *in_target.get(dataset, ())}
-    return restrict_to_videos(root, videos)
+    if all(set(listed) <= set(videos.get(dataset, ())) for dataset, listed in root.datasets.items()):
+        return restrict_to_videos(root, videos)
+    return restrict_to_videos(replace(hidden, config=root.config) if known is root else hidden, videos)
+
+
+def _with_hidden_overrides(root: Manifest) -> Manifest:
+    """Replace the overrides in a manifest's config names with a digest if they hold marks, which name videos."""
+
+    def hide(name: str) -> str:
+        files, *overrides = re.split(f" (?=(?:{'|'.join(RESULT_KEYS)})=)", name, maxsplit=1)
+        if overrides and re.search("[{ ]camera: ", overrides[0]):
+            return f"{files} {digest('overrides', overrides)[:12]}"
+        return name
+
+    return replace(root, config=root.config and hide(root.config), origin=hide(root.origin))
 
 
 def copy_all(

@@ -4,6 +4,7 @@ A remote store can be read and copied into, but not computed into. Manifests and
 or, if the server cannot list them, in the `SHA256SUMS` file of a published store.
 """
 
+import errno
 from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
 from functools import cached_property
@@ -34,6 +35,7 @@ from features.store.retry import (
     web_page_error,
 )
 from features.store.store import Failure, Store, parse_failure
+from features.utils.atomic import temporary_name
 from features.utils.safe_read import error_text
 from features.utils.urls import redact
 
@@ -98,10 +100,7 @@ class RemoteStore:
         self.write(manifest_path(name), serialise_manifest(root))
 
     def take(self, address: Path | str) -> int:
-        """Upload a local artifact file and return its size. Raises Damaged if its checksum is wrong.
-
-        No temporary name is needed, because object stores only expose complete files.
-        """
+        """Upload a local artifact file and return its size. Raises Damaged if its checksum is wrong."""
         path = Path(address)
         with path.open("rb") as file:
             require_seal(file, path)
@@ -199,15 +198,40 @@ class RemoteStore:
         return call_with_retries(address, lambda: request(fs, remote_path), tries)
 
     def _write_file(self, name: str, write: Callable[[Any, str], object]) -> None:
-        """Write a file, creating its folder first."""
+        """Write a file, creating its folder first. It appears only when it is complete."""
 
         def write_with_parents(fs: Any, remote_path: str) -> None:
-            if self.path.partition("://")[0] not in OBJECT_STORE_SCHEMES:
-                fs.makedirs(remote_path.rpartition("/")[0], exist_ok=True)
-            write(fs, remote_path)
+            if self.path.partition("://")[0] in OBJECT_STORE_SCHEMES:  # they expose only complete files
+                write(fs, remote_path)
+            else:
+                _write_and_rename(fs, remote_path, write)
 
         try:
             self._request(name, write_with_parents)
         except FileNotFoundError as error:
             reason = error_text(error.__cause__) if isinstance(error.__cause__, Exception) else error_text(error)
             raise StoreError(f"{self.path} cannot be written ({reason}); create the bucket first") from error
+
+
+def _write_and_rename(fs: Any, path: str, write: Callable[[Any, str], object]) -> None:
+    """Write a file of an fsspec file system under a temporary name, so that an interruption leaves no part of it."""
+    folder, _, name = path.rpartition("/")
+    fs.makedirs(folder, exist_ok=True)
+    temporary = f"{folder}/{temporary_name(name)}"
+    try:
+        write(fs, temporary)
+        _replace(fs, temporary, path)
+    except BaseException:
+        with suppress(Exception):  # the connection may be gone; readers ignore temporary files
+            fs.rm(temporary)
+        raise
+
+
+def _replace(fs: Any, source: str, target: str) -> None:
+    try:
+        fs.mv(source, target)
+    except OSError as error:
+        if error.errno != errno.EEXIST:  # SMB does not rename onto an existing file
+            raise
+        fs.rm(target)
+        fs.mv(source, target)

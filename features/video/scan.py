@@ -8,6 +8,7 @@ again on its next lookup and trusted from then on.
 """
 
 import random
+import sys
 import time
 from collections.abc import Sequence
 from contextlib import suppress
@@ -72,6 +73,25 @@ class ScanResult:
     rates: np.ndarray
 
 
+class _DigestIndex:
+    """A binary search for the usable rows of a scan table by one of its digest columns."""
+
+    def __init__(self, rows: np.ndarray, column: str) -> None:
+        self._digests = rows[column]
+        usable = np.flatnonzero(rows["frames"] > 0)
+        # Sorting by the first 8 bytes is much faster than by all 32.
+        prefixes = self._digests[usable].view(np.uint64)[::4]
+        order = np.argsort(prefixes)
+        self._prefixes, self._rows = prefixes[order], usable[order]
+
+    def find(self, digest: str) -> np.ndarray:
+        """Return the rows with this digest in ascending order, int64 (n,)."""
+        value = bytes.fromhex(digest)
+        prefix = np.uint64(int.from_bytes(value[:8], sys.byteorder))
+        rows = self._rows[self._prefixes.searchsorted(prefix) : self._prefixes.searchsorted(prefix, "right")]
+        return np.sort(rows[self._digests[rows] == np.void(value)])
+
+
 class ScanCache:
     """The scan cache in a folder. `lookup` and `unusable` pick up entries added by other processes.
 
@@ -84,6 +104,7 @@ class ScanCache:
         self._others = others
         self._log = ScanLog(folder, others)
         self._added: dict[bytes, dict[str, Any]] = {}
+        self._by_digest: dict[str, _DigestIndex] = {}  # by column of `_table`
 
     def reopened(self) -> "ScanCache":
         """Return a new view that includes what other processes have added. This one is unchanged, for other threads."""
@@ -174,7 +195,9 @@ class ScanCache:
     def _line_with(self, column: str, digest: str) -> dict[str, Any]:
         """Return the line of a usable source with this digest, preferring an up-to-date one. Empty if none."""
         rows = self._table.rows
-        same = np.flatnonzero((rows["frames"] > 0) & (rows[column] == np.void(bytes.fromhex(digest))))
+        if column not in self._by_digest:
+            self._by_digest[column] = _DigestIndex(rows, column)
+        same = self._by_digest[column].find(digest)
         current = same[~rows["outdated"][same]]
         return self._log.line(self._table, int((current if len(current) else same)[-1])) if len(same) else {}
 
@@ -294,6 +317,7 @@ class ScanCache:
         """Drop the loaded table, so that the next access sees the entries of all processes."""
         vars(self).pop("_table", None)
         self._added.clear()
+        self._by_digest.clear()
 
     def _line(self, path: Path) -> dict[str, Any]:
         """Return the line of a path. Empty if the path is unknown or has changed."""

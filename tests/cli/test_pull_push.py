@@ -1,18 +1,20 @@
 """`features pull` and `features push` copy and verify missing artifacts, along with their manifests."""
 
 import json
+from dataclasses import replace
 from pathlib import Path
 from typing import BinaryIO
 
 import pytest
 
-from features.store.copying import add_manifest, select_artifacts
+from features.store.copying import add_manifest, copy_named, select_artifacts
+from features.store.library import Library
 from features.store.manifest import Manifest, new_manifest
 from features.store.remote import RemoteStore
 from features.store.store import Store
 from tests.support.commands import Run
 from tests.support.damage import flip
-from tests.support.sample_store import FIRST, MISSING, SECOND
+from tests.support.sample_store import FIRST, MISSING, SECOND, Dis, put
 
 
 @pytest.fixture
@@ -159,3 +161,34 @@ def test_newer_manifest_becomes_current_and_the_older_is_kept(store: Store, age:
     add_manifest(store, copied)
     newer, older = (copied, now) if age > 5 else (now, copied)
     assert (store.root(now.name), store.root(older.earlier_name)) == (newer, older)
+
+
+def test_an_interrupted_upload_leaves_no_truncated_file(features: Run, other: Path, monkeypatch) -> None:
+    def interrupted(fs, source, target):
+        Path(target).write_bytes(Path(source).read_bytes()[:100])
+        raise KeyboardInterrupt
+
+    with monkeypatch.context() as patch:
+        patch.setattr("fsspec.implementations.local.LocalFileSystem.put_file", interrupted)
+        patch.setattr("fsspec.implementations.local.LocalFileSystem.rm", lambda *_: None)  # the connection is gone
+        assert features("push", other.as_uri(), "ped2")[0] == 130
+    assert features("push", other.as_uri(), "ped2")[1].startswith("2 artifacts copied")
+    assert features("verify", "--store", other)[0] == 0
+
+
+@pytest.mark.parametrize("remote", [False, True])
+def test_a_partial_push_names_no_other_video(tmp_path: Path, other: Path, remote: bool) -> None:
+    source = Store(tmp_path / "source", create=True)
+    put(source, FIRST, Dis(), "secret")  # computed for a copy of the video that is pushed
+    config = "c.yaml only={lobby: {models: [{name: unusual, normal: [{camera: ab, name: Test/secret}]}]}}"
+    videos = {"lobby": {"Test/a": "aa" * 32, "Test/secret": "aa" * 32, "Test/b": "bb" * 32}}
+    root = new_manifest(tmp_path, videos, {"lobby": {"flow": {"aa" * 32: FIRST, "bb" * 32: SECOND}}}, {}, config)
+    source.write_root(root.name, replace(root, origin=config))
+    library = Library(source.path.as_uri() if remote else source, "all")
+    for video in ("a", "b"):
+        copy_named(library, [f"lobby/Test/{video}"], Store(other, create=True), lambda _: None, only_named=True)
+    (manifest,) = other.glob("roots/*.json")
+    assert "secret" not in manifest.read_text()
+    assert Library(other, "all").videos("lobby") == ["Test/a", "Test/b"]
+    with Store(other).open("flow", FIRST) as flow:
+        assert flow.meta["names"] == ["Test/a"]

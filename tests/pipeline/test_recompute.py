@@ -123,3 +123,13 @@ def test_artifact_does_not_differ_from_itself(finished: Lab) -> None:
     run = open_run(finished.config())
     with run.store.open("cubes", run.keys["cubes"][0]) as cubes:
         assert {max_abs_difference(cubes[name], cubes[name]) for name in cubes.names} == {0.0}
+
+
+def test_other_shapes_give_valid_json_in_the_store_of_the_variable(finished: Lab, capsys, monkeypatch) -> None:
+    values = finished.config(store="unused").model_dump(mode="json", exclude_defaults=True)
+    (finished.folder / "config.yaml").write_text(yaml.safe_dump(values, allow_unicode=True), encoding="utf-8")
+    monkeypatch.setenv("FEATURES_STORE", "store")
+    overwrite_flow(finished, "test/läufer", lambda flow: flow[:-1])
+    assert main(["verify", "videos/test/läufer/flow", "--recompute", "100%", "--json"]) == 0
+    (result,) = json.loads(capsys.readouterr().out, parse_constant=pytest.fail)
+    assert result["largest"]["flow"] == math.inf

@@ -193,3 +193,8 @@ def test_joined_clip_has_the_frames_of_both_files(tmp_path):
         greys = [frame.to_ndarray(format="rgb24").mean() for frame in file.decode(video=0)]
     assert greys == pytest.approx([40] * 5 + [200] * 5, abs=6)
     assert (joined.jpeg, joined.seconds, joined.start) == ("films/b.jpg", 1.0, 0.7)
+
+
+def test_an_alarm_in_a_frozen_image_is_explained(tmp_path):
+    data = report(tmp_path, {"a": curve(50, (10, 20, 20.0))}, outages={"a": [[5, 29, "frozen"]]})
+    assert "A frozen image is still scored" in document(data)["headline"]

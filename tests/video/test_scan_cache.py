@@ -377,3 +377,13 @@ def test_single_and_batched_signatures_agree(tmp_path: Path, monkeypatch: pytest
     assert signature is not None and {signature_of(path) for path in paths} == {signature}
     signatures, exists = video_signature.signatures_of([*paths, tmp_path / "loop", tmp_path / "loop/x"])
     assert (signatures[:-2] == video_signature.unpack_signatures(signature.value)).all() and not exists[-2:].any()
+
+
+def test_lookup_by_digest_tells_apart_digests_with_one_prefix_and_follows_a_refresh(tmp_path: Path) -> None:
+    cache, paths = ScanCache(tmp_path / "sources"), sources(tmp_path, 3)
+    digests = [f"{'ff' * 31}{number:02x}" for number in (2, 0, 1)]
+    for count, (path, digest) in enumerate(zip(paths, digests, strict=True), 1):
+        assert cache.index_by_digest(digest) is None
+        cache.add(path, replace(INDEX, digest=digest, width=count), time.time_ns() + LATER)
+        cache.lookup(paths)
+        assert [cache.index_by_digest(each).width for each in digests[:count]] == [1, 2, 3][:count]

@@ -2,6 +2,7 @@
 
 import argparse
 import json
+import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
@@ -10,10 +11,20 @@ from features.utils.formatting import printable
 if TYPE_CHECKING:
     from features.forensics.compare.finding import Finding
 
+_NON_FINITE = {"Infinity": "1e999", "NaN": "null"}
+
 
 def print_result(args: argparse.Namespace, result: Any, text: Callable[[], str]) -> None:
     """Print `result` as JSON if --json is set, otherwise `text()`."""
-    print(json.dumps(result, ensure_ascii=False, indent=1, default=str) if args.json else text())
+    print(_format_json(result) if args.json else text())
+
+
+def _format_json(result: Any) -> str:
+    """Serialise as valid JSON, which has no `Infinity` or `NaN`. Parsers read 1e999 as infinity."""
+    text = json.dumps(result, ensure_ascii=False, indent=1, default=str)
+    if not any(word in text for word in _NON_FINITE):
+        return text
+    return re.sub(r'"(?:[^"\\]|\\.)*"|Infinity|NaN', lambda match: _NON_FINITE.get(match[0], match[0]), text)
 
 
 def format_table(head: Sequence[str], rows: Sequence[Sequence[Any]]) -> str:
