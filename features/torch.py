@@ -12,6 +12,7 @@ Example:
     ```
 """
 
+import logging
 from bisect import bisect_right
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import accumulate
@@ -237,11 +238,14 @@ def _video_label(video: VideoMetadata) -> int:
 
 
 def _videos_of_split(library: Library, dataset: str, split: str | None) -> list[VideoMetadata]:
-    """Return the videos of a split, or all. Raises ConfigError for a name that is not a split."""
+    """Return the videos of a split, or all. Raises ConfigError for a split in the wrong case, such as `Test`."""
     info = library.dataset(dataset)
     videos = info.videos if split is None else info.split(split)
     if not videos and split not in (None, "train", "test"):
-        raise ConfigError(f"{dataset} has no split {split!r}; available: train, test, or None for all videos")
+        problem = f"{dataset} has no split {split!r}; available: train, test, or None for all videos"
+        if str(split).lower() in ("train", "test"):
+            raise ConfigError(problem)
+        logging.getLogger("features").warning("%s", problem)  # a loop over train, val and test expects no videos
     return videos
 
 

@@ -186,6 +186,10 @@ NAMES: dict[str, dict[str, str]] = {
         "Parser": "OneLineErrorParser",
         "TERMINATED": "EXIT_TERMINATED",
     },
+    "features.cli.audit": {
+        "Truth": "features.forensics.audit_files:AuditGroundTruth",
+        "audited": "_run_audit",
+    },
     "features.cli.diff": {
         "CLIPS": "features.forensics.diff:CLIPS",
         "FIGURES": "METRICS",
@@ -193,6 +197,7 @@ NAMES: dict[str, dict[str, str]] = {
     },
     "features.cli.doctor": {
         "Check": "DoctorCheck",
+        "Finding": "DoctorCheck",
         "OPTIONAL": "OPTIONAL_PACKAGES",
         "PIPELINE": "PIPELINE_PACKAGES",
         "READING": "READER_PACKAGES",
@@ -214,8 +219,16 @@ NAMES: dict[str, dict[str, str]] = {
     "features.cli.exporting.clips": {
         "CLIP_FRAMES": "features.datasets.annotations.clip_labels:CLIP_FRAMES",
     },
+    "features.cli.exporting.names": {
+        "clip_names": "features.exchange.export.output:file_names",
+        "matching": "features.cli.shared.stores:select_videos",
+    },
     "features.cli.exporting.poses": {
         "in_source": "features.exchange.export.poses:to_source_coordinates",
+    },
+    "features.cli.import_": {
+        "Outcome": "features.exchange.importer:ImportResult",
+        "Remarks": "features.exchange.importer:RemarkCollector",
     },
     "features.cli.match": {
         "CLIPS": "DEFAULT_CLIPS",
@@ -287,6 +300,8 @@ NAMES: dict[str, dict[str, str]] = {
         "ALL": "OVERLAY",
         "SHEETS": "IMAGE_KINDS",
         "STILLS": "features.exchange.view.overlays:CONTACT_SHEET_FRAMES",
+        "chosen": "features.exchange.view.overlays:frame_range",
+        "split": "features.cli.shared.stores:split_video_name",
     },
     "features.cli.watch": {
         "CURVE_SECONDS": "features.live.history:CURVE_SECONDS",
@@ -467,6 +482,7 @@ NAMES: dict[str, dict[str, str]] = {
         "Layout": "ClipLayout",
     },
     "features.datasets.benchmarks.base_pose": {
+        "Clip": "PoseClip",
         "PosedClip": "PoseClip",
         "PosedClips": "PoseDataset",
         "PosedOptions": "PoseDatasetOptions",
@@ -475,6 +491,7 @@ NAMES: dict[str, dict[str, str]] = {
     },
     "features.datasets.benchmarks.base_weak": {
         "CLIPS": "CLIPS_ROLE",
+        "Listed": "WeakEntry",
         "ListedVideo": "WeakEntry",
         "WeakVideos": "WeakDataset",
         "known_frames": "optional_frame_count",
@@ -589,6 +606,7 @@ NAMES: dict[str, dict[str, str]] = {
         "trainer": "get_trainer",
     },
     "features.datasets.clips": {
+        "Clips": "features.datasets.benchmarks.base_numbered:FoundClips",
         "Layout": "features.datasets.benchmarks.base_numbered:ClipLayout",
         "find_clips": "features.datasets.benchmarks.base_numbered:find_clips",
         "is_image_folder": "features.datasets.discovery.videos:is_image_folder",
@@ -664,6 +682,7 @@ NAMES: dict[str, dict[str, str]] = {
         "LARGEST": "MAX_ID",
         "LONGEST": "MAX_POSE_FRAMES",
         "NO_DOUBT": "DEFAULT_SCORE",
+        "Rows": "PersonRows",
         "all_boxed": "fill_missing_boxes",
         "around": "keypoint_boxes",
         "boxed": "box_present",
@@ -671,10 +690,12 @@ NAMES: dict[str, dict[str, str]] = {
         "kind_of": "describe_value",
         "numbers": "parse_numbers",
         "refuse_far": "check_magnitude",
+        "spot": "features.datasets.people:describe_row",
         "whole": "parse_index",
         "with_ids": "keep_tracked",
         "without_box_scores": "warn_box_scores_dropped",
         "without_boxes": "warn_boxes_dropped",
+        "without_strangers": "keep_tracked",
         "xywh": "xyxy_to_xywh",
     },
     "features.datasets.formats.boxes": {
@@ -707,6 +728,7 @@ NAMES: dict[str, dict[str, str]] = {
         "places": "match_image_names",
     },
     "features.datasets.formats.masks": {
+        "Layout": "features.exchange.export.labels:LabelLayout",
         "write_labels": "features.exchange.export.labels:write_labels",
     },
     "features.datasets.formats.njust": {
@@ -728,6 +750,9 @@ NAMES: dict[str, dict[str, str]] = {
         "Interval": "features.datasets.annotations.benchmark_labels:Interval",
         "read_matlab_intervals": "features.datasets.annotations.benchmark_labels:read_matlab_intervals",
         "read_matlab_script": "features.datasets.benchmarks.ucsd:read_matlab_script",
+    },
+    "features.datasets.options": {
+        "Options": "features.datasets.base:DatasetOptions",
     },
     "features.datasets.people": {
         "BONES": "features.datasets.keypoints:BONES",
@@ -844,6 +869,7 @@ NAMES: dict[str, dict[str, str]] = {
         "Watched": "features.evaluate.alarm_metrics:LabelledScores",
     },
     "features.evaluate.audit_borders": {
+        "Borders": "features.forensics.audit_checks:BoundaryStats",
         "LEAST_BORDERS": "features.forensics.audit_checks:MIN_BOUNDARIES",
         "LOST": "features.forensics.audit_checks:MAX_JUMP_RATIO",
         "REACH": "features.forensics.audit_checks:BOUNDARY_WINDOW",
@@ -852,6 +878,7 @@ NAMES: dict[str, dict[str, str]] = {
         "look_at_borders": "features.forensics.audit_checks:measure_boundaries",
     },
     "features.evaluate.audit_checks": {
+        "Check": "features.forensics.audit_checks:AuditCheck",
         "LISTED": "features.evaluate.evaluation:MAX_LISTED_VIDEOS",
         "LOOSE": "features.forensics.audit_checks:MAX_TIE_UNCERTAINTY",
         "State": "features.forensics.audit_checks:CheckState",
@@ -867,6 +894,7 @@ NAMES: dict[str, dict[str, str]] = {
     },
     "features.evaluate.audit_files": {
         "ByVideo": "features.datasets.annotations.frame_tables:ByVideo",
+        "Listed": "features.datasets.annotations.video_lists:ListedVideo",
         "by_video": "features.forensics.audit_files:split_row",
         "plain": "features.forensics.audit_files:base_video_name",
         "read_list": "features.forensics.audit_files:read_listed_videos",
@@ -910,6 +938,7 @@ NAMES: dict[str, dict[str, str]] = {
         "compare": "features.forensics.diff:compare_artifacts",
     },
     "features.evaluate.compare.attempts": {
+        "Attempt": "features.forensics.match_recipes:CandidateRecipe",
         "CHANGES": "features.forensics.match_recipes:COMMON_CHANGES",
         "FLOW_CHANGES": "features.forensics.match_recipes:FLOW_CHANGES",
         "PICTURE_CHANGES": "features.forensics.match_recipes:RGB_CHANGES",
@@ -917,8 +946,10 @@ NAMES: dict[str, dict[str, str]] = {
         "changes": "features.forensics.match_recipes:recipe_variations",
     },
     "features.evaluate.compare.beginnings": {
+        "Beginning": "features.forensics.match_flow:TruncatedVideo",
         "Flows": "features.forensics.match_flow:FlowCache",
         "flows": "features.forensics.match_flow:temporary_flow_cache",
+        "needed": "features.forensics.match_flow:frames_needed",
     },
     "features.evaluate.compare.blocks": {
         "BLOCKS": "features.forensics.compare.jackknife:JACKKNIFE_BLOCKS",
@@ -929,16 +960,21 @@ NAMES: dict[str, dict[str, str]] = {
     },
     "features.evaluate.compare.boxes": {
         "FEW": "features.forensics.compare.tables:MIN_MATCHED_FRACTION",
+        "matched_boxes": "features.forensics.compare.tables:match_rows",
+        "shapes": "features.forensics.compare.tables:compare_shapes",
     },
     "features.evaluate.compare.channels": {
         "Channels": "features.forensics.compare.vectors:ChannelCorrelation",
         "Half": "features.forensics.compare.vectors:ChannelHalf",
+        "alike": "features.forensics.compare.vectors:correlate_channels",
         "halves": "features.forensics.compare.vectors:channel_halves",
         "same_channels": "features.forensics.compare.vectors:correlate_channels",
         "side_by_side": "features.forensics.compare.vectors:find_matching_half",
     },
     "features.evaluate.compare.counts": {
         "RETIMED": "features.forensics.match_files:RETIMING_TOLERANCE",
+        "Rule": "features.forensics.match_files:ClipCountRule",
+        "counted": "features.forensics.match_files:best_rules",
         "published_rules": "features.forensics.match_files:preset_clip_rules",
         "read_frames": "features.forensics.clip_files:read_frame_counts",
     },
@@ -946,13 +982,19 @@ NAMES: dict[str, dict[str, str]] = {
         "CropOrder": "features.forensics.compare.crops:CropOrder",
         "LEAST_LIKENESS": "features.forensics.compare.crops:MIN_CROP_SIMILARITY",
         "LEAST_SHARE": "features.forensics.compare.crops:MIN_CLIP_FRACTION",
+        "Matching": "features.forensics.compare.crops:MatchedCrops",
         "crop_order": "features.forensics.compare.crops:detect_crop_order",
+        "matching": "features.forensics.compare.crops:match_crops",
         "mirror_pairs": "features.forensics.compare.crops:mirror_pairs",
         "moved_from": "features.forensics.compare.crops:explain_permutation",
+        "told_apart": "features.forensics.compare.crops:_crop_residuals",
     },
     "features.evaluate.compare.described": {
+        "Description": "features.forensics.match_files:FeatureDescription",
+        "Known": "features.forensics.match_files:ReferenceStatistics",
         "WIDTHS": "features.forensics.match_files:NETWORKS_BY_DIMENSION",
         "describe": "features.forensics.match_files:describe_features",
+        "same_rows": "features.forensics.match_files:are_segments",
     },
     "features.evaluate.compare.files": {
         "PublishedClips": "features.forensics.clip_files:PrecomputedClips",
@@ -971,6 +1013,7 @@ NAMES: dict[str, dict[str, str]] = {
         "NEAR": "features.forensics.compare.flow:MAX_TRANSFORM_ERROR",
         "SHIFTS": "features.forensics.compare.flow:SHIFTS",
         "TOLERANCE": "features.forensics.compare.flow:TOLERANCE",
+        "Vectors": "features.forensics.compare.finding:SlicedArray",
         "compare_flow": "features.forensics.compare.flow:compare_flow",
         "moments": "features.forensics.compare.flow:accumulate_stats",
         "named": "features.forensics.compare.flow:identify_transform",
@@ -990,6 +1033,7 @@ NAMES: dict[str, dict[str, str]] = {
     "features.evaluate.compare.poses": {
         "compare_poses": "features.forensics.compare.poses:compare_poses",
         "joints": "features.forensics.compare.poses:table_keypoints",
+        "likeness": "features.forensics.compare.poses:mean_oks",
         "person_boxes": "features.forensics.compare.poses:person_boxes",
     },
     "features.evaluate.compare.tables": {
@@ -998,10 +1042,13 @@ NAMES: dict[str, dict[str, str]] = {
         "LOOKED_AT": "features.forensics.compare.tables:SHIFT_SEARCH_FRAMES",
         "SHIFTS": "features.forensics.compare.tables:SHIFTS",
         "equal_tables": "features.forensics.compare.tables:equal_tables",
+        "match_tables": "features.forensics.compare.tables:_best_shift",
+        "size_ratio": "features.forensics.compare.tables:_size_ratio",
     },
     "features.evaluate.compare.timing": {
         "EXACT": "features.forensics.compare.timing:EXACT_COSINE",
         "Evidence": "features.forensics.compare.timing:Evidence",
+        "Judged": "features.forensics.compare.timing:ScoredTimeMap",
         "LEAST_SHIFT": "features.forensics.compare.timing:MIN_SHIFT",
         "SAME_MOVED": "features.forensics.compare.timing:MIN_SHIFTED_COSINE",
         "SAME_NUMBERS": "features.forensics.compare.timing:MIN_ALIGNED_COSINE",
@@ -1031,6 +1078,7 @@ NAMES: dict[str, dict[str, str]] = {
         "NEARLY_CENTRED": "features.forensics.compare.verdict:NEAR_CENTRED_COSINE",
         "ONE_DIRECTION": "features.forensics.compare.verdict:PARALLEL_COSINE",
         "STEADY": "features.forensics.compare.verdict:MAX_RATIO_SPREAD",
+        "Told": "features.forensics.compare.verdict:ClipComparison",
         "UNSCALED": "features.forensics.compare.verdict:UNSCALED_NORM_RATIO",
     },
     "features.evaluate.curves": {
@@ -1045,10 +1093,12 @@ NAMES: dict[str, dict[str, str]] = {
     },
     "features.evaluate.evaluation": {
         "Alarms": "ThresholdResult",
+        "Declared": "ProtocolInfo",
         "Kinds": "VideoGroups",
         "LISTED": "MAX_LISTED_VIDEOS",
         "Labels": "LabelsByVideo",
         "Place": "LocalisationResult",
+        "Result": "Evaluation",
         "Row": "ResultRow",
         "Scores": "ScoresByVideo",
         "VideoCount": "FrameCounts",
@@ -1097,6 +1147,7 @@ NAMES: dict[str, dict[str, str]] = {
         "FOUND_CENTRED": "features.forensics.match:MIN_MATCH_CENTRED_COSINE",
         "Match": "features.forensics.match:MatchResult",
         "ROUNDS": "features.forensics.match:SEARCH_ROUNDS",
+        "Source": "features.forensics.clip_files:IndexedVideo",
         "TRIED_CLIPS": "features.forensics.match:SEARCH_CLIPS",
         "match": "features.forensics.match:match_recipe",
     },
@@ -1465,6 +1516,8 @@ NAMES: dict[str, dict[str, str]] = {
         "statistics": "features.extract.clips.value_statistics:compute_statistics",
     },
     "features.extract.clips.batches": {
+        "Batch": "ClipBatch",
+        "Frames": "FrameBuffer",
         "Pictures": "features.extract.clips.streams:RgbStream",
         "Row": "BatchRow",
         "STREAMS": "features.extract.clips.streams:STREAMS",
@@ -1631,6 +1684,7 @@ NAMES: dict[str, dict[str, str]] = {
         "among_sampled": "to_sampled_spans",
         "clip_places": "clip_spans",
         "even_places": "even_spans",
+        "handed_out": "to_sampled_spans",
         "segment_places": "segment_spans",
     },
     "features.extract.clips.statistics": {
@@ -1669,6 +1723,7 @@ NAMES: dict[str, dict[str, str]] = {
         "CROPS": "CROP_COUNTS",
         "FEWER": "FEWER_THAN_TEN_CROPS",
         "Filter": "ResizeFilter",
+        "Part": "features.extract.parameters:RecipePart",
         "streams_of": "stream_names",
         "view_of": "resolve_view",
     },
@@ -1774,7 +1829,14 @@ NAMES: dict[str, dict[str, str]] = {
     "features.extract.frames.feature": {
         "BLOCK_BYTES": "features.extract.frames.recipe:BLOCK_BYTES",
         "DATA_ROWS": "features.extract.frames.recipe:DATA_ROWS",
+        "Frames": "features.extract.frames.recipe:FramesRecipe",
+        "FramesRecipe": "features.extract.frames.recipe:FramesRecipe",
+        "StoredFrames": "features.extract.frames.stored:StoredFrames",
         "TABLE_ROWS": "features.extract.frames.recipe:TABLE_ROWS",
+    },
+    "features.extract.frames.jpeg": {
+        "decode": "features.extract.frames.stored:decode_jpeg",
+        "encode": "features.extract.frames.stored:encode_jpeg",
     },
     "features.extract.frames.recipe": {
         "OnFrames": "FrameBasedRecipe",
@@ -2102,6 +2164,7 @@ NAMES: dict[str, dict[str, str]] = {
         "squares": "square_regions",
     },
     "features.extract.tracks.backend": {
+        "Rows": "Detections",
         "Tracked": "TrackingResult",
     },
     "features.extract.tracks.botsort": {
@@ -2224,6 +2287,7 @@ NAMES: dict[str, dict[str, str]] = {
     },
     "features.forensics.compare.clips": {
         "CLIPS": "MAX_COMPARED_CLIPS",
+        "Rows": "features.forensics.compare.finding:SlicedArray",
         "aligned": "align_clips",
         "in_place": "align_crops",
         "largest_difference": "max_relative_difference",
@@ -2624,6 +2688,7 @@ NAMES: dict[str, dict[str, str]] = {
     },
     "features.models.checkpoint": {
         "ADAM_MOMENTS": "features.models.training:ADAM_MOMENTS",
+        "below": "features.models.training:_strip_prefix",
         "moments": "features.models.training:adam_state",
         "read_state": "features.models.training:read_state",
         "restore_moments": "features.models.training:restore_adam_state",
@@ -2824,6 +2889,7 @@ NAMES: dict[str, dict[str, str]] = {
         "Aggregate": "MultiScaleTemporalNetwork",
         "Answers": "RtfmOutput",
         "NonLocal": "NonLocalBlock",
+        "Rtfm": "RtfmNetwork",
         "drawn": "init_random",
     },
     "features.models.rtfm.work": {
@@ -2855,6 +2921,7 @@ NAMES: dict[str, dict[str, str]] = {
         "Block": "CouplingNetwork",
         "Checkpoint": "features.models.stgnf.weights:StgnfCheckpoint",
         "Fields": "ChannelPair",
+        "Flow": "NormalisingFlow",
         "LONGEST": "features.models.stgnf.weights:MAX_SEG_LEN",
         "PRIOR": "features.models.stgnf.weights:PRIOR_PREFIX",
         "Step": "FlowStep",
@@ -2876,6 +2943,7 @@ NAMES: dict[str, dict[str, str]] = {
     },
     "features.models.stgnf.published": {
         "ASSUMED_SIZE": "features.models.stgnf.windows:ASSUMED_SIZE",
+        "Published": "features.models.stgnf.windows:PublishedRule",
     },
     "features.models.stgnf.recipe": {
         "FIXED": "FIXED_OPTIONS",
@@ -2901,6 +2969,7 @@ NAMES: dict[str, dict[str, str]] = {
     },
     "features.models.stgnf.sound": {
         "LEAST_SIZE": "features.models.stgnf.windows:MIN_BODY_SIZE",
+        "Sound": "features.models.stgnf.windows:SoundRule",
     },
     "features.models.stgnf.train": {
         "CLIP": "MAX_GRAD_NORM",
@@ -3419,6 +3488,7 @@ NAMES: dict[str, dict[str, str]] = {
     },
     "features.plan.job": {
         "CLEAR_LINE": "features.pipeline.job_logging:CLEAR_LINE",
+        "Job": "features.pipeline.job:Job",
         "LOGGER": "features.pipeline.job_logging:LOGGER",
         "logging_to": "features.pipeline.job_logging:logging_to",
         "run": "features.pipeline.job:run_job",
@@ -3429,25 +3499,30 @@ NAMES: dict[str, dict[str, str]] = {
         "NORMAL": "features.datasets.base:NORMAL",
         "Recording": "features.datasets.base:Recording",
         "Split": "features.datasets.base:Split",
+        "Video": "features.datasets.base:Video",
         "files_of": "features.datasets.base:files_of",
         "numbered_files": "features.datasets.base:numbered_files",
     },
     "features.plan.plan": {
+        "Batch": "features.pipeline.plan:Batch",
         "PART": "features.pipeline.plan:SHARD_SIZE",
         "batch_id": "features.pipeline.plan:batch_id",
         "freeze": "features.pipeline.plan:write_plan",
         "load": "features.pipeline.plan:load_plan",
+        "new_folder": "features.pipeline.plan:new_plan_folder",
     },
     "features.plan.planner": {
         "JOB_SECONDS": "features.pipeline.planner:JOB_SECONDS",
         "KEPT_DRY_SECONDS": "features.pipeline.planner:IDLE_PLAN_RETENTION_SECONDS",
         "KEPT_SECONDS": "features.pipeline.planner:PLAN_RETENTION_SECONDS",
         "MOST_GROUPS": "features.pipeline.planner:MAX_GROUPS",
+        "ask": "features.pipeline.run_loader:open_run",
         "cut_groups": "features.pipeline.planner:split_into_groups",
         "forget_old_plans": "features.pipeline.planner:delete_old_plans",
         "make_plan": "features.pipeline.planner:make_plan",
     },
     "features.plan.published": {
+        "Published": "features.datasets.precomputed.matching:PrecomputedFiles",
         "collections": "features.datasets.precomputed.matching:multi_video_formats",
         "plain_name": "features.datasets.precomputed.matching:video_name_of",
         "with_published": "features.datasets.precomputed.matching:attach_precomputed",
@@ -3459,6 +3534,7 @@ NAMES: dict[str, dict[str, str]] = {
     "features.plan.refusals": {
         "Refusal": "features.validation:ValidationProblem",
         "only_known": "features.validation:require_known",
+        "refusal": "features.validation:describe_first_error",
     },
     "features.plan.registry": {
         "BUILTIN": "features.registry:BUILTIN",
@@ -3483,6 +3559,7 @@ NAMES: dict[str, dict[str, str]] = {
     },
     "features.plan.standing": {
         "WAIT_SECONDS": "features.pipeline.artifact_wait:POLL_SECONDS",
+        "turn": "features.pipeline.artifact_wait:artifact_lock",
     },
     "features.plan.state": {
         "list_videos": "features.pipeline.run_loader:list_videos",
@@ -3499,7 +3576,9 @@ NAMES: dict[str, dict[str, str]] = {
     },
     "features.plaza.actors": {
         "ATTEMPTS": "MAX_PATH_ATTEMPTS",
+        "Clip": "PlazaClip",
         "ELBOW_ROOM": "MIN_SPACING_METRES",
+        "Path": "StraightPath",
         "Walk": "StraightPath",
     },
     "features.plaza.appearance": {
@@ -3824,9 +3903,11 @@ NAMES: dict[str, dict[str, str]] = {
         "BEST_BASELINES": "MAX_SUMMARY_BASELINES",
         "Family": "SeedFamily",
         "MOST_CURVES": "MAX_MODEL_CURVES",
+        "Metric": "features.report.columns:MetricColumn",
         "Table": "ResultTable",
         "beaten": "no_model_beats_baseline",
         "best_first": "sort_by_auc",
+        "better": "features.report.columns:is_better",
         "by_protocol": "group_by_protocol",
         "families": "group_by_seed",
         "figure_in_words": "format_auc_summary",
@@ -3915,6 +3996,9 @@ NAMES: dict[str, dict[str, str]] = {
         "as_physical": "to_physical",
         "as_stored": "to_stored",
     },
+    "features.store.artifact": {
+        "open_source": "_open_reader",
+    },
     "features.store.checksums": {
         "USER_BLOCK": "USER_BLOCK_SIZE",
         "blocks": "leaf_blocks",
@@ -3944,8 +4028,12 @@ NAMES: dict[str, dict[str, str]] = {
         "created": "open_or_create_store",
         "meant": "select_artifacts",
     },
+    "features.store.disk": {
+        "explained": "features.store.commit:_store_error",
+    },
     "features.store.hdf5": {
         "Block": "RowBlock",
+        "Hdf5Sink": "Hdf5Writer",
         "h5py": "import_h5py",
         "opened": "open_hdf5",
     },
@@ -3966,6 +4054,7 @@ NAMES: dict[str, dict[str, str]] = {
         "present": "find_present",
         "refusal_path": "rejection_path",
         "refused": "read_rejected_keys",
+        "strangers": "unknown_files",
         "summed": "parse_checksum_file",
     },
     "features.store.lazy": {
@@ -3983,17 +4072,21 @@ NAMES: dict[str, dict[str, str]] = {
         "artifact_digest": "features.store.checksums:artifact_digest",
         "blocks": "features.store.checksums:leaf_blocks",
         "leaf": "features.store.checksums:leaf_digest",
+        "little_endian": "features.store.checksums:_little_endian",
     },
     "features.store.library": {
         "NOT_YET": "NOT_COMPUTED_MESSAGE",
         "opened": "open_store",
     },
     "features.store.manifest": {
+        "Column": "DigestColumn",
+        "Digests": "PackedDigests",
         "PIN": "PIN_SUFFIX",
         "Root": "Manifest",
         "as_json": "serialise_manifest",
         "is_earlier": "is_superseded",
         "new_root": "new_manifest",
+        "parse": "parse_manifest",
         "parse_root": "parse_manifest",
         "read_all": "read_manifests",
         "root_path": "manifest_path",
@@ -4010,6 +4103,7 @@ NAMES: dict[str, dict[str, str]] = {
     },
     "features.store.outcomes": {
         "Failure": "features.store.store:Failure",
+        "parse": "features.store.store:parse_failure",
     },
     "features.store.provenance": {
         "FIELDS": "PROVENANCE_FIELDS",
@@ -4030,6 +4124,7 @@ NAMES: dict[str, dict[str, str]] = {
         "Comparison": "RecipeComparison",
         "Difference": "RecipeDifference",
         "FIELDS": "features.store.provenance:PROVENANCE_FIELDS",
+        "Why": "RecipeComparison",
         "chain": "features.store.provenance:trace_provenance",
         "changes": "diff_mappings",
         "differences": "diff_metadata",
@@ -4099,6 +4194,7 @@ NAMES: dict[str, dict[str, str]] = {
         "usage": "disk_usage",
     },
     "features.store.verify": {
+        "Finding": "IntegrityProblem",
         "Problem": "IntegrityProblem",
         "broken_records": "find_damaged_records",
         "check": "verify_artifact",
@@ -4111,6 +4207,7 @@ NAMES: dict[str, dict[str, str]] = {
     },
     "features.store.zarr_zip": {
         "GROUP": "ZARR_JSON",
+        "ZarrSink": "ZarrWriter",
         "chunk_places": "chunk_indices",
         "padded": "pad_chunk",
     },
@@ -4212,6 +4309,7 @@ NAMES: dict[str, dict[str, str]] = {
     },
     "features.video.containers": {
         "opened": "features.video.decoding:open_video",
+        "said": "features.video.decoding:_ffmpeg_message",
     },
     "features.video.decoder": {
         "Limits": "DecoderLimits",
@@ -4310,12 +4408,15 @@ NAMES: dict[str, dict[str, str]] = {
         "corrected": "corrected_digest",
         "displayed": "display_digest",
         "interruptions": "describe_gaps",
+        "runs": "features.utils.run_lengths:encode_runs",
         "seconds_of": "ticks_to_seconds",
         "shortfall": "describe_defects",
+        "unrolled": "features.utils.run_lengths:decode_runs",
     },
     "features.video.isolation": {
         "Decoder": "features.video.decoder:Decoder",
         "GIB": "features.video.decoder:GIB",
+        "Limits": "features.video.decoder:DecoderLimits",
         "START": "features.video.decoder:START_CODE",
         "borrowed": "features.video.decoder:borrow_decoder",
         "end_decoders": "features.video.decoder:stop_idle_decoders",
@@ -4339,6 +4440,8 @@ NAMES: dict[str, dict[str, str]] = {
         "TIME_BASE": "IMAGE_TIME_BASE",
         "header_of": "probe_header",
         "probe": "probe_source",
+        "probe_images": "index_images",
+        "probe_video": "_probe_video",
         "stated": "probe_stated_shape",
     },
     "features.video.rate": {
@@ -4380,9 +4483,13 @@ NAMES: dict[str, dict[str, str]] = {
     "features.video.scan_log": {
         "EMPTY": "EMPTY_TABLE",
         "ROW": "ROW_DTYPE",
+        "Table": "ScanTable",
+        "as_row": "_as_row",
     },
     "features.video.signature": {
         "halves": "unpack_signatures",
+        "sign": "signature_of",
+        "sign_all": "signatures_of",
     },
     "features.video.source": {
         "ASKED_AT_ONCE": "features.video.signature:STAT_THREADS",
@@ -4406,6 +4513,7 @@ NAMES: dict[str, dict[str, str]] = {
         "signature_of": "features.video.signature:signature_of",
         "signatures_of": "features.video.signature:signatures_of",
         "unreadable": "unreadable_error",
+        "visible_files": "_visible_files",
     },
     "features.video.stream": {
         "APART_SECONDS": "MIN_OUTAGE_SECONDS",

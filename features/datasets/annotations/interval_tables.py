@@ -1,6 +1,7 @@
 """Tables in which a row holds the score or label of an interval of frames: `video,start,end,score`."""
 
 import logging
+import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
@@ -30,6 +31,7 @@ START, END = _interval_columns.START, _interval_columns.END
 START_TIME, END_TIME = _interval_columns.START_TIME, _interval_columns.END_TIME
 TIME_TOLERANCE = 0.1  # fraction of a row's duration by which rounded times may be off
 _USUAL_FPS = 25
+_FRAME_WORD = re.compile("frame|frm|image|img", re.IGNORECASE)
 _NO_BOUNDS = "the interval has no start or no end; give both, or remove the row"
 
 
@@ -147,7 +149,12 @@ def _videos_without_intervals(
 
 
 def _reject_seconds(written: Sheet, pair: Pair, intervals: _Intervals) -> None:
-    """Raise DatasetError if bounds are written as `3.0`, and all intervals would fit their videos as seconds too."""
+    """Raise DatasetError if bounds are written as `3.0`, and all intervals would fit their videos as seconds too.
+
+    Columns whose names say that they count frames, such as `start_frame`, are trusted.
+    """
+    if any(_FRAME_WORD.search(written.head[column]) for column in pair):
+        return
     rows = [number for number, row in enumerate(written.rows) if has_interval(row, pair)]
     decimal = [row for row in rows if not all(written.rows[row][column].lstrip("-").isdecimal() for column in pair)]
     frames = _length_of_rows(intervals)

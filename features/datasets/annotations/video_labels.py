@@ -16,6 +16,9 @@ from features.utils._label_words import cell_meanings, name_words, stated_meanin
 from features.utils.formatting import format_count
 from features.utils.tables import LABEL, NUMERIC_CELL, SCORE, SPLIT, VIDEO, ColumnKind, Sheet
 
+# Words that are too vague to be read as `normal`, but are hardly a kind of anomaly.
+_UNEVENTFUL = frozenset({"calm", "quiet", "peaceful", "idle", "empty", "neutral", "standard", "baseline", "control"})
+
 SPLIT_FOLDERS: dict[str, Split] = {"train": "train", "training": "train", "test": "test", "testing": "test"}
 CATEGORY = ColumnKind(
     "category", "(video|anomaly|event)?(categor(y|ies)|class(es)?|classname)|(anomaly|event)type|event"
@@ -210,13 +213,14 @@ def _check_categories(sheet: Sheet, labels: Mapping[int, str], rows: int, notes:
     words = {word: row for row, word in reversed([*labels.items()]) if word not in (NORMAL, ABNORMAL)}
     if not words or ABNORMAL not in labels.values():
         return
-    if NORMAL not in labels.values() and len(labels) == rows:
-        word = min(words, key=words.__getitem__)
+    only_anomalies = NORMAL not in labels.values() and len(labels) == rows
+    if only_anomalies and (word := next((word for word in words if word.lower() in _UNEVENTFUL), "")):
         raise DatasetError(
             f"{sheet.where(words[word])}: {word!r} may mean normal, or be a kind of anomaly; write normal or abnormal, "
             "and put kinds of anomaly in a column 'category'"
         )
-    notes.append(f"labels in {sheet.path.name} that are read as anomaly categories: {', '.join(sorted(words))}")
+    advice = "; no video is labelled normal, so write normal for any that is" if only_anomalies else ""
+    notes.append(f"labels in {sheet.path.name} that are read as anomaly categories: {', '.join(sorted(words))}{advice}")
 
 
 def _with_class(label: str, category: str, where: str) -> str:

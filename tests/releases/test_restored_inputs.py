@@ -1,0 +1,53 @@
+"""Inputs and names that worked in one release and not in the next."""
+
+import importlib
+
+import numpy as np
+import pytest
+
+from features.datasets.base import ABNORMAL
+from features.forensics.audit_files import read_values
+from features.utils.tables import LABEL
+from tests.datasets.annotations.test_video_labels import categories, folder
+from tests.support.lab import Lab
+
+
+@pytest.mark.parametrize("columns", ["start_frame,end_frame", "First frame,Last frame", "frame_from,frame_to"])
+def test_columns_that_say_frame_may_have_a_decimal_point(tmp_path, columns):
+    def read(bounds):
+        (tmp_path / "a.csv").write_text(f"video,{columns},label,frames\na,{bounds},1,200\n")
+        return np.flatnonzero(read_values(tmp_path / "a.csv", LABEL)["a"]).tolist()
+
+    assert read("2.0,6.0") == read("2,6") == [2, 3, 4, 5, 6]
+
+
+def test_a_split_file_may_list_only_anomalies(tmp_path):
+    dataset = folder(tmp_path, "a b c", "a,train,abnormal\nb,train,fight\nc,train,fire")
+    assert categories(dataset) == [ABNORMAL, "fight", "fire"]
+    assert "categories: fight, fire; no video is labelled normal" in dataset.input_warnings()[0]
+
+
+def test_a_split_that_the_dataset_lacks_is_empty(tmp_path, caplog):
+    from features.torch import Windows
+
+    Lab(tmp_path).film().run(features={"frames": "lossless"}, models=[])
+    assert len(Windows(tmp_path / "store", "videos", ["frames"], length=2, split="val")) == 0
+    assert "videos has no split 'val'" in caplog.text
+    assert len(Windows(tmp_path / "store", "videos", ["frames"], length=2, split="test")) > 0
+
+
+@pytest.mark.parametrize("old, new", [
+    ("extract.frames.feature:Frames", "extract.frames.recipe:FramesRecipe"),
+    ("extract.frames.feature:FramesRecipe", "extract.frames.recipe:FramesRecipe"),
+    ("extract.frames.feature:StoredFrames", "extract.frames.stored:StoredFrames"),
+    ("video.index:runs", "utils.run_lengths:encode_runs"),
+    ("store.roots:parse", "store.manifest:parse_manifest"),
+    ("plan.job:Job", "pipeline.job:Job"),
+    ("datasets.plaza.cast:Clip", "plaza.actors:PlazaClip"),
+])  # fmt: skip
+def test_a_name_of_968d828_is_its_successor(old, new):
+    def load(path):
+        module, name = path.split(":")
+        return getattr(importlib.import_module(f"features.{module}"), name)
+
+    assert load(old) is load(new)
