@@ -16,7 +16,7 @@ from features.datasets.annotations.labels import FrameLabels, IntervalLabels
 from features.datasets.files import cached_array
 from features.errors import ConfigError, DatasetError
 from features.registry import nearest
-from features.store.digest import file_digest
+from features.store.digest import digest, file_digest
 from features.utils.formatting import format_count
 from features.validation import describe_first_error, reject_booleans, require_known
 
@@ -316,7 +316,21 @@ class Dataset(ABC):
 
     def truth_digest(self, video_id: str) -> str:
         """Return the SHA-256 of a video's labels and mask files, or "" if it has no labels."""
-        return "" if self.labels(video_id) is None else hashlib.sha256(self._ground_truth_bytes(video_id)).hexdigest()
+        if self.labels(video_id) is not None:
+            return hashlib.sha256(self._ground_truth_bytes(video_id)).hexdigest()
+        annotation = self._frame_annotation(video_id)
+        return "" if annotation is None else _annotation_digest(annotation.runs or ())
+
+    def _frame_annotation(self, video_id: str) -> Annotation | None:
+        """Return the annotation from which `labels_for` derives the labels of a video for which `labels` has none."""
+        return None if self.labels_for(video_id, 0) is None else Annotation(NORMAL)
+
+    def _complete_labels(self, video_id: str, count_frames: Callable[[], int]) -> np.ndarray | None:
+        """Like `labels`, but also for a video whose labels need its length, such as one in a folder `normal`."""
+        labels = self.labels(video_id)
+        if labels is None and self._frame_annotation(video_id):
+            return self.labels_for(video_id, count_frames())
+        return labels
 
     def labels_digest(self, video_ids: Sequence[str]) -> str:
         """Return the SHA-256 of these videos' IDs, labels and mask files, for the evaluation key."""
@@ -333,6 +347,11 @@ class Dataset(ABC):
         if source and (files := source.mask_files()):
             data += cached_array(self.work / "masks", files, partial(_file_digests, files)).tobytes()
         return data
+
+
+def _annotation_digest(runs: Sequence[tuple[int, int]] = ()) -> str:
+    """Return the `Video.truth` of a video that has only these abnormal intervals, and no label or mask file."""
+    return digest("abnormal intervals", [list(run) for run in runs])
 
 
 def _file_digests(files: Sequence[Path]) -> np.ndarray:

@@ -8,6 +8,7 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from importlib import import_module
 from pathlib import Path
 from typing import Any
@@ -184,7 +185,11 @@ def ground_truth_from_dataset(dataset: Dataset, name: str, listed: Sequence[List
     """Load the labels of a dataset's test videos. Raises ConfigError if there are none."""
     if isinstance(dataset, WeakDataset):
         return _truth_of_annotation(dataset, name, listed)
-    all_labels = {video.id: dataset.labels(video.id) for video in dataset.videos() if video.split == "test"}
+    all_labels = {
+        video.id: dataset._complete_labels(video.id, partial(_count_frames, video.path))
+        for video in dataset.videos()
+        if video.split == "test"
+    }
     labels = {
         video: video_labels
         for video, video_labels in all_labels.items()
@@ -196,6 +201,12 @@ def ground_truth_from_dataset(dataset: Dataset, name: str, listed: Sequence[List
     if not labels:
         raise ConfigError(f"{dataset.name} has no labelled test videos; pass --ground-truth")
     return AuditGroundTruth(name, labels, None, getattr(dataset, "fps", None), PUBLISHED_RESULTS.get(dataset.name, ()))
+
+
+def _count_frames(video: Path) -> int:
+    from features.video.reading import make_index  # most audits decode nothing
+
+    return int(make_index(video).whole[-1]) + 1
 
 
 def _truth_of_annotation(dataset: WeakDataset, name: str, listed: Sequence[ListedVideo]) -> AuditGroundTruth:

@@ -135,13 +135,19 @@ class Run:
     def training_rows(self, stage: ModelStage) -> list[int]:
         """Return the rows of a model's training videos, whether or not they are indexed.
 
-        A one-class model treats all training videos as normal, so abnormal ones are excluded.
+        A one-class model treats all training videos as normal, so abnormal ones are excluded, unless it reads which of
+        their people are abnormal.
         """
         recipe = stage.recipe
         if self.trains_on_labelled_test(stage):
             return [row for row, video in enumerate(self.videos) if _is_training_example(video, recipe.one_class)]
-        return self._rows_in_splits(
-            self.trained_splits(stage), recipe.taught if recipe.taught or recipe.one_class else None
+        splits = self.trained_splits(stage)
+        rows = self._rows_in_splits(splits, recipe.taught if recipe.taught or recipe.one_class else None)
+        if recipe.taught or "person_labels" not in stage.reads:
+            return rows
+        roles = {*self.stages.recipes[stage.reads["person_labels"]].roles}
+        return sorted(
+            {*rows, *(row for row in self._rows_in_splits(splits, None) if roles & {*self.videos[row].files})}
         )
 
     def trains_on_labelled_test(self, stage: ModelStage) -> bool:

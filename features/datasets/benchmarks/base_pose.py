@@ -10,7 +10,7 @@ from typing import Any, ClassVar, Literal
 from pydantic import Field
 
 from features.datasets.annotations.labels import FrameLabels, IntervalLabels
-from features.datasets.base import Dataset, DatasetOptions, OfficialCounts, Recording, Size, Split, Video
+from features.datasets.base import Annotation, Dataset, DatasetOptions, OfficialCounts, Recording, Size, Split, Video
 from features.datasets.discovery.videos import format_listing
 from features.datasets.files import cached_count
 from features.datasets.formats import detect
@@ -45,6 +45,7 @@ class PoseClip:
     poses     the precomputed pose file or folder
     labels    the frame-level ground truth
     files     role -> other accompanying files
+    annotation  the video-level ground truth of an abnormal training clip, which keeps it from one-class models
     """
 
     split: Split
@@ -52,6 +53,7 @@ class PoseClip:
     poses: Path | None = None
     labels: FrameLabels | None = None
     files: Mapping[str, Path] = field(default_factory=dict)
+    annotation: Annotation | None = None
 
 
 class PoseDataset(Dataset):
@@ -140,10 +142,10 @@ class PoseDataset(Dataset):
             camera = self.camera(name)
             files = {**({} if clip.poses is None else {"poses": clip.poses}), **clip.files}
             if clip.pictures is not None:
-                listed[name] = Video(name, clip.pictures, clip.split, files, camera=camera)
+                listed[name] = Video(name, clip.pictures, clip.split, files, annotation=clip.annotation, camera=camera)
             elif clip.poses is not None and (frames := self.recorded_frames(clip)):
                 recording = Recording(frames, *self.picture_size(name), self.fps)
-                listed[name] = Video(name, clip.poses, clip.split, files, recording, camera=camera)
+                listed[name] = Video(name, clip.poses, clip.split, files, recording, clip.annotation, camera=camera)
         return listed
 
     def recorded_frames(self, clip: PoseClip) -> int:

@@ -233,6 +233,11 @@ class WeakDataset(Dataset):
         """Return the frame labels, int8 (frames,), for a video of the given length."""
         return self._labels(self.entry(video_id, self.entries), frames)
 
+    def _frame_annotation(self, video_id: str) -> Annotation | None:
+        """Return a video's annotation, unless it leaves open which frames are abnormal."""
+        annotation = self.entry(video_id, self.entries).annotation
+        return annotation if annotation and (annotation.runs or not annotation.abnormal) else None
+
     def _labels(self, entry: WeakEntry, frames: int) -> np.ndarray | None:
         """Build frame labels. Raises DatasetError if an anomaly starts more than one clip past the end."""
         if entry.annotation is None:

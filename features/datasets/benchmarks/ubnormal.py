@@ -20,7 +20,7 @@ from features.datasets.annotations.object_masks import (
     read_tracks,
 )
 from features.datasets.annotations.video_lists import read_lines
-from features.datasets.base import OfficialCounts
+from features.datasets.base import ABNORMAL, Annotation, OfficialCounts
 from features.datasets.benchmarks.base_pose import TRACKED_PERSON_SUFFIX, PoseClip, PoseDataset, SizedOptions
 from features.datasets.discovery.videos import find_clip_files, find_clip_videos
 from features.errors import DatasetError
@@ -55,7 +55,7 @@ class UBnormalOptions(SizedOptions):
     )
     supervised: bool = Field(
         False,
-        description="add the 82 abnormal training videos, which one-class models then take for normal; requires their "
+        description="add the 82 abnormal training videos, which one-class models do not receive; requires their "
         "masks and object lists",
     )
     scored: Literal["test", "validation"] = Field(
@@ -225,8 +225,8 @@ class UBnormal(PoseDataset):
                 f"dataset {self.name!r}: {name} is a training video with supervised: true, but lacks its {missing}; "
                 "add it, or remove 'supervised'"
             )
-        files = {"masks": masks, "tracks": tracks}
-        return PoseClip("train", scenes.videos.get(name), scenes.poses.get(name), scenes.by_tracks(name), files)
+        labels, files = scenes.by_tracks(name), {"masks": masks, "tracks": tracks}
+        return PoseClip("train", scenes.videos.get(name), scenes.poses.get(name), labels, files, Annotation(ABNORMAL))
 
     def recorded_frames(self, clip: PoseClip) -> int:
         """Return a recording's length. An abnormal training clip has one frame per instance mask."""

@@ -3,6 +3,7 @@
 import re
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -12,7 +13,7 @@ from features.config.schema import Config
 from features.datasets.formats import pose_format
 from features.datasets.people import People
 from features.errors import ConfigError, NotStored
-from features.exchange.export.labels import LABEL_LAYOUTS, write_labels
+from features.exchange.export.labels import LABEL_LAYOUTS, _count_frames, write_labels
 from features.exchange.export.output import file_names, staged_export
 from features.exchange.view.videos import find_listed_video, find_video_index, stored_index
 from features.extract.poses.table import read_people
@@ -96,12 +97,12 @@ def export_for_stgnf(
             remarks |= dict.fromkeys(line for line in lines if line.startswith("  "))
             missing += skipped
         scored = {path.name.split("_alphapose")[0] for path in (data_dir / "pose/test").glob("*")}
-        tested = [video.id for video in videos if video.split == "test" and names[video.id] in scored]
+        tested = [video for video in videos if video.split == "test" and names[video.id] in scored]
         for video in tested:
-            labels = dataset.labels(video)
+            labels = dataset._complete_labels(video.id, partial(_count_frames, config, video))
             if labels is None:
-                raise ConfigError(f"{video} has no labels, and STG-NF needs labels for all test videos")
-            write_labels(data_dir / STGNF_MASK_DIR, names[video], labels, LABEL_LAYOUTS["shanghaitech"])
+                raise ConfigError(f"{video.id} has no labels, and STG-NF needs labels for all test videos")
+            write_labels(data_dir / STGNF_MASK_DIR, names[video.id], labels, LABEL_LAYOUTS["shanghaitech"])
         _reject_other_files(data_dir, out / STGNF_DATA_DIR)
         rows = [(names[video.id], video.id) for video in videos]
         write_text(data_dir / "clips.csv", csv_table(("clip", "video"), rows, names=["video"]))

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from features.config.stages import ModelStage
-from features.datasets.base import Dataset, Video
+from features.datasets.base import Dataset, Video, _annotation_digest
 from features.errors import ConfigError
 from features.models.base import BagModelRecipe, ModelRecipe
 from features.models.folds import FoldsRecipe
@@ -65,7 +65,8 @@ def _missing_input(run: Run, stage: ModelStage, training: Sequence[Video]) -> st
     splits = run.trained_splits(stage)
     if not splits:  # pretrained
         return ""
-    if not training:
+    only_normal = stage.recipe.taught == "pixels" and {video.truth for video in training} == {_annotation_digest()}
+    if not training or only_normal:
         return _missing_videos(run, stage.recipe, splits)
     if stage.recipe.taught not in ("videos", "frames"):
         return ""
