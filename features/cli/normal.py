@@ -116,11 +116,14 @@ def _list_marks(args: argparse.Namespace, library: Library) -> None:
 
 
 def _save_marks(args: argparse.Namespace, learned: "FeedbackModel", marks: Sequence["Mark"]) -> None:
+    from features.config.writer import is_generated_config
     from features.pipeline.feedback import apply_marks
 
     if not apply_marks(stores.open_stores(args), learned, marks):
         normal = json.dumps([mark.data() for mark in marks])
-        print(f"{learned.file} is your own config, so it was not changed; add this to its model: normal: {normal}")
+        own = learned.file.is_file() and not is_generated_config(learned.file)
+        reason = "is your own config" if own else "belongs to another project"
+        print(printable(f"{learned.file} {reason}, so it was not changed; add this to its model: normal: {normal}"))
 
 
 def _alarm_file(moment: Sequence[str]) -> Path | None:

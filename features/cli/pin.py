@@ -8,6 +8,7 @@ from datetime import datetime
 
 from features.cli.shared import arguments, output, stores
 from features.errors import NotStored
+from features.store._links import writable_path
 from features.store.commit import delete_file
 from features.store.library import Library
 from features.store.manifest import Manifest, manifest_path
@@ -50,7 +51,7 @@ def _unpin_dataset(store: Store, library: Library, name: str) -> None:
     if not pins:
         raise NotStored(f"{name!r} is not pinned in {store}; `features pin` lists all pins")
     for file in pins:
-        delete_file(store.path / manifest_path(file))
+        delete_file(writable_path(store.path, manifest_path(file)))
 
 
 def _describe_pin(root: Manifest) -> dict[str, str]:

@@ -7,8 +7,9 @@ from typing import Any
 
 import numpy as np
 
+from features.config._programs import programs_in
 from features.config.stages import unfreeze_recipe
-from features.config.trained import relocate_weights
+from features.config.trained import _needs_own_code, relocate_weights
 from features.errors import ConfigError, NotStored
 from features.extract.clips.network import NetworkRecipe
 from features.extract.clips.segments import l2_normalise
@@ -137,9 +138,10 @@ def _embedding_model(library: Library, key: str, weights: Sequence[Path]) -> Net
     """Return the recipe of the model that embedded an artifact's detections, with its weights located."""
     with library.store.open(THINGS, key) as artifact:
         embedder = artifact.meta["recipe"]["parameters"][LOOK]
-    candidates = (
-        recipe for recipe in _recorded_models(library) if unfreeze_recipe(recipe).digest == recipe_digest(embedder)
-    )
+    recorded = [*_recorded_models(library)]
+    if _needs_own_code([embedder, *recorded]) or any(programs_in([embedder, *recorded])):
+        raise ConfigError(f"{library.store} names a program as its embedding model; compute 'things' again")
+    candidates = (recipe for recipe in recorded if unfreeze_recipe(recipe).digest == recipe_digest(embedder))
     network: NetworkRecipe = unfreeze_recipe(relocate_weights(next(candidates, embedder), weights))
     return network
 

@@ -11,8 +11,9 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
+from features.config._own_configs import own_config
 from features.config.defaults import DEFAULT_MODEL, with_marks
-from features.config.schema import expand_paths, read_config_keys
+from features.config.schema import expand_paths, load_config, read_config_keys
 from features.config.stages import Stages, unfreeze_recipe
 from features.config.trained import find_training_manifest, trained_datasets
 from features.config.writer import is_generated_config, write_config
@@ -104,7 +105,7 @@ def feedback_models(library: Library, name: str | None = None) -> list[FeedbackM
 def apply_marks(store: Store, learned: FeedbackModel, marks: Sequence[Mark]) -> bool:
     """Replace a model's marks with these, in the store and in its config file.
 
-    Returns False if the config file is the user's own, in which case it is left unchanged.
+    Returns False if the config file is left unchanged, because it was not generated for this project or this store.
     """
     parameters = {name: getattr(learned.recipe, name) for name in UnusualRecipe.model_fields}
     recipe = validate_options(type(learned.recipe), f"model {DEFAULT_MODEL}", {**parameters, "normal": tuple(marks)})
@@ -112,7 +113,7 @@ def apply_marks(store: Store, learned: FeedbackModel, marks: Sequence[Mark]) -> 
         key = _updated_key(model, learned, recipe)
         if not store.has("model", key):
             _copy_model(store, model, key, recipe)
-    generated = learned.file.is_file() and is_generated_config(learned.file)
+    generated = _may_rewrite_config(store, learned)
     if generated:
         values = expand_paths(read_config_keys(learned.file))
         write_config(
@@ -120,6 +121,16 @@ def apply_marks(store: Store, learned: FeedbackModel, marks: Sequence[Mark]) -> 
         )
     replace_manifest(store, learned.root, _updated_manifest(learned, recipe, key))
     return generated
+
+
+def _may_rewrite_config(store: Store, learned: FeedbackModel) -> bool:
+    """Return whether a model's config is a generated one. The store names it, so it must name the store in turn."""
+    if not (learned.file.is_file() and is_generated_config(learned.file)):
+        return False
+    if own_config(learned.root) == learned.file:
+        return True
+    written_to = Path(learned.root.path, load_config(learned.file).store[0])
+    return written_to.resolve() == store.path.resolve()
 
 
 def _updated_key(model: Artifact, learned: FeedbackModel, recipe: UnusualRecipe) -> str:

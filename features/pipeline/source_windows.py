@@ -11,11 +11,13 @@ from typing import Any
 
 import numpy as np
 
+from features.config._own_configs import for_listing_videos
 from features.config.resolve import resolve
 from features.config.schema import Config, load_config
 from features.datasets.base import Video
 from features.errors import FeaturesError, NotStored, SourceError, StoreError
 from features.pipeline.run_loader import open_dataset
+from features.store._links import writable_path
 from features.store.library import Library
 from features.store.manifest import Manifest
 from features.store.store import Store
@@ -77,7 +79,7 @@ def open_source_windows(
     is_local = isinstance(library.store, Store)
     if reader == "decord" and not (cache or is_local):
         raise StoreError("decord needs a local folder for frame checksums; pass unpacked=FOLDER")
-    cache = (cache or Path(library.store.path)).absolute() / "frame-checksums" if reader == "decord" else None
+    cache = _checksum_folder(library, cache) if reader == "decord" else None
     scans = open_scan_cache(library.store) if is_local else None
     opened = []
     for video in _find_videos(manifest, dataset, names, root):
@@ -91,6 +93,13 @@ def open_source_windows(
         compact = replace(index, seconds=seconds)
         opened.append(SourceWindows(video.path, _signature(video.path), compact, sampling, numbers, reader, cache))
     return opened
+
+
+def _checksum_folder(library: Library, chosen: Path | None) -> Path:
+    """Return the folder for frame checksums: in the folder that the user has chosen, or else in the store."""
+    if chosen:
+        return chosen.absolute() / "frame-checksums"
+    return writable_path(Path(library.store.path).absolute(), "frame-checksums/file").parent
 
 
 def _sampling(manifest: Manifest) -> Sampling:
@@ -128,8 +137,8 @@ def _find_videos(manifest: Manifest, dataset: str, names: Sequence[str], root: P
     reason = "its config is unknown"
     for config in _configs(manifest):
         folder = root or (config.root and Path(manifest.path, config.root))
-        located = config.model_copy(update={"root": folder, "work": Path(manifest.path, config.work)})
         try:
+            located = for_listing_videos(config, manifest).model_copy(update={"root": folder})
             listed = {video.id: video for video in open_dataset(located).videos()}
             return [replace(listed[name], path=listed[name].path.absolute()) for name in names]
         except (FeaturesError, KeyError) as error:

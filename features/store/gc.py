@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from features.errors import StoreError
+from features.store._links import deletable_folders
 from features.store.commit import DAY, delete_file
 from features.store.layout import ArtifactFile
 from features.store.manifest import is_superseded, manifest_path
@@ -49,11 +50,14 @@ def find_unused(store: Store, grace: float = GRACE_PERIOD, changed: bool = False
     Raises StoreError if a manifest is damaged, since its references are then unknown.
     """
     names = store.root_names()
+    changed = changed and any(deletable_folders(store.path, [store.path / "roots"]))
     expired = {
         name for name in names if changed and is_superseded(name) and _is_old(_manifest_file(store, name), grace)
     }
     used = _referenced_keys(store, [name for name in names if name not in expired])
     unused = [stored for stored in store.artifacts() if stored.key not in used]
+    folders = set(deletable_folders(store.path, (stored.path.parent for stored in unused)))
+    unused = [stored for stored in unused if stored.path.parent in folders]
     old = [stored for stored in unused if _is_old(stored.path, grace)]
     roots = [_manifest_file(store, name) for name in sorted(expired)]
     return UnusedFiles(old, len(unused) - len(old), roots, abandoned_segments(store, grace))

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from filelock import SoftFileLease, Timeout
 
+from features.store._links import writable_path
 from features.store.commit import as_store_error
 from features.utils._optional_modes import acquire_lock
 from features.utils.atomic import EXPIRY_SECONDS, HEARTBEAT_SECONDS, is_alive, make_folder, temporary_name
@@ -24,7 +25,7 @@ def acquire_lease(store: Path, name: str) -> Iterator[bool]:
     then, both processes compute and the first commit wins. The lease of a dead process on this host is taken over
     immediately.
     """
-    path = store / "leases" / name
+    path = writable_path(store, f"leases/{name}")
     with as_store_error(path):
         make_folder(path.parent)
         lock = _try_acquire(path)

@@ -11,6 +11,7 @@ from contextlib import AbstractContextManager, contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from features.store._links import deletable_folders, writable_path
 from features.store.artifact import ArtifactWriter, open_writer
 from features.store.commit import Disk, as_store_error, delete_file, new_file
 from features.store.layout import SEGMENTS_FOLDER, SUFFIXES, is_key_prefix, object_path
@@ -39,7 +40,8 @@ class SegmentFolder:
     def create(self, segment: str, threads: int = 1) -> Iterator[ArtifactWriter]:
         """Yield a writer for a segment, which is committed when the block ends and discarded if it raises."""
         start, header = time.perf_counter(), {"software": software_versions()}
-        with new_file(Disk(), self.file(segment)) as file:
+        path = writable_path(self.store.path, self.file(segment).relative_to(self.store.path))
+        with new_file(Disk(), path) as file:
             writer = open_writer(file, self.store.format, segment, self.kind, header, threads)
             yield writer
             writer.close(seconds=round(time.perf_counter() - start, 3))
@@ -52,13 +54,14 @@ class SegmentFolder:
 
     def delete(self) -> None:
         """Delete all segments. Any that cannot be deleted are left to garbage collection."""
-        remove_path(self.path)
+        if not self.path.parent.is_symlink():
+            remove_path(self.path)
 
 
 def abandoned_segments(store: Store, grace: float) -> list[Path]:
     """Return the unused segment folders whose artifact is stored, or that have not changed for `grace` seconds."""
     abandoned = []
-    for folder in sorted((store.path / SEGMENTS_FOLDER).glob("*/")):
+    for folder in deletable_folders(store.path, sorted((store.path / SEGMENTS_FOLDER).glob("*/"))):
         with suppress(FileNotFoundError):  # a job has just joined them
             changed = max(path.stat().st_ctime for path in (folder, *folder.iterdir()))
             if is_key_prefix(folder.name) and (time.time() - changed > grace or store.matching(folder.name)):

@@ -39,6 +39,8 @@ class UnpackedArtifact(Artifact):
         if (name, raw) not in self._arrays:
             packed = super()._lazy(name, raw)
             file = f"{self.key}.{self.kind}.{name}{'.raw' if raw else ''}.npy"
+            if Path(file).name != file or not self.key.isalnum():
+                raise StoreError(f"{self.address} has the invalid name {file!r}; delete it and run the pipeline again")
             self._arrays[name, raw] = _MappedArray(packed, self.folder / self.key[:2] / file)
         return self._arrays[name, raw]
 

@@ -71,7 +71,7 @@ class _Subprocess:
         with theirs:
             handle = theirs.fileno()
             self._process = subprocess.Popen(
-                [sys.executable, "-c", STARTUP_CODE, json.dumps(sys.path), str(handle)],
+                [sys.executable, "-P", "-c", STARTUP_CODE, json.dumps(sys.path), str(handle)],
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
                 stderr=self._errors,

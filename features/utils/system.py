@@ -150,7 +150,8 @@ def anonymous_file() -> BinaryIO:
 
 def wrap_kill_with_parent(command: Sequence[str]) -> list[str]:
     """Wrap a command so that Linux kills it when this process dies. On other systems it just runs."""
-    return [sys.executable, "-c", EXEC_WITH_PARENT.format(signal=int(signal.SIGKILL), parent=os.getpid()), *command]
+    code = EXEC_WITH_PARENT.format(signal=int(signal.SIGKILL), parent=os.getpid())
+    return [sys.executable, "-P", "-c", code, *command]
 
 
 def scheduler_statistics(process: int) -> Path:

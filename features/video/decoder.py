@@ -72,7 +72,14 @@ class Decoder:
         handle = self._shared.fileno()
         start = START_CODE.format(module=limits.worker)
         self._process = subprocess.Popen(
-            [sys.executable, "-c", start, json.dumps(sys.path), *map(str, (handle, limits.memory, limits.threads))],
+            [
+                sys.executable,
+                "-P",
+                "-c",
+                start,
+                json.dumps(sys.path),
+                *map(str, (handle, limits.memory, limits.threads)),
+            ],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=self._stderr,

@@ -31,7 +31,11 @@ def index_fields(index: VideoIndex) -> dict[str, Any]:
 
 def stored_index_from_line(line: Mapping[str, Any]) -> VideoIndex:
     """Rebuild the index from the line of a usable source, without display adjustments."""
-    return VideoIndex.from_json({**line["index"], "seek": line.get("seek")})
+    # A line may come from anyone. `provisional` names a folder that is deleted, and a digest becomes a file name.
+    fields = {name: value for name, value in line["index"].items() if name not in ("provisional", "stored")}
+    if not str(fields.get("digest")).isalnum():
+        fields["digest"] = bytes.fromhex(line["digest"]).hex()
+    return VideoIndex.from_json({**fields, "seek": line.get("seek")})
 
 
 def index_from_line(line: Mapping[str, Any]) -> VideoIndex:

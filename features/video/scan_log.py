@@ -23,6 +23,7 @@ from typing import Any
 import numpy as np
 
 from features.errors import StoreError
+from features.store._links import writable_path
 from features.store.commit import Disk, replacing_file
 from features.utils.safe_read import read_each
 from features.video.index import VideoIndex, display_digest
@@ -106,9 +107,10 @@ class ScanLog:
             self._segment = ""
         try:
             if not self._segment:
+                path = self._writable(f"{prefix}{secrets.token_hex(4)}.jsonl")
                 Disk().make_folder(self.folder)
-                self._segment = f"{prefix}{secrets.token_hex(4)}.jsonl"
-                os.close(Disk().create(self.folder / self._segment))
+                os.close(Disk().create(path))
+                self._segment = path.name
             with (self.folder / self._segment).open("ab", buffering=0) as file:
                 if file.write(data) != len(data):
                     raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
@@ -117,6 +119,9 @@ class ScanLog:
             raise StoreError(
                 f"{self.folder} cannot be written ({error.strerror}); check its disk and permissions"
             ) from None
+
+    def _writable(self, name: str) -> Path:
+        return writable_path(self.folder.parent, Path(self.folder.name, name))
 
     def load(self) -> ScanTable:
         """Load the table of all lines, and rebuild the snapshot if it lags far behind."""
@@ -174,7 +179,7 @@ class ScanLog:
     def _write_snapshot(self, table: ScanTable) -> None:
         """Save the table as `snapshot.npz`, along with how much of each log segment it covers."""
         names, covered = np.array(list(table.segments), np.str_), np.array(list(table.segments.values()), np.int64)
-        with replacing_file(Disk(), self.folder / "snapshot.npz") as file:
+        with replacing_file(Disk(), self._writable("snapshot.npz")) as file:
             shared, display = (_columns(table.rows, kind) for kind in (SHARED_COLUMNS, DISPLAY_COLUMNS))
             np.savez(file, names=names, covered=covered, rows=shared, display=display)
 

@@ -97,6 +97,7 @@ def select_videos(library: Library, name: str) -> list[tuple[str, str]]:
 
 def find_source_video(args: argparse.Namespace, dataset: str, video: str) -> "Video":
     """Find the source video: from --source, or in the dataset of a config. Raises ConfigError otherwise."""
+    from features.config._own_configs import for_listing_videos
     from features.config.schema import load_config
     from features.datasets.base import Video
     from features.exchange.view.videos import find_listed_video
@@ -107,7 +108,9 @@ def find_source_video(args: argparse.Namespace, dataset: str, video: str) -> "Vi
         return source
     # The dataset may come from another config of this store, such as one that `features run` generated.
     roots = [root for root in open_library(args).roots_of(dataset) if root.config]
-    for file in (Path(root.path, str(root.config)) for root in roots):
-        if file.is_file() and (source := find_listed_video(load_config(file), dataset, video)):
+    for root in roots:
+        file = Path(root.path, str(root.config))
+        config = for_listing_videos(load_config(file), root) if file.is_file() else None
+        if config and (source := find_listed_video(config, dataset, video)):
             return source
     raise ConfigError(f"cannot find the source video of {dataset}/{video}; pass --source PATH or --config-file FILE")

@@ -163,7 +163,8 @@ def _query_subprocess(name: str) -> dict[str, Any] | list[str]:
     """Query timm about a model in a subprocess, so that this process does not import PyTorch."""
     code = f"from {__name__} import _print_config; _print_config({name!r})"
     environment = {**os.environ, "PYTHONPATH": os.pathsep.join(filter(None, sys.path))}
-    process = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, env=environment, check=False)
+    command = [sys.executable, "-P", "-c", code]
+    process = subprocess.run(command, capture_output=True, text=True, env=environment, check=False)
     if process.returncode:
         reason = (process.stderr.strip().splitlines() or ["no reason given"])[-1]
         raise ConfigError(f"timm cannot describe {name!r} ({reason}); check that `import timm` works")

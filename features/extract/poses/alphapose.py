@@ -81,16 +81,11 @@ class AlphaPoseRecipe(PoseBackendRecipe):
         Three parameters are machine-specific: `checkout` (a directory, or its name in a weights directory), `python`
         (the interpreter of its environment) and `timeout` (seconds per video).
         """
-        options = dict(parameters)
-        folder = _find_checkout(str(options.pop("checkout", None) or "AlphaPose"), context.weights)
-        python = _find_interpreter(str(options.pop("python", None) or "python"))
-        checkout = Checkout(folder=folder, python=python, timeout=_parse_timeout(options.pop("timeout", None)))
-        files = {
-            "cfg": _find_in_checkout(options.get("cfg", CFG), folder),
-            "checkpoint": _find_in_checkout(options.get("checkpoint", CHECKPOINT), folder),
-        }
-        recipe = super().configured({**options, **files, "own": (), "checkout": checkout}, context)
-        return recipe.model_copy(update={"own": _implicit_files(folder, recipe)})
+        options = {name: value for name, value in parameters.items() if name not in ("python", "timeout")}
+        files = _locate_checkout(parameters, context.weights)
+        recipe = super().configured({**options, **files, "own": ()}, context)
+        own = _implicit_files(files["checkout"].folder, recipe.detector, recipe.track)
+        return recipe.model_copy(update={"own": own})
 
     @property
     def identified(self) -> bool:
@@ -159,7 +154,8 @@ class AlphaPose(PoseBackend):
 
 def has_gpu(python: str) -> bool:
     """Return whether an interpreter's torch can use a GPU. If not, AlphaPose silently falls back to the CPU."""
-    code = "import sys, torch; sys.exit(not torch.cuda.is_available())"
+    # Keep the current folder off the import path. AlphaPose's Python is too old for -P.
+    code = "import sys; sys.path[:] = filter(None, sys.path); import torch; sys.exit(not torch.cuda.is_available())"
     return subprocess.run([python, "-c", code], capture_output=True, check=False).returncode == 0
 
 
@@ -179,25 +175,35 @@ def _source_options(video: VideoInput, links: Path) -> list[str]:
     return ["--indir", str(links)]
 
 
+def _locate_checkout(options: Mapping[str, Any], weights: Sequence[Path]) -> dict[str, Any]:
+    """Return the recipe's fields `checkout`, `cfg` and `checkpoint` for a config entry."""
+    folder = _find_checkout(str(options.get("checkout") or "AlphaPose"), weights)
+    python = _find_interpreter(str(options.get("python") or "python"))
+    return {
+        "checkout": Checkout(folder=folder, python=python, timeout=_parse_timeout(options.get("timeout"))),
+        "cfg": _find_in_checkout(options.get("cfg", CFG), folder),
+        "checkpoint": _find_in_checkout(options.get("checkpoint", CHECKPOINT), folder),
+    }
+
+
 def _find_in_checkout(name: str, folder: Path) -> Weights:
     """Locate a file in the checkout. A missing file keeps its full path, as it does not belong with the weights."""
     file = find_weights(name, [folder])
     return file if file.path else placeholder_weights(str(folder.absolute() / name))
 
 
-def _implicit_files(folder: Path, recipe: AlphaPoseRecipe) -> tuple[Weights, ...]:
+def _implicit_files(folder: Path, detector: str, track: bool) -> tuple[Weights, ...]:
     """Return the files that affect the results but are not on the command line (see detector/apis.py and trackers).
 
     Raises WeightsError if the tracker's config names weights that do not exist.
     """
-    detector = recipe.detector
     if detector == "yolo":
         names = ["detector/yolo_cfg.py", "detector/yolo/data/yolov3-spp.weights"]
     else:
         file = "yolox_x" if detector == "yolox" else detector.replace("-", "_")
         names = ["detector/yolox_cfg.py", f"detector/yolox/data/{file}.pth"]
     files = [find_weights(name, [folder]) for name in names if (folder / name).is_file()]
-    return (*files, *(_tracker_files(folder) if recipe.track else ()))
+    return (*files, *(_tracker_files(folder) if track else ()))
 
 
 def _tracker_files(folder: Path) -> Iterator[Weights]:

@@ -244,7 +244,7 @@ def _resume_download(url: str, target: Path, progress: DownloadProgress) -> None
 def _download_wheel(package: str, target: Path) -> None:
     """Download the wheel of a Python package, `name==version`, with pip."""
     with tempfile.TemporaryDirectory(dir=target.parent) as folder:
-        command = [sys.executable, "-m", "pip", "download", "--quiet", "--no-deps", "--dest", folder]
+        command = [sys.executable, "-P", "-m", "pip", "download", "--quiet", "--no-deps", "--dest", folder]
         command += ["--only-binary", ":all:", package]  # wheels only, so no code from the package runs
         process = subprocess.run(command, capture_output=True, text=True, check=False)
         wheels = list(Path(folder).iterdir())

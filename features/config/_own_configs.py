@@ -1,0 +1,61 @@
+"""Which config files are the user's own. A manifest records its config, but anyone may have written the manifest."""
+
+import atexit
+import os
+import shutil
+import tempfile
+from functools import cache
+from pathlib import Path, PurePath
+
+from features.config.schema import Config
+from features.datasets.base import Dataset
+from features.registry import find
+from features.store.manifest import Manifest, project_id
+
+# Subfolders of a project that hold its configs. Any other may be a dataset or a store from someone else.
+CONFIG_FOLDERS = ("config", "configs", "work")
+
+
+def own_project(manifest: Manifest) -> Path | None:
+    """Return a manifest's project folder if it is the current folder, or a folder of this user that contains it."""
+    here = Path.cwd()
+    for folder in (here, *here.parents):
+        if project_id(folder) == manifest.project:
+            return folder if folder == here or folder.stat().st_uid == os.getuid() else None
+    return None
+
+
+def own_config(manifest: Manifest) -> Path | None:
+    """Return a manifest's config file if it lies in the user's project folder, or in one of its `CONFIG_FOLDERS`."""
+    project, name = own_project(manifest), PurePath(manifest.config or "")
+    if project is None or leaves_folder(name) or (len(name.parts) > 1 and name.parts[0] not in CONFIG_FOLDERS):
+        return None
+    in_store = any(os.path.isfile(project / folder / "format") for folder in name.parents)  # noqa: PTH113
+    return project / name if not in_store and os.path.isfile(project / name) else None  # noqa: PTH113
+
+
+def leaves_folder(name: PurePath | str) -> bool:
+    """Return whether a name, joined to a folder, can lead out of it.
+
+    >>> leaves_folder("onnx/yolo.onnx"), leaves_folder("../yolo.onnx"), leaves_folder("/yolo.onnx")
+    (False, True, True)
+    """
+    return PurePath(name).is_absolute() or ".." in PurePath(name).parts
+
+
+def for_listing_videos(config: Config, manifest: Manifest) -> Config:
+    """Return a manifest's config with paths from its project, and with a work folder that its dataset may write to.
+
+    Listing a dataset fills caches in `work`. For another project's config, they go to a temporary folder.
+    """
+    generates_videos = find("dataset", config.dataset_name).ready is not Dataset.ready  # `work` is only read
+    own = own_project(manifest) if own_config(manifest) else None
+    work = (own or Path(manifest.path)) / config.work if own or generates_videos else _scratch_folder()
+    return config.model_copy(update={"root": config.root and Path(manifest.path, config.root), "work": work})
+
+
+@cache
+def _scratch_folder() -> Path:
+    folder = tempfile.mkdtemp(prefix="features-work-")
+    atexit.register(shutil.rmtree, folder, ignore_errors=True)
+    return Path(folder)
