@@ -18,19 +18,19 @@ READS, ROUNDS = 1500, 5
 CONFIG = "dataset: ucf_crime\nroot: data\nfeatures: {clips: {backend: import, crop_axis: second}}\n"
 
 
-def write_project(folder: Path, channels: int) -> list[Path]:
+def write_project(folder: Path, channels: int, videos: int = VIDEOS, clips: int = CLIPS) -> list[Path]:
     """Write a project whose clips are RTFM's I3D features, each with its own scale so that none is repeated."""
     with np.load(shared("data", "shanghaitech_i3d", "rtfm_tencrop_sample.npz")) as sample:
         real = np.concatenate([array for array in sample.values() if array.shape[1:] == (10, 2048)])[..., :channels]
-    random, names = np.random.default_rng(0), [f"Normal_Videos_{number:03}_x264" for number in range(VIDEOS)]
+    random, names = np.random.default_rng(0), [f"Normal_Videos_{number:03}_x264" for number in range(videos)]
     (folder / "data" / "clips").mkdir(parents=True)
     (folder / "config.yaml").write_text(CONFIG)
-    listed = [{"name": name, "intervals": [], "frames": CLIPS * CLIP_FRAMES} for name in names]
+    listed = [{"name": name, "intervals": [], "frames": clips * CLIP_FRAMES} for name in names]
     (folder / "data" / "test_annotation.json").write_text(json.dumps(listed))
     paths = [folder / "data" / "clips" / f"{name}.npy" for name in names]
     for path in paths:
-        scales = random.uniform(0.8, 1.25, (CLIPS, 1, 1)).astype(np.float32)
-        np.save(path, real[random.integers(len(real), size=CLIPS)].astype(np.float32) * scales)
+        scales = random.uniform(0.8, 1.25, (clips, 1, 1)).astype(np.float32)
+        np.save(path, real[random.integers(len(real), size=clips)].astype(np.float32) * scales)
     return paths
 
 

@@ -26,6 +26,7 @@ from torch.utils.data import Dataset, Sampler, default_collate
 
 from features.datasets.people import NO_TRACK_ID
 from features.errors import ConfigError, PackageMissing, StoreError
+from features.extract._array_cache import ArrayCache
 from features.extract.clips.segments import average_segments
 from features.extract.clips.table import read_clips
 from features.extract.poses.table import JOINTS
@@ -171,6 +172,9 @@ class Bags(Dataset[dict[str, Any]]):
     - `label`: 1 if the video has an anomaly, 0 if it is normal, -1 if that is unknown.
     - `video`: the video ID.
 
+    A video's segments are computed once. They are kept in a temporary file, which loader workers share and which
+    vanishes with the dataset.
+
     Args:
         store: A store folder, URL, list of folders, or open `Library`.
         dataset: Dataset name, such as "ucf_crime".
@@ -178,7 +182,7 @@ class Bags(Dataset[dict[str, Any]]):
         segments: Number of segments into which each video's rows are averaged. None keeps all rows.
         split: "train", "test", or None for all videos.
         recipe: Selects one of several stored variants, as in `Library.read`.
-        unpacked: Cache folder for uncompressed copies of the arrays, as in `Windows`.
+        unpacked: Cache folder for uncompressed copies of the arrays, as in `Windows`. It also holds the temporary file.
 
     Attributes:
         videos: The metadata of each item's video.
@@ -188,6 +192,9 @@ class Bags(Dataset[dict[str, Any]]):
         ConfigError: The split is unknown, or `segments` is not positive.
         StoreError: A video lacks the feature.
     """
+
+    # For datasets that were pickled by releases without this attribute.
+    _pooled: ArrayCache | None = None
 
     def __init__(
         self,
@@ -210,11 +217,26 @@ class Bags(Dataset[dict[str, Any]]):
         self._files = [
             artifact_locations(library, library.read(dataset, each.id, kind, recipe)) for each in self.videos
         ]
+        self._pooled = None if segments is None else ArrayCache(len(self.videos), self.unpacked)
 
     def __len__(self) -> int:
         return len(self.videos)
 
     def __getitem__(self, number: int) -> dict[str, Any]:
+        row = range(len(self))[number]
+        features = torch.from_numpy(self._read_rows(row) if self.segments is None else self._pool(row, self.segments))
+        return {"features": features, "label": int(self.labels[row]), "video": self.videos[row].id}
+
+    def _pool(self, number: int, segments: int) -> np.ndarray:
+        """Return a video's segments, from the cache if it has that many."""
+        pooled = self._pooled.get(number) if self._pooled else None
+        if pooled is None or len(pooled) != segments:
+            pooled = average_segments(self._read_rows(number), segments)
+            if self._pooled:
+                self._pooled.put(number, pooled)
+        return pooled
+
+    def _read_rows(self, number: int) -> np.ndarray:
         video = self.videos[number]
         artifact, table = (open_cached(address, self.unpacked) for address in self._files[number])
         if artifact.kind == "clips":
@@ -223,9 +245,7 @@ class Bags(Dataset[dict[str, Any]]):
             rows = read_frame_range(artifact, table, 0, video.frames, video.frames)
         if isinstance(rows, dict):
             raise StoreError(f"{self.kind} is not one array with a row per clip or frame; read it with Windows")
-        values = np.array(rows, np.float32)
-        pooled = values if self.segments is None else average_segments(values, self.segments)
-        return {"features": torch.from_numpy(pooled), "label": int(self.labels[number]), "video": video.id}
+        return np.array(rows, np.float32)
 
 
 def _video_label(video: VideoMetadata) -> int:

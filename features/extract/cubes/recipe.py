@@ -29,7 +29,9 @@ PRESETS: dict[str, dict[str, Any]] = {
     "hf2vad": {"context": 4, "border": "predict", "patch": 32},
 }
 ENTRY_KEYS = ("preset", "context", "border", "patch", "with_flow")
-CHUNK_ROWS = 64  # cubes per chunk
+CHUNK_ROWS = 8  # cubes per chunk; a random read decodes a whole chunk
+# A checksum covers the cubes that fit in a block, in whole units if one fits. The content digest depends on both.
+_BLOCK_UNIT_ROWS, _BLOCK_BYTES = 64, 16 * 2**20
 _DETECTIONS_PER_FRAME = 2.5  # mean of YOLOX-nano on 17 surveillance clips, which have from 0 to 11
 
 
@@ -137,8 +139,11 @@ class CubesRecipe(PlainRecipe, FrameBasedRecipe, Extractor):
         """Return the specs of the artifact's arrays, excluding the table of boxes."""
         length, patch, flow = self.length, self.patch, self.flow
         dims = ("cube", "frame", "y", "x", "channel")
+        values = length * patch * patch
         # Level 5 takes twice as long and saves 2 %.
-        cubes = ArraySpec("cubes", "uint8", (length, patch, patch, 3), CHUNK_ROWS, dims, level=4)
+        cubes = ArraySpec(
+            "cubes", "uint8", (length, patch, patch, 3), CHUNK_ROWS, dims, level=4, block_rows=_block_rows(values * 3)
+        )
         if flow is None:
             return [cubes]
         flow_cubes = ArraySpec(
@@ -150,6 +155,7 @@ class CubesRecipe(PlainRecipe, FrameBasedRecipe, Extractor):
             units="pixel",
             scale_factor=1 / flow.steps_per_pixel,
             fill_value=FILL_VALUE,
+            block_rows=_block_rows(values * 2 * np.dtype(np.int16).itemsize),
         )
         return [cubes, flow_cubes]
 
@@ -165,3 +171,9 @@ class CubesRecipe(PlainRecipe, FrameBasedRecipe, Extractor):
             return zip(images, repeat(None))
         flows = around(frame_flows(video.upstream["flow"]["flow"], range(video.frames)))
         return zip(images, flows, strict=True)
+
+
+def _block_rows(cube_bytes: int) -> int:
+    """Return the number of cubes per checksum."""
+    fitting = max(1, _BLOCK_BYTES // cube_bytes)
+    return fitting // _BLOCK_UNIT_ROWS * _BLOCK_UNIT_ROWS or fitting
