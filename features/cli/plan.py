@@ -11,7 +11,7 @@ from features.cli.shared import arguments, configs, output, stores
 from features.pipeline._code_changes import code_notices
 from features.pipeline.checks.config_errors import check_config
 from features.pipeline.checks.required_weights import describe_missing_weights, required_weights
-from features.pipeline.estimates._advice import cheaper_choices, feature_notes
+from features.pipeline.estimates._advice import cheaper_choices, feature_notes, is_long_run, unread_work
 from features.pipeline.estimates.forecast import Forecast
 from features.pipeline.estimates.measurements import measured_rates
 from features.pipeline.estimates.sizes import _scratch_bytes, free_bytes
@@ -138,11 +138,13 @@ def brief_plan(run: Run) -> str:
     else:
         work = f"no features to compute ({cost})" if steps.seconds else "no features to compute"
     first = printable(f"{run.called}: {format_count(len(run.videos), 'video')}, {work}")
-    return "\n".join([first, *_advice(forecast, steps), *_collect_warnings(run)])
+    return "\n".join([first, *_advice(forecast, steps, brief=True), *_collect_warnings(run)])
 
 
-def _advice(forecast: Forecast, steps: StepsEstimate) -> list[str]:
-    return [*feature_notes(forecast), *cheaper_choices(forecast, steps)]
+def _advice(forecast: Forecast, steps: StepsEstimate, brief: bool = False) -> list[str]:
+    """Return the notes, led by the saving that keeps all results. If `brief`, savings are named only for a long run."""
+    unread = () if brief and not is_long_run(forecast, steps) else unread_work(forecast)
+    return [*unread, *feature_notes(forecast), *cheaper_choices(forecast, steps)]
 
 
 def _untimed(steps: StepsEstimate) -> str:
