@@ -44,6 +44,7 @@ for name, memory in PIPELINE.features.items():
             PIPELINE.log(name),
         benchmark:
             PIPELINE.benchmark(name)
+        priority: PIPELINE.priority(name)
         conda:
             f"../envs/{PIPELINE.environment(name)}.yaml"
         threads: PIPELINE.threads(name)

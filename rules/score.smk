@@ -19,9 +19,10 @@ rule score_model:
         PIPELINE.log("score"),
     benchmark:
         PIPELINE.benchmark("score")
+    priority: PIPELINE.priority("score")
     conda:
         f"../envs/{PIPELINE.environment('score')}.yaml"
-    threads: PIPELINE.cores
+    threads: PIPELINE.cores_of_model("score")
     resources:
         mem_mb=PIPELINE.memory(8000, "score"),
         gpu=PIPELINE.gpus_of_model("score"),

@@ -19,9 +19,10 @@ rule train_model:
         PIPELINE.log("train"),
     benchmark:
         PIPELINE.benchmark("train")
+    priority: PIPELINE.priority("train")
     conda:
         f"../envs/{PIPELINE.environment('train')}.yaml"
-    threads: PIPELINE.cores
+    threads: PIPELINE.cores_of_model("train")
     resources:
         mem_mb=PIPELINE.memory(8000, "train"),
         gpu=PIPELINE.gpus_of_model("train"),

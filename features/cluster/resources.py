@@ -55,6 +55,15 @@ class Resources:
     note: str = ""
     refusal: str = ""
 
+    @property
+    def _shared(self) -> bool:
+        """Whether all jobs share `cores` and `gpus`, as on one host. On a cluster, each job gets its own."""
+        return not self.overhead and self.groups == self.cores
+
+    def _cores_to_feed(self, measured: int) -> int:
+        """Return the most cores that a feature's GPU job gets, given how many earlier runs have needed."""
+        return max(self.feeding, min(measured, self.most))
+
 
 def resources_of_run(device: str, settings: Any, sent: SubmissionOptions = UNKNOWN_SUBMISSION) -> Resources:
     """Derive a run's resources from Snakemake's settings. A job limit without a core limit indicates a cluster.
@@ -64,7 +73,11 @@ def resources_of_run(device: str, settings: Any, sent: SubmissionOptions = UNKNO
     available = list_partitions() if settings.nodes and sent.executor != "local" else []
     if settings.nodes and (settings.cores is None or available or sent.executor not in ("", "local")):
         return _on_cluster(device, settings.default_resources, available, sent)
-    cores = settings.cores or usable_cores()
+    return _on_this_host(device, settings.cores or usable_cores())
+
+
+def _on_this_host(device: str, cores: int) -> Resources:
+    """Return the resources of a run without a cluster, whose GPUs share the cores."""
     # `cuda:N` is one GPU. A requested GPU counts even if it is missing, so that its job reports the error.
     count = 0 if device == "cpu" else 1 if ":" in device else len(gpu_files()) or int(device == "cuda")
     return Resources(device, cores, min(MAX_BATCH_CORES, max(1, cores // max(1, count))), count, groups=cores)

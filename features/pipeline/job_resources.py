@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Callable, Mapping
+from functools import cached_property
 from typing import Any
 
 from features.cluster.resources import VIDEO_MEMORY_MB, Resources
@@ -16,6 +17,8 @@ from features.pipeline.checks.preflight import (
 from features.pipeline.plan import Batch, Plan
 
 Wildcards = Any
+# The fraction of a host's cores that GPU jobs leave to the plan's CPU jobs.
+_FREE_FRACTION = 0.25
 
 
 class JobResources:
@@ -67,13 +70,49 @@ class JobResources:
         """Return the cores for a batch: enough to feed its GPU, or else one plus those that no other batch needs."""
         resources = self._resources(kind)
         if self.gpus(kind):
-            return max(resources.feeding, min(self.plan.gpus[kind], resources.most))
+            return (
+                self._share_of_gpu(resources) if resources._shared else resources._cores_to_feed(self.plan.gpus[kind])
+            )
         return max(resources.plain, self.plan.spare_cores(kind, resources.groups))
 
     @property
     def cores(self) -> int:
         """Number of cores of a job that trains or scores."""
         return self.resources.cores
+
+    def cores_of_model(self, rule: str) -> Callable[..., int]:
+        """Return a function for the cores to train a model or score with it.
+
+        On one host, a model with a GPU gets that GPU's share. A model without one gets the cores that those leave.
+        """
+
+        def threads(wildcards: Wildcards) -> int:
+            resources = self._resources(rule)
+            if not resources._shared or not any(self._models_on_gpu):
+                return self.cores
+            share = self._share_of_gpu(resources)
+            if self._gpus_of_model(rule, self.plan.batch(rule, wildcards.batch)):
+                return share
+            return max(1, resources.cores - share * resources.gpus)
+
+        return threads
+
+    def _share_of_gpu(self, resources: Resources) -> int:
+        """Return the cores of a GPU job on one host. Some stay free if the plan has jobs that can run beside it."""
+        features = (name for name in self.plan.stages.features if name in self.plan.batches)
+        beside = not all(map(self.gpus, features)) or not all(self._models_on_gpu)
+        free = math.ceil(_FREE_FRACTION * resources.cores) if beside else 0
+        return max(1, min(resources.feeding, (resources.cores - free) // resources.gpus))
+
+    @cached_property
+    def _models_on_gpu(self) -> set[bool]:
+        """For the jobs that train or score, whether they have a GPU."""
+        jobs = ((rule, batch) for rule in ("train", "score") for batch in self.plan.batches.get(rule, ()))
+        return {bool(self._gpus_of_model(*job)) for job in jobs}
+
+    def priority(self, rule: str) -> int:
+        """Return a rule's priority. Jobs with a GPU come first, or small CPU jobs would take the cores that feed it."""
+        return int(any(self._models_on_gpu) if rule in ("train", "score") else self.gpus(rule))
 
     def gpus(self, kind: str) -> int:
         """Return the number of GPUs that a feature's batch requests."""
