@@ -247,7 +247,7 @@ class ClipModelRecipe(ModelRecipe):
 
     learning_rate, weight_decay  Adam hyperparameters
     seed       random seed for initialisation, video order and sampling during training
-    precision  autocast precision: `float32`, or `bfloat16`, which is faster on hardware that supports it but changes
+    precision  `float32`; `tf32` (NVIDIA GPUs) and `bfloat16` autocast are for hardware that supports them, and change
                the results
     snapshots  number of evenly spaced training checkpoints to keep and score; 0 keeps only the final model
     """
@@ -257,7 +257,7 @@ class ClipModelRecipe(ModelRecipe):
     learning_rate: float = Field(gt=0)
     weight_decay: float = Field(ge=0)
     seed: int = Field(0, ge=0)
-    precision: Literal["float32", "bfloat16"] = "float32"
+    precision: Literal["float32", "tf32", "bfloat16"] = "float32"
     snapshots: int = Field(0, ge=0, le=1000)
 
 

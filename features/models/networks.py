@@ -14,7 +14,7 @@ from features.models.training import CheckpointPaths, NetworkT, StepLossFn, Trai
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
 
-Precision = Literal["float32", "bfloat16"]
+Precision = Literal["float32", "tf32", "bfloat16"]
 
 
 def autocast(precision: Precision, device: torch.device) -> torch.autocast:
@@ -40,7 +40,9 @@ def train_on_bags(
     The parameters of intermediate snapshots are named `snapshot-1.<name>` and so on. See `train_steps`.
     """
     state = CheckpointPaths(resume, bags.identity(recipe))
-    schedule = TrainingSchedule(steps, recipe.learning_rate, recipe.weight_decay, recipe.seed, recipe.snapshots)
+    schedule = TrainingSchedule(
+        steps, recipe.learning_rate, recipe.weight_decay, recipe.seed, recipe.snapshots, recipe.precision
+    )
     trained = train_steps(network, losses_of, schedule, state, progress)
     write_parameters(out, trained.parameters)
     for path in trained.snapshots:

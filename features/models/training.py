@@ -42,6 +42,7 @@ class TrainingSchedule:
 
     steps      number of training steps
     snapshots  number of evenly spaced snapshots to keep; the last one is the final model
+    precision  the recipe's precision; only `tf32` affects the loop
 
     Raises ConfigError if there are more snapshots than steps.
     """
@@ -51,6 +52,7 @@ class TrainingSchedule:
     weight_decay: float
     seed: int
     snapshots: int
+    precision: str = "float32"
 
     def __post_init__(self) -> None:
         if self.snapshots > self.steps:
@@ -107,12 +109,12 @@ def build_seeded(seed: int, build: Callable[[], NetworkT]) -> NetworkT:
 
 
 @contextmanager
-def deterministic_mode(device: torch.device) -> Iterator[None]:
-    """Enable deterministic algorithms and full float32 precision within the context.
+def deterministic_mode(device: torch.device, precision: str = "float32") -> Iterator[None]:
+    """Enable deterministic algorithms and, unless `precision` is `tf32`, full float32 precision within the context.
 
     If a GPU operation has no deterministic implementation, PyTorch warns and training continues.
     """
-    with deterministic_float32():
+    with deterministic_float32(precision):
         if device.type != "cuda":  # CPU kernels are already deterministic
             yield
             return
@@ -140,7 +142,7 @@ def train_steps(
     trainer = _Trainer(network.train(), losses_of, schedule, state)
     trainer.load()
     last_save = time.monotonic()
-    with deterministic_mode(trainer.device):
+    with deterministic_mode(trainer.device, schedule.precision):
         while trainer.steps < schedule.steps:
             say(trainer.stretch())
             if time.monotonic() - last_save > SAVE_SECONDS:
@@ -178,7 +180,7 @@ class _Trainer:
             report_fraction(self.steps / self._schedule.steps)
             if self.steps in early:
                 write_state(self._state.snapshot(early[self.steps]), self._state.identity, self._network.state_dict())
-        self.losses.append(torch.stack(losses).double().mean(dim=0).tolist())
+        self.losses.append(torch.stack(losses).cpu().double().mean(dim=0).tolist())
         if not np.isfinite(self.losses[-1]).all():
             raise FeaturesError(f"the loss before step {self.steps} is not finite; lower learning_rate")
         return f"step {self.steps} of {self._schedule.steps}: loss {self.losses[-1][0]:.5f}"

@@ -36,6 +36,7 @@ from features.extract.pretrained.weights import (
     weights_get_command,
     weights_path,
 )
+from features.extract.runtime._precision import Float32Precision
 from features.recipe import Context, Weights
 from features.store.digest import digest, file_digest
 from features.utils.safe_read import reading
@@ -54,6 +55,7 @@ class HubRecipe(BackendRecipe):
     model    OWNER/NAME on the Hugging Face Hub, or a folder in a `weights` directory
     weights  defaults to the model's pretrained weights; `random` initialises them randomly, for testing a pipeline only
     seed     seed for random weights
+    precision  `float32`, or `tf32`, which lets NVIDIA GPUs round the inputs of products to 10 mantissa bits
 
     task  the task suffix of the `transformers` auto class, such as `ObjectDetection`
     """
@@ -65,6 +67,7 @@ class HubRecipe(BackendRecipe):
     model: Weights
     weights: Weights | None = None
     seed: int = 0
+    precision: Float32Precision = "float32"
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:

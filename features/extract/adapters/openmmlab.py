@@ -17,6 +17,7 @@ from features.extract.adapters.openmmlab_config import (
 )
 from features.extract.feature import BackendRecipe
 from features.extract.pretrained.weights import RANDOM_WEIGHTS, find_weights
+from features.extract.runtime._precision import Float32Precision
 from features.recipe import Context, Weights
 from features.registry import nearest
 from features.store.digest import digest, file_digest
@@ -32,6 +33,7 @@ class OpenMMLabRecipe(BackendRecipe):
     config   name of one of the package's configs, without `.py`, or a `.py` file in a `weights` directory
     weights  checkpoint file; `random` initialises the network randomly, for testing a pipeline only
     seed     seed for random weights
+    precision  `float32`, or `tf32`, which lets NVIDIA GPUs round the inputs of products to 10 mantissa bits
     """
 
     uses_gpu: ClassVar[bool] = True
@@ -39,6 +41,7 @@ class OpenMMLabRecipe(BackendRecipe):
     config: Weights
     weights: Weights | None = None
     seed: int = 0
+    precision: Float32Precision = "float32"
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:

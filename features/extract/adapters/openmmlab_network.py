@@ -25,7 +25,7 @@ from features.errors import PackageMissing, WeightsError
 from features.extract.adapters.openmmlab import INSTALL_COMMAND, config_path
 from features.extract.pretrained.checkpoints import surplus_parameters
 from features.extract.pretrained.weights import load_state_dict
-from features.extract.runtime.devices import inference
+from features.extract.runtime.devices import Precision, inference
 from features.extract.runtime.networks import init_random
 from features.extract.runtime.torchvision_shim import import_torchvision
 from features.recipe import Weights
@@ -42,8 +42,16 @@ class OpenMMLabNetwork:
     not installed.
     """
 
-    def __init__(self, package: str, config: Weights, weights: Weights | None, seed: int, device: str) -> None:
-        self.package, self.name, self.device = package, config.name, device
+    def __init__(
+        self,
+        package: str,
+        config: Weights,
+        weights: Weights | None,
+        seed: int,
+        device: str,
+        precision: Precision = "float32",
+    ) -> None:
+        self.package, self.name, self.device, self.precision = package, config.name, device, precision
         path = config_path(config)
         with self.explained("build"):
             registry = import_registry(package)
@@ -70,7 +78,7 @@ class OpenMMLabNetwork:
     def run(self, pictures: Sequence[Mapping[str, Any]]) -> list[dict[str, np.ndarray]]:
         """Run a batch of preprocessed images and return the `pred_instances` fields of each."""
         batch = {key: [image[key] for image in pictures] for key in ("inputs", "data_samples")}
-        with inference(self.device), self.explained("run"):
+        with inference(self.device, self.precision), self.explained("run"):
             predictions = [sample.pred_instances for sample in self.model.test_step(batch)]  # type: ignore[operator]
         return [{name: _to_array(values) for name, values in instances.items()} for instances in predictions]
 

@@ -41,7 +41,9 @@ class MmdetDetector(BoxBackend):
         from features.extract.adapters.openmmlab_network import OpenMMLabNetwork
 
         self.floor, self.batch = recipe.floor, machine.batch
-        self.network = OpenMMLabNetwork("mmdet", recipe.config, recipe.weights, recipe.seed, machine.device)
+        self.network = OpenMMLabNetwork(
+            "mmdet", recipe.config, recipe.weights, recipe.seed, machine.device, recipe.precision
+        )
         self.prepare = self.network.preparation("mmdet.LoadImageFromNDArray")
         self.detect([np.zeros((64, 64, 3), np.uint8)])
 

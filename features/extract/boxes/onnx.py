@@ -92,7 +92,7 @@ class OnnxDetector(BoxBackend):
 
     def __init__(self, recipe: OnnxDetectorRecipe, machine: Machine) -> None:
         self.recipe, self.name = recipe, recipe.weights.name
-        self.session = open_session(str(weights_path(recipe.weights)), self.name, machine)
+        self.session = open_session(str(weights_path(recipe.weights)), self.name, machine, recipe.precision)
         self.metadata: Mapping[str, str] = self.session.get_modelmeta().custom_metadata_map
         shape = self._input_shape()
         self.batch = shape[0] if isinstance(shape[0], int) else machine.batch

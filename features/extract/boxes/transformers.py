@@ -60,7 +60,7 @@ class TransformersDetector(BoxBackend):
 
     def __init__(self, recipe: TransformersDetectorRecipe, machine: Machine) -> None:
         self.floor, self.batch, self.device = recipe.floor, machine.batch, machine.device
-        self.network = recipe.built().to(machine.device)
+        self.network, self.precision = recipe.built().to(machine.device), recipe.precision
         self.reader = huggingface.load_image_processor(recipe.model)
         self.size = processor_size(self.reader.size, recipe.side)
         labels = [label for label, name in recipe.classes.items() if name in recipe.only]
@@ -80,7 +80,7 @@ class TransformersDetector(BoxBackend):
         for start in range(0, len(frames), self.batch):
             batch = list(frames[start : start + self.batch])
             inputs = self.reader(images=batch, size=self.size, input_data_format="channels_last", return_tensors="pt")
-            with inference(self.device):
+            with inference(self.device, self.precision):
                 results = self.network(**inputs.to(self.device))
                 sizes = [frame.shape[:2] for frame in batch]
                 tables = self.reader.post_process_object_detection(results, threshold=self.floor, target_sizes=sizes)

@@ -4,18 +4,24 @@ from collections.abc import Mapping
 from typing import Any, ClassVar
 
 from features.extract.clips.network import Embed, NetworkRecipe
+from features.extract.runtime._precision import Float32Precision
 from features.recipe import Weights
 
 PRETRAINED_WEIGHTS = "mobilenet_v2_imagenet.pt"
 
 
 class MobileNetRecipe(NetworkRecipe):
-    """torchvision's mobilenet_v2 without its classifier. A clip's embedding is the mean over its frames."""
+    """torchvision's mobilenet_v2 without its classifier. A clip's embedding is the mean over its frames.
+
+    precision  `float32`, or `tf32`, which lets NVIDIA GPUs round the inputs of products to 10 mantissa bits
+    """
 
     backend: ClassVar[str] = "mobilenet"
     segmentable: ClassVar[bool] = True
     published: ClassVar[Mapping[str, str]] = {"weights": PRETRAINED_WEIGHTS}
     width: ClassVar[int] = 1280
+
+    precision: Float32Precision = "float32"
 
     def networks(self, device: str) -> Mapping[str, Embed]:
         """Load the network up to its global average pool."""
@@ -25,7 +31,9 @@ class MobileNetRecipe(NetworkRecipe):
         network = build_network(
             build_mobilenet, self.weights, self.seed, "torchvision's mobilenet_v2", load_mobilenet_parameters
         )
-        return {"rgb": NumpyRunner(mean_over_frames(optimize_for_inference(network.to(device))), device)}
+        return {
+            "rgb": NumpyRunner(mean_over_frames(optimize_for_inference(network.to(device))), device, self.precision)
+        }
 
 
 def build_mobilenet() -> Any:

@@ -4,15 +4,21 @@ from collections.abc import Mapping
 from typing import ClassVar
 
 from features.extract.clips.network import Embed, NetworkRecipe
+from features.extract.runtime._precision import Float32Precision
 
 
 class R2Plus1dRecipe(NetworkRecipe):
-    """torchvision's r2plus1d_18. The embedding is the global average of the last feature maps."""
+    """torchvision's r2plus1d_18. The embedding is the global average of the last feature maps.
+
+    precision  `float32`, or `tf32`, which lets NVIDIA GPUs round the inputs of products to 10 mantissa bits
+    """
 
     backend: ClassVar[str] = "r2plus1d"
     segmentable: ClassVar[bool] = True
     published: ClassVar[Mapping[str, str]] = {"weights": "r2plus1d_18-91a641e6.pth"}
     width: ClassVar[int] = 512
+
+    precision: Float32Precision = "float32"
 
     def networks(self, device: str) -> Mapping[str, Embed]:
         """Load the network without its classifier."""
@@ -22,4 +28,4 @@ class R2Plus1dRecipe(NetworkRecipe):
 
         network = build_network(R2Plus1d, self.weights, self.seed, "torchvision's r2plus1d_18")
         maps = optimize_for_inference(network.layers().to(device))
-        return {"rgb": NumpyRunner(lambda clips: maps(clips).mean((2, 3, 4)), device)}
+        return {"rgb": NumpyRunner(lambda clips: maps(clips).mean((2, 3, 4)), device, self.precision)}

@@ -4,18 +4,23 @@ from collections.abc import Mapping
 from typing import ClassVar
 
 from features.extract.clips.network import Embed, NetworkRecipe, with_shape_advice
+from features.extract.runtime._precision import Float32Precision
 
 
 class S3dRecipe(NetworkRecipe):
     """torchvision's s3d.
 
     The embedding is a 2 x 7 x 7 average pool followed by the mean over time, as in v-iashin/video_features @a2f61b7.
+
+    precision  `float32`, or `tf32`, which lets NVIDIA GPUs round the inputs of products to 10 mantissa bits
     """
 
     backend: ClassVar[str] = "s3d"
     segmentable: ClassVar[bool] = True
     published: ClassVar[Mapping[str, str]] = {"weights": "s3d-d76dad2f.pth"}
     width: ClassVar[int] = 1024
+
+    precision: Float32Precision = "float32"
 
     def networks(self, device: str) -> Mapping[str, Embed]:
         """Load the network. It raises SourceError for clips that are too short or of an unsupported size."""
@@ -27,5 +32,5 @@ class S3dRecipe(NetworkRecipe):
         build = import_torchvision("torchvision.models.video").s3d
         network = build_network(build, self.weights, self.seed, "torchvision's s3d")
         maps = optimize_for_inference(network.features.to(device))
-        embed = NumpyRunner(lambda clips: average_pool(maps(clips), "window").mean(1), device)
+        embed = NumpyRunner(lambda clips: average_pool(maps(clips), "window").mean(1), device, self.precision)
         return {"rgb": with_shape_advice(embed, "use at least 16 frames of 224 x 224")}

@@ -11,6 +11,7 @@ from features.extract.adapters import timm_models
 from features.extract.clips._coverage import uncropped_view
 from features.extract.clips.network import Embed, NetworkRecipe
 from features.extract.clips.view import View
+from features.extract.runtime._precision import Float32Precision
 from features.recipe import Context
 from features.validation import require_known
 
@@ -26,6 +27,7 @@ class TimmClipsRecipe(NetworkRecipe):
     arguments  architecture arguments from config.json
     head       keep the final layer; for CLIP models, it projects into the space shared with text
     release    timm version, because another version may build a different network under the same name
+    precision  `float32`, or `tf32`, which lets NVIDIA GPUs round the inputs of products to 10 mantissa bits
     """
 
     backend: ClassVar[str] = "timm"
@@ -35,11 +37,14 @@ class TimmClipsRecipe(NetworkRecipe):
     arguments: Mapping[str, Any] = Field(default_factory=dict)
     head: bool = False
     release: str
+    precision: Float32Precision = "float32"
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
         """Build the recipe for `model`. View fields that `parameters` omit come from the model's config."""
-        require_known(BACKEND_LABEL, parameters, ["preset", "model", "weights", "head", "seed", *View.model_fields])
+        require_known(
+            BACKEND_LABEL, parameters, ["preset", "model", "weights", "head", "seed", "precision", *View.model_fields]
+        )
         fields, preprocessing = timm_models.resolve_timm_model(BACKEND_LABEL, parameters, context)
         size = {} if "resize" in parameters else size_fields(preprocessing)
         return super().configured(
@@ -53,7 +58,7 @@ class TimmClipsRecipe(NetworkRecipe):
         network = timm_models.build_timm_model(self.model, self.arguments, self.weights, self.seed, self.release)
         if not self.head:
             network.reset_classifier(0)
-        return {"rgb": NumpyRunner(mean_over_frames(network.to(device)), device)}
+        return {"rgb": NumpyRunner(mean_over_frames(network.to(device)), device, self.precision)}
 
 
 def size_fields(rule: Mapping[str, Any]) -> dict[str, Any]:

@@ -27,6 +27,7 @@ from features.extract.clips.transforms import target_size
 from features.extract.clips.view import View
 from features.extract.feature import Progress, VideoInput
 from features.extract.pretrained.weights import RANDOM_WEIGHTS, is_placeholder
+from features.extract.runtime._precision import Float32Precision
 from features.extract.runtime.devices import inference
 from features.recipe import Context, Weights
 from features.store.artifact import ArtifactWriter
@@ -44,6 +45,7 @@ class TransformersClipsRecipe(NetworkRecipe):
     """A Hugging Face image or video model. For image models, a clip's embedding is the mean over its frames.
 
     model  OWNER/NAME on the Hub, or another directory under `weights`
+    precision  `float32`, or `tf32`, which lets NVIDIA GPUs round the inputs of products to 10 mantissa bits
     """
 
     backend: ClassVar[str] = "transformers"
@@ -51,11 +53,14 @@ class TransformersClipsRecipe(NetworkRecipe):
     worker: ClassVar[str] = "features.extract.clips.transformers:TransformersBackend"
 
     model: Weights
+    precision: Float32Precision = "float32"
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
         """Build the recipe for `model`. View fields that `parameters` omit come from the model's config."""
-        require_known(BACKEND_LABEL, parameters, ["preset", "model", "weights", "seed", *View.model_fields])
+        require_known(
+            BACKEND_LABEL, parameters, ["preset", "model", "weights", "seed", "precision", *View.model_fields]
+        )
         fields = huggingface.resolve_hub_model(BACKEND_LABEL, parameters, context.weights)
         model, weights = fields["model"], fields["weights"]
         if is_placeholder(model):
@@ -82,8 +87,9 @@ class TransformersClipsRecipe(NetworkRecipe):
 
         config = huggingface.read_model_config(self.model)
         if config.get("model_type") in VIDEO_FAMILIES:
-            return {"rgb": NumpyRunner(_video_encoder(self._build_model(has_classifier(config)).to(device)), device)}
-        embed = NumpyRunner(mean_over_frames(_image_encoder(self._build_model().to(device))), device)
+            encoder = _video_encoder(self._build_model(has_classifier(config)).to(device))
+            return {"rgb": NumpyRunner(encoder, device, self.precision)}
+        embed = NumpyRunner(mean_over_frames(_image_encoder(self._build_model().to(device))), device, self.precision)
         return {"rgb": with_shape_advice(embed, "remove 'resize', 'crops' and 'side'")}
 
     def estimated_shape(self, video: Video) -> tuple[int, int]:

@@ -5,6 +5,7 @@ from typing import Any, ClassVar, Self
 
 from features.extract.clips.mobilenet import PRETRAINED_WEIGHTS, build_mobilenet, load_mobilenet_parameters
 from features.extract.maps.recipe import MapsNetwork, MapsRecipe
+from features.extract.runtime._precision import Float32Precision
 from features.recipe import Context
 
 # Stride -> number of blocks up to and including the last one with that stride.
@@ -12,9 +13,14 @@ BLOCKS_BY_STRIDE = {4: 4, 8: 7, 16: 14, 32: 18}
 
 
 class MobileNetMapsRecipe(MapsRecipe):
-    """MobileNetV2 feature maps, with 24, 32, 96 or 320 channels at a stride of 4, 8, 16 or 32 pixels."""
+    """MobileNetV2 feature maps, with 24, 32, 96 or 320 channels at a stride of 4, 8, 16 or 32 pixels.
+
+    precision  `float32`, or `tf32`, which lets NVIDIA GPUs round the inputs of products to 10 mantissa bits
+    """
 
     backend: ClassVar[str] = "mobilenet"
+
+    precision: Float32Precision = "float32"
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
@@ -29,4 +35,5 @@ class MobileNetMapsRecipe(MapsRecipe):
         network = build_network(
             build_mobilenet, self.weights, self.seed, "torchvision's mobilenet_v2", load_mobilenet_parameters
         )
-        return NumpyRunner(optimize_for_inference(network.features[: BLOCKS_BY_STRIDE[self.stride]].to(device)), device)
+        blocks = optimize_for_inference(network.features[: BLOCKS_BY_STRIDE[self.stride]].to(device))
+        return NumpyRunner(blocks, device, self.precision)

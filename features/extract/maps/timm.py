@@ -8,6 +8,7 @@ from pydantic import Field
 from features.errors import ConfigError
 from features.extract.adapters import timm_models
 from features.extract.maps.recipe import MapsNetwork, MapsRecipe
+from features.extract.runtime._precision import Float32Precision
 from features.recipe import Context
 
 
@@ -18,6 +19,7 @@ class TimmMapsRecipe(MapsRecipe):
                as safetensors
     arguments  architecture arguments from config.json
     release    timm version, because another version may build a different network under the same name
+    precision  `float32`, or `tf32`, which lets NVIDIA GPUs round the inputs of products to 10 mantissa bits
     """
 
     backend: ClassVar[str] = "timm"
@@ -25,6 +27,7 @@ class TimmMapsRecipe(MapsRecipe):
     model: str
     arguments: Mapping[str, Any] = Field(default_factory=dict)
     release: str
+    precision: Float32Precision = "float32"
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
@@ -45,5 +48,7 @@ class TimmMapsRecipe(MapsRecipe):
         last = len(strides) - 1 - strides[::-1].index(self.stride)
         network = network.to(device)
         return NumpyRunner(
-            lambda images: network.forward_intermediates(images, indices=[last], intermediates_only=True)[0], device
+            lambda images: network.forward_intermediates(images, indices=[last], intermediates_only=True)[0],
+            device,
+            self.precision,
         )

@@ -17,6 +17,7 @@ from features.extract.motion.thumbnails import CLOCK_TOLERANCE, read_thumbnails
 from features.extract.parameters import validate_options
 from features.extract.patches.stored import PATCHES, START, quantise
 from features.extract.pretrained.weights import is_placeholder
+from features.extract.runtime._precision import Float32Precision
 from features.recipe import Context, Weights
 from features.store.arrays import ArraySpec
 from features.store.artifact import ArtifactWriter
@@ -38,6 +39,7 @@ class PatchesRecipe(FeatureRecipe):
     weights   defaults to the model's pretrained weights; `random` initialises them randomly, for tests only
     seed      seed for random weights
     channels  maximum values per token; a fixed random projection shortens longer tokens and roughly keeps their angles
+    precision  `float32`, or `tf32`, which lets NVIDIA GPUs round the inputs of products to 10 mantissa bits
     """
 
     kind: ClassVar[str] = PATCHES
@@ -53,6 +55,7 @@ class PatchesRecipe(FeatureRecipe):
     weights: Weights | None = None
     seed: int = 0
     channels: int = Field(128, ge=8, le=4096)
+    precision: Float32Precision = "float32"
 
     @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "PatchesRecipe":
@@ -101,7 +104,9 @@ class PatchExtractor(Extractor):
         self.channels = min(recipe.channels, network.config.hidden_size)
         # The class token and any registers come first.
         self.network = NumpyRunner(
-            lambda images: network(pixel_values=images).last_hidden_state[:, -GRID[0] * GRID[1] :], machine.device
+            lambda images: network(pixel_values=images).last_hidden_state[:, -GRID[0] * GRID[1] :],
+            machine.device,
+            recipe.precision,
         )
 
     def extract(self, video: VideoInput, out: ArtifactWriter, progress: Progress) -> None:

@@ -66,7 +66,9 @@ class _Mmpose(PoseBackend):
         from features.extract.adapters.openmmlab_network import OpenMMLabNetwork
 
         super().__init__(recipe, machine)
-        self.network = OpenMMLabNetwork("mmpose", recipe.config, recipe.weights, recipe.seed, machine.device)
+        self.network = OpenMMLabNetwork(
+            "mmpose", recipe.config, recipe.weights, recipe.seed, machine.device, recipe.precision
+        )
         self.joints = self.network.joints()
         if tuple(self.joints["keypoint_id2name"].values()) != COCO17:
             names = ", ".join(self.joints["keypoint_id2name"].values())

@@ -45,7 +45,7 @@ class PoseNetwork:
 
     def __init__(self, recipe: PoseNetworkRecipe, machine: Machine, usual: Size) -> None:
         self.name = recipe.weights.name
-        self.session = open_session(str(weights_path(recipe.weights)), self.name, machine)
+        self.session = open_session(str(weights_path(recipe.weights)), self.name, machine, recipe.precision)
         inputs = self.session.get_inputs()
         shape = inputs[0].shape
         self._integer_input = inputs[0].type == "tensor(int32)"

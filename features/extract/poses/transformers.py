@@ -84,7 +84,7 @@ class TransformersTopDown(PoseBackend):
         inputs = inputs.to(self.machine.device)
         if self.several:
             inputs["dataset_index"] = torch.zeros(len(pairs), dtype=torch.long, device=self.machine.device)
-        with inference(self.machine.device):
+        with inference(self.machine.device, self.recipe.precision):
             results = self.network(**inputs)
             people = self.reader.post_process_pose_estimation(results, boxes=boxes)
         return [np.column_stack([person["keypoints"].numpy(), person["scores"].numpy()]) for (person,) in people]

@@ -6,20 +6,28 @@ disagree. A caller may have used either, and a network may read either, so both 
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import Any, TypeVar
+from typing import Annotated, Any, Literal, TypeVar
+
+from pydantic import Field
 
 ValueT = TypeVar("ValueT")
 CUDNN_FLAGS = {"enabled": True, "benchmark": False, "deterministic": True}
+# The option of a network without autocast. Its default is in no key.
+Float32Precision = Annotated[Literal["float32", "tf32"], Field(exclude_if=lambda precision: precision == "float32")]
 
 
 @contextmanager
-def ieee_float32() -> Iterator[None]:
-    """Compute float32 operations in full precision and with deterministic cuDNN kernels. Not thread-safe."""
+def ieee_float32(allow_tf32: bool = False) -> Iterator[None]:
+    """Compute float32 operations in full precision and with deterministic cuDNN kernels. Not thread-safe.
+
+    `allow_tf32` exempts a GPU. The CPU keeps its full precision.
+    """
     import torch
 
     backends: Any = torch.backends
     cudnn, mkldnn = backends.cudnn, backends.mkldnn
-    operations = [backends.cuda.matmul, cudnn.conv, cudnn.rnn, mkldnn.matmul, mkldnn.conv, mkldnn.rnn]
+    on_gpu, on_cpu = [backends.cuda.matmul, cudnn.conv, cudnn.rnn], [mkldnn.matmul, mkldnn.conv, mkldnn.rnn]
+    operations = [*on_gpu, *on_cpu]
     precisions = [operation.fp32_precision for operation in operations]
     flags = {name: getattr(cudnn, name) for name in CUDNN_FLAGS}
     matmul = _read_older_flag(torch.get_float32_matmul_precision, "highest")
@@ -27,8 +35,10 @@ def ieee_float32() -> Iterator[None]:
         operation.fp32_precision = "ieee"
     flags["allow_tf32"] = _read_older_flag(lambda: cudnn.allow_tf32, True)  # only True disagrees with "ieee"
     try:
-        _apply(cudnn, CUDNN_FLAGS | {"allow_tf32": False}, "highest")
-        for operation in operations:  # the older setters overwrite these
+        _apply(cudnn, CUDNN_FLAGS | {"allow_tf32": allow_tf32}, "high" if allow_tf32 else "highest")
+        for operation in on_gpu:  # the older setters overwrite these
+            operation.fp32_precision = "tf32" if allow_tf32 else "ieee"
+        for operation in on_cpu:
             operation.fp32_precision = "ieee"
         yield
     finally:

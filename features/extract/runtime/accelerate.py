@@ -21,12 +21,12 @@ def optimize_for_inference(network: ModuleT, precision: Precision = "float32") -
     """Return an optimised copy of a network, in evaluation mode on the same device. It cannot load a state dict.
 
     BatchNorm is folded into the preceding convolution. On a CPU, layers are replaced using `faster_layer`, and an
-    `nn.Sequential` splits its batch across threads (`ThreadedSequential`). Both are for float32 only: the
-    replacement layers would lose too many bits in float16, and autocast does not extend to other threads.
+    `nn.Sequential` splits its batch across threads (`ThreadedSequential`). Neither is used with float16: the
+    replacement layers would lose too many bits, and autocast does not extend to other threads.
     """
     faster = deepcopy(network).eval()
     _fold_norms(faster)
-    for_cpu = next(network.parameters()).device.type == "cpu" and precision == "float32"
+    for_cpu = next(network.parameters()).device.type == "cpu" and precision != "float16"
     if for_cpu:
         _replace_layers(faster)
     for module in faster.modules():
@@ -91,11 +91,16 @@ def _fold_norms(module: nn.Module) -> None:
 def _fold(conv: nn.Conv2d | nn.Conv3d, norm: nn.BatchNorm2d | nn.BatchNorm3d) -> None:
     """Fold a BatchNorm into a convolution in place. At inference time it is a per-channel scale and shift."""
     assert norm.running_mean is not None and norm.running_var is not None
-    factor = norm.weight.detach().double() / torch.sqrt(norm.running_var.double() + norm.eps)
-    bias = 0 if conv.bias is None else conv.bias.detach().double()
-    weight = conv.weight.detach().double() * factor.view(-1, *[1] * (conv.weight.ndim - 1))
-    conv.weight = nn.Parameter(weight.float())
-    conv.bias = nn.Parameter((norm.bias.detach().double() + (bias - norm.running_mean.double()) * factor).float())
+    device, factor = conv.weight.device, _float64(norm.weight) / torch.sqrt(_float64(norm.running_var) + norm.eps)
+    bias = 0 if conv.bias is None else _float64(conv.bias)
+    weight = _float64(conv.weight) * factor.view(-1, *[1] * (conv.weight.ndim - 1))
+    conv.weight = nn.Parameter(weight.float().to(device))
+    conv.bias = nn.Parameter((_float64(norm.bias) + (bias - _float64(norm.running_mean)) * factor).float().to(device))
+
+
+def _float64(values: Tensor) -> Tensor:
+    """Convert on the CPU, because some devices, such as `mps`, have no float64."""
+    return values.detach().cpu().double()
 
 
 def _replace_layers(module: nn.Module) -> None:

@@ -21,8 +21,8 @@ from features.extract.runtime.gpus import acquire_gpu
 BATCH_SIZES = {"cpu": 4, "cuda": 16}
 
 LOGGER = logging.getLogger(__name__)
-# Precision of matrix multiplications and convolutions. `float16` is for GPUs and changes the results.
-Precision = Literal["float32", "float16"]
+# Precision of matrix multiplications and convolutions. `tf32` and `float16` are for GPUs and change the results.
+Precision = Literal["float32", "tf32", "float16"]
 
 
 def configure_machine(device: str, threads: int) -> Machine:
@@ -115,19 +115,19 @@ _inference_lock = threading.RLock()
 
 
 @contextmanager
-def deterministic_float32() -> Iterator[None]:
-    """Use full float32 precision and deterministic convolutions, also on a GPU.
+def deterministic_float32(precision: str = "float32") -> Iterator[None]:
+    """Use deterministic convolutions and, unless a recipe's `precision` is `tf32`, full float32 precision on a GPU.
 
     TF32 keeps only 10 mantissa bits. It is the default for convolutions, and some environments, such as NVIDIA's
     containers, enable it for all matrix multiplications. These settings are process-wide, so the block holds a lock.
     """
-    with _inference_lock, ieee_float32():
+    with _inference_lock, ieee_float32(allow_tf32=precision == "tf32"):
         yield
 
 
 @contextmanager
 def inference(device: str, precision: Precision = "float32") -> Iterator[None]:
-    """Run a network without gradients, in full float32 or with float16 autocast.
+    """Run a network without gradients, in full float32, in TF32 or with float16 autocast.
 
     Only one thread at a time submits work, so only one batch's activations are on the device. Tensors that outlive the
     block add to that for every video. Copy results to the host after the block, so that the next thread can submit work
@@ -136,7 +136,7 @@ def inference(device: str, precision: Precision = "float32") -> Iterator[None]:
     import torch
 
     autocast = torch.autocast(device.partition(":")[0], torch.float16, enabled=precision == "float16")
-    with INFERENCE_TIMER.running(), deterministic_float32(), torch.inference_mode(), autocast:
+    with INFERENCE_TIMER.running(), deterministic_float32(precision), torch.inference_mode(), autocast:
         yield
 
 

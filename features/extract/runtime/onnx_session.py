@@ -13,6 +13,7 @@ from features.extract.feature import BackendRecipe, Machine
 from features.extract.pretrained.catalog import load_catalog
 from features.extract.pretrained.export_advice import reject_checkpoint
 from features.extract.pretrained.weights import find_weights, weights_path
+from features.extract.runtime._precision import Float32Precision
 from features.extract.runtime.devices import INFERENCE_TIMER, fall_back_to_cpu
 from features.extract.runtime.onnx_header import OnnxHeader, read_onnx_header
 from features.recipe import Context, Weights
@@ -36,6 +37,7 @@ class OnnxFileRecipe(BackendRecipe):
 
     weights  ONNX file, searched for in the `weights` directories
     size     input height and width, if the model's are dynamic; None uses a YOLO export's `imgsz`, or else a default
+    precision  `float32`, or `tf32`, which lets NVIDIA GPUs round the inputs of products to 10 mantissa bits
     """
 
     uses_gpu: ClassVar[bool] = True
@@ -43,6 +45,7 @@ class OnnxFileRecipe(BackendRecipe):
 
     weights: Weights
     size: Size | None = None
+    precision: Float32Precision = "float32"
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
@@ -80,8 +83,8 @@ def read_custom_header(weights: Weights) -> OnnxHeader:
     return read_onnx_header(weights_path(weights))
 
 
-def open_session(path: str, name: str, machine: Machine) -> Any:
-    """Create an onnxruntime session. `name` identifies the file in messages.
+def open_session(path: str, name: str, machine: Machine, precision: str = "float32") -> Any:
+    """Create an onnxruntime session. `name` identifies the file in messages, and `precision` is the recipe's.
 
     Raises WeightsError if the file cannot be loaded, PackageMissing if onnxruntime is not installed, and ConfigError if
     it cannot use an explicitly requested GPU.
@@ -90,7 +93,7 @@ def open_session(path: str, name: str, machine: Machine) -> Any:
     options = onnxruntime.SessionOptions()
     options.intra_op_num_threads = session_threads()
     options.log_severity_level = 3
-    providers = _providers(onnxruntime, name, machine)
+    providers = _providers(onnxruntime, name, machine, precision)
     with reading(Path(path), "ONNX file that onnxruntime can load", WeightsError):
         session = onnxruntime.InferenceSession(path, options, providers=providers)
     if len(session.get_providers()) < len(providers):
@@ -176,7 +179,7 @@ def _import_onnxruntime(name: str) -> Any:
     return onnxruntime
 
 
-def _providers(onnxruntime: Any, name: str, machine: Machine) -> list[Any]:
+def _providers(onnxruntime: Any, name: str, machine: Machine, precision: str) -> list[Any]:
     """Return the execution providers in order of preference: CUDA for a GPU device, then the CPU."""
     kind, _, number = machine.device.partition(":")
     if kind != "cuda":
@@ -184,7 +187,5 @@ def _providers(onnxruntime: Any, name: str, machine: Machine) -> list[Any]:
     if "CUDAExecutionProvider" not in onnxruntime.get_available_providers():
         fall_back_to_cpu(machine, f"onnxruntime has no CUDA support for {name}", INSTALL_GPU_BUILD)
         return ["CPUExecutionProvider"]
-    return [
-        ("CUDAExecutionProvider", {"device_id": int(number or 0), **DETERMINISTIC_CUDA_OPTIONS}),
-        "CPUExecutionProvider",
-    ]
+    options = {"device_id": int(number or 0), **DETERMINISTIC_CUDA_OPTIONS, "use_tf32": int(precision == "tf32")}
+    return [("CUDAExecutionProvider", options), "CPUExecutionProvider"]

@@ -56,19 +56,21 @@ def step_losses(network: ArNetwork, sampler: ArNetSampler, recipe: ArNetRecipe, 
     """Sample the batch for `step` and compute its losses, (3,)."""
     batch = sampler.batch(step)
     device = network.classifier.weight.device
-    lengths, abnormal = torch.from_numpy(batch.lengths).to(device), torch.from_numpy(batch.abnormal).to(device)
+    lengths, abnormal = (
+        torch.from_numpy(each).to(device, non_blocking=True) for each in (batch.lengths, batch.abnormal)
+    )
     clips = torch.from_numpy(batch.clips).to(device)
     if recipe.skip_padding and isinstance(network, SingleClipNetwork):
         return compute_losses(network.forward_padded(clips, lengths), lengths, abnormal, recipe)
     return compute_losses(network(clips), lengths, abnormal, recipe)
 
 
-@deterministic_float32()
 @torch.no_grad()
 def frame_scores(networks: Sequence[ArNetwork], clips: Clips, frames: int) -> np.ndarray:
     """Score the frames of one video, float64 (networks, frames), with all its clips in one batch."""
     features = torch.from_numpy(mean_over_crops(clips.features))[None].to(networks[0].classifier.weight.device)
-    scores = (network(features)[0].double().cpu().numpy() for network in networks)
+    with deterministic_float32(networks[0].precision):
+        scores = [network(features)[0].cpu().double().numpy() for network in networks]
     return np.stack([clip_to_frame_scores(clip_scores, clips.start, clips.stop, frames) for clip_scores in scores])
 
 

@@ -59,7 +59,12 @@ class Gru(Model[GruRecipe]):
                 return torch.cat([(parts[0] + CELL_LOSS_WEIGHT * parts[1])[None], parts])
 
             schedule = TrainingSchedule(
-                recipe.steps, recipe.learning_rate, recipe.weight_decay, recipe.seed, snapshots=0
+                recipe.steps,
+                recipe.learning_rate,
+                recipe.weight_decay,
+                recipe.seed,
+                snapshots=0,
+                precision=recipe.precision,
             )
             state = CheckpointPaths(
                 resume, digest("training", [recipe.digest, sorted(video.source for video in videos)])
@@ -85,14 +90,13 @@ class Gru(Model[GruRecipe]):
         (network,) = load_networks(model, lambda: GruNetwork(channels, self.recipe.hidden), 0, self.device)
         writer = ScoresWriter(out, cells=[CELL_SCORES, CELL_ATTENTION])
         for number, video in enumerate(videos, start=1):
-            with video.open("maps") as maps:
+            with video.open("maps") as maps, deterministic_float32(self.recipe.precision):
                 frames, cells, attention = self._predict(network, maps, video.frames)
             boxes = find_regions(cells, video.height, video.width)
             writer.video(video.source, frames, boxes, cells={CELL_SCORES: cells, CELL_ATTENTION: attention})
             progress(f"video {number} of {len(videos)}: {video.frames} frames")
         writer.close()
 
-    @deterministic_float32()
     @torch.inference_mode()
     def _predict(self, network: GruNetwork, maps: Artifact, frames: int) -> tuple[np.ndarray, ...]:
         """Return a video's frame probabilities (frames,), cell probabilities (frames, rows, columns) and attention."""

@@ -4,6 +4,7 @@ from typing import ClassVar
 
 from pydantic import Field
 
+from features.extract.runtime._precision import Float32Precision
 from features.models.base import ModelRecipe, Supervision, Workload
 
 
@@ -20,6 +21,7 @@ class GruRecipe(ModelRecipe):
     learning_rate, weight_decay  Adam hyperparameters
     dropout  dropout rate of the location embeddings
     seed     random seed for initialisation and sequence sampling
+    precision  `float32`, or `tf32`, which lets NVIDIA GPUs round the inputs of products to 10 mantissa bits
     """
 
     backend: ClassVar[str] = "gru"
@@ -36,6 +38,7 @@ class GruRecipe(ModelRecipe):
     weight_decay: float = Field(1e-3, ge=0)
     dropout: float = Field(0.5, ge=0, lt=1)
     seed: int = Field(0, ge=0)
+    precision: Float32Precision = "float32"
 
     def estimated_training_seconds(self, workload: Workload) -> float:
         """Estimate the CPU seconds, which depend on the schedule alone."""

@@ -120,16 +120,15 @@ def _classify_and_score(
     return outputs[-1][0], scores
 
 
-@deterministic_float32()
 @torch.no_grad()
 def score_windows(network: LadNetwork, features: np.ndarray, windows: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
     """Score windows (windows, length): float32 probabilities (windows, classes) and scores (windows, length, 16)."""
     device = network.fc_down.weight.device
     classes, scores = [], []
     for start in range(0, len(windows), SCORING_BATCH_SIZE):
-        logits, batch_scores = network(
-            torch.from_numpy(features[windows[start : start + SCORING_BATCH_SIZE]]).to(device)
-        )
+        batch = torch.from_numpy(features[windows[start : start + SCORING_BATCH_SIZE]]).to(device)
+        with deterministic_float32(network.convlstm1.precision):
+            logits, batch_scores = network(batch)
         classes.append(logits.softmax(dim=1).cpu().numpy())
         scores.append(batch_scores.cpu().numpy())
     return np.concatenate(classes), np.concatenate(scores)

@@ -93,11 +93,11 @@ class AutoEncoderRunner:
         raw = cube_errors(reconstructed.float(), frames)
         return raw, None if predicted is None or flow is None else cube_errors(predicted.float(), flow)
 
-    @deterministic_float32()
     @torch.no_grad()
     def eval_errors(self, frames: Tensor, flow: Tensor | None) -> CubeErrors:
         """Compute the frame and flow errors (n,) in eval mode, without gradients."""
         self.network.eval()
-        errors = self.train_errors(frames, flow)
+        with deterministic_float32(self._precision):
+            errors = self.train_errors(frames, flow)
         self.network.train()
         return errors

@@ -39,8 +39,8 @@ class LbrsprRecipe(ModelRecipe):
     lambda_raw, lambda_of  weights of the frame loss and the flow loss
     w_raw, w_of    weights of the standardised frame and flow errors in the score; ignored without flow
     big_number     score of a cube whose block has no model; its negative is the score of frames without boxes
-    precision      autocast precision: `float32`, or `bfloat16`, which is faster on hardware that supports it but
-                   changes the results
+    precision      `float32`; `tf32` (NVIDIA GPUs) and `bfloat16` autocast are for hardware that supports them, and
+                   change the results
     seed           random seed for initialisation and shuffling
     """
 
@@ -63,7 +63,7 @@ class LbrsprRecipe(ModelRecipe):
     w_raw: float = 0.5
     w_of: float = 1.0
     big_number: float = Field(20.0, gt=0)
-    precision: Literal["float32", "bfloat16"] = "float32"
+    precision: Literal["float32", "tf32", "bfloat16"] = "float32"
     seed: int = Field(0, ge=0)
 
     @classmethod

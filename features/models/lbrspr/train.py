@@ -131,7 +131,7 @@ def train_block(
     engine = AutoEncoderRunner(init_random(recipe, block), device, recipe.precision)
     optimiser = torch.optim.Adam(engine.network.parameters(), lr=recipe.learning_rate, fused=True)
     path, identity = checkpoint
-    with deterministic_mode(device):
+    with deterministic_mode(device, recipe.precision):
         counters = TrainingCounters()
         if saved := load_checkpoint(path, identity):
             engine.network.load_state_dict(saved.parameters)
@@ -174,7 +174,7 @@ def _train_epoch(
         if time.monotonic() - reported > PROGRESS_SECONDS:
             reported = time.monotonic()
             progress(f"epoch {counters.epochs + 1}: {len(losses)} steps, loss {losses[-1][2].item():.5f}")
-    mean: list[float] = torch.stack(losses).double().mean(dim=0).tolist()
+    mean: list[float] = torch.stack(losses).cpu().double().mean(dim=0).tolist()
     return mean
 
 

@@ -126,7 +126,6 @@ def sample_videos(group: np.ndarray, kind: int, recipe: RtfmRecipe, step: int) -
     return order[batch * size : (batch + 1) * size]
 
 
-@deterministic_float32()
 @torch.no_grad()
 def frame_scores(networks: Sequence[RtfmNetwork], clips: Clips, frames: int) -> np.ndarray:
     """Score the frames of one video, float64 (networks, frames). Clips are not averaged into segments."""
@@ -135,5 +134,6 @@ def frame_scores(networks: Sequence[RtfmNetwork], clips: Clips, frames: int) -> 
     for crop in np.moveaxis(features, 1, 0):
         batch = torch.from_numpy(crop.copy())[None, None].to(device)
         for row, network in zip(scores, networks, strict=True):
-            row += network(batch).scores[0].double().cpu().numpy() / features.shape[1]
+            with deterministic_float32(network.precision):
+                row += network(batch).scores[0].cpu().double().numpy() / features.shape[1]
     return np.stack([clip_to_frame_scores(clip_scores, clips.start, clips.stop, frames) for clip_scores in scores])

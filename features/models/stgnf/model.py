@@ -52,17 +52,15 @@ class PersonScores:
         return np.where(np.isneginf(highest), np.nan, highest)
 
 
-@deterministic_float32()
 @torch.no_grad()
-def window_scores(network: NormalisingFlow, windows: np.ndarray, centre: float) -> np.ndarray:
+def window_scores(
+    network: NormalisingFlow, windows: np.ndarray, centre: float, precision: str = "float32"
+) -> np.ndarray:
     """Compute the negative log-likelihood of normalised windows (n, 2, t, 18) in bits per dimension, float64 (n,)."""
     device = next(network.parameters()).device
-    parts = [
-        bits_per_dim(network(torch.from_numpy(windows[start : start + SCORING_BATCH_SIZE]).to(device)), centre)
-        .cpu()
-        .numpy()
-        for start in range(0, len(windows), SCORING_BATCH_SIZE)
-    ]
+    batches = (windows[start : start + SCORING_BATCH_SIZE] for start in range(0, len(windows), SCORING_BATCH_SIZE))
+    with deterministic_float32(precision):
+        parts = [bits_per_dim(network(torch.from_numpy(batch).to(device)), centre).cpu().numpy() for batch in batches]
     return np.concatenate([np.empty(0, np.float32), *parts]).astype(np.float64)
 
 
@@ -77,7 +75,7 @@ def score_persons(
     objects, ids = [np.empty((0, 6))], [np.empty(0, np.int64)]
     cuts = [rule.cut(person, recipe.seg_len, 1) for person in found]
     windows = [rule.normalised(cut.joints, height) for cut in cuts]
-    scores = window_scores(network, np.concatenate(windows), recipe.R) if windows else np.empty(0)
+    scores = window_scores(network, np.concatenate(windows), recipe.R, recipe.precision) if windows else np.empty(0)
     for person, cut, part in zip(found, cuts, np.split(scores, np.cumsum([len(cut) for cut in cuts])), strict=False):
         if not np.isfinite(part).all():
             raise SourceError(f"scores of person {person.id} are not finite; check that person's keypoints")

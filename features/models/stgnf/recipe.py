@@ -9,6 +9,7 @@ from features.errors import ConfigError
 from features.extract.parameters import validate_options
 from features.extract.poses.recipe import TYPICAL_PEOPLE_PER_FRAME
 from features.extract.pretrained.weights import find_weights
+from features.extract.runtime._precision import Float32Precision
 from features.extract.tracks.recipe import TracksRecipe
 from features.models.base import ModelRecipe, Workload, entry_parameters, preset_settings
 from features.models.stgnf.windows import NUM_TRANSFORMS
@@ -62,6 +63,7 @@ class StgnfRecipe(ModelRecipe):
     supervised       also train on the windows of anomalous people, with prior mean -R; requires `person_labels`
     abnormal_joints  a window is anomalous if more than this many of the 18 joints in its first frame are anomalous
     quantile         quantile of the scores of normal training frames with people that becomes the alarm threshold
+    precision        `float32`, or `tf32`, which lets NVIDIA GPUs round the inputs of products to 10 mantissa bits
     weights          a pretrained checkpoint to use instead of training; no training videos are needed
     """
 
@@ -86,6 +88,7 @@ class StgnfRecipe(ModelRecipe):
     supervised: bool = False
     abnormal_joints: int = Field(9, ge=0, le=17)
     quantile: float = Field(0.99, gt=0, lt=1)
+    precision: Float32Precision = "float32"
     weights: Weights | None = None
 
     @model_validator(mode="after")

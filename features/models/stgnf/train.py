@@ -85,7 +85,7 @@ def train_network(
     optimiser = FlatAdamax(network)
     path, identity = checkpoint
     windows, centres = torch.from_numpy(samples.windows), torch.from_numpy(samples.labels * np.float32(recipe.R))
-    with deterministic_mode(device):
+    with deterministic_mode(device, recipe.precision):
         losses: list[float] = []
         if saved := load_checkpoint(path, identity):
             network.load(saved.parameters)
@@ -120,7 +120,7 @@ def _train_epoch(
         if time.monotonic() - reported > PROGRESS_SECONDS:
             reported = time.monotonic()
             progress(f"epoch {epoch + 1}: {len(losses)} steps, loss {losses[-1].item():.4f}")
-    mean = torch.stack(losses).double().mean().item()
+    mean = torch.stack(losses).cpu().double().mean().item()
     if not np.isfinite(mean):
         raise FeaturesError(f"stgnf: the loss of epoch {epoch + 1} is not finite; lower learning_rate")
     return mean

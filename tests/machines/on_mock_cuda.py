@@ -1,0 +1,137 @@
+"""Tests that need the mock CUDA devices. `test_mock_cuda.py` runs them, in a process that starts with the mock."""
+
+import mock_cuda
+import numpy as np
+import pytest
+import torch
+
+from features.evaluate.scores import Scores
+from features.extract.feature import Machine
+from features.models import training
+from features.registry import find, names
+from tests.extract.poses.test_alphapose import checkout  # noqa: F401
+from tests.extract.test_devices_agree import MAX_RELATIVE_ERROR, relative_error, results_on
+from tests.extract.test_networks_on_a_gpu import (  # noqa: F401
+    COMMON_OPTIONS,
+    ENTRIES,
+    NOT_TORCH,
+    context,
+    gpu_backends,
+    weights,
+)
+from tests.models.conftest import store  # noqa: F401
+from tests.models.test_models_on_a_gpu import LEFT_OUT, short, video_with_cubes, video_with_poses, videos  # noqa: F401
+from tests.models.training import Stop, assert_equal, score, train
+from tests.support.lab import narrow_network  # noqa: F401
+
+# ruff: noqa: F811
+
+CPU, OTHER_GPU, GPU = (Machine(device, batch=2) for device in ("cpu", "cuda:0", "cuda:1"))
+BACKENDS = [backend for backend in gpu_backends() if backend not in NOT_TORCH]
+MODELS = sorted(names("model").keys() - LEFT_OUT)
+TRAINED = [name for name in MODELS if name != "sentences"]
+MAX_SYNCHRONISATIONS = 6  # per training step
+
+
+@pytest.fixture(autouse=True)
+def _fresh(monkeypatch):
+    """Count from zero, checkpoint after every step, and start with TF32 on, as NVIDIA's containers do."""
+    monkeypatch.setattr(training, "SAVE_SECONDS", 0)
+    monkeypatch.setattr(training, "REPORT_STEPS", 1)
+    torch.set_float32_matmul_precision("high")
+    mock_cuda.COUNTS.clear()
+
+
+def assert_computed_on_the_gpu(precision="float32"):
+    """All work since the last call was on `GPU`, all products had this precision, and nothing needed float64."""
+    assert mock_cuda.counted("cuda:1") and mock_cuda.counted(precision)
+    assert not mock_cuda.counted("cuda:0")
+    assert not mock_cuda.counted("tf32" if precision == "float32" else "float32")
+    assert not mock_cuda.counted("float64")
+    mock_cuda.COUNTS.clear()
+
+
+def test_the_mock_computes_real_values_and_counts():
+    values = torch.arange(4.0).reshape(2, 2)
+    product = values.to("cuda:1") @ values.to("cuda:1")
+    assert str(product.device) == "cuda:1" and product.double().sum().item() == 22
+    assert mock_cuda.counted("tf32").total() == 1 and mock_cuda.counted("sync").total() == 3
+    assert mock_cuda.counted("float64") and not mock_cuda.counted("cuda:0")
+
+
+@pytest.mark.parametrize("other", ["cpu", "cuda:0"])
+def test_the_mock_rejects_mixed_devices(other):
+    with pytest.raises(RuntimeError, match="same device"):
+        torch.ones(2, device="cuda:1") + torch.ones(2, device=other)
+
+
+@pytest.mark.parametrize(("kind", "name"), BACKENDS)
+def test_backend_agrees_with_the_cpu(kind, name, context, tmp_path):
+    entry = {"backend": name, **COMMON_OPTIONS.get(kind, {}), **ENTRIES.get((kind, name), {})}
+    full, tf32 = (find("feature", kind).resolve(entry | more, context) for more in ({}, {"precision": "tf32"}))
+    expected = results_on(CPU, full, tmp_path / "cpu")
+    for precision, recipe in (("float32", full), ("tf32", tf32)):
+        assert relative_error(expected, results_on(GPU, recipe, tmp_path / precision)) < MAX_RELATIVE_ERROR
+        assert_computed_on_the_gpu(precision)
+
+
+def frame_scores(artifact):
+    scores = Scores(artifact)
+    return np.concatenate([scores.frames(source) for source in scores.sources])
+
+
+@pytest.mark.parametrize("name", MODELS)
+def test_model_scores_on_the_gpu_as_on_the_cpu(name, videos, store, tmp_path):
+    recipe = short(name)
+    known = videos(recipe.reads[0])
+    trained = train(store, "a", recipe, known, tmp_path / "resume", machine=GPU)
+    on_gpu = frame_scores(score(store, "b", trained, recipe, known, GPU))
+    assert_computed_on_the_gpu()
+    np.testing.assert_allclose(on_gpu, frame_scores(score(store, "c", trained, recipe, known, CPU)), 1e-3, 1e-4)
+
+
+@pytest.mark.parametrize("name", TRAINED)
+def test_model_trains_and_scores_in_tf32_on_request(name, videos, store, tmp_path):
+    recipe = short(name).model_copy(update={"precision": "tf32"})
+    known = videos(recipe.reads[0])
+    trained = train(store, "a", recipe, known, tmp_path / "resume", machine=GPU)
+    assert_computed_on_the_gpu("tf32")
+    score(store, "b", trained, recipe, known, GPU)
+    assert_computed_on_the_gpu("tf32")
+
+
+@pytest.mark.parametrize(("first", "second"), [(OTHER_GPU, GPU), (CPU, GPU), (GPU, CPU)], ids=lambda each: each.device)
+@pytest.mark.parametrize("name", TRAINED)
+def test_model_resumes_on_another_device(name, first, second, videos, store, tmp_path):
+    recipe = short(name)
+    known = videos(recipe.reads[0])
+    with pytest.raises(Stop):
+        train(store, "a", recipe, known, tmp_path / "resume", stop_after=2, machine=first)
+    assert list((tmp_path / "resume").glob("*.safetensors"))
+    mock_cuda.COUNTS.clear()
+    resumed = train(store, "a", recipe, known, tmp_path / "resume", machine=second)
+    assert np.isfinite(frame_scores(score(store, "b", resumed, recipe, known, second))).any()
+    if second == CPU:
+        assert not mock_cuda.COUNTS
+        return
+    assert_computed_on_the_gpu()
+    if first == OTHER_GPU:  # the CPU has other random numbers
+        assert_equal(resumed, train(store, "c", recipe, known, tmp_path / "whole", machine=GPU))
+
+
+@pytest.mark.parametrize("name", TRAINED)
+def test_model_rarely_waits_for_the_gpu(name, videos, store, tmp_path, monkeypatch):
+    monkeypatch.setattr(training, "SAVE_SECONDS", 3600)
+    monkeypatch.setattr(training, "REPORT_STEPS", 100)
+    waits = []  # at the end of each step
+
+    def record(fraction):
+        waits.append(mock_cuda.counted("sync"))
+
+    for module in ("training", "lbrspr.train", "stgnf.train"):
+        monkeypatch.setattr(f"features.models.{module}.report_fraction", record)
+    recipe = short(name)
+    small = {option: 2 for option in ("batch", "batch_size") if option in type(recipe).model_fields}
+    train(store, "a", recipe.model_copy(update=small), videos(recipe.reads[0]), tmp_path / "resume", machine=GPU)
+    # The last two steps belong to one epoch, so no checkpoint lies between them.
+    assert (waits[-1] - waits[-2]).total() <= MAX_SYNCHRONISATIONS, waits[-1] - waits[-2]
