@@ -92,6 +92,7 @@ def run(args: argparse.Namespace) -> int:
 
 def _run_audit(args: argparse.Namespace) -> "Audit":
     """Read the scores and ground truth that the arguments name, and audit the scores."""
+    from features.forensics._damaged_frames import labels_of_scored_frames
     from features.forensics.audit import AlarmOptions, audit
     from features.forensics.audit_files import (
         ground_truth_from_dataset,
@@ -115,7 +116,7 @@ def _run_audit(args: argparse.Namespace) -> "Audit":
     scored = scores_by_video(scores, truth, video_list, args.scores_from, args.scores.stem)
     return audit(
         scored,
-        truth.labels,
+        truth.labels if args.ground_truth else labels_of_scored_frames(dataset, truth.labels, scored),
         name=name,
         dataset=truth.name,
         abnormal=truth.abnormal,

@@ -242,11 +242,11 @@ def _find_pose_files(root: Path, split: Split) -> dict[str, Path]:
 
 
 def parse_seconds(text: str) -> float:
-    """Convert a time such as `00:02:10.5` to seconds. Raises ValueError if it is invalid."""
-    match = re.fullmatch(r"\s*(\d+):(\d+):(\d+(?:\.\d*)?)\s*", text)
+    """Convert a time such as `00:02:10.5` or `02:10.5` to seconds. Raises ValueError if it is invalid."""
+    match = re.fullmatch(r"\s*(?:(\d+):)?(\d+):(\d+(?:\.\d*)?)\s*", text)
     if match is None:
         raise ValueError(f"{text!r} is not a time in the format H:M:S")
-    return int(match[1]) * 3600 + int(match[2]) * 60 + float(match[3])
+    return int(match[1] or 0) * 3600 + int(match[2]) * 60 + float(match[3])
 
 
 def _events(root: ElementTree.Element, fps: float, lead: float) -> Iterator[tuple[int, int]]:

@@ -177,7 +177,9 @@ def test_invalid_xml_error_names_the_file(tmp_path: Path, change: tuple[str, str
         EventLabels(tmp_path / "a.xml", "event", 0.0).read()
 
 
-@pytest.mark.parametrize("text, expected", [("00:02:10.5", 130.5), ("1:00:00", 3600.0), (" 00:00:01. ", 1.0)])
+@pytest.mark.parametrize(
+    "text, expected", [("00:02:10.5", 130.5), ("1:00:00", 3600.0), (" 00:00:01. ", 1.0), ("01:00.8", 60.8)]
+)
 def test_times_are_hours_minutes_and_seconds(text: str, expected: float) -> None:
     assert parse_seconds(text) == expected
 
