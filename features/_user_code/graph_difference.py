@@ -93,7 +93,7 @@ class Difference:
                 place,
                 self._encode(generator_state(value)) if is_generator(value) else self._data(value),
             ]
-        except (_Unsupported, RecursionError):
+        except (_Unsupported, ValueError, TypeError, RuntimeError):
             while len(self._numbers) > numbers:
                 self._numbers.popitem()
             del self.blobs[blobs:]
@@ -185,7 +185,14 @@ class Difference:
 
 
 def _is_equal(first: Any, second: Any) -> bool:
-    """Compare two values that have no parts. Those of other types are taken to be equal if their types are."""
+    """Compare two values that have no parts. Those that cannot be compared are taken to be equal if their types are."""
+    try:
+        return _has_equal_value(first, second)
+    except (ValueError, TypeError, RuntimeError):  # sparse tensors, arrays of objects
+        return True
+
+
+def _has_equal_value(first: Any, second: Any) -> bool:
     if type_name(first) != type_name(second):
         return False
     if is_tensor(first):
@@ -210,8 +217,8 @@ def _text(value: Any) -> str:
 def _has_same_layout(first: Any, second: Any) -> bool:
     if is_generator(first):
         return True
-    writable = is_tensor(first) or second.flags.writeable
-    return bool(writable and (first.shape, first.dtype, first.device) == (second.shape, second.dtype, second.device))
+    usable = first.device == second.device if is_tensor(first) else second.flags.writeable
+    return bool(usable and (first.shape, first.dtype) == (second.shape, second.dtype))
 
 
 def _keeps_order(value: Any, ours: Mapping[Any, Any], theirs: Mapping[Any, Any]) -> bool:

@@ -48,7 +48,7 @@ class Patch:
                 _assign(parent, kind, key, value, operation == "delete")
 
     def _is_open(self, value: Any) -> bool:
-        return type(value) in (list, dict) or children(value, self._own) is not None
+        return isinstance(value, list | dict) or children(value, self._own) is not None
 
     def _at(self, place: Sequence[Sequence[Any]]) -> Any:
         value = self._root
@@ -57,7 +57,7 @@ class Patch:
         return value
 
     def _part(self, value: Any, kind: str, key: Any) -> Any:
-        if kind == "[" and type(value) in (list, tuple, dict):
+        if kind == "[" and isinstance(value, list | tuple | dict):
             return value[key]
         return (children(value, self._own) or {})[kind, key]
 

@@ -63,7 +63,9 @@ class _Trace:
         """Add the modules that `entry` imports to the program."""
         self._import([entry.package] if entry.package else [])
         self._run(entry)
-        self._functions.sort(key=lambda function: function.module is not entry)
+        # A helper comes after its callers, which know its arguments.
+        called = {getattr(node.func, "id", "") for node in ast.walk(entry.tree) if isinstance(node, ast.Call)}
+        self._functions.sort(key=lambda function: (function.module is not entry, function.node.name in called))
         for function in self._functions:  # the list grows with the modules that they import
             self._call(function, [], self._options if function.module is entry else {})
 

@@ -18,6 +18,8 @@ from features._user_code.opened_files import MAX_RECORDED, files_in
 _WRITES = re.compile(
     r"save|dump$|write|tofile|touch|export|^to_(csv|json|pickle|hdf)|handler|basicconfig", re.IGNORECASE
 )
+# Files that libraries open without Python.
+_WEIGHTS = (".safetensors", ".onnx", ".pt", ".pth", ".h5", ".hdf5", ".pb", ".tflite")
 
 
 def named_paths(options: Any) -> Iterator[str]:
@@ -36,12 +38,12 @@ def keyed_options(options: Mapping[str, Any], code: Dependencies | None) -> list
 
 
 def watched_options(options: Mapping[str, Any], code: Dependencies | None) -> Iterator[Path]:
-    """Yield the files among the options and, unless the code may write there, those directly in a named folder."""
+    """Yield the files among the options and, unless the code may write there, the weights in a named folder."""
     for path in (Path(name).expanduser() for name in named_paths(options)):
         if not path.is_dir():
             yield path
         elif code and path.name and not _may_write(code):
-            yield from islice((each for each in path.iterdir() if not each.name.startswith(".")), MAX_RECORDED)
+            yield from islice((each for each in sorted(path.iterdir()) if each.suffix in _WEIGHTS), MAX_RECORDED)
 
 
 def _may_write(code: Dependencies) -> bool:

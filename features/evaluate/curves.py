@@ -27,12 +27,13 @@ def write_curves(
 ) -> None:
     """Write `labels`, int8 (frames,), and `curves`, float32 (frames, systems), with all videos concatenated.
 
-    A system's curve is NaN for the videos that it did not score.
+    A system's curve is NaN for the videos that it did not score. Curves are float64 if float32 would flatten one.
     """
+    dtype = "float64" if any(map(_needs_float64, systems)) else "float32"
     out.add(ArraySpec(LABELS, "int8", (), 4096, ("frame",)))
     if systems:
         names = tuple(system.name for system in systems)
-        out.add(ArraySpec(CURVES, "float32", (len(systems),), 4096, ("frame", "system"), columns=names))
+        out.add(ArraySpec(CURVES, dtype, (len(systems),), 4096, ("frame", "system"), columns=names))
     out.add(ArraySpec(VIDEO_OFFSETS, "int64", (), 4096, ("video",)))
     for video, count in frames.items():
         video_labels = labels[video]
@@ -41,8 +42,13 @@ def write_curves(
         )
         if systems:
             curves = np.stack([system.scores.get(video, np.full(count, np.nan)) for system in systems], axis=1)
-            out.append(CURVES, curves.astype(np.float32))
+            out.append(CURVES, curves.astype(dtype))
     out.append(VIDEO_OFFSETS, np.cumsum([0, *frames.values()], dtype=np.int64))
+
+
+def _needs_float64(system: System) -> bool:
+    distinct = [np.unique(scores) for scores in system.scores.values() if scores.dtype == np.float64]
+    return 2 * sum(len(np.unique(each.astype(np.float32))) for each in distinct) < sum(map(len, distinct))
 
 
 def read_curves(evaluation: Artifact, systems: Sequence[str]) -> dict[str, ScoreCurves]:

@@ -149,7 +149,7 @@ class Scores:
             source: SHA-256 of the video.
 
         Returns:
-            float32 array (frames,).
+            float32 array (frames,); float64 if the model's own class needs that precision.
 
         Raises:
             NotStored: The video was not scored.

@@ -16,6 +16,7 @@ from features.errors import ConfigError
 from features.evaluate.scores import Scores, SpeedMeasures
 from features.extract.feature import Machine, VideoInput
 from features.extract.frames.stored import StoredFrames
+from features.extract.runtime._own_code import plugins_on
 from features.live.chunks import Chunk
 from features.models.base import Features
 from features.models.unusual.marks import Mark
@@ -90,8 +91,10 @@ class LiveScorer:
         # minimum.
         self.shortest = 2 * stage.recipe.window / stages.sampling.fps if stages.sampling.fps else 0.0
         self.label, self._features = stage.label, stages.below(stage)
-        self._extractors = {kind: recipe.load(machine) for kind, recipe in self._features.items()}
-        self.model = stage.recipe.load(machine)
+        self._settings = partial(plugins_on, machine.device, stage.recipe, *self._features.values())
+        with self._settings():
+            self._extractors = {kind: recipe.load(machine) for kind, recipe in self._features.items()}
+            self.model = stage.recipe.load(machine)
         self.trained = cast("Artifact", CachedModel(store.open("model", stage.learned)))
 
     @cached_property
@@ -105,7 +108,7 @@ class LiveScorer:
 
         alarm  score above which a mark is prepared, in case the user reports a false positive
         """
-        with self._scratch_store(piece) as (store, video):
+        with self._settings(), self._scratch_store(piece) as (store, video):
             with store.create("scores", _placeholder_key(0), recipe=self.model.recipe, inputs={}) as out:
                 self.model.score(self.trained, [video], out, _silent)
             scores = Scores(store.open("scores", _placeholder_key(0)))
@@ -118,7 +121,7 @@ class LiveScorer:
     @contextmanager
     def features(self, piece: Chunk) -> Iterator[Features]:
         """Compute a chunk's features as for a stored video. They are discarded on exit."""
-        with self._scratch_store(piece) as (_, video):
+        with self._settings(), self._scratch_store(piece) as (_, video):
             yield video
 
     @contextmanager

@@ -18,7 +18,7 @@ from features.pipeline._training_progress import read_estimate
 from features.pipeline.job import PROGRESS_FOLDER
 from features.pipeline.job_logging import logged_errors
 from features.pipeline.plan import PLAN_VARIABLE, Batch, Plan, load_plan, receipt_path
-from features.pipeline.receipts import failed_videos
+from features.pipeline.receipts import failed_videos, read_batch_receipts
 from features.utils._watchdog import supervised
 from features.utils.formatting import printable
 
@@ -32,13 +32,15 @@ JOIN_SHARE = 0.05  # of a long video's progress, for joining its segments
 class RuleProgress:
     """The progress of one rule: `done` of `total` videos or step outputs. `done` includes partial videos.
 
-    `detail` is the progress and remaining time of a model that is being trained, or "".
+    `detail` is the progress and remaining time of a model that is being trained, or "". `failed` is set once
+    every job of the rule has ended with nothing but errors.
     """
 
     rule: str
     done: float
     total: int
     detail: str = ""
+    failed: bool = False
 
 
 def run_workflow(config: Path, folder: Path, cores: int) -> Iterator[Sequence[RuleProgress]]:
@@ -103,6 +105,7 @@ def rule_progress(plan: Plan) -> list[RuleProgress]:
             _rule_done(plan, rule),
             sum(max(1, batch.videos) for batch in batches if not batch.part),
             _training_detail(plan) if rule == "train" else "",
+            all(_has_only_errors(plan, rule, batch) for batch in batches),
         )
         for rule in order
         if (batches := plan.batches.get(rule, ()))
@@ -112,6 +115,11 @@ def rule_progress(plan: Plan) -> list[RuleProgress]:
         report_done or (plan.folder / PROGRESS_FOLDER / "report-report").exists()
     )  # most runs without work write no report
     return [*progress, RuleProgress("report", int(report_done), 1)] if report_started else progress
+
+
+def _has_only_errors(plan: Plan, rule: str, batch: Batch) -> bool:
+    receipt = next(read_batch_receipts(plan, rule, [batch]), None)
+    return bool(receipt and receipt.errors and not receipt.computed and not receipt.reused)
 
 
 def _training_detail(plan: Plan) -> str:

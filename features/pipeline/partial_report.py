@@ -7,8 +7,9 @@ covers a job that was killed, for example for lack of memory, and so could recor
 
 from collections.abc import Collection
 
+from features.pipeline._job_warnings import forwarding_warnings
 from features.pipeline.dependencies import JobId
-from features.pipeline.job import Job
+from features.pipeline.job import PROGRESS_FOLDER, Job
 from features.pipeline.job_logging import logged_errors, logging_to
 from features.pipeline.plan import Plan, batch_id
 from features.pipeline.receipts import Receipt, write_receipt
@@ -42,5 +43,6 @@ def write_partial_report(plan: Plan, threads: int) -> None:
 
     steps = (("evaluate", batch_id("evaluate", [plan.dataset]), evaluate_scores), ("report", "report", write_report))
     for rule, batch, step in steps:
-        with logging_to(plan.folder / "logs" / rule / f"{batch}.log", rule):
+        log = plan.folder / "logs" / rule / f"{batch}.log"
+        with logging_to(log, rule), forwarding_warnings(plan.folder / PROGRESS_FOLDER):
             write_receipt(plan, step(Job(plan, rule, batch, threads)))

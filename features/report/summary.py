@@ -1,7 +1,9 @@
 """The plain-text summary of a run, for the terminal and `summary.txt`."""
 
+import re
 from collections.abc import Mapping, Sequence
 
+from features.datasets.annotations.folder_annotations import format_first_few
 from features.evaluate.events import DescribedEvent
 from features.evaluate.scores import AlarmThreshold
 from features.report import alarm_status
@@ -172,4 +174,9 @@ def _failure_lines(failures: Sequence[VideoFailure]) -> list[str]:
     if not failures:
         return []
     head = f"{format_count(len(failures), 'failure')} (set retry=failed to retry unreadable or invalid videos):"
-    return [head, *(f"  {printable(f.feature)}  {printable(f.video)}: {printable(f.reason)}" for f in failures)]
+    groups: dict[tuple[str, str, str], list[str]] = {}
+    for each in failures:  # an error in the user's code is one fault, however many videos it fails
+        shared = re.search(r"\.py, line \d+\)$", each.reason)
+        groups.setdefault((each.feature, each.reason, "" if shared else each.video), []).append(each.video)
+    lines = (f"  {feature}  {format_first_few(videos)}: {reason}" for (feature, reason, _), videos in groups.items())
+    return [head, *map(printable, lines)]

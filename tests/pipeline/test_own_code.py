@@ -11,6 +11,7 @@ import torch
 import yaml
 
 import features
+from features._user_code.function_objects import function_digest
 from features.cli import main
 from features.config.resolve import resolve
 from features.config.schema import load_config, read_config
@@ -289,6 +290,12 @@ def test_function_object_needs_a_version_and_follows_edits(idea):
     np.testing.assert_array_equal(doubled["features"][:], 2 * first["features"][:])
     with pytest.raises(UserCodeError, match=r"shape \(2,\) .* expected \(2, channels\)"):
         compute(1, "clips[:, 0, 0, 0, 0]", version=1)
+
+
+def test_function_object_is_keyed_by_its_default_arguments():
+    assert function_digest(lambda clips, level=8: clips > level) != function_digest(
+        lambda clips, level=9: clips > level
+    )
 
 
 def test_file_that_computes_on_import_is_stopped(idea):

@@ -134,3 +134,10 @@ def test_size(number, said):
 
 def test_examples_in_docstrings():
     assert doctest.testmod(formatting).failed == 0
+
+
+def test_one_error_in_own_code_is_listed_once():
+    error = "ZeroDivisionError: division by zero (idea.py, line 3)"
+    failures = [VideoFailure(feature="clips", video=f"v{number}", reason=error) for number in range(40)]
+    head, line = summary._failure_lines(failures)
+    assert head.startswith("40 failures") and line.startswith("  clips  v0, v1") and line.endswith(f" more: {error}")

@@ -122,6 +122,31 @@ def test_code_that_is_reached_indirectly_counts(digests, files):
     assert changes(digests, files, "41", "42")
 
 
+REGISTERED = """
+STEPS = []
+def register(function):
+    STEPS.append(function)
+@register
+def step(x):
+    return x + 1
+def embed(x):
+    return STEPS[0](x)
+"""
+ELSE_OF_MAIN = """
+if __name__ == "__main__":
+    SCALE = 9
+else:
+    SCALE = 1
+def embed(x):
+    return SCALE * x
+"""
+
+
+@pytest.mark.parametrize("source", [REGISTERED, ELSE_OF_MAIN], ids=["registered function", "else of main"])
+def test_code_that_runs_on_import_counts(digests, source):
+    assert changes(digests, {"idea.py": source}, "1", "2")
+
+
 def test_own_module_on_the_import_path_counts(digests, tmp_path, monkeypatch):
     files = {"code/idea.py": function("return other()", "from lab_library import other"), "lib/lab_library.py": OTHER}
     digests(files)

@@ -5,12 +5,13 @@ import copy
 import json
 import subprocess
 import sys
-from contextlib import chdir
+from contextlib import chdir, contextmanager
 from functools import cache, partial, wraps
 from pathlib import Path
 
 import numpy as np
 import pytest
+import torch
 
 from features._user_code.function_objects import function_digest
 from features.extract._user_code import UserCode
@@ -78,6 +79,22 @@ def test_a_constant_that_changes_the_result_changes_the_key(tmp_path, files):
     changed = [number for number, value in enumerate(values, start=1) if value not in (expected, None)]
     assert changed
     assert [variants[number] for number in changed if recipe_in(folders[number]).digest == key] == []
+
+
+def test_code_runs_on_the_jobs_gpu_in_full_precision(tmp_path, monkeypatch):
+    current = ["cuda:0"]
+
+    @contextmanager
+    def select(device):
+        current.append(device)
+        yield
+        current.pop()
+
+    monkeypatch.setattr(torch.cuda, "device", select)
+    write(tmp_path, {"idea.py": "import torch\ndef value(): return torch.backends.cudnn.allow_tf32"})
+    with UserCode(recipe_in(tmp_path), "cuda:1", {}).running() as embed:
+        assert embed([0]) == [[False]] and current[-1] == "cuda:1"
+    assert torch.backends.cudnn.allow_tf32 and current == ["cuda:0"]
 
 
 FUNCTIONS = {

@@ -66,4 +66,4 @@ def show_progress(stands: Iterable[Sequence["RuleProgress"]]) -> None:
             if state.done >= state.total and state.rule not in finished:
                 finished.add(state.rule)
                 if not console.is_interactive:
-                    print(f"{title}: done", file=sys.stderr, flush=True)
+                    print(f"{title}: {'failed' if state.failed else 'done'}", file=sys.stderr, flush=True)

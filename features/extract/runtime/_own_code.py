@@ -1,8 +1,9 @@
 """The GPU settings under which the user's own code and plug-ins run."""
 
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 
+from features._user_code.plugin_source import plugin_classes
 from features.extract.runtime._precision import ieee_float32
 from features.extract.runtime.devices import _inference_lock
 
@@ -33,3 +34,9 @@ def own_code_on(device: str) -> Iterator[None]:
             _users.remove(device)
             if not _users:
                 _precision.close()
+
+
+def plugins_on(device: str, *recipes: object) -> AbstractContextManager[None]:
+    """Like `own_code_on` if a recipe uses a plug-in. Built-in networks set their device and precision themselves."""
+    needed = device != "cpu" and any(any(plugin_classes(each)) for each in recipes)
+    return own_code_on(device) if needed else nullcontext()

@@ -19,6 +19,7 @@ from features.errors import Damaged, StoreError
 from features.extract.checked_writer import CheckedWriter
 from features.extract.cuts import STATES, Segment, split_into_segments
 from features.extract.join import _UNVERIFIED_READS, ORIGIN, SegmentWriter, join_segments
+from features.extract.runtime._own_code import plugins_on
 from features.pipeline.artifact_wait import POLL_SECONDS
 from features.pipeline.job import sleep
 from features.pipeline.job_logging import LOGGER
@@ -170,6 +171,7 @@ class SegmentedExtraction:
             }
             out = SegmentWriter(stack.enter_context(self._folder.create(_key(file), self._work.threads)))
             index, reads = stack.enter_context(logged_reads(whole.index))
+            stack.enter_context(plugins_on(self._work.machine.device, self._work.recipe))
             extractor.extract(
                 replace(whole, index=index, segment=segment, upstream=upstream),
                 CheckedWriter(out, self._work.recipe.invariants, self._video.frame_side),

@@ -14,6 +14,7 @@ from features.extract.checked_writer import CheckedWriter
 from features.extract.feature import Extractor, VideoInput
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.runtime._fallbacks import collect_fallbacks
+from features.extract.runtime._own_code import plugins_on
 from features.extract.runtime.devices import configure_machine
 from features.pipeline._frame_differences import DifferencedVideo
 from features.pipeline.job import raise_if_cancelled
@@ -80,7 +81,7 @@ class Extraction:
     @cached_property
     def extractor(self) -> Extractor:
         """The object that computes the feature, with its network loaded."""
-        with collect_fallbacks() as problems:
+        with collect_fallbacks() as problems, plugins_on(self.machine.device, self.recipe):
             extractor: Extractor = self.recipe.load(self.machine)
         self._fallbacks = len(problems)
         return extractor
@@ -106,7 +107,7 @@ class Extraction:
         """
         with self.open(video, index) as opened:
             extractor, source = self.loaded_extractor(), opened.source
-            with self.create(opened, into) as out:
+            with self.create(opened, into) as out, plugins_on(self.machine.device, self.recipe):
                 checked = CheckedWriter(out, self.recipe.invariants, opened.frame_side)
                 extractor.extract(source, checked, lambda done: progress(done * index.frames // source.frames))
         return source.frames

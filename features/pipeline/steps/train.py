@@ -10,6 +10,7 @@ import numpy as np
 
 from features.config.stages import ModelStage
 from features.errors import StoreError, UserCodeError
+from features.extract.runtime._own_code import plugins_on
 from features.extract.runtime.devices import configure_machine
 from features.models.base import Features, Model
 from features.models.scores import SCORES
@@ -139,14 +140,17 @@ def _compute_output(job: Job, run: Run, stage: ModelStage, output: StepOutput, w
             ]
             if output.kind == "model" and run.trains_on_labelled_test(stage):  # they serve as the training split
                 videos = [replace(video, split="train") for video in videos]
-            with run.store.create(
-                output.kind,
-                output.key,
-                recipe=output.recipe,
-                inputs={**output.more, **_input_keys(run, stage, output.videos.used)},
-                names=[run.videos[row].id for row in output.videos.used],
-                device=machine.device,
-            ) as out:
+            with (
+                run.store.create(
+                    output.kind,
+                    output.key,
+                    recipe=output.recipe,
+                    inputs={**output.more, **_input_keys(run, stage, output.videos.used)},
+                    names=[run.videos[row].id for row in output.videos.used],
+                    device=machine.device,
+                ) as out,
+                plugins_on(machine.device, stage.recipe),
+            ):
                 work(stage.recipe.load(machine), videos, out)
             receipt.device = machine.device
             receipt.frames = sum(video.frames for video in videos)

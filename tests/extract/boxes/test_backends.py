@@ -13,7 +13,7 @@ from features.extract.flow.dis import DisRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.pretrained.weights import find_weights
 from features.extract.runtime.onnx_session import session_threads
-from features.recipe import Context
+from features.recipe import Context, recipe_digest
 from features.utils.iou import box_iou
 from features.utils.system import usable_cores
 from tests.extract.boxes.boxes_conformance import ArrayVideo, BoxesConformance, MockFlow, walkers
@@ -264,3 +264,8 @@ def test_thread_count_follows_omp_num_threads(monkeypatch, said, count):
 
     monkeypatch.setenv("OMP_NUM_THREADS", said)
     assert session_threads() == (count or usable_cores())
+
+
+def test_digest_ignores_the_names_of_files_in_a_list():
+    first, second = ({"parameters": {"files": [{"name": name, "sha256": "0" * 64}]}} for name in "ab")
+    assert recipe_digest(first) == recipe_digest(second)

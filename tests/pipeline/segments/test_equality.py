@@ -161,6 +161,18 @@ def test_flow_stored_at_its_working_size(tmp_path: Path, monkeypatch: pytest.Mon
     assert seen["flow"] and seen["cubes"]
 
 
+def test_elastic_cubes_in_segments_shorter_than_their_context(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    class ManySegments(random.Random):
+        def randint(self, a: int, b: int) -> int:
+            return {(2, 5): 8, (80, 120): 24}.get((a, b)) or super().randint(a, b)
+
+    def cubes_only(rng: random.Random) -> dict[str, Any]:
+        return {"flow": "dis", "boxes": "motion", "cubes": {"context": 4, "border": "elastic", "patch": 4}}
+
+    monkeypatch.setattr(f"{__name__}.random_features", cubes_only)
+    assert compare(tmp_path / "mjpeg.avi", ManySegments(0))["cubes"]
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(4))
 def test_segments_equal_a_single_pass_for_more_seeds(tmp_path: Path, seed: int) -> None:

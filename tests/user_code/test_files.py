@@ -1,0 +1,132 @@
+"""A file that own code depends on joins the key, or a warning names it. So does a module that planning cannot find."""
+
+from pathlib import Path
+
+import pytest
+
+import features
+from features.config.resolve import resolve
+from features.config.schema import read_config
+from features.config.stages import unfreeze_recipe
+from features.errors import ConfigError, UserCodeError
+from features.pipeline.launcher import rule_progress
+from features.pipeline.partial_report import record_failures
+from tests.pipeline.test_own_code import VIDEO, notices, run, steps
+from tests.user_code.corpus import write
+from tests.user_code.test_fit_effects import CONFIG, HEAD
+
+
+def value(head, expression, parameters="", **options):
+    Path("idea.py").write_text(
+        f"from pathlib import Path\n{head}\ndef embed(clips, {parameters}):\n    return [[{expression}]] * len(clips)\n"
+    )
+    return features.compute(VIDEO, clips={"backend": "idea.py:embed", "length": 7, **options})["clips"]["features"][
+        0
+    ].item()
+
+
+READ = "float(Path('data/k.txt').read_text())"
+KEYED = {
+    "option": ("", "float(Path(checkpoint).read_text())", "checkpoint", {"checkpoint": "data/k.txt"}),
+    "nested option": ("", "float(Path(net['parts'][0]).read_text())", "net", {"net": {"parts": ["data/k.txt"]}}),
+    "files": ("", READ, "", {"files": "data/k.txt"}),
+    "folder": ("", READ, "", {"files": ["data"]}),
+    "pattern": ("", READ, "", {"files": ["data/*.txt"]}),
+    "parameter named files": ("", "float(Path(files[0]).read_text())", "files", {"files": ["data/k.txt", "no file"]}),
+    "weights folder": ("", "float((weights / 'k.txt').read_text())", "weights", {"weights": "../data"}),
+    "repository from an option": (
+        "import sys\ndef load(folder):\n    sys.path.insert(0, folder)\n    import net\n    return net.K",
+        "load(repo)",
+        "repo",
+        {"repo": "data"},
+    ),
+    "unpredictable import": (
+        "import sys\nsys.path.insert(0, 'atad'[::-1])\nimport net",
+        "net.K",
+        "",
+        {"files": "data"},
+    ),
+    "torch.hub": ("import torch", "torch.hub.load('data', 'small', source='local')", "", {}),
+}
+
+
+@pytest.mark.parametrize(("head", "expression", "parameters", "options"), KEYED.values(), ids=KEYED)
+def test_an_edited_file_gives_new_features(lab, caplog, head, expression, parameters, options):
+    for number in (2, 3):
+        files = {"data/k.txt": str(number), "data/net.py": f"K = {number}", "net.py": "K = 9", "weights/empty": ""}
+        write(lab.folder, files | {"data/hubconf.py": "import net\ndef small(): return net.K"})
+        assert value(head, expression, parameters, **options) == number
+    assert "WARNING" not in caplog.text
+
+
+WATCHED = {
+    "open": ("", READ, "", {}),
+    "at import": (
+        "import numpy, pathlib\nK = numpy.loadtxt(pathlib.Path(__file__).parent / 'data/k.txt')",
+        "K",
+        "",
+        {},
+    ),
+    "by a compiled library": ("import cv2", "cv2.imread('data/k.pgm', 0).item()", "", {}),
+    "option of code that writes": (
+        "def note(log): Path(log).write_text(str(id(log)))",
+        "note(log) or float(Path(checkpoint).read_text())",
+        "checkpoint, log",
+        {"checkpoint": "data/k.txt", "log": "calls.log"},
+    ),
+}
+
+
+@pytest.mark.parametrize(("head", "expression", "parameters", "options"), WATCHED.values(), ids=WATCHED)
+def test_a_file_outside_the_key_is_named_when_read_and_when_changed(lab, caplog, head, expression, parameters, options):
+    for number, warning in ((2, "idea.py:embed reads data/k."), (2, ""), (3, "changed since idea.py:embed read it")):
+        write(lab.folder, {"data/k.txt": str(number), "data/k.pgm": f"P2 1 1 255 {number}\n"})
+        caplog.clear()
+        assert value(head, expression, parameters, **options) == 2
+        assert [warning in each and "data/k." in each and "calls" not in each for each in caplog.messages] == [
+            True
+        ] * bool(warning)
+
+
+def test_another_file_than_planned_stops_the_run_and_both_are_named(lab):
+    write(lab.folder, {"data/net.py": "K = 2", "net.py": "K = 9"})
+    with pytest.raises(UserCodeError, match=r"idea.py imports net from .*/data/net.py, but the key covers .*\d/net.py"):
+        value("import sys\nsys.path.insert(0, 'atad'[::-1])\ntry:\n    import net\nexcept Exception:\n    pass", "1")
+
+
+def test_a_missing_entry_of_files_is_rejected(lab):
+    with pytest.raises(ConfigError, match=r"option 'files' names 'mask\.png', which does not exist"):
+        value("", "1", files=["mask.png"])
+
+
+def test_a_function_may_change_its_working_folder(lab):
+    write(lab.folder, {"data/k.txt": "2"})
+    assert value("import os\nos.chdir('data')", "float(Path('k.txt').read_text())") == 2 and Path.cwd() == lab.folder
+
+
+def test_files_and_version_of_a_class(lab):
+    write(lab.folder, {"k.txt": "2"})
+    Path("idea.py").write_text(HEAD + "class Model(Base):\n    def __init__(self): self.k = np.loadtxt('k.txt')")
+
+    def config(**options):
+        return CONFIG | {"models": [{"name": "idea.py:Model", **options}]}
+
+    steps(lab, **config())
+    Path("k.txt").write_text("3")
+    assert notices(lab, **config())[0].startswith("model: k.txt changed since idea.py:Model read it")
+    assert steps(lab, **config(version=2)) == steps(lab, **config(files="k.txt")) == {"train", "score"}
+    Path("k.txt").write_text("4")
+    assert notices(lab, **config(files="k.txt")) == ["model: k.txt changed; training again"]
+
+
+def test_a_model_of_the_previous_version_keeps_its_recipe(lab):
+    Path("idea.py").write_text(HEAD + "class Model(Base): pass")
+    frozen = resolve(read_config(CONFIG), "folder").models[0].recipe.frozen() | {"version": 1}
+    assert unfreeze_recipe(frozen).frozen() == frozen
+
+
+def test_training_is_not_done_if_every_model_failed(lab):
+    Path("idea.py").write_text(HEAD + "class Model(Base):\n    def fit(self, videos): 1 / 0")
+    plan, _ = run(lab, **CONFIG)
+    record_failures(plan, [("train", batch.id) for batch in plan.batches["train"]])
+    assert [each.rule for each in rule_progress(plan) if each.failed] == ["train"]
