@@ -73,7 +73,7 @@ def measure(
             stored = features.compute(path, **chain, store=folder / "store", weights=weights, threads=1)
             counts.update(count_people(stored, references, iou))
             missed.append(round(stored["boxes"].meta["statistics"]["missed_people"], 2))
-    draw_middle_frame(path, stored, references, folder / f"{path.stem}-{tile}.jpg")
+    draw_middle_frame(path, stored, references, folder / f"{path.stem}-{tile}.png")
     frames, detecting = sum(len(references) for _, references in clips), seconds["extract"] - seconds["_run_probe"]
     return {
         "frames": frames,

@@ -140,6 +140,12 @@ def test_people_replace_the_box_of_their_group_but_not_that_of_a_car():
     assert len(merge([[10, 10, 41, 50, 0.9, 2]], people)) == 3
 
 
+def test_only_a_weak_box_gives_way_to_a_distant_person_inside_it():
+    distant, large = [20, 20, 30, 50], [10, 10, 70, 150]
+    assert merge([[*large, 0.3, 0]], [[*distant, 0.8, 0]]) == [distant]
+    assert merge([[*large, 0.7, 0]], [[*distant, 0.8, 0]]) == [distant, large]
+
+
 def test_a_frame_that_fits_into_a_tile_is_detected_once():
     frame = draw(crowd(3, 40))
     assert detect(frame, tile=400) == detect(frame) != []

@@ -19,7 +19,8 @@ NMS_IOU = 0.45
 # A tile shows too little context for a box with a longer side above this fraction of its own: walls and curtains
 # become people. The whole frame finds the real objects of that size.
 MAX_BOX_SIDE = 0.75
-INSIDE = 0.7  # a box is inside another if this fraction of its area is
+INSIDE = 0.6  # a box is inside another if this fraction of its area is, as for the filter `cover`
+WEAK_SCORE = 0.5  # below this, a box of the whole frame gives way to a better one inside it
 COVERED = 0.5  # a box is redundant if others fill this fraction of it
 
 
@@ -87,10 +88,11 @@ class Tiling:
         intact, joined = (boxes[_longer_sides(boxes) < MAX_BOX_SIDE * self.side] for boxes in (intact, joined))
         intact = _suppress(intact)
         shared = _shared_areas(whole, intact)
-        parts = (shared * (shared > INSIDE * _areas(intact))).sum(axis=1)
+        inside = shared > INSIDE * _areas(intact)
         # An object that fits into the overlap is intact in some tile, so the tiles' boxes are the better ones.
         small = _longer_sides(whole) <= OVERLAP * self.side
-        redundant = np.where(small, shared.sum(axis=1) > 0, parts >= COVERED * _areas(whole))
+        redundant = np.where(small, shared.sum(axis=1) > 0, (shared * inside).sum(axis=1) >= COVERED * _areas(whole))
+        redundant |= (whole[:, 4] < WEAK_SCORE) & (inside & (intact[:, 4] > whole[:, 4:5])).any(axis=1)
         merged = _suppress(np.concatenate([intact, whole[~redundant]]))
         return np.concatenate([merged, joined[_shared_areas(joined, merged).sum(axis=1) < COVERED * _areas(joined)]])
 
