@@ -1,6 +1,8 @@
 """Trace an artifact's inputs and recipes back to the source videos and weights.
 
 If there are several inputs of one kind, only the first is followed. --json includes all of them.
+
+The artifact itself shows its library versions. Your own code also shows its Git commit, and its options with defaults.
 """
 
 import argparse
@@ -9,7 +11,7 @@ from textwrap import shorten
 from typing import Any
 
 from features.cli.shared import arguments, output, stores
-from features.store.provenance import input_digests, iter_weights, trace_provenance
+from features.store.provenance import _describe_software, input_digests, iter_weights, trace_provenance
 from features.store.recipe_diff import format_value
 from features.utils.formatting import printable
 
@@ -46,6 +48,8 @@ def _tree(
         return
     printed.add(key)
     yield f"{indent}  by {format_recipe_line(artifact['recipe'])}"
+    if not indent or "user_code" in artifact:
+        yield from (printable(f"{indent}  {topic} {text}") for topic, text in _describe_software(artifact).items())
     for name, digest in iter_weights(artifact["recipe"]):
         yield f"{indent}  weights {digest[:12]} ({printable(name)})"
     for role, entry in artifact["inputs"].items():

@@ -19,7 +19,7 @@ from features.store.digest import artifact_key, digest
 
 EVALUATED_SPLITS = ("test",)
 ALARM_METRICS_VERSION = 2  # apart from the recipe's version, so that evaluations without them keep their keys
-_RESULTS_VERSION = 2  # likewise, of the intervals, caveats and metrics that only labelled videos have
+_RESULTS_VERSION = 3  # likewise, of the intervals, caveats and metrics that only labelled videos have
 
 
 def resolve_evaluation(config: Config, stages: Stages, videos: Sequence[Video]) -> EvaluationRecipe:

@@ -27,7 +27,13 @@ from features.pipeline.estimates._models import declared_seconds
 from features.pipeline.estimates.forecast import Forecast
 from features.pipeline.estimates.measurements import MeasuredRates, measured_rates
 from features.pipeline.estimates.sizes import check_disk_space, expected_frames, with_header_estimates
-from features.pipeline.evaluation_key import EVALUATED_SPLITS, evaluation_key, report_digest, resolve_evaluation
+from features.pipeline.evaluation_key import (
+    EVALUATED_SPLITS,
+    _merges_training,
+    evaluation_key,
+    report_digest,
+    resolve_evaluation,
+)
 from features.pipeline.inspection import inspect_run
 from features.pipeline.manifest import (
     _stored_evaluation,
@@ -166,8 +172,8 @@ def _with_input_groups(run: Run, rule: str, step: Batch, groups: Mapping[str, se
     if rule in ("train", "score"):
         stage = run.stages.model(step.name)
         splits = run.trained_splits(stage) if rule == "train" else stage.recipe.scores_on
-    elif rule == "evaluate":  # a baseline on `motion` learns from the training videos
-        splits = (*EVALUATED_SPLITS, *(("train",) if "motion" in run.keys else ()))
+    elif rule == "evaluate":  # a baseline on `motion` learns from the training videos, and a protocol may add them
+        splits = (*EVALUATED_SPLITS, *(("train",) if "motion" in run.keys or _merges_training(run.config) else ()))
     else:
         splits = ()
     return replace(step, input_groups=sorted({group for split in splits for group in groups.get(split, ())}))

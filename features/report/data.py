@@ -11,6 +11,7 @@ from features.evaluate.evaluation import Evaluation
 from features.evaluate.events import DescribedEvent
 from features.evaluate.metrics import MetricValue
 from features.evaluate.scores import AlarmThreshold, Outage
+from features.report._results.examples import Example
 from features.report.feature_data import FeatureSection
 from features.report.legacy import LegacyProtocol, LegacyResult, evaluation_from_legacy
 
@@ -99,6 +100,7 @@ class ReportVideo:
         follows: ID of the recorder file that this one continues; "" if there is none.
         outages: The stretches in which no alarm could be raised, by scorer name.
         defect: Why some frames could not be read; "" if all could.
+        stills: Images of single frames, by frame.
 
     Raises:
         ValueError: The labels or a curve do not have one value per frame.
@@ -126,6 +128,7 @@ class ReportVideo:
     follows: str = ""
     outages: Mapping[str, Sequence[Outage]] = field(default_factory=dict)
     defect: str = ""
+    stills: Mapping[int, Preview] = field(default_factory=dict)
 
     def preview_seconds(self, frame: int) -> float:
         """Return the time of a sampled frame in the video's preview; 0 if it has none."""
@@ -268,6 +271,7 @@ class ReportData:
         features: The Features section. Without `models`, it replaces the sections on scores.
         unreadable: Test videos that could not be read at all. They have no frames, and the reason in `trouble`.
         sensitivity: Sentences on what it takes for the first scorer to raise an alarm.
+        examples: The best model's hits and misses. If None, they are chosen by the videos' curves.
     """
 
     dataset: str
@@ -302,6 +306,7 @@ class ReportData:
     features: FeatureSection | None = None
     unreadable: Sequence[ReportVideo] = ()
     sensitivity: Sequence[str] = ()
+    examples: Sequence[Example] | None = None
 
     @property
     def features_only(self) -> bool:

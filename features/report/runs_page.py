@@ -7,6 +7,7 @@ import numpy as np
 
 from features.evaluate.curves import ScoreCurves, read_curves
 from features.report import cards, charts
+from features.report._results.shared_caveats import shared_caveats
 from features.report.columns import HEADLINE_METRIC, METRICS
 from features.report.compare import MetricChange, RunComparison, VideoChange
 from features.report.data import ReportData, ReportVideo
@@ -34,8 +35,9 @@ def write_comparison(path: Path, library: Library, found: RunComparison) -> None
 def render_table(listed: Sequence[RunEntry], store: str) -> str:
     """Render the table of runs as a page that can be sorted and filtered in the browser."""
     metrics = [metric for metric in METRICS if any(entry.value(metric) is not None for entry in listed)]
+    shared = shared_caveats([entry.family.mean for entry in listed])
     return render_template(
-        "runs.html", rows=listed, metrics=metrics or [HEADLINE_METRIC], store=store, digits=KEY_DIGITS
+        "runs.html", shared=shared, rows=listed, metrics=metrics or [HEADLINE_METRIC], store=store, digits=KEY_DIGITS
     )
 
 

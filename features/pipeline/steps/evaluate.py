@@ -125,6 +125,7 @@ def _write_evaluation(
         ).to_json(),
         sources=[run.videos.digests[row] for row in videos.used],
         systems=[system.name for system in systems],
+        dataset_caveats=list(caveats),
     )
 
 

@@ -22,6 +22,7 @@ from features.pipeline.run import Run
 from features.pipeline.steps.alarm_clips import ClipPart, plan_alarm_clips
 from features.pipeline.steps.scored_events import ModelScores
 from features.report import overlays
+from features.report._results.examples import Example
 from features.report.cards import highlighted_events, videos_with_cards
 from features.report.data import ReportVideo
 from features.report.footage import Footage
@@ -80,6 +81,30 @@ def render_previews(
     for parts_of_clip in alarm_clips:
         rendered |= _join_alarm_clip(rendered, scorers[0].name, parts_of_clip, folder)
     return [rendered.get(video.id, video) for video in videos]
+
+
+def _render_examples(
+    run: Run,
+    videos: Sequence[ReportVideo],
+    examples: Sequence[Example],
+    scorer: ModelScores,
+    folder: Path,
+    threads: int,
+) -> list[ReportVideo]:
+    """Render the frame of each example with the output of its model."""
+    rows, by_id = {video.id: row for row, video in enumerate(run.videos)}, {video.id: video for video in videos}
+    for name in dict.fromkeys(each.video for each in examples if _has_content(run, rows[each.video], [scorer])):
+        builder, frames = (
+            PreviewBuilder(run, rows[name], threads),
+            [each.frame for each in examples if each.video == name],
+        )
+        try:
+            stills = make_previews(builder.footage, [builder._still(scorer, frame) for frame in frames], folder)
+        except SourceError as error:
+            LOGGER.warning("%s has no image among the report's examples: %s", name, error)
+            continue
+        by_id[name] = replace(by_id[name], stills=dict(zip(frames, stills, strict=True)))
+    return list(by_id.values())
 
 
 def _has_content(run: Run, row: int, scorers: Sequence[ModelScores]) -> bool:
@@ -167,6 +192,10 @@ class PreviewBuilder:
 
         poster = min(max(found.frame if found.box else found.moment.peak, numbers[0]), numbers[-1])
         return self._build_spec(f"moment {found.frame} {found.box}", scorer, np.array(numbers), poster, drawing)
+
+    def _still(self, scorer: ModelScores, frame: int) -> PreviewSpec:
+        """Specify the image of one frame with a model's overlays."""
+        return self._build_spec("whole", scorer, np.array([frame]), frame, partial(self._overlay, scorer, [frame]))
 
     @property
     def _key_frames(self) -> np.ndarray | None:

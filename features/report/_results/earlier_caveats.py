@@ -16,6 +16,7 @@ NOTES = {
     "trained without labels on the same videos": _caveats.TRAINED_ON_TEST_VIDEOS,
     "snapshot ": _caveats.SNAPSHOT_FROM_TEST_LABELS,
 }
+MISSING_VIDEOS = re.compile("; results are not comparable with published|could not be evaluated|the lists name")
 
 
 def with_recovered_caveats(evaluation: Evaluation, recipes: Mapping[str, Any], dataset: str) -> Evaluation:
@@ -23,6 +24,14 @@ def with_recovered_caveats(evaluation: Evaluation, recipes: Mapping[str, Any], d
     rows = (
         replace(row, caveats=_recover(row, evaluation, recipes.get(row.system), dataset)) for row in evaluation.rows
     )
+    return replace(evaluation, rows=tuple(rows))
+
+
+def with_missing_videos(evaluation: Evaluation) -> Evaluation:
+    """Add a caveat to each row if the notes say that videos were missing or had failed."""
+    if not any(MISSING_VIDEOS.search(note) for note in evaluation.notes):
+        return evaluation
+    rows = (replace(row, caveats=(*row.caveats, "part of the dataset")) for row in evaluation.rows)
     return replace(evaluation, rows=tuple(rows))
 
 

@@ -5,7 +5,11 @@ from dataclasses import dataclass
 
 import numpy as np
 
+from features.evaluate.curves import ScoreCurves
+
 EXAMPLES_PER_KIND = 3
+# So close to the start or end of an anomaly, a frame often shows the opposite of its label.
+BOUNDARY_FRAMES = 15
 HIT, MISS, FALSE_POSITIVE = "Hit", "Miss", "False positive"
 
 
@@ -15,19 +19,34 @@ class Example:
 
     rank   for a hit or a miss, the fraction of all normal frames that its abnormal frames outscore; for a false
            positive, the fraction of all abnormal frames that its normal frames outscore
-    frame  the highest-scoring of those frames
+    frame  the one of those frames to show: the lowest-scoring for a miss, and otherwise the highest-scoring
+    at_boundary  whether the label changes near that frame. Such a frame is chosen only if no other is an example
     """
 
     kind: str
     video: str
     rank: float
     frame: int
+    at_boundary: bool = False
 
     @property
     def description(self) -> str:
         """The rank in words."""
         own, other = ("normal", "abnormal") if self.kind == FALSE_POSITIVE else ("abnormal", "normal")
         return f"Its {own} frames score above {100 * self.rank:.0f} % of all {other} frames."
+
+    @property
+    def frame_description(self) -> str:
+        """The label of the frame in words."""
+        label = "normal" if self.kind == FALSE_POSITIVE else "abnormal"
+        return f"labelled {label}" + (", near the start or end of an anomaly" if self.at_boundary else "")
+
+
+def stored_examples(videos: Mapping[str, ScoreCurves], system: str) -> list[Example]:
+    """Return the examples of a system's raw scores in an evaluation. The page and the figures both show these."""
+    return find_examples(
+        {name: (each.labels, each.scores[system]) for name, each in videos.items() if each.labels is not None}
+    )
 
 
 def find_examples(videos: Mapping[str, tuple[np.ndarray, np.ndarray]]) -> list[Example]:
@@ -36,16 +55,15 @@ def find_examples(videos: Mapping[str, tuple[np.ndarray, np.ndarray]]) -> list[E
     A hit ranks above chance. A miss or a false positive need not rank below it, but has some frames in the wrong order.
     """
     abnormal, normal = _ranks(videos, 1, MISS), _ranks(videos, 0, FALSE_POSITIVE)
-    hits = [each for each in sorted(abnormal, key=lambda each: -each.rank) if each.rank > 0.5]
+    hits = [each for each in sorted(_ranks(videos, 1, HIT), key=lambda each: -each.rank) if each.rank > 0.5]
     # Half of the anomalies at most, so that a small dataset has misses too.
     hits = hits[: min(EXAMPLES_PER_KIND, (len(abnormal) + 1) // 2)]
-    misses = sorted((each for each in abnormal if each.rank < 1 and each not in hits), key=lambda each: each.rank)
+    found = {each.video for each in hits}
+    misses = sorted(
+        (each for each in abnormal if each.rank < 1 and each.video not in found), key=lambda each: each.rank
+    )
     false_positives = sorted((each for each in normal if each.rank > 0), key=lambda each: -each.rank)
-    return [
-        *(Example(HIT, each.video, each.rank, each.frame) for each in hits),
-        *misses[:EXAMPLES_PER_KIND],
-        *false_positives[:EXAMPLES_PER_KIND],
-    ]
+    return [*hits, *misses[:EXAMPLES_PER_KIND], *false_positives[:EXAMPLES_PER_KIND]]
 
 
 def _ranks(videos: Mapping[str, tuple[np.ndarray, np.ndarray]], label: int, kind: str) -> list[Example]:
@@ -54,6 +72,17 @@ def _ranks(videos: Mapping[str, tuple[np.ndarray, np.ndarray]], label: int, kind
     examples = []
     for video, (labels, scores) in videos.items() if len(others) else ():
         if len(frames := np.flatnonzero(labels == label)):
-            below = sum(np.searchsorted(others, scores[frames], side).mean() for side in ("left", "right")) / 2
-            examples.append(Example(kind, video, float(below / len(others)), int(frames[scores[frames].argmax()])))
+            below = np.mean([np.searchsorted(others, scores[frames], side) for side in ("left", "right")], axis=0)
+            ranks = below / len(others)
+            examples.append(Example(kind, video, float(ranks.mean()), *_choose_frame(kind, labels, frames, ranks)))
     return examples
+
+
+def _choose_frame(kind: str, labels: np.ndarray, frames: np.ndarray, ranks: np.ndarray) -> tuple[int, bool]:
+    """Return the frame that shows a hit or an error best, and whether it is near a frame with the opposite label."""
+    opposite = np.append(0, np.cumsum(labels == 1 - labels[frames[0]]))
+    near = opposite[(frames + BOUNDARY_FRAMES + 1).clip(max=len(labels))] > opposite[(frames - BOUNDARY_FRAMES).clip(0)]
+    strength = 1 - ranks if kind == MISS else ranks
+    clear = strength * ~near
+    row = (clear if clear.any() else strength).argmax()
+    return int(frames[row]), bool(near[row])
