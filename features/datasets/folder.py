@@ -27,6 +27,7 @@ import numpy as np
 from pydantic import Field
 
 from features.datasets._splits import PARTS, VALIDATION, parts_from_folders, parts_from_table, splits_of
+from features.datasets.annotations._label_archives import read_label_archives
 from features.datasets.annotations._label_cells import unused_column_notes
 from features.datasets.annotations.folder_annotations import (
     MAX_LISTED,
@@ -72,6 +73,7 @@ from features.video.frame_names import natural_sorted
 SPLITS: tuple[Split, ...] = ("train", "test")
 # Names that users commonly give to label files. These are not read, so a note points to `labels/`.
 MISPLACED_LABELS = r"label|labels?\.(csv|txt|tsv|xlsx|ods|npy|npz|json)"
+_LABELS_OF_VIDEO = r"(.+?)(?:[_. -](?:gt|labels?|masks?|annotations?))?\.(?:npy|npz|txt|csv|mat)"
 _NO_SPLIT = "no split is given"
 
 
@@ -379,9 +381,13 @@ class Folder(Dataset):
         files, intervals = find_label_files(folder, ids), read_intervals(folder / INTERVALS_FILE, self._split_notes)
         for name in files.keys() & intervals.keys():
             raise DatasetError(f"{files[name]} and {INTERVALS_FILE} both have labels of {name}; remove one")
+        archived = read_label_archives(folder, _ids_by_name(self._paths) | ids, self._split_notes)
+        for name in sorted(archived.keys() & {ids.get(name, name) for name in (*files, *intervals)}):
+            del archived[name]
+            self._split_notes.append(f"the labels of {name} in an npz file are ignored, because it has others")
         ids = _with_spellings(ids, [*files, *intervals])
         left_out = {name: video for name, video in _ids_by_name(self._paths).items() if name not in ids}
-        all_labels: dict[str, Path | FrameLabels] = {**files, **intervals}
+        all_labels: dict[str, Path | FrameLabels] = {**files, **intervals, **archived}
         listed = {name: labels for name, labels in all_labels.items() if name not in left_out}
         unmatched = [name for name in listed if name not in ids]
         for name in [
@@ -487,9 +493,24 @@ class Folder(Dataset):
         """Return notes on the split, and on the videos, files and columns that are not read."""
         names = [path.name for path in _entries(self.folder)] if self.options.labels != "none" else []
         unread = [name for name in names if re.fullmatch(MISPLACED_LABELS, name.lower())]
+        beside = format_first_few(self._labels_beside_videos()) if self.options.labels != "none" else ""
+        advice = f"frame labels belong in {LABELS_FOLDER}/ID.npy, .csv or .txt"
         return [
             *self._split_notes,
+            *([f"files beside the videos are ignored: {beside}; {advice}"] if beside else []),
             *(f"{name} is ignored; labels belong in the folder {LABELS_FOLDER}" for name in unread),
+        ]
+
+    def _labels_beside_videos(self) -> list[str]:
+        """Return the files that look like the labels of a video in the same folder, which has no others."""
+        stems: dict[Path, set[str]] = {}
+        for video in (video for video in self._discovered_videos if video.id not in (self._labels or {})):
+            stems.setdefault(video.path.parent, set()).update((video.path.stem, video.path.name))
+        return [
+            path.name
+            for folder, names in stems.items()
+            for path in sorted(_entries(folder))
+            if (found := re.fullmatch(_LABELS_OF_VIDEO, path.name, re.IGNORECASE)) and names & {found[1], path.stem}
         ]
 
     def _frame_label_notes(self) -> list[str]:

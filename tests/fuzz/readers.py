@@ -159,11 +159,12 @@ def _sparse(root: Path) -> None:
 
 
 def _folder(root: Path) -> None:
-    layouts.files(root, "a.mp4", "b.mp4", "c.mp4", "d.mp4")
-    (root / "split.csv").write_text("id,split\na,train\nb,test\nc,test\nd,test\n")
+    layouts.files(root, "a.mp4", "b.mp4", "c.mp4", "d.mp4", "e.mp4")
+    (root / "split.csv").write_text("id,split\na,train\nb,test\nc,test\nd,test\ne,test\n")
     (root / "labels").mkdir()
     np.save(root / "labels" / "a.npy", np.array([0, 1, -1]))
     np.save(root / "labels" / "b.npy", np.ones((2, 4, 5), np.uint8))
+    np.savez(root / "labels" / "gt.npz", e=np.array([0, 1, 1]))
     (root / "labels" / "c.txt").write_text("0\n1\n-1\n")
     intervals = {"d": {"frames": 180, "abnormal": [[51, 180]]}}
     (root / "labels" / "intervals.json").write_text(

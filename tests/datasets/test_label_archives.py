@@ -1,0 +1,48 @@
+"""Frame labels of a folder in one npz file, and label files that lie beside the videos."""
+
+import numpy as np
+import pytest
+
+from features.datasets.folder import Folder
+from tests.support.lab import write_video
+
+
+@pytest.fixture
+def root(tmp_path):
+    for name in ("train/a", "train/same", "test/b", "test/same"):
+        write_video(tmp_path / "data" / f"{name}.mp4", frames=3, seed=len(name))
+    (tmp_path / "data/labels").mkdir()
+    return tmp_path / "data"
+
+
+def test_arrays_are_matched_by_id_or_unique_name(root):
+    np.savez(root / "labels/gt.npz", **{"b": [0, 255, 255], "test/same": [[1.0], [0], [0]], "gone": [0]})
+    dataset = Folder(root, root.parent / "work")
+    assert [dataset.labels(name).tolist() for name in ("test/b", "test/same")] == [[0, 1, 1], [1, 0, 0]]
+    assert "arrays of gt.npz that name no video are ignored: gone" in dataset.notes()
+
+
+@pytest.mark.parametrize(
+    ("arrays", "message"),
+    [
+        ({"same": [0, 1, 1]}, "need the whole ID, are ignored: same"),
+        ({"b": [0.2, 1, 1]}, "per frame are ignored: b"),
+        ({"b": [0, 1, 1], "test/b": [0, 0, 0]}, "get none: test/b"),
+    ],
+)
+def test_doubtful_arrays_are_named_and_not_read(root, arrays, message):
+    np.savez(root / "labels/gt.npz", **arrays)
+    dataset = Folder(root, root.parent / "work")
+    assert dataset.labels("test/b") is dataset.labels("test/same") is None and message in "".join(dataset.notes())
+
+
+def test_a_damaged_archive_is_named(root):
+    (root / "labels/gt.npz").write_bytes(b"PK\x03\x04 cut")
+    assert any(note.startswith("gt.npz is ignored") for note in Folder(root, root.parent / "work").notes())
+
+
+def test_label_files_beside_videos_get_a_note(root):
+    for name in ("b.npy", "same_gt.txt", "readme.txt"):
+        (root / "test" / name).write_text("0")
+    (note,) = (note for note in Folder(root, root.parent / "work").notes() if "beside" in note)
+    assert "b.npy, same_gt.txt; frame labels belong in labels/" in note
