@@ -3,6 +3,7 @@
 from pathlib import Path
 
 import pytest
+import yaml
 
 import features
 from features.config.resolve import resolve
@@ -130,3 +131,25 @@ def test_training_is_not_done_if_every_model_failed(lab):
     plan, _ = run(lab, **CONFIG)
     record_failures(plan, [("train", batch.id) for batch in plan.batches["train"]])
     assert [each.rule for each in rule_progress(plan) if each.failed] == ["train"]
+
+
+def test_a_model_that_reads_frames_gets_them(lab):
+    source = "class Model:\n    reads = 'frames'\n    def fit(self, videos): pass\n    def score(self, state, video):\n"
+    Path("idea.py").write_text(HEAD + source + "        return video.open('frames')['frames'][:].std((1, 2, 3))")
+    assert steps(lab, **CONFIG) == {"frames", "clips", "train", "score"}
+    without = resolve(lab.config(**CONFIG | {"models": []}), "folder")
+    assert resolve(lab.config(**CONFIG), "folder").recipes["clips"].digest == without.recipes["clips"].digest
+    with pytest.raises(ConfigError, match="set frames: lossless"):
+        resolve(lab.config(**CONFIG | {"features": {"frames": {"codec": "none"}}}), "folder")
+
+
+def test_trained_models_from_files_of_one_name_score_with_their_own(lab):
+    sources = {f"{name}/idea.py": HEAD + f"class Model(Base): name = {name!r}" for name in "ab"}
+    write(lab.folder, sources)
+    models = [{"name": f"{name}/idea.py:Model", "label": name} for name in "ab"]
+    config = {"features": {"clips": {"backend": "a/idea.py:embed", "length": 4}}, "models": models}
+    Path("idea.yaml").write_text(yaml.safe_dump(config))
+    lab.run("idea.yaml", **config)
+    new = {"dataset": {"name": "folder", "as": "new"}, "root": "videos/train", "features": {}, "models": []}
+    plan, errors = run(lab, learned="idea.yaml", **new)
+    assert not errors and [stage.recipe.file.parent.name for stage in plan.stages.models] == ["a", "b"]
