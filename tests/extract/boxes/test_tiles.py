@@ -237,3 +237,4 @@ def test_tiles_find_the_real_people_of_a_wide_view(shared, tmp_path, caplog):
             recall.append(np.mean([*(iou.max() > 0.4 for known, rows in frames for iou in box_iou(known.boxes, rows))]))
             missed.append(boxes.meta["statistics"]["missed_people"])
     assert recall[0] < 0.6 and recall[1] >= 0.9 and missed[0] > 0.4 > missed[1]
+    assert caplog.text.count("Missed people") == 1 and "tile: 680" in caplog.text
