@@ -17,6 +17,7 @@ from features.config.writer import write_config
 from features.store.library import Library
 
 DETECTOR, BACKBONE, CHECKPOINT = "onnx/yolox_nano.onnx", "mobilenet_v2_imagenet.pt", "stgnf/ShanghaiTech_85_9.tar"
+OBJECTS = {"look": {"preset": "mobilenet", "weights": BACKBONE, "side": 128}}
 STGNF_SEEDS = [29, 0, 1]  # 29 is that of the reference checkpoint
 
 
@@ -75,7 +76,16 @@ EXPERIMENTS = {
             {"name": "attributes"},
             {"name": f"{PROJECT}/examples/mulde/mulde.py:Mulde", "seeds": [0, 1, 2]},
         ],
-        {"motion": DEFAULT_MOTION, "objects": {"look": {"preset": "mobilenet", "weights": BACKBONE, "side": 128}}},
+        {"motion": DEFAULT_MOTION, "objects": OBJECTS},
+    ),
+    "aivad": Experiment(
+        "UCSD Ped2, all clips, tiled boxes",
+        "ucsdped2-aivad",
+        lbrspr.write_dataset,
+        (DETECTOR, BACKBONE),
+        "gaussian-per-video",
+        read_config_keys(PROJECT / "config" / "ucsdped2-aivad.yaml")["models"],
+        {"motion": DEFAULT_MOTION, "objects": OBJECTS},
     ),
     "stgnf": Experiment(
         "HR-ShanghaiTech skeletons, 5 cameras",

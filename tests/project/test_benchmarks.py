@@ -11,7 +11,15 @@ from bench.machine import shared
 COMMANDS = [
     *("acceptance", "intervals", "events", "scale", "summary", "summary lbrspr", "unusual avenue"),
     *("cells_clips", "commands", "flow_bytes", "long_video", "ped1_cells", "ped2", "poses", "r2plus1d", "window_reads"),
-    *("summary attributes", "summary stgnf", "summary arnet", "summary gru", "detectors", "small_people"),
+    *(
+        "summary attributes",
+        "summary aivad",
+        "summary stgnf",
+        "summary arnet",
+        "summary gru",
+        "detectors",
+        "small_people",
+    ),
     *("false_alarms shanghaitech", "false_alarms avenue", "quiet_cameras"),
     *("unusual ped2", "unusual shanghaitech", "unusual skeletons", "unusual plaza", "unusual plaza --no-networks"),
 ]
