@@ -7,8 +7,11 @@ import torch
 
 from features.evaluate.scores import Scores
 from features.extract.feature import Machine
+from features.extract.patches.stored import read_patches
 from features.models import training
 from features.registry import find, names
+from tests.extract.conformance import ArrayVideo
+from tests.extract.patches import test_patches
 from tests.extract.poses.test_alphapose import checkout  # noqa: F401
 from tests.extract.test_devices_agree import MAX_RELATIVE_ERROR, relative_error, results_on
 from tests.extract.test_networks_on_a_gpu import (  # noqa: F401
@@ -22,6 +25,7 @@ from tests.extract.test_networks_on_a_gpu import (  # noqa: F401
 from tests.models.conftest import store  # noqa: F401
 from tests.models.test_models_on_a_gpu import LEFT_OUT, short, video_with_cubes, video_with_poses, videos  # noqa: F401
 from tests.models.training import Stop, assert_equal, score, train
+from tests.support.hub_folders import saved
 from tests.support.lab import narrow_network  # noqa: F401
 
 # ruff: noqa: F811
@@ -73,6 +77,18 @@ def test_backend_agrees_with_the_cpu(kind, name, context, tmp_path):
     for precision, recipe in (("float32", full), ("tf32", tf32)):
         assert relative_error(expected, results_on(GPU, recipe, tmp_path / precision)) < MAX_RELATIVE_ERROR
         assert_computed_on_the_gpu(precision)
+
+
+@pytest.mark.parametrize("precision", ["float32", "tf32"])
+def test_backend_of_patches_agrees_with_the_cpu(precision, store, tmp_path):
+    saved(tmp_path, "dinov2")
+    recipe, video = test_patches.resolve(tmp_path, precision=precision), ArrayVideo(test_patches.FRAMES)
+    motion, expected = test_patches.extract(tmp_path / "cpu", recipe)
+    video.upstream = {"motion": motion}
+    with store.create("patches", "a" * 64, recipe=recipe, inputs={}) as out:
+        recipe.load(GPU).extract(video, out, lambda frames: None)
+    np.testing.assert_allclose(read_patches(store.open("patches", "a" * 64))[1], read_patches(expected)[1], atol=0.01)
+    assert_computed_on_the_gpu(precision)
 
 
 def frame_scores(artifact):

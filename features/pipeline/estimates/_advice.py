@@ -56,7 +56,7 @@ def unread_work(forecast: Forecast) -> Iterator[str]:
     # A feature that is stored for all videos, or not at all, may still be what makes another one needed.
     listed = dict.fromkeys([*run.config.on_demand, *(name for name in read if not needed[name].all())])
     yield (
-        f"some features are computed for videos of which nothing reads them; to save about "
+        f"{', '.join(unread)}: computed for videos that no model reads; to save about "
         f"{format_rough_duration(seconds)} and {format_size(size)} with the same results, set "
         f"on_demand: [{', '.join(listed)}]"
     )
