@@ -11,9 +11,11 @@ from pathlib import Path
 
 import numpy as np
 import pytest
+import yaml
 from sklearn.metrics import accuracy_score, confusion_matrix
 
 from features import Scores
+from features._user_code.provenance import _git_state
 from features.cli import main
 from features.report._results.wide import STRUT
 from features.store.library import Library
@@ -157,3 +159,25 @@ def test_the_wide_table_compiles(capsys, tmp_path):
     (tmp_path / "table.tex").write_text(document, encoding="utf-8")
     done = subprocess.run(["pdflatex", "-halt-on-error", "table"], cwd=tmp_path, capture_output=True, input=b"")
     assert done.returncode == 0, done.stdout.decode(errors="replace")[-800:]
+
+
+def test_provenance_has_the_options_libraries_and_commit(capsys):
+    assert main(["provenance", "xd_violence/noise_1/scores"]) == 0
+    text = capsys.readouterr().out
+    assert f"code idea.py:Mean at commit {git('rev-parse', 'HEAD')}\n" in text
+    assert 'options gain=1.0, reduce="mean", channel=9\n' in text and f"yaml {yaml.__version__}" in text
+    assert git("rev-parse", "HEAD") in Path("xd-work/report.html").read_text(encoding="utf-8")
+
+
+def test_edited_and_untracked_code_counts_as_modified(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    idea, helper = (tmp_path.resolve() / name for name in ("idea.py", "helper.py"))
+    for file in (idea, helper):
+        file.write_text("")
+    for words in (["init"], ["add", "idea.py"]):
+        git(*words)
+    assert _git_state([idea]) == {}
+    git("commit", "-m", "Add the idea")
+    assert not _git_state([idea])["modified"] and _git_state([idea, helper])["modified"]
+    idea.write_text("x = 1")
+    assert _git_state([idea])["modified"]

@@ -74,15 +74,19 @@ def _ranks(videos: Mapping[str, tuple[np.ndarray, np.ndarray]], label: int, kind
         if len(frames := np.flatnonzero(labels == label)):
             below = np.mean([np.searchsorted(others, scores[frames], side) for side in ("left", "right")], axis=0)
             ranks = below / len(others)
-            examples.append(Example(kind, video, float(ranks.mean()), *_choose_frame(kind, labels, frames, ranks)))
+            examples.append(
+                Example(kind, video, float(ranks.mean()), *_choose_frame(kind, labels, scores, frames, ranks))
+            )
     return examples
 
 
-def _choose_frame(kind: str, labels: np.ndarray, frames: np.ndarray, ranks: np.ndarray) -> tuple[int, bool]:
+def _choose_frame(
+    kind: str, labels: np.ndarray, scores: np.ndarray, frames: np.ndarray, ranks: np.ndarray
+) -> tuple[int, bool]:
     """Return the frame that shows a hit or an error best, and whether it is near a frame with the opposite label."""
     opposite = np.append(0, np.cumsum(labels == 1 - labels[frames[0]]))
     near = opposite[(frames + BOUNDARY_FRAMES + 1).clip(max=len(labels))] > opposite[(frames - BOUNDARY_FRAMES).clip(0)]
-    strength = 1 - ranks if kind == MISS else ranks
-    clear = strength * ~near
-    row = (clear if clear.any() else strength).argmax()
+    clear = ~near & (ranks < 1 if kind == MISS else ranks > 0)
+    rows = np.flatnonzero(clear | (not clear.any()))
+    row = rows[(np.argmin if kind == MISS else np.argmax)(scores[frames[rows]])]
     return int(frames[row]), bool(near[row])
