@@ -17,8 +17,10 @@ from features.pipeline.estimates.measurements import measured_rates
 from features.pipeline.estimates.sizes import _scratch_bytes, free_bytes
 from features.pipeline.estimates.steps import StepsEstimate, estimate_steps
 from features.pipeline.inspection import inspect_run
+from features.pipeline.planner import _batches_of
 from features.pipeline.run import Run
 from features.utils.formatting import format_count, format_duration, format_rough_duration, format_size, printable
+from features.utils.system import usable_cores
 
 EXAMPLE = """
 features plan
@@ -43,7 +45,11 @@ def run(args: argparse.Namespace) -> int:
         keys["store"] = [str(path) for path in stores.store_paths(located)]
     planned = inspect_run(check_config(keys))
     forecast = Forecast(planned, measured_rates(planned.config.work, update_cache=False))
-    result = {"dataset": planned.called, "free": _free_store_bytes(planned), "features": list(_forecast_rows(forecast))}
+    result = {
+        "dataset": planned.called,
+        "free": _free_store_bytes(planned),
+        "features": list(_rows_with_jobs(forecast)),
+    }
     steps = estimate_steps(forecast)
     result |= {
         "other_seconds": steps.seconds,
@@ -64,9 +70,15 @@ def _free_store_bytes(run: Run) -> int:
 def plan_rows(run: Run) -> Iterator[dict[str, Any]]:
     """Yield each feature's stored and remaining work and its cost. `seconds` is an estimate unless `measured`.
 
-    `cores` is the number of cores needed to keep a GPU busy, or 0 if no GPU run has measured it.
+    `cores` is the number of cores needed to keep a GPU busy, or 0 if no GPU run has measured it. `jobs` is
+    the number of jobs in a run on all cores of this host.
     """
-    return _forecast_rows(Forecast(run, measured_rates(run.config.work, update_cache=False)))
+    return _rows_with_jobs(Forecast(run, measured_rates(run.config.work, update_cache=False)))
+
+
+def _rows_with_jobs(forecast: Forecast) -> Iterator[dict[str, Any]]:
+    batches, _ = _batches_of(forecast, usable_cores())
+    return ({**row, "jobs": len(batches[row["feature"]])} for row in _forecast_rows(forecast))
 
 
 def _forecast_rows(forecast: Forecast) -> Iterator[dict[str, Any]]:

@@ -21,7 +21,7 @@ class Dependencies:
                 if batch.part:
                     self._parts.setdefault((rule, batch.group), []).append((rule, batch.id))
                 else:
-                    self._by_group[rule, batch.group] = batch
+                    self._by_group |= {(rule, group): batch for group in batch._groups}
 
     def of(self, rule: str, batch: Batch) -> list[JobId]:
         """Return the direct dependencies of one job."""
@@ -45,7 +45,7 @@ class Dependencies:
         if rule == "evaluate":
             return [*self._batch_jobs("score"), *self._features(self._evaluated_features(), batch.input_groups)]
         if rule not in ("train", "score"):
-            return self._features(self._plan.reads[rule], [batch.group])
+            return self._features(self._plan.reads[rule], batch._groups)
         features = self._features(self._plan.stages.model(batch.name).reads.values(), batch.input_groups)
         training = self._by_name("train").get(batch.name) if rule == "score" else None
         return [*features, *([("train", training.id)] if training else [])]
@@ -61,7 +61,7 @@ class Dependencies:
         if groups is None:
             return [job for name in names for job in self._batch_jobs(name)]
         batches = ((name, self._by_group.get((name, group))) for name in names for group in groups)
-        return [(name, batch.id) for name, batch in batches if batch]
+        return list(dict.fromkeys((name, batch.id) for name, batch in batches if batch))
 
     def _batch_jobs(self, rule: str) -> list[JobId]:
         """Return the jobs of a rule, except those that compute only a part of a video."""

@@ -38,11 +38,11 @@ class Batch:
 
     id            digest of the members (12 hex digits)
     name          description of its videos; for a dataset-wide step, its output, such as a model's label
-    group         index of the group of videos
+    group         index of the group of videos, or of the first if it has several
     videos        number of videos
     frames        total number of frames, 0 if not yet known
     seconds       estimated run time of the job
-    input_groups  for a dataset-wide step, the groups that hold its videos; None means all groups
+    input_groups  the groups that hold its videos; None means `group`, or for a dataset-wide step all groups
     frame_cost    seconds per frame from the cost model, before correction by measurements
     extra_memory  megabytes that its largest frames need beyond the feature's usual request
     part          (i, n) for the i-th of n jobs that compute the segments of one long video; its `videos` is 0. The
@@ -59,6 +59,11 @@ class Batch:
     frame_cost: float = 0.0
     extra_memory: int = 0
     part: Sequence[int] | None = None
+
+    @property
+    def _groups(self) -> Sequence[int]:
+        """The groups that hold the videos of a feature's batch."""
+        return self.input_groups or [self.group]
 
 
 @dataclass(frozen=True)

@@ -1,11 +1,13 @@
 """Planning: find what the config requests and the store lacks, and divide it into batches.
 
-Videos with missing features are split into groups of about ten minutes of work, in dataset order. A batch is the work
-for one feature in one group. Each batch therefore depends on one batch per input feature, and the job DAG grows
-linearly with the number of groups. The segments of a long video get batches of their own, which precede its batch.
+Videos with missing features are split into batches of about ten minutes of work, in dataset order. The features on the
+CPU share one split, and each feature on a GPU has its own. A group is a run of videos that no split cuts. A batch waits
+only for the batches of its inputs that share one of its groups, so the job DAG grows linearly with the number of
+groups. The segments of a long video get batches of their own, which precede its batch.
 """
 
 import gc
+import math
 import shutil
 import time
 from collections import defaultdict
@@ -17,11 +19,13 @@ from types import MappingProxyType
 
 import numpy as np
 
+from features.cluster.resources import Resources, _on_this_host
 from features.config.schema import Config, open_store
 from features.config.stages import ModelStage
 from features.config.writer import _origin_of
 from features.extract.pretrained.weights import allow_missing_weights
 from features.extract.runtime.gpus import resolves_to_gpu
+from features.pipeline import _gpu_batches
 from features.pipeline.checks.required_weights import require_weights
 from features.pipeline.estimates._models import declared_seconds
 from features.pipeline.estimates.forecast import Forecast
@@ -50,7 +54,7 @@ from features.pipeline.videos import write_planned_videos
 
 JOB_SECONDS = 600.0
 MAX_GROUPS = 500
-NETWORK_STARTUP_SECONDS = 5.0  # to start a job, import its framework and load its network
+NETWORK_STARTUP_SECONDS = _gpu_batches.STARTUP_SECONDS
 # Plan folders are kept for a while: a run may still be using one, receipts provide timings, and users read the logs.
 # The folder of a run without jobs holds only the plan, and is deleted after a day.
 PLAN_RETENTION_SECONDS = 14 * 86_400.0
@@ -60,6 +64,8 @@ Members = dict[tuple[str, str], np.ndarray]
 # Rule -> its device, for rules that do not use the config's.
 Devices = Mapping[str, str]
 SAME_DEVICE: Devices = MappingProxyType({})
+# Returns the resources of a rule's jobs. Without it, they run on this host.
+ResourcesOf = Callable[[str], Resources]
 
 
 @contextmanager
@@ -99,7 +105,12 @@ def make_plan(config: Config, cores: int, named: str = "", folder: Path | None =
 @gc_disabled()
 @allow_missing_weights()
 def draft_plan(
-    config: Config, cores: int, named: str = "", folder: Path | None = None, devices: Devices = SAME_DEVICE
+    config: Config,
+    cores: int,
+    named: str = "",
+    folder: Path | None = None,
+    devices: Devices = SAME_DEVICE,
+    resources: ResourcesOf | None = None,
 ) -> PlanDraft:
     """Plan a run without writing to the store or the work folder, and without needing weight files.
 
@@ -108,7 +119,7 @@ def draft_plan(
     run = replace(inspect_run(config, named), origin=_origin_of(named, config.work))
     rates = measured_rates(config.work, update_cache=False)
     check_disk_space(run)
-    batches, members = feature_batches(run, rates, cores, devices)
+    batches, members = feature_batches(run, rates, cores, devices, resources)
     settled = bool(run.videos.known.all())
     pending, failures = any(batches.values()), any(run.failed.values())
     groups = _groups_by_split(run, batches, members)
@@ -180,51 +191,97 @@ def _with_input_groups(run: Run, rule: str, step: Batch, groups: Mapping[str, se
 
 
 def feature_batches(
-    run: Run, rates: MeasuredRates, cores: int, devices: Devices = SAME_DEVICE
+    run: Run, rates: MeasuredRates, cores: int, devices: Devices = SAME_DEVICE, resources: ResourcesOf | None = None
 ) -> tuple[dict[str, list[Batch]], Members]:
     """Return the batches of the index and of every feature, and the dataset rows of each batch."""
-    forecast = Forecast(run, rates, devices)
-    wanted = forecast.wanted
+    return _batches_of(Forecast(run, rates, devices), cores, resources)
+
+
+def _batches_of(
+    forecast: Forecast, cores: int, resources: ResourcesOf | None = None
+) -> tuple[dict[str, list[Batch]], Members]:
+    run, wanted = forecast.run, forecast.wanted
     batches: dict[str, list[Batch]] = {rule: [] for rule in wanted}
     members: Members = {}
-    pending = np.flatnonzero(np.logical_or.reduce(list(wanted.values())))
     seconds = {rule: forecast.seconds(rule) * needed for rule, needed in wanted.items() if needed.any()}
-    total = np.sum([*seconds.values()], axis=0)
-    # Each group loads every network again, which only pays off if it has enough work.
-    startup = NETWORK_STARTUP_SECONDS * sum(run.stages.features[name].uses_gpu for name in seconds if name != "index")
-    worthwhile = max(1, int(total.sum() / (2 * startup))) if startup else cores
-    groups = split_into_groups(pending, total, run.config.batch, min(cores, worthwhile))
+    gpus = {
+        rule: resources(rule) if resources else _on_this_host(forecast.devices.get(rule, run.config.device), cores)
+        for rule in seconds
+        if rule != "index" and forecast.on_gpu(rule)
+    }
+    parts = {rule: _segment_jobs(forecast, rule, estimate, cores, gpus.get(rule)) for rule, estimate in seconds.items()}
+    splits, group_starts = _split_videos(forecast, seconds, parts, cores, gpus)
     ids = [video.id for video in run.videos]
     for rule, estimate in seconds.items():
-        describe = _batch_maker(forecast, rule, estimate, ids)
-        jobs = _segment_jobs(forecast, rule, estimate, cores)
-        for group, rows in enumerate(groups):
-            chosen = rows[wanted[rule][rows]]
-            for long in chosen[jobs[chosen] > 0, None]:
-                for batch in segment_batches(rule, describe(group, long), int(jobs[long[0]])):
+        describe, jobs = _batch_maker(forecast, rule, estimate, ids), parts[rule]
+        for rows in splits[rule]:
+            groups = np.unique(np.searchsorted(group_starts, rows, "right") - 1).tolist()
+            for long in rows[jobs[rows] > 0, None]:
+                for batch in segment_batches(rule, describe(groups, long), int(jobs[long[0]])):
                     batches[rule].append(batch)
                     members[rule, batch.id] = long
-            if len(chosen):
-                # It keeps the whole estimate: whether its videos can be cut is only known once they are indexed.
-                batches[rule].append(batch := describe(group, chosen))
-                members[rule, batch.id] = chosen
+            # It keeps the whole estimate: whether its videos can be cut is only known once they are indexed.
+            batches[rule].append(batch := describe(groups, rows))
+            members[rule, batch.id] = rows
     return batches, members
+
+
+def _split_videos(
+    forecast: Forecast,
+    seconds: Mapping[str, np.ndarray],
+    parts: Mapping[str, np.ndarray],
+    cores: int,
+    gpus: Mapping[str, Resources],
+) -> tuple[dict[str, list[np.ndarray]], np.ndarray]:
+    """Return rule -> the rows of each of its batches, and the first row of each group.
+
+    Rules on the CPU share one split, and each on a GPU has its own. A group ends wherever any of them cuts.
+    """
+    run, wanted = forecast.run, forecast.wanted
+    splits = {
+        rule: _split_gpu_feature(forecast, rule, seconds[rule], int(parts[rule].sum()), resources)
+        for rule, resources in gpus.items()
+        if not run.config.batch
+    }
+    others = [rule for rule in seconds if rule not in splits]
+    pending = np.flatnonzero(np.logical_or.reduce([wanted[rule] for rule in others]))
+    total = np.sum([seconds[rule] for rule in others], axis=0)
+    # Each batch loads its network again, which only pays off if it has enough work.
+    startup = NETWORK_STARTUP_SECONDS * sum(run.stages.features[name].uses_gpu for name in others if name != "index")
+    worthwhile = max(1, int(total.sum() / (2 * startup))) if startup else cores
+    shared = split_into_groups(pending, total, run.config.batch, min(cores, worthwhile))
+    starts = np.unique([rows[0] for split in (shared, *splits.values()) for rows in split])
+    for rule in others:
+        splits[rule] = [chosen for rows in shared if len(chosen := rows[wanted[rule][rows]])]
+    return splits, starts
+
+
+def _split_gpu_feature(
+    forecast: Forecast, rule: str, seconds: np.ndarray, parts: int, resources: Resources
+) -> list[np.ndarray]:
+    """Split the videos of a feature on a GPU. `parts` further jobs compute the segments of its long videos."""
+    rows, total = np.flatnonzero(forecast.wanted[rule]), float(seconds.sum())
+    jobs = min(math.ceil(total / JOB_SECONDS), MAX_GROUPS)
+    feeding = resources._cores_to_feed(forecast.rates.cores(forecast.run.stages.feature(rule)))
+    gpus = 1 if parts else max(1, resources.gpus)  # the parts already occupy all of them
+    return _gpu_batches.split_for_gpus(rows, seconds[rows], jobs, gpus, feeding, resources.minutes)
 
 
 def _batch_maker(
     forecast: Forecast, rule: str, seconds: np.ndarray, ids: Sequence[str]
-) -> Callable[[int, np.ndarray], Batch]:
-    """Return a function that describes a rule's batch, given its group and its dataset rows."""
+) -> Callable[[Sequence[int], np.ndarray], Batch]:
+    """Return a function that describes a rule's batch, given its groups and its dataset rows."""
     source_frames, frames, modelled = forecast.frames("index"), forecast.frames(rule), forecast.modelled(rule)
     extra = np.zeros(len(ids), np.int64) if rule == "index" else forecast.extra_bytes(rule)
 
-    def describe(group: int, rows: np.ndarray) -> Batch:
-        """Build the batch for these videos of a group."""
+    def describe(groups: Sequence[int], rows: np.ndarray) -> Batch:
+        """Build the batch for these videos of some groups."""
         names = [ids[row] for row in rows.tolist()]
         return Batch(
             id=batch_id(rule, names),
             name=batch_name([names[0], names[-1]], len(rows)),
-            group=group,
+            group=groups[0],
+            input_groups=groups if len(groups) > 1 else None,
             videos=len(rows),
             frames=int(source_frames[rows].sum()),
             seconds=float(seconds[rows].sum()),
@@ -235,14 +292,15 @@ def _batch_maker(
     return describe
 
 
-def _segment_jobs(forecast: Forecast, rule: str, seconds: np.ndarray, cores: int) -> np.ndarray:
+def _segment_jobs(forecast: Forecast, rule: str, seconds: np.ndarray, cores: int, gpus: Resources | None) -> np.ndarray:
     """Return int64 (videos,) jobs that share each video's segments, by the rules of `split_into_groups`."""
     run, total = forecast.run, float(seconds.sum())
     if rule == "index" or not run.stages.feature(rule).segmentable:
         return np.zeros(len(seconds), np.int64)
-    # The jobs of a GPU take turns, so more of them do not finish sooner on this host.
-    at_once = 1 if forecast.on_gpu(rule) else cores
-    job_seconds = max(min(JOB_SECONDS, total / at_once), total / MAX_GROUPS)
+    job_seconds = max(min(JOB_SECONDS, total / (max(1, gpus.gpus) if gpus else cores)), total / MAX_GROUPS)
+    if gpus:  # two parts and their join must be worth three start-ups
+        longest = 60 * gpus.minutes / _gpu_batches.TIME_MARGIN
+        job_seconds = min(max(job_seconds, 3 * _gpu_batches.MIN_SECONDS), longest)
     return segment_job_counts(run.config, forecast.frames("index"), seconds, job_seconds)
 
 

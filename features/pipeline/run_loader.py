@@ -68,21 +68,27 @@ def open_batch_run(job: Job) -> Run:
         all_videos = read_videos(plan)
         listed = with_frame_offsets(all_videos.listed, all_videos.frames.tolist())
         members = {row: listed[row] for row in members}
-    return _run_from_plan(plan, read_videos(plan, members), plan.batch(job.rule, job.batch).group)
+    return _run_from_plan(plan, read_videos(plan, members), plan.batch(job.rule, job.batch)._groups)
 
 
-def _run_from_plan(plan: Plan, videos: RunVideos, group: int | None) -> Run:
+def _run_from_plan(plan: Plan, videos: RunVideos, groups: Sequence[int] | None) -> Run:
     config, stages = plan.config, plan.stages
-    failures = transient_failures(plan, list(stages.features), group)
+    failures = _failures_in(plan, list(stages.features), None if groups is None else set(groups))
     run = build_run(config, plan.named, open_dataset(config), stages, open_store(config), videos, failures)
     return replace(run, origin=plan.origin)
 
 
 def transient_failures(plan: Plan, features: Sequence[str], group: int | None = None) -> dict[str, Mapping[str, str]]:
     """Read this run's failures from the receipts of one group or all, as feature -> video ID -> reason."""
+    return _failures_in(plan, features, None if group is None else {group})
+
+
+def _failures_in(plan: Plan, features: Sequence[str], groups: set[int] | None) -> dict[str, Mapping[str, str]]:
     failures: dict[str, Mapping[str, str]] = {}
     for name in features:
-        batches = [batch for batch in plan.batches.get(name, ()) if group is None or batch.group == group]
+        batches = [
+            batch for batch in plan.batches.get(name, ()) if groups is None or groups.intersection(batch._groups)
+        ]
         paths = [path for batch in batches if (path := plan.receipt(name, batch.id)).exists()]
         failed = [json.loads(path.read_bytes())["failed"] for path in paths]
         failures[name] = {video: reason for one in failed for video, reason in one.items()}

@@ -158,7 +158,9 @@ class Workflow(JobResources):
         if everything:
             config = self.plan.config.model_copy(update={"plan": "all"})
             plan = self.plan
-            self.plan = draft_plan(config, self.resources.groups, plan.named, plan.folder, plan.devices).plan
+            self.plan = draft_plan(
+                config, self.resources.groups, plan.named, plan.folder, plan.devices, self._resources
+            ).plan
             self._dependencies = Dependencies(self.plan)
         if missing := required_weights(draft.run):
             print(
@@ -289,8 +291,7 @@ def load_workflow(
         # A preset folder without a plan is meant for this run. One that has a plan belongs to another run.
         plan_folder = planned if planned and planned.is_dir() and not (planned / "plan.zip").exists() else None
         checked = checked.model_copy(update={"device": resources.device})
-        devices = {rule: each.device for rule, each in by_rule.items()}
-        draft, untrainable = _draft(checked, resources.groups, config_name(files, changes), plan_folder, devices)
+        draft, untrainable = _draft(checked, config_name(files, changes), plan_folder, resources, by_rule)
     except FeaturesError as error:
         sys.exit(f"features: {error}")
     if sum(word in ("--config", "-C") for word in sys.argv) > 1:
@@ -318,13 +319,18 @@ def _drop_metadata_without_chmod(run: Any) -> None:
 
 
 def _draft(
-    config: Config, cores: int, named: str, folder: Path | None, devices: Mapping[str, str]
+    config: Config, named: str, folder: Path | None, resources: Resources, by_rule: Mapping[str, Resources]
 ) -> tuple[PlanDraft, str]:
     """Draft the plan. If its models are untrainable, drop them and return why: the targets may not need them."""
+    devices = {rule: each.device for rule, each in by_rule.items()}
+
+    def draft(chosen: Config) -> PlanDraft:
+        return draft_plan(chosen, resources.groups, named, folder, devices, lambda rule: by_rule.get(rule, resources))
+
     try:
-        return draft_plan(config, cores, named, folder, devices), ""
+        return draft(config), ""
     except UntrainableModels as error:
-        return draft_plan(config.model_copy(update={"models": ()}), cores, named, folder, devices), str(error)
+        return draft(config.model_copy(update={"models": ()})), str(error)
 
 
 def _is_report_current(work: Path, digest: str) -> bool:
