@@ -41,7 +41,8 @@ def try_provisional_index(plan: Plan, store: Store, scans: ScanCache, video: Vid
     index = make_provisional_index(video.path, config.work / "frame-checksums", min_pixels) if decoding else None
     if index is None or (index.display and scans.as_stored):
         return None
-    keys = stages.keys(index.digest, video_input_digests(video, file_digests(scans, video, stages.roles)), index.rate)
+    files = video_input_digests(video, file_digests(scans, video, stages.roles))
+    keys = stages.keys(index.digest, files, index.rate, video=video.id)
     return index if any(not store.has(stages.feature(name).kind, keys[name]) for name in decoding) else None
 
 

@@ -65,7 +65,7 @@ def _recompute_one(config: Config, stages: Stages, name: str, video: Video, scra
     files = video_input_digests(video, file_digests(extraction.scans, video, stages.roles))
     if index is None or not all(files.values()):
         raise SourceError(f"{video.id} changed while its artifacts were compared; run the command again")
-    key = stages.keys(index.digest, files, index.rate, bool(index.gaps))[name]
+    key = stages.keys(index.digest, files, index.rate, bool(index.gaps), video.id)[name]
     extraction.write(video, index, scratch)
     with extraction.store.open(kind, key) as stored, scratch.open(kind, key) as fresh:
         return RecomputeDifference(

@@ -109,6 +109,8 @@ def build_run(
 
     `transient` maps feature -> video ID -> reason, for failures of this run that the store does not record.
     """
+    for backend in stages._matched_by_name.values():
+        backend._check_names([video.id for video in videos], videos.frames.tolist(), videos.digests)
     keys = _keys(stages, videos)
     present = {name: stored & videos.usable for name, stored in store.all_present(keys).items()}
     problems = {row: reason for row, reason in enumerate(videos.problems) if reason}
@@ -142,6 +144,11 @@ def _keys(stages: Stages, videos: RunVideos) -> dict[str, list[str]]:
             rows = (parts + times[rate] for parts, rate in zip(rows, rates, strict=True))
         if gaps := (*recipe.gap_input(bool(videos.gapped)).values(),):
             rows = [parts + gaps if row in videos.gapped else parts for row, parts in enumerate(rows)]
+        if name in stages._matched_by_name:
+            rows = [
+                (*parts, *stages._name_input(name, video.id).values())
+                for parts, video in zip(rows, videos, strict=True)
+            ]
         recipe_digest = recipe.digest
         keys[name] = [artifact_key(recipe_digest, parts) if "" not in parts else "" for parts in rows]
     return keys

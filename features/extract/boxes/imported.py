@@ -1,7 +1,8 @@
 """The `import` backend: precomputed boxes read from a file."""
 
-from collections.abc import Mapping, Sequence
-from functools import lru_cache
+from collections.abc import Container, Mapping, Sequence
+from functools import cached_property, lru_cache
+from itertools import combinations
 from pathlib import Path
 from typing import Any, ClassVar, Self
 
@@ -13,8 +14,9 @@ from features.errors import ConfigError, SourceError, WeightsError
 from features.extract.boxes.backend import IMPORTED, BoxBackend, BoxBackendRecipe, FrameBlock, unscored_rows
 from features.extract.feature import Machine, VideoInput
 from features.extract.frames.alignment import Coordinates, transform_for_points, upright_boxes
-from features.extract.pretrained.weights import find_weights, weights_path
+from features.extract.pretrained.weights import find_weights, is_present, weights_path
 from features.recipe import Context, Weights
+from features.store.digest import digest
 from features.utils.safe_read import reading
 from features.video.display import Orientation
 
@@ -23,7 +25,8 @@ class BoxImportRecipe(BoxBackendRecipe):
     """Precomputed boxes, in source pixels. By default they come from the dataset's multi-video box file.
 
     files        npz files to read instead, with `<clip>_boxes` (n, 4) and `<clip>_offsets` (frames + 1) for each clip;
-                 frame i of a clip has rows offsets[i] to offsets[i + 1]
+                 frame i of a clip has rows offsets[i] to offsets[i + 1]. `<clip>` is a video's ID, such as `test/01`,
+                 or its last part if that is unambiguous
     coordinates  for images with an EXIF orientation, whether the boxes refer to the `upright` or the `stored` image;
                  `auto` assumes upright unless they fit the stored image better
     """
@@ -57,6 +60,58 @@ class BoxImportRecipe(BoxBackendRecipe):
         """The input role of precomputed boxes, unless the recipe lists its own files."""
         return () if self.files else (BOXES_ROLE,)
 
+    @cached_property
+    def _clip_lengths(self) -> dict[str, int]:
+        """Clip name -> its number of frames. Files that are missing during planning have no clips."""
+        paths = [weights_path(file) for file in self.files if is_present(file)]
+        return {clip: frames for path in paths for clip, frames in _read_lengths(path).items()}
+
+    def _name_input(self, video: str) -> dict[str, str]:
+        """Return the key input of a video that is matched by its full ID. Earlier versions gave it other boxes."""
+        return {"clip": digest("clip", video)} if "/" in video and video in self._clip_lengths else {}
+
+    def _check_names(self, videos: Sequence[str], frames: Sequence[int], sources: Sequence[str]) -> None:
+        """Raise ConfigError if a video fits clips of several files, or a clip fits several videos."""
+        owners: dict[str, tuple[str, str]] = {}
+        repeated = _conflicting_clips([weights_path(file) for file in self.files if is_present(file)])
+        for video, length, source in zip(videos, frames, sources, strict=True):
+            clip = _clip_of(video, self._clip_lengths)
+            if clip in repeated:
+                raise ConfigError(_ambiguity(f"{repeated[clip]} both have boxes for {clip}", video))
+            if length and length == self._clip_lengths.get(clip):
+                owner, content = owners.setdefault(clip, (video, source))
+                if content != source:
+                    raise ConfigError(_ambiguity(f"the boxes of {clip} fit both {owner} and {video}", video))
+
+
+def _clip_of(video: str, clips: Container[str]) -> str:
+    """Return the name of a video's clip: its ID if there is such a clip, or else the ID's last part."""
+    return video if video in clips else video.rsplit("/", 1)[-1]
+
+
+def _ambiguity(problem: str, video: str) -> str:
+    return f"boxes backend 'import': {problem}; name the arrays by the videos' IDs, such as {video}_boxes"
+
+
+def _read_lengths(path: Path) -> dict[str, int]:
+    """Return the number of frames of each clip in an npz file, without reading the boxes."""
+    with reading(path, "npz file of plain arrays", WeightsError), np.load(path, allow_pickle=False) as file:
+        names = (name for name in file.files if name.endswith("_offsets"))
+        return {name.removesuffix("_offsets"): file[name].size - 1 for name in names}
+
+
+def _conflicting_clips(paths: Sequence[Path]) -> dict[str, str]:
+    """Return clip name -> the names of two files that have different boxes for it."""
+    conflicts = {}
+    lengths = {path: _read_lengths(path) for path in paths} if len(paths) > 1 else {}
+    for first, second in combinations(lengths, 2):
+        if lengths[first].keys() & lengths[second].keys():
+            ours, theirs = read_clip_boxes(first), read_clip_boxes(second)
+            for clip in ours.keys() & theirs.keys():
+                if not all(map(np.array_equal, ours[clip], theirs[clip])):
+                    conflicts[clip] = f"{first.name} and {second.name}"
+    return conflicts
+
 
 def read_clip_boxes(path: Path) -> dict[str, tuple[np.ndarray, np.ndarray]]:
     """Read the boxes (n, 4) and offsets (frames + 1) of each clip in an npz file, keyed by clip name.
@@ -84,6 +139,7 @@ class ImportedBoxes(BoxBackend):
     def __init__(self, recipe: BoxImportRecipe, machine: Machine) -> None:
         self.files = ", ".join(file.name for file in recipe.files)
         self.clips = {clip: rows for file in recipe.files for clip, rows in read_clip_boxes(weights_path(file)).items()}
+        self._repeated = _conflicting_clips([weights_path(file) for file in recipe.files])
         # Most videos in a batch share one file.
         self._read_frames = lru_cache(maxsize=1)(read_box_file)
         self._coordinates = recipe.coordinates
@@ -108,9 +164,11 @@ class ImportedBoxes(BoxBackend):
         return self._oriented[1]
 
     def _from_npz(self, video: VideoInput) -> tuple[np.ndarray, np.ndarray]:
-        """Return the boxes and offsets of the clip named like the last component of the video's name."""
+        """Return the boxes and offsets of the clip that is named like the video."""
         name, frames = video.names[0], video.index.frames
-        clip = name.rsplit("/", 1)[-1]
+        clip = _clip_of(name, self.clips)
+        if clip in self._repeated:
+            raise SourceError(_ambiguity(f"{self._repeated[clip]} both have boxes for {clip}", name))
         if clip not in self.clips:
             examples = ", ".join(list(self.clips)[:3])
             raise SourceError(

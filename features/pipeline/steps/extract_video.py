@@ -119,8 +119,8 @@ class Extraction:
         if not (is_unchanged(video.path, index) or has_digest(self.scans, video, index.digest)):
             raise file_changed_error(video.path)
         files = video_input_digests(video, file_digests(self.scans, video, self.stages.roles))
-        keys = self.stages.keys(index.digest, files, index.rate, bool(index.gaps))
-        inputs = self.stages.inputs(self.name, index.digest, files, keys, index.rate, bool(index.gaps))
+        keys = self.stages.keys(index.digest, files, index.rate, bool(index.gaps), video.id)
+        inputs = self.stages.inputs(self.name, index.digest, files, keys, index.rate, bool(index.gaps), video.id)
         legacy_key = artifact_key(
             self.recipe.digest, [key for role, key in inputs.items() if role not in ("times", "gaps")]
         )
