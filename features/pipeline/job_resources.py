@@ -77,7 +77,7 @@ class JobResources:
 
     @property
     def cores(self) -> int:
-        """Number of cores of a job that trains or scores."""
+        """Number of cores of a job that trains or scores in the default partition."""
         return self.resources.cores
 
     def cores_of_model(self, rule: str) -> Callable[..., int]:
@@ -89,7 +89,7 @@ class JobResources:
         def threads(wildcards: Wildcards) -> int:
             resources = self._resources(rule)
             if not resources._shared or not any(self._models_on_gpu):
-                return self.cores
+                return resources.cores
             share = self._share_of_gpu(resources)
             if self._gpus_of_model(rule, self.plan.batch(rule, wildcards.batch)):
                 return share

@@ -290,3 +290,12 @@ def test_conda_gives_a_network_the_build_for_its_device(tmp_path: Path, device: 
     plan = plan_in(tmp_path)
     plan = replace(plan, config=plan.config.model_copy(update={"device": device}))
     assert Workflow(plan, resources_of_job(device)).network == environment
+
+
+def test_a_model_gets_the_cores_of_its_own_partition(cluster: Path, tmp_path: Path) -> None:
+    program(cluster / "sinfo", "big*|infinite|64|9000|(null)\nsmall|infinite|4|9000|(null)\n")
+    settings = profile(tmp_path, "set-resources: {train_model: {slurm_partition: small}}")
+    workflow = Workflow(
+        plan_in(tmp_path), resources_of_run("cpu", settings), by_rule=resources_of_rules("cpu", settings)
+    )
+    assert [workflow.cores_of_model(rule)(None) for rule in ("train", "score")] == [4, 8]

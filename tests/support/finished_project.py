@@ -76,6 +76,6 @@ CHANGES = {
     "training labels": lambda: write_labels("train/a", ABNORMAL),
     "deleted table": lambda: Path("work/events.csv").unlink(),
     "deleted figures": lambda: shutil.rmtree("work/figures"),
-    "deleted artifact": lambda: min(Path("store/objects").rglob("*.scores.*")).unlink(),
+    "deleted artifacts": lambda: [path.unlink() for path in Path("store/objects").rglob("*.scores.*")],
     "deleted manifest": lambda: shutil.rmtree("store/roots"),
 }
