@@ -1,12 +1,23 @@
-"""The list of files that the report job wrote, which tells a later run whether they are all still there."""
+"""What the report job's files show and which it wrote, so that a later run can tell whether they are current."""
 
+import hashlib
 import json
 from collections.abc import Iterable
 from pathlib import Path
 
+from features.pipeline.evaluation_key import report_digest
+from features.pipeline.run import Run
+from features.store.digest import artifact_key
 from features.utils.atomic import write_text
 
 OUTPUT_LIST = ".outputs.json"  # in the work folder
+
+
+def outputs_digest(run: Run) -> str:
+    """Compute the digest of the results, and of the names, labels and notes that are shown with them."""
+    files = [(video.path.name, video.camera) for video in run.videos]
+    shown = json.dumps([run.named, run.called, files, run.dataset.notes()])
+    return artifact_key(report_digest(run), [run._metadata_digest, hashlib.sha256(shown.encode()).hexdigest()])
 
 
 def record_outputs(work: Path, digest: str, files: Iterable[Path]) -> None:

@@ -26,6 +26,7 @@ from features.config.writer import _origin_of
 from features.extract.pretrained.weights import allow_missing_weights
 from features.extract.runtime.gpus import resolves_to_gpu
 from features.pipeline import _gpu_batches
+from features.pipeline._report_outputs import outputs_digest
 from features.pipeline.checks.required_weights import require_weights
 from features.pipeline.estimates._models import declared_seconds
 from features.pipeline.estimates.forecast import Forecast
@@ -35,7 +36,6 @@ from features.pipeline.evaluation_key import (
     EVALUATED_SPLITS,
     _merges_training,
     evaluation_key,
-    report_digest,
     resolve_evaluation,
 )
 from features.pipeline.inspection import inspect_run
@@ -134,7 +134,7 @@ def draft_plan(
         reads=_reads(run),
         batches={rule: listed for rule, listed in batches.items() if listed},
         # A report that lists failures is always rewritten, so that the run ends by reporting their count.
-        report="" if pending or not settled or failures else report_digest(run),
+        report="" if pending or not settled or failures else outputs_digest(run),
         named=named,
         devices=devices,
         origin=run.origin,

@@ -8,10 +8,13 @@ from pathlib import Path
 import pytest
 
 import features
+from features.config.schema import load_config
 from features.pipeline import launcher
+from features.pipeline.planner import make_plan
 from tests.support.commands import commands
 from tests.support.finished_project import ABNORMAL, CHANGES, write_labels, write_project
 from tests.support.in_process import in_this_process
+from tests.support.lab import do
 
 pytestmark = pytest.mark.integration
 FLIPPED = "models=[{name: idea.py:Distance, sign: -1}]"
@@ -46,6 +49,16 @@ def test_edited_training_labels_reach_the_store_without_a_model(run):
     run.started.clear()
     run("run")
     assert not run.started
+
+
+def test_the_summary_follows_labels_that_another_target_has_stored(run):
+    run("run")
+    write_labels("train/a", ABNORMAL)
+    plan = make_plan(load_config(Path("config.yaml")), 1, "config.yaml")
+    do(plan, "survey", plan.batches["survey"][0].id)
+    assert "labels for 3 of 4 videos" in run("run")
+    Path("v/labels.txt").touch()  # changes only a note
+    assert "labels.txt is ignored" in run("run")
 
 
 def test_every_deleted_or_truncated_output_is_restored(run):
