@@ -16,15 +16,18 @@ from features.config.resolve import resolve
 from features.config.schema import read_config
 from features.config.trained import load_trained_stages, relocate_weights
 from features.config.writer import write_config
-from features.errors import ConfigError
+from features.errors import ConfigError, StoreError
+from features.exchange import search
 from features.extract.adapters import openmmlab
 from features.extract.pretrained.weights import allow_missing_weights
 from features.pipeline import launcher, source_windows
 from features.pipeline.feedback import apply_marks, feedback_model
 from features.pipeline.source_windows import open_source_windows
+from features.recipe import Recipe
 from features.store.library import Library
 from features.store.manifest import project_id
 from features.store.store import Store
+from features.store.unpacked import UnpackedArtifact
 from features.video.scan import open_scan_cache
 from tests.cli.test_normal import write_moving_object
 from tests.support.commands import commands
@@ -253,3 +256,33 @@ subprocess.run(wrap_kill_with_parent(["true"]), check=True)
 """
     subprocess.run([sys.executable, "-P", "-c", program], cwd=tmp_path, check=True)
     assert not (tmp_path / "ran").exists()
+
+
+def test_a_pin_is_not_removed_through_a_link(features, tmp_path):
+    assert features("pin", "lobby", "--project", "all")[0] == 0
+    Path("store/roots").symlink_to(shutil.move("store/roots", tmp_path / "outside"))
+    before = files_in(tmp_path / "outside")
+    status, _, errors = features("pin", "lobby", "--remove", "--project", "all")
+    assert status and "roots is a link" in errors and files_in(tmp_path / "outside") == before
+
+
+def test_a_search_does_not_run_the_model_that_a_store_names(features):
+    class Things(Recipe):
+        kind, backend = "things", "crops"
+        look: dict
+
+    with Store("store").create("things", "ab" * 32, recipe=Things(look={"backend": "a.py:embed"}), inputs={}):
+        pass
+    with pytest.raises(ConfigError, match="names a program"):
+        search._embedding_model(Library("store"), "ab" * 32, ())
+
+
+@pytest.mark.parametrize("name", ["key", "kind"])
+def test_an_artifacts_metadata_cannot_choose_where_it_is_unpacked(features, tmp_path, monkeypatch, name):
+    stored = next(each for each in Store("store").artifacts() if each.kind == "motion")
+    with UnpackedArtifact(stored.path, tmp_path / "a/b/unpacked") as artifact:
+        array = artifact.names[0]
+        monkeypatch.setattr(UnpackedArtifact, name, "../../outside")
+        with pytest.raises(StoreError, match="invalid name"):
+            artifact[array][:]
+    assert not (tmp_path / "a").exists()
