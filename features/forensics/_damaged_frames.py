@@ -6,7 +6,7 @@ from contextlib import suppress
 import numpy as np
 
 from features.datasets.base import Dataset
-from features.errors import SourceError
+from features.errors import DatasetError, SourceError
 from features.video.reading import make_index
 
 
@@ -19,7 +19,11 @@ def labels_of_scored_frames(
     aligned = dict(labels)
     if len(gaps) > 2 and 2 * len(short) > len(gaps):  # the scorer's rule, not damage: no need to read all videos
         return aligned
-    for video in (video for video in dataset.videos() if video.id in short and video.recording is None):
+    try:
+        videos = dataset.videos() if short else ()
+    except DatasetError:  # an audit needs only the annotation, so there may be no videos
+        return aligned
+    for video in (video for video in videos if video.id in short and video.recording is None):
         with suppress(SourceError, OSError):  # the audit reports the mismatch
             index = make_index(video.path)
             if index.frames == len(scores[video.id]) and (places := index.places(len(labels[video.id]))) is not None:
