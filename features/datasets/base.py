@@ -47,10 +47,17 @@ class Annotation:
 
     category  `NORMAL`, or the anomaly class, e.g. `Fighting`; `ABNORMAL` if the class is unknown
     runs      half-open intervals (start, stop) of abnormal frames; None if they are not annotated
+    filed_as  the anomaly class that a classifier should give this normal video, as in LAD2000's code; usually ""
     """
 
     category: str
     runs: tuple[tuple[int, int], ...] | None = None
+    filed_as: str = ""
+
+    @property
+    def _class_name(self) -> str:
+        """The class that a classifier is trained and evaluated on."""
+        return self.filed_as or self.category
 
     @property
     def abnormal(self) -> bool:

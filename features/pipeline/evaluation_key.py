@@ -115,6 +115,9 @@ def _results_input(run: Run, videos: Sequence[Video], sources: Sequence[str]) ->
     abnormal = [video.annotation.abnormal if video.annotation else None for video in videos]
     families = [seed_family(stage) for stage in run.stages.models]
     content = [_RESULTS_VERSION, abnormal, sources, declared_caveats(run), families, ranks_by_ap(run.dataset)]
+    content += [
+        [video.id, video.annotation.filed_as] for video in videos if video.annotation and video.annotation.filed_as
+    ]
     return {RESULTS_ROLE: [digest("results", content)]}
 
 

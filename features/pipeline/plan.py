@@ -296,5 +296,5 @@ def _deserialise_video(
     return Video(video_id, Path(path), split, sidecars, recorded, annotated, truth=truth, camera=camera, began=began)
 
 
-def _deserialise_annotation(category: str, runs: Sequence[Sequence[int]] | None) -> Annotation:
-    return Annotation(category, None if runs is None else tuple((first, after) for first, after in runs))
+def _deserialise_annotation(category: str, runs: Sequence[Sequence[int]] | None, filed_as: str = "") -> Annotation:
+    return Annotation(category, None if runs is None else tuple((first, after) for first, after in runs), filed_as)

@@ -251,7 +251,12 @@ class Run:
             return [digest("truths", sorted([sources[row], self.videos[row].truth] for row in rows))]
         annotations = [(sources[row], self._visible_annotation(stage, row)) for row in rows]
         entries = [
-            [source, None if annotation is None else [annotation.category, annotation.runs]]
+            [
+                source,
+                None
+                if annotation is None
+                else [annotation.category, annotation.runs, *filter(None, [annotation.filed_as])],
+            ]
             for source, annotation in annotations
         ]
         # Models of earlier versions got native frame numbers even for resampled videos, and must not be reused.

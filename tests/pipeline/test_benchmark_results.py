@@ -181,3 +181,12 @@ def test_edited_and_untracked_code_counts_as_modified(tmp_path, monkeypatch):
     assert not _git_state([idea])["modified"] and _git_state([idea, helper])["modified"]
     idea.write_text("x = 1")
     assert _git_state([idea])["modified"]
+
+
+def test_normal_videos_can_have_their_folders_class(project, capsys, tmp_path, monkeypatch):
+    shutil.copytree(project.folder / "store", tmp_path / "store", ignore=shutil.ignore_patterns("roots"))
+    monkeypatch.chdir(tmp_path)
+    dataset = {"name": "lad2000", "normal_class": "folder"}
+    Lab(tmp_path).run(dataset=dataset, root=project.folder / "lad", features=IMPORT, models=[LAD])
+    check_classes(capsys, "lad", lambda name: name.split("_")[1])
+    assert json.loads(runs(capsys, "--json"))[0]["confusion"]["class_accuracy"]["classes"] == list(FOLDERS)

@@ -56,6 +56,10 @@ class Lad2000Options(WeakOptions):
     extractor: str = Field("i3d", description="folder of features: `i3d`, `c3d`, `c3d_ucf`")
     layer: str = Field("pool5", description="subfolder of C3D features: `pool5`, `fc6`, `fc7`")
     modality: Literal["rgb", "flow", "combine"] = Field("combine", description="subfolder: `rgb`, `flow`, `combine`")
+    normal_class: Literal["normal", "folder"] = Field(
+        "normal",
+        description="the class of LAD2000's normal videos for `lad`: `normal`, or their `folder`'s, as published",
+    )
 
 
 class Lad2000(WeakDataset):
@@ -115,9 +119,11 @@ class Lad2000(WeakDataset):
         if frame_labels is None:
             # Normal videos of LAD2000 have `n` as the third field from the end of their name.
             normal = name.split("_")[-3:-2] == ["n"] if self.options.part == "LAD2000" else label == 0
-            return WeakEntry(name, split, Annotation(NORMAL if normal else self._category(name, label)))
+            return WeakEntry(
+                name, split, self._normal(name, label) if normal else Annotation(self._category(name, label))
+            )
         if not frame_labels.any():
-            return WeakEntry(name, split, Annotation(NORMAL), len(frame_labels))
+            return WeakEntry(name, split, self._normal(name, label), len(frame_labels))
         return WeakEntry(
             name,
             split,
@@ -125,6 +131,17 @@ class Lad2000(WeakDataset):
             len(frame_labels),
             exact=True,
         )
+
+    def _normal(self, name: str, label: float | None) -> Annotation:
+        """Return a normal video's annotation. Raises DatasetError if its folder's class is needed, but unknown."""
+        if self.options.normal_class == "normal":
+            return Annotation(NORMAL)
+        if self.options.part != "LAD2000" or label is None:
+            raise DatasetError(
+                f"dataset {self.name!r}: {name} has no folder class; remove 'normal_class', which needs the part "
+                f"LAD2000 and GT/{VIDEO_LABELS[0]}"
+            )
+        return Annotation(NORMAL, filed_as=self._category(name, label))
 
     def camera(self, video_id: str) -> str:
         """Return the camera of a ShanghaiTech video. Cameras are unknown for the other subsets."""
@@ -143,6 +160,8 @@ class Lad2000(WeakDataset):
     def notes(self) -> list[str]:
         """Add notes on which features are read, and on training videos whose labels do not localise the anomaly."""
         notes = [*super().notes(), f"features: {self.options.extractor}, {self.options.modality}"]
+        if self.options.normal_class == "folder":
+            notes.append("for class accuracy, normal videos have the anomaly class of their folder, as published")
         abnormal = [
             (entry.annotation.runs, entry.frames)
             for entry in self.entries.values()

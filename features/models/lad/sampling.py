@@ -54,7 +54,7 @@ class LadSampler:
     def __init__(self, bags: Bags, labels: np.ndarray, recipe: LadRecipe) -> None:
         self._bags, self._labels, self._recipe = bags, labels, recipe
         self.classes = class_names(bags.annotations)
-        self._class = np.array([self.classes.index(annotation.category) for annotation in bags.annotations])
+        self._class = np.array([self.classes.index(annotation._class_name) for annotation in bags.annotations])
         self._groups = split_by_label(bags, recipe.sample_size, both=bool(bags.abnormal.all()))
 
     def batch(self, step: int) -> LadBatch:
@@ -94,9 +94,9 @@ def class_names(annotations: Sequence[Annotation]) -> list[str]:
     """Return the categories of the videos: anomalies in alphabetical order, then `normal` if it occurs.
 
     This is the reference order for UCF-Crime. The reference labels for LAD2000 give a normal video the anomaly class of
-    its folder; here its class is `normal`.
+    its folder; here it is `normal`, unless the dataset sets `normal_class: folder`.
     """
-    categories = {annotation.category for annotation in annotations}
+    categories = {annotation._class_name for annotation in annotations}
     return [*sorted(categories - {NORMAL}), *sorted(categories & {NORMAL})]
 
 

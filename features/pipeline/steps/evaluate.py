@@ -217,7 +217,7 @@ def _classifications(run: Run, stage: ModelStage, scores: Scores, rows: Sequence
     if not predicted or not all_test_videos_annotated(run.videos.listed):
         return {}
     return {
-        video.id: Classification(video.annotation.category, *predicted[run.videos.digests[row]])
+        video.id: Classification(video.annotation._class_name, *predicted[run.videos.digests[row]])
         for row in rows
         if (video := run.videos[row]).annotation
     }
