@@ -2,7 +2,7 @@
 
 If there are several inputs of one kind, only the first is followed. --json includes all of them.
 
-The artifact itself shows its library versions. Your own code also shows its Git commit, and its options with defaults.
+Your own code also shows its Git commit, its options with defaults, and the library versions.
 """
 
 import argparse
@@ -48,7 +48,7 @@ def _tree(
         return
     printed.add(key)
     yield f"{indent}  by {format_recipe_line(artifact['recipe'])}"
-    if not indent or "user_code" in artifact:
+    if "user_code" in artifact:
         yield from (printable(f"{indent}  {topic} {text}") for topic, text in _describe_software(artifact).items())
     for name, digest in iter_weights(artifact["recipe"]):
         yield f"{indent}  weights {digest[:12]} ({printable(name)})"
