@@ -75,13 +75,13 @@ class OwnPrograms:
     project: Path
     missing: list[Frozen] = field(default_factory=list)
 
-    def replace(self, frozen: Any) -> Any:
+    def substitute(self, frozen: Any) -> Any:
         """Put the user's programs into frozen recipes. Those in `missing` are left as they are, and must not be run."""
         if isinstance(frozen, list):
-            return [self.replace(entry) for entry in frozen]
+            return [self.substitute(entry) for entry in frozen]
         if not isinstance(frozen, Mapping):
             return frozen
-        entries = {name: self.replace(entry) for name, entry in frozen.items()}
+        entries = {name: self.substitute(entry) for name, entry in frozen.items()}
         if not (names := _program_fields(frozen)):
             return entries
         digests = [file["sha256"] for file in _files(frozen)]
