@@ -16,7 +16,7 @@ from tests.support.segments import contents
 
 pytestmark = pytest.mark.integration
 
-WARNING = "about 75% of the people in test/a have no box"
+WARNING = "about 75% of the people in video test/a have no box"
 
 
 @pytest.fixture(autouse=True)

@@ -177,7 +177,7 @@ def test_missed_people_is_the_fraction_without_a_box(extract):
     video = video_of([*crowd(3, 20), (200, 100, 215, 140)])
     boxes, statistics = extract(video)
     assert len(boxes) == 20 and statistics["missed_people"] == 0.75
-    assert "about 75% of the people in a " in (warning := missed_people_warning("boxes", None, {"a": statistics}))
+    assert "about 75% of the people in video a " in (warning := missed_people_warning("boxes", None, {"a": statistics}))
     assert warning.endswith("try tile: 160.")
     boxes, statistics = extract(video, tile=160)
     assert len(boxes) == 80 and statistics["missed_people"] == 0
@@ -201,7 +201,7 @@ def test_an_outlier_is_ignored_unless_it_has_another_frame_size(extract):
     small = extract(video_of(crowd(3, 20)))[1]
     wide = extract(ArrayVideo(np.stack([draw(crowd(3, 20), width=500)] * 6)))[1]
     assert missed_people_warning("boxes", None, {**ordinary, "small": small, "released": {}}) == ""
-    assert "people in wide " in missed_people_warning("boxes", None, {**ordinary, "wide": wide})
+    assert "people in video wide " in missed_people_warning("boxes", None, {**ordinary, "wide": wide})
 
 
 def test_the_probe_does_not_change_a_detector_with_state(extract, monkeypatch):

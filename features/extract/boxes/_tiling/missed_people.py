@@ -96,7 +96,7 @@ def missed_people_warning(name: str, tile: int | None, videos: Mapping[str, Mapp
     if not affected:
         return ""
     total, first = _sum_counts(affected.values()), next(iter(affected))
-    where = first if len(affected) == 1 else f"{format_count(len(affected), 'video')}, such as {first},"
+    where = f"video {first}" if len(affected) == 1 else f"{format_count(len(affected), 'video')}, such as {first},"
     return (
         f"Missed people: about {total['missed'] / total['found']:.0%} of the people in {where} have no box, so they "
         f"are absent from all that is computed from {name}. {_advice(name, tile, [*affected.values()])}"
