@@ -17,4 +17,5 @@ features:
 models:
   - {name: stgnf, min_body_size: 2}  # the default grows with the frame, and would shrink distant people
   - lbrspr
+missing_labels: skip  # without normal videos in train/, STG-NF is left out
 protocols: [raw, gaussian-per-video]

@@ -118,7 +118,9 @@ def make_ucsd(data: Path) -> None:
             write_moving_square(data / UCSD / part / clip, speed)
         for number in TESTED:
             layouts.bmp_masks(data / UCSD / part / f"Test/Test00{number}_gt", [0] * 6 + [1] * 6, PUBLISHED)
-    layouts.files(data / UCSD, "vec_boxes_train.npz", "vec_boxes_test.npz")
+    for split in ("Train", "Test"):  # planning reads the names and lengths of their clips
+        arrays = {f"{split}001_boxes": np.zeros((0, 4)), f"{split}001_offsets": np.zeros(FRAMES + 1, int)}
+        np.savez(data / UCSD / f"vec_boxes_{split.lower()}.npz", **arrays)
     for name in ("ucsd", "ucsdped2"):
         (data / name).symlink_to(data / UCSD)
     (data / "Test001.mkv").symlink_to(data / UCSD / "UCSDped2/Test/Test001")

@@ -57,6 +57,7 @@ SKIPPED_COMMANDS = {
     "features watch /dev/video0 ": "it needs a camera",
     "read -rs ": "it is about the user's own shell",
     "features watch rtsp://admin:": "needs a camera with a login; see tests/utils/test_credentials.py",
+    "features runs --confusion": "it needs a trained lad; tests/pipeline/test_benchmark_results.py has one",
     "features explore ": "it needs the viewer Rerun",
     "features find ": "it needs real networks; tests/cli/test_find.py has small ones",
     "features run /my/videos --name lobby --search": "the same",
