@@ -26,7 +26,7 @@ def own_project(manifest: Manifest) -> Path | None:
 
 
 def own_config(manifest: Manifest) -> Path | None:
-    """Return a manifest's config file if it lies in the user's project folder, or in one of its `CONFIG_FOLDERS`."""
+    """Return a manifest's config file if it is in the user's project folder, or in one of its `CONFIG_FOLDERS`."""
     project, name = own_project(manifest), PurePath(manifest.config or "")
     if project is None or leaves_folder(name) or (len(name.parts) > 1 and name.parts[0] not in CONFIG_FOLDERS):
         return None
