@@ -61,6 +61,16 @@ EXPERIMENTS = {
         [{"name": "lbrspr", "mode": "test"}],
         {"motion": DEFAULT_MOTION},
     ),
+    # The flow branch is left out because FlowNet2 is missing. That was decided after its test result with DIS was seen.
+    "lbrspr-merge": Experiment(
+        "UCSD Ped2, all clips",
+        "ucsdped2",
+        lbrspr.write_dataset,
+        (DETECTOR,),
+        "lbrspr-merge",
+        [{"name": "lbrspr", "mode": "merge", "use_flow": False, "epochs": 30, "precision": "bfloat16"}],
+        {"motion": DEFAULT_MOTION},
+    ),
     "attributes": Experiment(
         "UCSD Ped2, all clips",
         "ucsdped2",
