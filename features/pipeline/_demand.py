@@ -6,6 +6,7 @@ import numpy as np
 
 from features.config.stages import ModelStage
 from features.errors import ConfigError
+from features.pipeline._evaluated import EVALUATED_SPLITS, evaluated_features, merged_features, resolve_evaluation
 from features.registry import nearest
 
 if TYPE_CHECKING:
@@ -41,18 +42,11 @@ def needed_videos(run: "Run") -> dict[str, np.ndarray]:
 
 def _add_direct_reads(run: "Run", needed: dict[str, np.ndarray]) -> None:
     """Mark what the models, the baselines and the report read."""
-    from features.pipeline.evaluation_key import (
-        EVALUATED_SPLITS,
-        _merged_features,
-        evaluated_features,
-        resolve_evaluation,
-    )
-
     stages, evaluated = run.stages, _in_splits(run, EVALUATED_SPLITS)
     evaluation = resolve_evaluation(run.config, stages, run.videos.listed)
     for name in evaluated_features(evaluation, stages):
         needed[name] |= evaluated
-    for name in _merged_features(evaluation, run):
+    for name in merged_features(evaluation, run.config, stages):
         needed[name] |= _in_splits(run, ("train",))
     for stage in stages.models:
         rows = _rows_of_model(run, stage)

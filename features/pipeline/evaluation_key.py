@@ -3,52 +3,22 @@
 from collections.abc import Sequence
 
 from features.config.event_labeler import resolve_labeler
-from features.config.schema import Config
-from features.config.stages import ModelStage, Stages
 from features.datasets.base import Video
 from features.datasets.benchmarks._official import ranks_by_ap
-from features.errors import ConfigError
 from features.evaluate._caveats import RESULTS_ROLE
-from features.evaluate.protocols import find_protocols
-from features.evaluate.recipe import EvaluationRecipe, build_evaluation_recipe
-from features.extract.frames.recipe import FramesRecipe
+from features.evaluate.recipe import EvaluationRecipe
+from features.pipeline._evaluated import EVALUATED_SPLITS as EVALUATED_SPLITS
+from features.pipeline._evaluated import all_test_videos_annotated as all_test_videos_annotated
+from features.pipeline._evaluated import evaluated_features as evaluated_features
+from features.pipeline._evaluated import merged_features
+from features.pipeline._evaluated import resolve_evaluation as resolve_evaluation
 from features.pipeline._result_caveats import declared_caveats, seed_family
 from features.pipeline.baseline_footage import training_footage
 from features.pipeline.run import Run, VideoSelection
 from features.store.digest import artifact_key, digest
 
-EVALUATED_SPLITS = ("test",)
 ALARM_METRICS_VERSION = 2  # apart from the recipe's version, so that evaluations without them keep their keys
 _RESULTS_VERSION = 3  # likewise, of the intervals, caveats and metrics that only labelled videos have
-
-
-def resolve_evaluation(config: Config, stages: Stages, videos: Sequence[Video]) -> EvaluationRecipe:
-    """Build the evaluation recipe of a config.
-
-    Raises ConfigError for an unknown protocol, or for a model that has the name of a baseline.
-    """
-    smoothings = [smoothing.name for stage in stages.models if (smoothing := stage.recipe.smoothing)]
-    frames = stages.recipes["frames"]
-    assert isinstance(frames, FramesRecipe)
-    has_pixels = all(video.recording is None for video in videos if video.split in EVALUATED_SPLITS)
-    recipe = build_evaluation_recipe(
-        config.protocols, stages.features, all_test_videos_annotated(videos), smoothings, frames if has_pixels else None
-    )
-    for stage in stages.models:
-        if stage.label in recipe.beside:
-            raise ConfigError(f"model {stage.label!r} has the same name as a baseline; give it another 'label'")
-    return recipe
-
-
-def all_test_videos_annotated(videos: Sequence[Video]) -> bool:
-    """Return whether there are test videos and all of them are annotated."""
-    test_videos = [video for video in videos if video.split in EVALUATED_SPLITS]
-    return bool(test_videos) and all(video.annotation is not None for video in test_videos)
-
-
-def evaluated_features(recipe: EvaluationRecipe, stages: Stages) -> list[str]:
-    """Return the features that the baselines and models read."""
-    return list(dict.fromkeys([*recipe.reads, *(name for stage in stages.models for name in stage.reads.values())]))
 
 
 def select_evaluated_videos(recipe: EvaluationRecipe, run: Run) -> VideoSelection:
@@ -56,25 +26,9 @@ def select_evaluated_videos(recipe: EvaluationRecipe, run: Run) -> VideoSelectio
     return run.select(evaluated_features(recipe, run.stages), EVALUATED_SPLITS)
 
 
-def _merges_training(config: Config) -> bool:
-    """Return whether a protocol of the config also evaluates the training videos."""
-    return any(protocol.merges for protocol in find_protocols(config.protocols))
-
-
-def _merged_stages(run: Run) -> list[ModelStage]:
-    """Return the models that such a protocol evaluates: those that score the training videos."""
-    return [stage for stage in run.stages.models if "train" in stage.recipe.scores_on and _merges_training(run.config)]
-
-
-def _merged_features(recipe: EvaluationRecipe, run: Run) -> list[str]:
-    """Return the features that such a protocol needs of the training videos."""
-    read = [name for stage in _merged_stages(run) for name in stage.reads.values()]
-    return list(dict.fromkeys([*recipe.reads, *read])) if read else []
-
-
 def _select_merged_videos(recipe: EvaluationRecipe, run: Run) -> VideoSelection:
     """Select the training videos that such a protocol counts as normal: all that are not labelled abnormal."""
-    features = _merged_features(recipe, run)
+    features = merged_features(recipe, run.config, run.stages)
     return run.select(features, ("train",), "") if features else VideoSelection([], {})
 
 

@@ -26,6 +26,7 @@ from features.config.writer import _origin_of
 from features.extract.pretrained.weights import allow_missing_weights
 from features.extract.runtime.gpus import resolves_to_gpu
 from features.pipeline import _gpu_batches
+from features.pipeline._evaluated import merges_training
 from features.pipeline._report_outputs import outputs_digest
 from features.pipeline.checks.required_weights import require_weights
 from features.pipeline.estimates._models import declared_seconds
@@ -34,7 +35,6 @@ from features.pipeline.estimates.measurements import MeasuredRates, measured_rat
 from features.pipeline.estimates.sizes import check_disk_space, expected_frames, with_header_estimates
 from features.pipeline.evaluation_key import (
     EVALUATED_SPLITS,
-    _merges_training,
     evaluation_key,
     resolve_evaluation,
 )
@@ -184,7 +184,7 @@ def _with_input_groups(run: Run, rule: str, step: Batch, groups: Mapping[str, se
         stage = run.stages.model(step.name)
         splits = run.trained_splits(stage) if rule == "train" else stage.recipe.scores_on
     elif rule == "evaluate":  # a baseline on `motion` learns from the training videos, and a protocol may add them
-        splits = (*EVALUATED_SPLITS, *(("train",) if "motion" in run.keys or _merges_training(run.config) else ()))
+        splits = (*EVALUATED_SPLITS, *(("train",) if "motion" in run.keys or merges_training(run.config) else ()))
     else:
         splits = ()
     return replace(step, input_groups=sorted({group for split in splits for group in groups.get(split, ())}))

@@ -23,11 +23,10 @@ from features.evaluate.protocols import Protocol, find_protocols
 from features.evaluate.recipe import EvaluationRecipe
 from features.evaluate.scores import Scores
 from features.evaluate.timelines import group_timelines
+from features.pipeline._evaluated import merged_features, merged_stages
 from features.pipeline._result_caveats import dataset_caveats, model_caveats, seed_family
 from features.pipeline.artifact_wait import artifact_lock, require_artifacts
 from features.pipeline.evaluation_key import (
-    _merged_features,
-    _merged_stages,
     _select_merged_videos,
     all_test_videos_annotated,
     evaluated_features,
@@ -66,7 +65,7 @@ def evaluate_scores(job: Job) -> Receipt:
     videos = select_evaluated_videos(recipe, run)
     failed = require_artifacts(run, videos, evaluated_features(recipe, run.stages))
     if (merged := _select_merged_videos(recipe, run)).used:
-        failed |= require_artifacts(run, merged, _merged_features(recipe, run))
+        failed |= require_artifacts(run, merged, merged_features(recipe, run.config, run.stages))
     receipt = job.receipt(recipe=recipe.digest, failed=failed)
     parts, start = PartStore(run.store), time.perf_counter()
     with artifact_lock(run.store, "evaluation", key) as must_compute:
@@ -146,7 +145,7 @@ def _evaluate_with_training(
     parts: PartStore,
 ) -> Evaluation:
     """Evaluate the training videos, as normal, and then the test videos, under the protocols that do so."""
-    merging, stages = [protocol for protocol in protocols if protocol.merges], _merged_stages(run)
+    merging, stages = [protocol for protocol in protocols if protocol.merges], merged_stages(run.config, run.stages)
     training = {run.videos[row].id: row for row in _select_merged_videos(recipe, run).used}
     left_out = ", ".join(stage.label for stage in run.stages.models if stage not in stages or not training)
     notes = [

@@ -1,0 +1,58 @@
+"""What a config's evaluation covers: its recipe, its splits and the features that it reads."""
+
+from collections.abc import Sequence
+
+from features.config.schema import Config
+from features.config.stages import ModelStage, Stages
+from features.datasets.base import Video
+from features.errors import ConfigError
+from features.evaluate.protocols import find_protocols
+from features.evaluate.recipe import EvaluationRecipe, build_evaluation_recipe
+from features.extract.frames.recipe import FramesRecipe
+
+EVALUATED_SPLITS = ("test",)
+
+
+def resolve_evaluation(config: Config, stages: Stages, videos: Sequence[Video]) -> EvaluationRecipe:
+    """Build the evaluation recipe of a config.
+
+    Raises ConfigError for an unknown protocol, or for a model that has the name of a baseline.
+    """
+    smoothings = [smoothing.name for stage in stages.models if (smoothing := stage.recipe.smoothing)]
+    frames = stages.recipes["frames"]
+    assert isinstance(frames, FramesRecipe)
+    has_pixels = all(video.recording is None for video in videos if video.split in EVALUATED_SPLITS)
+    recipe = build_evaluation_recipe(
+        config.protocols, stages.features, all_test_videos_annotated(videos), smoothings, frames if has_pixels else None
+    )
+    for stage in stages.models:
+        if stage.label in recipe.beside:
+            raise ConfigError(f"model {stage.label!r} has the same name as a baseline; give it another 'label'")
+    return recipe
+
+
+def all_test_videos_annotated(videos: Sequence[Video]) -> bool:
+    """Return whether there are test videos and all of them are annotated."""
+    test_videos = [video for video in videos if video.split in EVALUATED_SPLITS]
+    return bool(test_videos) and all(video.annotation is not None for video in test_videos)
+
+
+def evaluated_features(recipe: EvaluationRecipe, stages: Stages) -> list[str]:
+    """Return the features that the baselines and models read."""
+    return list(dict.fromkeys([*recipe.reads, *(name for stage in stages.models for name in stage.reads.values())]))
+
+
+def merges_training(config: Config) -> bool:
+    """Return whether a protocol of the config also evaluates the training videos."""
+    return any(protocol.merges for protocol in find_protocols(config.protocols))
+
+
+def merged_stages(config: Config, stages: Stages) -> list[ModelStage]:
+    """Return the models that such a protocol evaluates: those that score the training videos."""
+    return [stage for stage in stages.models if "train" in stage.recipe.scores_on and merges_training(config)]
+
+
+def merged_features(recipe: EvaluationRecipe, config: Config, stages: Stages) -> list[str]:
+    """Return the features that such a protocol needs of the training videos."""
+    read = [name for stage in merged_stages(config, stages) for name in stage.reads.values()]
+    return list(dict.fromkeys([*recipe.reads, *read])) if read else []
