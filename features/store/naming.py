@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from features.errors import StoreError
+from features.registry import nearest
 from features.store.manifest import Manifest, project_id
 from features.utils.quoting import quote_shell
 
@@ -198,3 +199,10 @@ def _has_field(recipe: Any, name: str, value: Any) -> bool:
         recipe_matches(recipe[name], value) if isinstance(value, Mapping) else recipe[name] == value
     )
     return here or any(_has_field(entry, name, value) for entry in recipe.values())
+
+
+def _suggestions(name: str, available: Iterable[str]) -> str:
+    """Format the end of an unknown-name message: the closest match and the first eight available names."""
+    names = list(available)
+    shown = ", ".join(names[:8]) + (", ..." if len(names) > 8 else "")
+    return f"{nearest(name, names)}; available: {shown or 'none'}"

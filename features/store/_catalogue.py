@@ -1,0 +1,225 @@
+"""The names of a `Library`: its datasets, videos and features, and their keys. No artifact is opened here."""
+
+import json
+from collections.abc import Mapping
+from functools import cached_property
+
+from features.errors import NotStored, StoreError
+from features.store import naming
+from features.store._selected_manifests import SelectedManifests
+from features.store.manifest import Manifest, project_of
+from features.store.video_metadata import DatasetMetadata
+
+
+class Catalogue(SelectedManifests):
+    """Resolves names to digests and keys through the selected manifests."""
+
+    @cached_property
+    def _by_dataset(self) -> dict[str, list[Manifest]]:
+        """The results of `roots_of` so far."""
+        return {}
+
+    def called(self, name: str) -> str:
+        """Resolve the dataset alias "folder" in a name.
+
+        A config with `dataset: folder` stores its videos under the name of their folder, and "folder" remains an alias
+        for that dataset.
+
+        Args:
+            name: A dataset name, optionally followed by "/" and a path within the dataset.
+
+        Returns:
+            The name as used in the store. Names without the alias are returned unchanged.
+
+        Raises:
+            StoreError: The alias matches several datasets.
+        """
+        return naming.resolve_folder_alias(self.roots, name)
+
+    def datasets(self) -> list[str]:
+        """List the datasets of the selected configs.
+
+        Returns:
+            The dataset names, sorted.
+
+        Raises:
+            StoreError: `config` matches none of the configs in the store.
+        """
+        return sorted({name for root in self.roots for name in root.datasets})
+
+    def videos(self, dataset: str) -> list[str]:
+        """List the videos of a dataset.
+
+        Args:
+            dataset: Dataset name, such as "ucsdped2".
+
+        Returns:
+            The video IDs, in dataset order.
+
+        Raises:
+            NotStored: The dataset is unknown. The message suggests the closest name.
+            StoreError: The name refers to different datasets in different configs.
+        """
+        dataset = self.called(dataset)
+        return list(dict.fromkeys(video for root in self.roots_of(dataset) for video in root.datasets[dataset]))
+
+    def roots_of(self, dataset: str) -> list[Manifest]:
+        """Find the manifests that list a dataset.
+
+        Args:
+            dataset: Dataset name.
+
+        Returns:
+            The manifests, newest first.
+
+        Raises:
+            NotStored: The dataset is unknown.
+            StoreError: The name refers to different datasets in different configs.
+        """
+        dataset = self.called(dataset)
+        if dataset not in self._by_dataset:
+            self._by_dataset[dataset] = naming.filter_by_dataset(self.roots, dataset)
+        if not self._by_dataset[dataset]:
+            raise self._unknown_dataset_error(dataset)
+        return self._by_dataset[dataset]
+
+    def _unknown_dataset_error(self, dataset: str) -> NotStored:
+        has_other_projects = any(self._project not in (None, project_of(name)) for name in self._store_by_manifest)
+        hint = (
+            "; to include other projects, pass --project all (in Python, project='all')" if has_other_projects else ""
+        )
+        return NotStored(f"no dataset {dataset!r} in {self.store}{naming._suggestions(dataset, self.datasets())}{hint}")
+
+    def dataset(self, name: str) -> DatasetMetadata:
+        """Read the metadata of a dataset's videos: split, category, frame labels, size and timestamps.
+
+        Args:
+            name: Dataset name.
+
+        Returns:
+            A mapping from video ID to metadata, in dataset order.
+
+        Raises:
+            NotStored: The dataset is unknown, or was last run by a version that did not store this metadata.
+            StoreError: The name is ambiguous, the configs sample different frames (so that labels and timestamps
+                differ), or the metadata is damaged.
+        """
+        name = self.called(name)
+        manifests = [root for root in self.roots_of(name) if root.facts.get(name)]
+        if not manifests:
+            raise NotStored(f"no video metadata is stored for {name}; run its config again")
+        if other := next((root for root in manifests if root.facts[name] != manifests[0].facts[name]), None):
+            raise naming.ambiguity_error(f"the frame sampling of {name!r}", [manifests[0], other])
+        try:
+            return DatasetMetadata(name, dict(json.loads(manifests[0].facts[name])))
+        except (ValueError, TypeError):
+            advice = "run its config again"
+            raise StoreError(f"cannot read the video metadata of {name} from {manifests[0].path}; {advice}") from None
+
+    def kinds(self, dataset: str) -> list[str]:
+        """List the features that the selected configs request for a dataset, whether computed or not.
+
+        Args:
+            dataset: Dataset name.
+
+        Returns:
+            Feature names, such as "flow", or "flow-raft" for an additional variant.
+
+        Raises:
+            NotStored: The dataset is unknown.
+            StoreError: The name refers to different datasets in different configs.
+        """
+        dataset = self.called(dataset)
+        return list(dict.fromkeys(kind for root in self.roots_of(dataset) for kind in root.features.get(dataset, ())))
+
+    def names(self, kind: str) -> list[str]:
+        """List the dataset-level artifacts of one kind, whether computed or not.
+
+        Args:
+            kind: "model", "scores" or "evaluation".
+
+        Returns:
+            The sorted names, such as "plaza/lbrspr", to pass to `read_named`.
+
+        Raises:
+            StoreError: `config` matches none of the configs in the store.
+        """
+        return sorted({name for root in self.roots for name in root.named.get(kind, ())})
+
+    def source(self, dataset: str, video: str) -> str | None:
+        """Look up the digest of a video's content.
+
+        Args:
+            dataset: Dataset name.
+            video: Video ID, as returned by `videos()`.
+
+        Returns:
+            The digest (64 hex digits), or None if the video is unknown or has never been read.
+
+        Raises:
+            NotStored: The dataset is unknown.
+            StoreError: The name refers to different videos in different configs.
+        """
+        dataset = self.called(dataset)
+        sources = {root.datasets[dataset].get(video): root for root in self.roots_of(dataset)}
+        return _unique_digest(sources, f"{dataset}/{video}")
+
+    def key(self, dataset: str, video: str, kind: str) -> str | None:
+        """Look up the key of one feature of a video. The artifact need not have been computed.
+
+        Args:
+            dataset: Dataset name.
+            video: Video ID, as returned by `videos()`.
+            kind: Feature name, such as "flow".
+
+        Returns:
+            The key (64 hex digits), or None if no selected config requests this feature for the video.
+
+        Raises:
+            NotStored: The dataset is unknown.
+            StoreError: The name refers to different artifacts in different configs.
+        """
+        dataset = self.called(dataset)
+        keys = {root.key(dataset, video, kind): root for root in self.roots_of(dataset)}
+        return _unique_digest(keys, f"{dataset}/{video}/{kind}")
+
+    def named_key(self, name: str, kind: str) -> str | None:
+        """Look up the key of a dataset-level artifact. The artifact need not have been computed.
+
+        Args:
+            name: Artifact name, as returned by `names()`.
+            kind: "model", "scores" or "evaluation".
+
+        Returns:
+            The key (64 hex digits), or None if no selected config requests the artifact.
+
+        Raises:
+            StoreError: The name refers to different artifacts in different configs.
+        """
+        name = self.called(name)
+        keys = {root.named.get(kind, {}).get(name): root for root in self.roots}
+        return _unique_digest(keys, f"{name}/{kind}")
+
+    def _dataset_of(self, name: str) -> str:
+        """Return the dataset part of `dataset/video`. Both may contain slashes, so the longest match wins."""
+        matches = [dataset for dataset in self.datasets() if name.startswith(f"{dataset}/")]
+        if not matches:
+            raise self._unknown_dataset_error(name.split("/", 1)[0])
+        return max(matches, key=len)
+
+    def _explain_unknown(self, dataset: str, video: str, kind: str) -> str:
+        """Return an error message that explains why a video has no feature of this kind."""
+        videos, kinds = self.videos(dataset), self.kinds(dataset)
+        if video not in videos:
+            return f"no video {video!r} in {dataset}{naming._suggestions(video, videos)}"
+        if kind not in kinds:
+            return f"no kind {kind!r} in {dataset}{naming._suggestions(kind, kinds)}"
+        return f"no {kind} of {dataset}/{video} is planned; add it to the project's config"
+
+
+def _unique_digest(manifests: Mapping[str | None, Manifest], name: str) -> str | None:
+    """Return the one digest or key that the manifests give a name, or None. Raises StoreError if they disagree."""
+    candidates = {digest: root for digest, root in manifests.items() if digest}
+    if len(candidates) > 1:
+        raise naming.ambiguity_error(name, list(candidates.values()))
+    return next(iter(candidates), None)

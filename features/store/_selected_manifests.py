@@ -1,0 +1,116 @@
+"""The manifests that a `Library` takes its names from, chosen by project and config."""
+
+from functools import cached_property
+from pathlib import Path
+
+from features.errors import StoreError
+from features.store import naming
+from features.store.linked import StorePaths, open_stores
+from features.store.manifest import Manifest, is_pin, is_superseded, project_id, project_of, read_manifests
+from features.store.remote import RemoteStore
+from features.store.store import Store
+from features.utils.safe_read import read_each
+
+
+class SelectedManifests:
+    """A store and the manifests of the selected project and config. `Library` describes the arguments."""
+
+    def __init__(
+        self,
+        store: StorePaths | Store | RemoteStore,
+        project: Path | str | None = None,
+        config: Path | str | None = None,
+    ) -> None:
+        self.store = store if isinstance(store, Store | RemoteStore) else open_stores(store, project, config)
+        self._config = config
+        # If several stores have a manifest of the same name, the first store wins.
+        stores = reversed((self.store, *(self.store.named_others if isinstance(self.store, Store) else ())))
+        self._store_by_manifest = {name: each for each in stores for name in each.root_names()}
+        self._project = self._project_id(project)
+
+    def _project_id(self, project: Path | str | None) -> str | None:
+        """Return the ID of the selected project, or None for all projects."""
+        project_ids = {project_of(name) for name in self._store_by_manifest}
+        if project is None:
+            return naming.current_project(project_ids)
+        if project == naming.ALL_PROJECTS:
+            return None
+        for candidate in (str(project), project_id(Path(project).resolve())):
+            if candidate in project_ids:
+                return candidate
+        raise StoreError(
+            f"no project {str(project)!r} in {self.store}{naming._suggestions(str(project), self.projects())}"
+        )
+
+    @cached_property
+    def roots(self) -> list[Manifest]:
+        """The manifests of the selected configs, newest first. Read once and cached.
+
+        Raises:
+            StoreError: `config` matches none of the configs in the store.
+        """
+        if self._named_roots or self._config is None:
+            return self._named_roots
+        exact = naming._filter_by_origin(self._generated_roots, self._config, exact=True)
+        return naming._newest_per_config(exact or self._generated_roots)
+
+    @cached_property
+    def _named_roots(self) -> list[Manifest]:
+        """The current manifests that have the selected config's name. Empty if it only ran as a generated config."""
+        roots = naming.drop_replaced_datasets(self._read_manifests(earlier=False))
+        try:
+            return roots if self._config is None else naming.filter_by_config(roots, self._config)
+        except StoreError:
+            if self._generated_roots:
+                return []
+            raise
+
+    @cached_property
+    def _generated_roots(self) -> list[Manifest]:
+        """The manifests of all versions of the configs that were generated from the selected one, newest first."""
+        if self._config is None:
+            return []
+        return naming._filter_by_origin(read_manifests(self._read_manifest, self._selected_names()), self._config)
+
+    @cached_property
+    def earlier_roots(self) -> list[Manifest]:
+        """The manifests that the selected configs had before they were changed, newest first."""
+        if not self._named_roots:
+            origins = {(root.project, root.origin) for root in self.roots}
+            versions = (root for root in self._generated_roots if (root.project, root.origin) in origins)
+            return [root for root in versions if not any(root is current for current in self.roots)]
+        chosen = {(root.project, root.config) for root in self.roots}
+        return [root for root in self._read_manifests(earlier=True) if (root.project, root.config) in chosen]
+
+    def _read_manifests(self, earlier: bool) -> list[Manifest]:
+        """Read the selected manifests: the superseded ones if `earlier`, otherwise the current ones."""
+        return read_manifests(
+            self._read_manifest, [name for name in self._selected_names() if self._is_earlier(name) == earlier]
+        )
+
+    def _is_earlier(self, name: str) -> bool:
+        """Return whether a manifest has been superseded. A pin counts as current if its original is gone."""
+        return name.rsplit(".", 2)[0] in self._store_by_manifest if is_pin(name) else is_superseded(name)
+
+    def _selected_names(self) -> list[str]:
+        """Return the manifest names of the selected projects."""
+        return [name for name in self._store_by_manifest if self._project in (None, project_of(name))]
+
+    def pins(self) -> dict[str, Manifest]:
+        """List the pinned manifests of the selected projects. A pin protects its artifacts from `features gc`.
+
+        Returns:
+            Manifest name -> manifest. Damaged manifests are logged and skipped.
+        """
+        return dict(read_each(filter(is_pin, self._selected_names()), lambda name: (name, self._read_manifest(name))))
+
+    def _read_manifest(self, name: str) -> Manifest:
+        return self._store_by_manifest[name].root(name)
+
+    def projects(self) -> list[str]:
+        """List all projects in the store, regardless of which one is selected.
+
+        Returns:
+            The project folders, most recently run first.
+        """
+        return list(dict.fromkeys(root.path for root in read_manifests(self._read_manifest, self._store_by_manifest)))
