@@ -8,9 +8,10 @@ from typing import Any
 
 import numpy as np
 
-from features.datasets.people import People
+from features.datasets.people import NO_TRACK_ID, People
 from features.errors import Damaged, NotStored
 from features.evaluate.cells import ScoreMaps
+from features.extract.poses.table import person_boxes
 from features.models.scores import (
     CELL_ATTENTION,
     CELL_GRIDS,
@@ -184,7 +185,8 @@ class Scores:
             source: SHA-256 of the video.
 
         Returns:
-            float32 array (n, 6): frame, x1, y1, x2, y2, score. Empty if the model scores only frames.
+            float32 array (n, 6): frame, x1, y1, x2, y2, score; float64 if the model's own class needs that
+                precision. Empty if the model scores only frames.
 
         Raises:
             NotStored: The video was not scored.
@@ -455,11 +457,17 @@ class Scores:
 def person_scores(found: People, objects: np.ndarray, ids: np.ndarray) -> np.ndarray:
     """Look up the score of each of n poses in objects (m, 6) with track `ids` (m,). Returns float64 (n,).
 
-    Poses without a score get NaN. If a person has several scores in one frame, the highest is used.
+    Poses without a score get NaN. If a person has several scores in one frame, the highest is used. An object without
+    a track ID belongs to the pose with the same box.
     """
-    scored: dict[tuple[int, int], float] = {}
-    object_keys = zip(objects[:, 0].astype(np.int64).tolist(), ids.tolist(), strict=True)
-    for key, score in zip(object_keys, objects[:, 5].tolist(), strict=True):
+    scored: dict[tuple[float, ...], float] = {}
+    boxes = objects[:, :5].astype(np.float32).tolist()
+    for box, person, score in zip(boxes, ids.tolist(), objects[:, 5].tolist(), strict=True):
+        key = tuple(box) if person == NO_TRACK_ID else (box[0], person)
         scored[key] = max(score, scored.get(key, -np.inf))
-    pose_keys = zip(found.frames.tolist(), found.ids.tolist(), strict=True)
-    return np.array([scored.get(key, np.nan) for key in pose_keys], np.float64)
+    poses = np.column_stack([found.frames, person_boxes(found)]).astype(np.float32).tolist()
+    values = [
+        scored.get((box[0], person), scored.get(tuple(box), np.nan))
+        for box, person in zip(poses, found.ids.tolist(), strict=True)
+    ]
+    return np.array(values, np.float64)

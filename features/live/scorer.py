@@ -19,6 +19,7 @@ from features.extract.frames.stored import StoredFrames
 from features.extract.runtime._own_code import plugins_on
 from features.live.chunks import Chunk
 from features.models.base import Features
+from features.models.scores import _EMPTY_FRAME_SCORE
 from features.models.unusual.marks import Mark
 from features.store.artifact import Artifact
 from features.store.store import Store
@@ -111,8 +112,10 @@ class LiveScorer:
         with self._settings(), self._scratch_store(piece) as (store, video):
             with store.create("scores", _placeholder_key(0), recipe=self.model.recipe, inputs={}) as out:
                 self.model.score(self.trained, [video], out, _silent)
-            scores = Scores(store.open("scores", _placeholder_key(0)))
-            result = _trim_context(scores, len(piece.pictures) - 2)
+            artifact = store.open("scores", _placeholder_key(0))
+            result = _trim_context(Scores(artifact), len(piece.pictures) - 2)
+            if _EMPTY_FRAME_SCORE in artifact.meta["statistics"]:
+                result = _without_empty_alarms(result, alarm)
             if not (result.frames > alarm).any():
                 return result
             everything = slice(0, len(piece.pictures))
@@ -165,6 +168,13 @@ def _open_chunk_artifact(store: Store, kind: str) -> Artifact:
 
 def _silent(_: Any) -> None:
     """Ignore progress updates."""
+
+
+def _without_empty_alarms(scores: ChunkScores, alarm: float) -> ChunkScores:
+    """Keep frames without objects below a negative threshold. One chunk does not show how low the scores can be."""
+    empty = ~np.isin(np.arange(len(scores.frames)), scores.objects[:, 0])
+    below = np.nextafter(np.float32(alarm), np.float32(-np.inf))
+    return replace(scores, frames=np.where(empty, np.minimum(scores.frames, below), scores.frames))
 
 
 def _trim_context(scores: Scores, count: int) -> ChunkScores:

@@ -22,6 +22,7 @@ CELL_SCORES = "cell_scores"
 CELL_ATTENTION = "cell_attention"
 CELL_GRIDS = "cell_grids"
 OBJECT_COLUMNS = ("frame", "x1", "y1", "x2", "y2", "score")
+_EMPTY_FRAME_SCORE = "empty_frame_score"  # a statistic: the score that an own model's frames without objects were given
 
 
 class ScoresWriter:
@@ -170,6 +171,9 @@ class ConcatScoresWriter:
         self._sources: list[str] = []
         self._remarks: list[str] = []
         self._classes: dict[str, list[object]] = {}
+        # Held until `close`, when the lowest score of all models is known.
+        self._scores: list[np.ndarray] = []
+        self._empty_frames: list[np.ndarray] = []
 
     def add(self, spec: ArraySpec) -> None:
         """Declare an array, unless a previous model already declared it."""
@@ -184,7 +188,14 @@ class ConcatScoresWriter:
         if name in self._ends:
             rows = rows[1:] + self._ends[name]
             self._ends[name] = int(rows[-1])
-        self._out.append(name, rows)
+        if name == SCORES:
+            self._scores.append(np.array(rows))
+        else:
+            self._out.append(name, rows)
+
+    def _mark_empty(self, empty: np.ndarray) -> None:
+        """Mark which of the last frames have no objects, bool (frames,), so that they rank below those of any model."""
+        self._empty_frames.append(np.flatnonzero(empty) + self._ends[VIDEO_OFFSETS] - len(empty))
 
     def note(self, sources: Sequence[str] = (), remarks: Sequence[str] = (), **facts: object) -> None:
         """Collect sources, remarks and predicted classes. Other statistics, such as a threshold, are dropped."""
@@ -196,4 +207,11 @@ class ConcatScoresWriter:
 
     def close(self, *remarks: str) -> None:
         """Record the sources of all models, and `remarks` followed by the models' own remarks."""
+        if self._empty_frames:
+            scores = np.concatenate(self._scores)
+            scores[np.concatenate(self._empty_frames)] = lowest = float(scores[np.isfinite(scores)].min(initial=0))
+            self._scores = [scores]
+            self._out.note(**{_EMPTY_FRAME_SCORE: lowest})
+        for rows in self._scores:
+            self._out.append(SCORES, rows)
         self._out.note(sources=self._sources, remarks=[*remarks, *self._remarks], **self._classes)

@@ -143,7 +143,7 @@ LOCALISATION_METRICS = (
 
 def find_metric(name: str) -> MetricColumn:
     """Look up a metric by key. Raises ConfigError, suggesting the closest match, if it is unknown."""
-    by_key = {metric.key: metric for metric in METRICS}
+    by_key = {metric.key: metric for metric in (*METRICS, *LOCALISATION_METRICS)}
     require_known("the table", [name], by_key, "metric")
     return by_key[name]
 

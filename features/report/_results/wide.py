@@ -23,7 +23,7 @@ def format_wide(rows: Sequence[Row], metrics: Mapping[Column, MetricColumn]) -> 
 
     def cell(row: Row | None, column: Column) -> str:
         key, winner = metrics[column].key, best[column]
-        if row is None or row[key] is None:
+        if row is None or row.get(key) is None:
             return "--"
         is_best = winner is not None and row[key] == winner[key] and _is_fair(row)
         marks = ",".join(map(_letter, sorted(notes.setdefault(note, len(notes)) for note in _notes(row))))
@@ -79,7 +79,7 @@ def _best_baselines(rows: Sequence[Row], metrics: Mapping[Column, MetricColumn])
 
 
 def _best(rows: Sequence[Row], metric: MetricColumn) -> Row | None:
-    candidates = [row for row in rows if row[metric.key] is not None and _is_fair(row)]
+    candidates = [row for row in rows if row.get(metric.key) is not None and _is_fair(row)]
     return (max if metric.more_is_better else min)(candidates, key=lambda row: row[metric.key], default=None)
 
 
