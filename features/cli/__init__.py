@@ -30,23 +30,20 @@ from features.utils.urls import redact
 # Group -> command -> help line. The module of a command that is a Python keyword ends with `_`: `import_.py`.
 GROUPS = {
     "run": {
-        "run": "extract features, train a detector and write a report for a folder of videos",
-        "score": "score new videos with a trained model",
-        "watch": "monitor a camera, stream or growing file and raise alarms live",
-        "normal": "mark an alarm as a false positive and suppress similar ones",
-        "matrix": "evaluate each model on its training dataset and on all others",
+        "run": "extract features, train and evaluate models, and write a report",
         "plan": "estimate the time and disk space of a run without computing anything",
+        "runs": "print the results table of runs as text, CSV or LaTeX, or compare two runs",
         "weights": "list, download and check pretrained weights",
-        "workflow": "print the folder with the Snakefile, profiles and configs",
-        "doctor": "check this machine's packages, video decoding, GPUs and disk",
-    },
-    "inspect": {
         "ls": "list the datasets, videos and features in a store",
         "show": "show an artifact's recipe, inputs, statistics and arrays",
+        "export": "export features, scores or labels for other programs",
+        "doctor": "check this machine's packages, video decoding, GPUs and disk",
+        "matrix": "evaluate each model on its training dataset and on all others",
+        "workflow": "print the folder with the Snakefile, profiles and configs",
+    },
+    "inspect": {
         "view": "render a video with its anomaly scores or features",
         "explore": "open a video with its features and scores in the Rerun viewer",
-        "find": "search videos by text, such as 'a person with a backpack'",
-        "runs": "list the results of runs, or compare two",
         "why": "explain how an artifact differs from the most similar one",
         "provenance": "trace an artifact back to its source videos and weights",
         "diff": "compare two artifacts or two sets of clip features",
@@ -55,7 +52,6 @@ GROUPS = {
     },
     "import and export": {
         "import": "import precomputed poses, clip features or boxes",
-        "export": "export features, scores or labels for other programs",
         "pull": "copy features from another store",
         "push": "copy features to another store",
         "publish": "publish a feature set to a folder, S3 or the Hugging Face Hub",
@@ -65,6 +61,12 @@ GROUPS = {
         "verify": "find damaged artifacts",
         "pin": "protect the results of a dataset from deletion",
         "gc": "list or delete artifacts that no config or pin refers to",
+    },
+    "camera monitoring": {
+        "score": "score new videos with a trained model",
+        "watch": "monitor a camera, stream or growing file and raise alarms live",
+        "normal": "mark an alarm as a false positive and suppress similar ones",
+        "find": "search videos by text, such as 'a person with a backpack'",
     },
 }
 COMMANDS = {name: line for group in GROUPS.values() for name, line in group.items()}
