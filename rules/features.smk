@@ -24,7 +24,6 @@
 for name, memory in PIPELINE.features.items():
 
     rule:
-        """Target: this feature of every video."""
         name:
             name
         input:
@@ -33,7 +32,6 @@ for name, memory in PIPELINE.features.items():
             f"{name}: all videos"
 
     rule:
-        """Compute this feature for one batch of videos."""
         name:
             f"{name}_batch"
         input:
@@ -59,3 +57,9 @@ for name, memory in PIPELINE.features.items():
             f"{name}: {{params.videos}}"
         script:
             "../scripts/extract.py"
+
+    # Snakemake takes only a literal string as a rule's docstring. `rules` also finds a rule that a module renames.
+    getattr(rules, name).rule.docstring = PIPELINE.description(name)
+    getattr(rules, f"{name}_batch").rule.docstring = (
+        f"Compute {name} for one batch of videos."
+    )

@@ -5,6 +5,7 @@ import re
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 from types import MappingProxyType
 from typing import Any
@@ -30,7 +31,7 @@ from features.pipeline.plan import PLAN_VARIABLE, Plan, load_plan
 from features.pipeline.planner import PlanDraft, draft_plan, save_plan
 from features.pipeline.receipts import failed_models, failed_videos
 from features.pipeline.snakemake_config import reparse_config
-from features.registry import names
+from features.registry import find, names
 from features.store.layout import kind_of
 from features.store.naming import config_name
 from features.utils._optional_modes import rejects_chmod
@@ -50,6 +51,23 @@ FORCE_MESSAGE = (
 )
 
 InputFunction = Callable[[Wildcards], list[str]]
+
+
+@dataclass(frozen=True)
+class _TargetDescription:
+    """The first line of a feature's docstring. It is looked up when printed, so a run imports no unused feature."""
+
+    name: str
+
+    def __str__(self) -> str:
+        kind = kind_of(self.name)
+        if kind != self.name:
+            return f"Target: the variant {self.name.removeprefix(f'{kind}-')!r} of {kind}."
+        try:
+            summary = (find("feature", kind).__doc__ or f"The feature {kind} of a plug-in.").strip().splitlines()[0]
+        except (ImportError, ConfigError) as error:
+            summary = f"The feature {kind} of a plug-in that cannot be loaded: {error}"
+        return f"Target: {summary}"
 
 
 class Workflow(JobResources):
@@ -116,6 +134,10 @@ class Workflow(JobResources):
             return self._receipts_of_rules(*rules) or survey
 
         return receipts
+
+    def description(self, name: str) -> object:
+        """Return the description of a feature's target, to be formatted by `snakemake --list-rules`."""
+        return _TargetDescription(name)
 
     def variants(self, name: str) -> list[str]:
         """Return the rules of a feature and its variants, such as `flow` and `flow-raft`.

@@ -33,7 +33,10 @@ NESTED_PARAMETERS = ("resize", "flow")
 
 
 class ClipsRecipe(FrameBasedRecipe):
-    """One embedding per clip, or per crop of each clip. `source` is the backend's recipe."""
+    """One embedding per clip, or per crop of each clip, such as I3D features.
+
+    `source` is the backend's recipe.
+    """
 
     kind: ClassVar[str] = "clips"
     backend: ClassVar[str] = "clips"

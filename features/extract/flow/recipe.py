@@ -20,10 +20,10 @@ Pairing = Literal["forward", "lbrspr", "hf2vad"]
 
 
 class FlowRecipe(FrameBasedRecipe):
-    """Base class for the recipes of optical flow backends.
+    """Dense optical flow between pairs of frames.
 
-    A subclass sets the class variables `backend` (its name in configs) and `worker` (its extractor, as `module:Class`),
-    and adds its own parameters as pydantic fields.
+    This is the base class of the backends' recipes. A subclass sets the class variables `backend` (its name in configs)
+    and `worker` (its extractor, as `module:Class`), and adds its own parameters as pydantic fields.
 
     size             size at which flow is computed: `[width, height]`, or the length of the shorter side (the other is
                      rounded down); None keeps the frame size

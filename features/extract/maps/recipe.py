@@ -28,7 +28,9 @@ TYPICAL_CHANNELS = 256
 
 
 class MapsRecipe(FrameBasedRecipe):
-    """Base recipe with the parameters shared by all `maps` backends.
+    """Convolutional feature maps of each frame.
+
+    This is the base class of the backends' recipes.
 
     stride     spacing of the feature map's cells in pixels: 4, 8, 16 or 32
     mean, std  input normalisation, (value - mean) / std, for RGB values from 0 to 255; timm models default to theirs

@@ -25,7 +25,10 @@ TYPICAL_PEOPLE_PER_FRAME = 6
 
 
 class PosesRecipe(FrameBasedRecipe):
-    """The keypoints of the people in each frame. `estimator` is the backend's recipe."""
+    """The keypoints of the people in each frame.
+
+    `estimator` is the backend's recipe.
+    """
 
     kind: ClassVar[str] = "poses"
     backend: ClassVar[str] = "persons"

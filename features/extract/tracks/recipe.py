@@ -49,7 +49,7 @@ def read_detections(artifact: Artifact) -> Detections:
 
 
 class TracksRecipe(FeatureRecipe):
-    """Track IDs for the rows of a table.
+    """Track IDs that link poses or boxes across frames.
 
     rows     recipe of the tracked table, poses or boxes
     tracker  the backend's recipe

@@ -22,6 +22,9 @@ def test_every_feature_is_a_target_by_its_name(project: Path, tmp_path: Path) ->
     result = subprocess.run([*command, *config], cwd=project, capture_output=True, text=True, check=True)
     rules = {line.split()[0] for line in result.stdout.splitlines()}
     assert all(re.fullmatch(r"\w+ \(.{20,}\)", line) for line in result.stdout.splitlines()), "each has a description"
+    descriptions = dict(line.split(" ", 1) for line in result.stdout.splitlines())
+    assert len(set(descriptions.values())) == len(rules), "no two rules share a description"
+    assert descriptions["flow"] == "(Target: Dense optical flow between pairs of frames.)"
     assert {name for kind in names("feature") for name in (kind, f"{kind}_batch")} <= rules
 
 
