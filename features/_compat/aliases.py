@@ -245,8 +245,9 @@ NAMES: dict[str, dict[str, str]] = {
         "video_and_time": "parse_video_and_time",
     },
     "features.cli.plan": {
+        "plan_rows": "features._compat.unused.plan:plan_rows",
         "plan_text": "format_plan",
-        "table_rows": "plan_rows",
+        "table_rows": "features._compat.unused.plan:plan_rows",
     },
     "features.cli.provenance": {
         "WIDTH": "MAX_LINE_WIDTH",
@@ -3434,6 +3435,7 @@ NAMES: dict[str, dict[str, str]] = {
     },
     "features.pipeline.steps.report": {
         "FILMS": "PREVIEW_FOLDER",
+        "closing_lines": "features._compat.unused.report:closing_lines",
         "evaluated_videos": "evaluated_video_entries",
         "listed_video": "video_entry",
         "provenance": "collect_provenance",
@@ -3915,7 +3917,9 @@ NAMES: dict[str, dict[str, str]] = {
         "judge": "compare_to_baseline",
         "place_table": "localisation_table",
         "short_table": "summary_table",
-        "tables": "protocol_tables",
+        "protocol_tables": "features._compat.unused.report:protocol_tables",
+        "seed_tables": "features._compat.unused.report:seed_tables",
+        "tables": "features._compat.unused.report:protocol_tables",
         "unjudged": "why_not_evaluated",
     },
     "features.report.runs": {

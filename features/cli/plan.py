@@ -67,15 +67,6 @@ def _free_store_bytes(run: Run) -> int:
     return free_bytes(run.config.store[0])
 
 
-def plan_rows(run: Run) -> Iterator[dict[str, Any]]:
-    """Yield each feature's stored and remaining work and its cost. `seconds` is an estimate unless `measured`.
-
-    `cores` is the number of cores needed to keep a GPU busy, or 0 if no GPU run has measured it. `jobs` is
-    the number of jobs in a run on all cores of this host.
-    """
-    return _rows_with_jobs(Forecast(run, measured_rates(run.config.work, update_cache=False)))
-
-
 def _rows_with_jobs(forecast: Forecast) -> Iterator[dict[str, Any]]:
     batches, _ = _batches_of(forecast, usable_cores())
     return ({**row, "jobs": len(batches[row["feature"]])} for row in _forecast_rows(forecast))

@@ -17,6 +17,7 @@ from features.extract.feature import VideoInput, frames_per_block
 from features.extract.frames.recipe import FramesRecipe
 from features.store.digest import digest
 from features.utils.atomic import atomic_write
+from features.utils.run_lengths import _find_runs
 
 CACHE_FOLDER = "frame-differences"  # in the work folder
 MIN_GRID_SIDE = 64  # frames are compared on a regular grid with at least this many pixels on its shorter side
@@ -39,9 +40,9 @@ class DifferencedVideo(VideoInput):
     def differences(self) -> np.ndarray:
         """Return each frame's mean absolute difference from the one before, float64 (frames,). The first is NaN."""
         measured = self._load()
-        gaps = np.flatnonzero(np.diff(np.isnan(measured[1:, DIFFERENCE]), prepend=False, append=False)) + 1
+        gaps = _find_runs(np.isnan(measured[1:, DIFFERENCE])) + 1
         can_seek = self.stored is not None or self.index.seekable
-        for start, stop in gaps.reshape(-1, 2).tolist():
+        for start, stop in gaps.tolist():
             fresh = self._measure(start - 1, stop) if can_seek else None
             noted = measured[start - 1 : stop, CHECKSUM]
             if fresh is None or not (np.isnan(noted) | (noted == fresh[:, CHECKSUM])).all():

@@ -10,7 +10,14 @@ from features.report import alarm_status
 from features.report.cards import highlighted_events
 from features.report.data import ReportData, VideoFailure, WorkStats
 from features.report.event_table import EventTable, Span, event_span
-from features.utils.formatting import format_count, format_duration, format_size, format_timestamp, printable
+from features.utils.formatting import (
+    _align_columns,
+    format_count,
+    format_duration,
+    format_size,
+    format_timestamp,
+    printable,
+)
 
 COLUMNS = ("feature", "videos", "computed", "reused", "failed", "time", "bytes")
 MAX_LISTED_OUTAGES = 5
@@ -52,7 +59,7 @@ def format_summary(
 def work_table(work: Sequence[WorkStats]) -> list[str]:
     """Format the lines of a table of what each feature and step computed and reused."""
     totals = [total_work(work)] if len(work) > 1 else []
-    return _align([COLUMNS, *(_format_stats_row(row) for row in (*work, *totals))])
+    return _align_columns([COLUMNS, *map(_format_stats_row, (*work, *totals))], right=range(1, len(COLUMNS)))
 
 
 def _model_lines(outcome: str, reasons: Mapping[str, str]) -> list[str]:
@@ -155,19 +162,7 @@ def total_work(work: Sequence[WorkStats]) -> WorkStats:
 def _format_stats_row(row: WorkStats) -> tuple[str, ...]:
     counts = (f"{number:,}" for number in (row.computed, row.reused, row.failed))
     videos = f"{row.used:,} of {row.total:,}" if row.total else ""
-    return (printable(row.feature), videos, *counts, format_duration(row.seconds), format_size(row.bytes))
-
-
-def _align(rows: Sequence[Sequence[str]]) -> list[str]:
-    """Align rows into lines: the first column to the left, the others to the right."""
-    widths = [max(len(row[column]) for row in rows) for column in range(len(COLUMNS))]
-    return [
-        "  ".join(
-            cell.rjust(width) if column else cell.ljust(width)
-            for column, (cell, width) in enumerate(zip(row, widths, strict=True))
-        )
-        for row in rows
-    ]
+    return (row.feature, videos, *counts, format_duration(row.seconds), format_size(row.bytes))
 
 
 def _failure_lines(failures: Sequence[VideoFailure]) -> list[str]:

@@ -116,5 +116,5 @@ def test_a_lost_name_is_found() -> None:
 def test_private_modules_are_not_recorded() -> None:
     modules = public_modules()
     assert {"features", "features.evaluate.metrics", "features._compat.watch"} <= modules.keys()
-    released = ("features._compat.watch", "features._compat.unusual_v2")
+    released = ("features._compat.watch", "features._compat.unusual_v2", "features._compat.unused")
     assert [name for name in modules if "._" in name and not name.startswith(released)] == []

@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from features.utils.formatting import printable
+from features.utils.formatting import _align_columns, printable
 
 if TYPE_CHECKING:
     from features.forensics.compare.finding import Finding
@@ -29,16 +29,10 @@ def _format_json(result: Any) -> str:
 
 def format_table(head: Sequence[str], rows: Sequence[Sequence[Any]]) -> str:
     """Format rows as aligned columns, with numbers right-aligned and control characters escaped."""
-    cells = [[printable(str(cell)) for cell in row] for row in (head, *rows)]
-    lines = [""] * len(cells)
-    for column in zip(*cells, strict=True):
-        width = max(map(len, column))
-        right = bool(rows) and all(cell[:1].isdigit() for cell in column[1:])
-        lines = [
-            f"{line}{cell.rjust(width) if right else cell.ljust(width)}  "
-            for line, cell in zip(lines, column, strict=True)
-        ]
-    return "\n".join(line.rstrip() for line in lines)
+    cells = [[str(cell) for cell in row] for row in rows]
+    columns = enumerate(zip(*cells, strict=True))
+    numeric = [index for index, column in columns if all(cell[:1].isdigit() for cell in column)]
+    return "\n".join(_align_columns([map(str, head), *cells], right=numeric))
 
 
 def format_findings(findings: Iterable["Finding"]) -> list[str]:

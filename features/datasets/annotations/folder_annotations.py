@@ -8,6 +8,7 @@ import numpy as np
 from features.datasets.annotations.video_labels import VideoLabel, merge_labels
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, Video
 from features.utils.formatting import format_count
+from features.utils.run_lengths import _find_runs
 
 MAX_LISTED = 5
 
@@ -32,8 +33,7 @@ def abnormal_runs(labels: np.ndarray) -> tuple[tuple[int, int], ...]:
     >>> abnormal_runs(np.array([1, 0, 0, 1, 1]))
     ((0, 1), (3, 5))
     """
-    edges = np.flatnonzero(np.diff(labels == 1, prepend=False, append=False)).tolist()
-    return tuple(zip(edges[::2], edges[1::2], strict=True))
+    return tuple((start, stop) for start, stop in _find_runs(labels == 1).tolist())
 
 
 def implicitly_normal(training: Sequence[Video], labelled: Collection[str]) -> list[Video]:

@@ -23,7 +23,7 @@ from features.extract.pretrained.catalog import (
 )
 from features.extract.pretrained.weights import canonical_name, is_present, weights_get_all_command
 from features.recipe import Weights
-from features.utils.formatting import format_count, format_size, printable
+from features.utils.formatting import _align_columns, format_count, format_size, printable
 from features.utils.urls import redact
 
 UNKNOWN = "unknown"
@@ -47,12 +47,10 @@ def weights_table(missing: Iterable[Weights]) -> str:
     entries = {weights.name: _catalog_entry_for(weights.name) for weights in _deduplicate_weights(missing)}
     rows = [("file", "size", "licence", "publisher")]
     rows += [
-        (printable(name), entry.size or UNKNOWN, entry.licence or UNKNOWN, entry.publisher or UNKNOWN)
+        (name, entry.size or UNKNOWN, entry.licence or UNKNOWN, entry.publisher or UNKNOWN)
         for name, entry in entries.items()
     ]
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    lines = ["  ".join(map(str.ljust, row, widths)).rstrip() for row in rows]
-    return "\n".join([*lines, _format_total_size(list(entries.values()))])
+    return "\n".join([*_align_columns(rows), _format_total_size(list(entries.values()))])
 
 
 def download_command(missing: Iterable[Weights], folders: Sequence[Path]) -> str:

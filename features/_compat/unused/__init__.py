@@ -1,0 +1,1 @@
+"""Released functions that the package itself does not call."""
