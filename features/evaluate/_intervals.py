@@ -48,6 +48,20 @@ class Uncertainty:
     headline: "Uncertainty | None" = None
 
 
+@dataclass(frozen=True)
+class Jackknifed:
+    """All that one system adds to the intervals, as plain data.
+
+    reason   why its videos give no interval, or ""
+    degrees  the degrees of freedom
+    results  metric -> its value, and its values without each video; empty if there is a `reason`
+    """
+
+    reason: str
+    degrees: float
+    results: Mapping[str, tuple[float, list[float]]]
+
+
 class ProtocolIntervals:
     """Collects systems that were evaluated on the same videos. `headline` is a second metric that gets intervals."""
 
@@ -59,14 +73,26 @@ class ProtocolIntervals:
 
     def add(self, system: str, videos: Sequence[LabelledFrames]) -> None:
         """Jackknife one system's videos."""
+        self.include(system, self.jackknife(videos))
+
+    def jackknife(self, videos: Sequence[LabelledFrames]) -> Jackknifed:
+        """Compute each metric with every video left out in turn."""
         videos = [video for video in videos if len(video.labels)]
-        if not (self._results or self._reason):
-            self._reason = why_too_few(videos)
-            self._degrees = 0.0 if self._reason else max(1.0, effective_videos(videos) - 1)
+        if reason := why_too_few(videos):
+            return Jackknifed(reason, 0.0, {})
+        metrics = [each._metric for each in (self, self._headline) if each]
+        results = {metric: (jackknife_ap if metric == "ap" else jackknife_auc)(videos) for metric in metrics}
+        listed = {metric: (each.value, each.without.tolist()) for metric, each in results.items()}
+        return Jackknifed("", max(1.0, effective_videos(videos) - 1), listed)
+
+    def include(self, system: str, jackknifed: Jackknifed) -> None:
+        """Add a system by the result of `jackknife`."""
+        self._reason, self._degrees = jackknifed.reason, jackknifed.degrees
         if not self._reason:
-            self._results[system] = (jackknife_ap if self._metric == "ap" else jackknife_auc)(videos)
+            value, without = jackknifed.results[self._metric]
+            self._results[system] = Jackknife(value, np.array(without))
         if self._headline:
-            self._headline.add(system, videos)
+            self._headline.include(system, jackknifed)
 
     def of(self, systems: Sequence[str], rivals: Sequence[Sequence[str]] = ()) -> Uncertainty:
         """Return the intervals of the mean of `systems`, and of its lead over the mean of each group of rivals."""

@@ -2,7 +2,8 @@
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
-from functools import cached_property
+from functools import cached_property, partial
+from pathlib import Path
 from typing import Any, Literal
 
 import numpy as np
@@ -12,7 +13,8 @@ from features.datasets.base import NORMAL
 from features.errors import DatasetError, StoreError
 from features.evaluate._caveats import SNAPSHOT_FROM_TEST_LABELS, USES_TEST_LABELS
 from features.evaluate._classification import Classification, Confusion, accuracy, confusion_tables
-from features.evaluate._intervals import ProtocolIntervals, Uncertainty
+from features.evaluate._intervals import Jackknifed, ProtocolIntervals, Uncertainty
+from features.evaluate._result_cache import ResultCache, content_key
 from features.evaluate._segment_map import segment_maps
 from features.evaluate._video_level import VIDEO_LEVEL_AUC, highest_scores, is_abnormal
 from features.evaluate.alarm_metrics import AlarmEvaluator, AlarmMetrics
@@ -224,6 +226,7 @@ def evaluate(
     cameras: Mapping[str, str] | None = None,
     video_labels: Mapping[str, bool] | None = None,
     rank_by_ap: bool = False,
+    cache: Path | None = None,
 ) -> Evaluation:
     """Evaluate several systems on the same videos.
 
@@ -239,6 +242,8 @@ def evaluate(
         video_labels: Video ID -> whether it has an anomaly. Videos without frame labels count in `video_level_auc`
             only. Any mapping, even an empty one, enables `auc_abnormal`: frame labels decide for the other videos.
         rank_by_ap: Whether the benchmark's headline is the AP, which then gets intervals too.
+        cache: A folder that keeps each system's metrics, by the content of its scores and the labels and by the
+            protocol's name and version. Entries that are unused for two weeks are deleted.
 
     Returns:
         The results, with one row per system and protocol. There are no rows without systems or labelled videos.
@@ -253,7 +258,11 @@ def evaluate(
     truth = _Truth.of(labels, VideoGroups(classes, cameras or {}), video_labels, systems[0].scores)
     headline = "ap" if rank_by_ap and truth.headline_metric != VIDEO_LEVEL_AUC else ""
     intervals = {protocol.name: ProtocolIntervals(truth.headline_metric, headline) for protocol in protocols}
-    rows = [row for system in systems for row in _evaluate_system(system, truth, protocols, intervals)]
+    stored = ResultCache(cache, _Measured) if cache else None
+    measure = partial(_with_metrics, truth=truth, intervals=intervals, stored=stored, headline=headline)
+    rows = [row for system in systems for row in _evaluate_system(system, truth, protocols, measure)]
+    if stored:
+        stored.prune()
     families = {system.name: system.family for system in systems}
     return Evaluation(
         tuple(_with_intervals(row, rows, families, intervals[row.protocol], truth.headline_metric) for row in rows),
@@ -304,6 +313,23 @@ class _Truth:
         has_abnormal_frames = any((values == 1).any() for values in self.labels.values())
         return VIDEO_LEVEL_AUC if not has_abnormal_frames and any(self.stated.values()) else "micro_auc"
 
+    @cached_property
+    def digest(self) -> str:
+        """The digest of all fields, with the videos in their order."""
+        groups = [self.groups.classes, self.groups.cameras]
+        described = [list(self.labels), list(self.all_labels), self.by_video]
+        abnormal = [[video, bool(stated)] for video, stated in self.stated.items()]
+        listed = [None if group is None else list(group.items()) for group in groups]
+        return content_key([*described, abnormal, listed], self.all_labels.values())
+
+
+@dataclass(frozen=True)
+class _Measured:
+    """What a system's scores alone decide under one protocol: a row without names and caveats, and the jackknife."""
+
+    row: ResultRow
+    jackknifed: Jackknifed | None
+
 
 def evaluate_threshold(
     system: str,
@@ -320,7 +346,10 @@ def evaluate_threshold(
 
 
 def _evaluate_system(
-    system: System, truth: _Truth, protocols: Sequence[Protocol], intervals: Mapping[str, ProtocolIntervals]
+    system: System,
+    truth: _Truth,
+    protocols: Sequence[Protocol],
+    measure: Callable[[ResultRow, Protocol, ScoresByVideo], ResultRow],
 ) -> Iterator[ResultRow]:
     """Yield one result row per applicable protocol for a model or baseline."""
     scores = check_scores(system.scores, truth.all_labels)
@@ -329,11 +358,10 @@ def _evaluate_system(
     for protocol in protocols:
         row = ResultRow(system.name, system.role, protocol.name, {}, notes=notes, baselines=system.baselines)
         if not protocol.picks:
-            row = _with_metrics(replace(row, caveats=caveats), protocol, scores, truth, intervals[protocol.name])
-            yield _with_class_accuracy(row, system)
+            yield _with_class_accuracy(measure(replace(row, caveats=caveats), protocol, scores), system)
         elif truth.labels and (picked := best_snapshot(system.snapshots, truth.all_labels)):
             row = replace(row, notes=(*notes, picked[1]), caveats=(*caveats, SNAPSHOT_FROM_TEST_LABELS))
-            yield _with_metrics(row, protocol, picked[0], truth, intervals[protocol.name])
+            yield measure(row, protocol, picked[0])
 
 
 def _with_class_accuracy(row: ResultRow, system: System) -> ResultRow:
@@ -343,39 +371,58 @@ def _with_class_accuracy(row: ResultRow, system: System) -> ResultRow:
 
 
 def _with_metrics(
-    row: ResultRow, protocol: Protocol, scores: ScoresByVideo, truth: _Truth, intervals: ProtocolIntervals
+    row: ResultRow,
+    protocol: Protocol,
+    scores: ScoresByVideo,
+    truth: _Truth,
+    intervals: Mapping[str, ProtocolIntervals],
+    stored: ResultCache[_Measured] | None,
+    headline: str,
 ) -> ResultRow:
-    """Post-process the scores with one protocol, fill in the row's metrics and curves, and jackknife its AUC."""
+    """Fill in a row's metrics and curves, from the cache if it has them, and add the system to the intervals."""
+    compute = partial(_measure, protocol, scores, truth, intervals[protocol.name])
+    inputs = [protocol.name, protocol.version, protocol.skip_first, headline]
+    measured = stored.get(content_key([*inputs, truth.digest], scores.values()), compute) if stored else compute()
+    if measured.jackknifed:
+        intervals[protocol.name].include(row.system, measured.jackknifed)
+    named = replace(measured.row, system=row.system, role=row.role, baselines=row.baselines, caveats=row.caveats)
+    return replace(named, notes=(*row.notes, *named.notes))
+
+
+def _measure(protocol: Protocol, scores: ScoresByVideo, truth: _Truth, intervals: ProtocolIntervals) -> _Measured:
+    """Post-process the scores with one protocol, compute the metrics and curves, and jackknife the AUC."""
     whole = _apply_protocol(protocol, scores, truth)
     videos = {video: LabelledFrames.known(whole[video].labels, whole[video].scores) for video in truth.labels}
     highest = highest_scores(whole, truth.stated)
     video_auc = {video: auc(frames) for video, frames in videos.items()}
     by_camera = camera_aucs(videos, truth.groups.cameras)
-    metrics = all_metrics(videos, video_auc) | camera_metrics(by_camera)
+    pooled = pool_frames(videos)
+    metrics = all_metrics(videos, video_auc, pooled) | camera_metrics(by_camera)
     metrics["macro_auc"] = _naming_excluded(metrics["macro_auc"], video_auc)
     abnormal = {video: frames for video, frames in videos.items() if is_abnormal(frames, truth.stated.get(video))}
     if truth.groups.classes is not None:
-        metrics |= video_metrics(videos, abnormal)
+        metrics |= video_metrics(videos, abnormal, pooled)
     elif truth.by_video:
         metrics["auc_abnormal"] = auc(pool_frames(abnormal))
     metrics |= {VIDEO_LEVEL_AUC: _video_level_auc(highest)} | segment_maps(list(videos.values()))
     metrics["padded_macro_auc"] = padded_macro_auc(videos)
     units = highest if truth.headline_metric == VIDEO_LEVEL_AUC else videos
-    pooled = pool_frames(units)
-    if not pooled.one_class:
-        intervals.add(row.system, list(units.values()))
+    pooled = pooled if units is videos else pool_frames(units)
     fpr, tpr = roc_points(pooled)
-    return replace(
-        row,
+    row = ResultRow(
+        system="",
+        role="model",
+        protocol=protocol.name,
         metrics=metrics,
         video_auc=video_auc,
         fpr=fpr,
         tpr=tpr,
         precision=_precision_at(fpr, tpr, pooled),
-        notes=(*row.notes, *(f"{name}: {metric.note}" for name, metric in metrics.items() if metric.note)),
+        notes=tuple(f"{name}: {metric.note}" for name, metric in metrics.items() if metric.note),
         classes={} if truth.groups.classes is None else class_aucs(videos, truth.groups.classes, NORMAL),
         cameras=by_camera,
     )
+    return _Measured(row, None if pooled.one_class else intervals.jackknife(list(units.values())))
 
 
 def _apply_protocol(protocol: Protocol, scores: ScoresByVideo, truth: _Truth) -> dict[str, LabelledFrames]:

@@ -1,9 +1,11 @@
-"""Frame-level metrics, using scikit-learn where possible. An undefined metric is None with a reason, never NaN."""
+"""Frame-level metrics. An undefined metric is None with a reason, never NaN.
+
+All curves of a set of frames come from one sort. They equal scikit-learn's bit for bit, which the tests check.
+"""
 
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from functools import cached_property
-from typing import Any
 
 import numpy as np
 
@@ -13,13 +15,6 @@ UNKNOWN_LABEL = -1
 FAR_THRESHOLD = 0.5
 # Number of candidate thresholds.
 NUM_THRESHOLDS = 1000
-
-
-def _sklearn_metrics() -> Any:
-    """Import `sklearn.metrics` lazily: it takes seconds, and most callers need only this module's classes."""
-    from sklearn import metrics
-
-    return metrics
 
 
 @dataclass(frozen=True)
@@ -54,47 +49,59 @@ class LabelledFrames:
         return "" if self.labels.any() else "only normal frames"
 
     @cached_property
-    def _weighted(self) -> tuple[np.ndarray, np.ndarray, np.ndarray | None]:
-        """Labels, scores and weights with each run of equal frames merged, which gives the same curves.
+    def _positives(self) -> tuple[np.ndarray, np.ndarray]:
+        """The false and the true positives at each distinct score, from the highest, float64 (thresholds,).
 
-        The frames of a clip share its score, so this leaves a sixteenth as many to sort.
+        Each run of equal frames is sorted as one. The frames of a clip share its score, so that leaves a sixteenth.
         """
         labels, scores = self.labels, self.scores
         starts = np.flatnonzero(np.append(True, (labels[1:] != labels[:-1]) | (scores[1:] != scores[:-1])))
-        if 2 * len(starts) > len(labels):
-            return labels, scores, None
-        return labels[starts], scores[starts], np.diff(starts, append=len(labels)).astype(np.float64)
-
-    def _rank(self, function: str, **options: Any) -> Any:
-        """Call a ranking metric of scikit-learn."""
-        labels, scores, weights = self._weighted
-        return getattr(_sklearn_metrics(), function)(labels, scores, sample_weight=weights, **options)
+        order = np.argsort(scores[starts])[::-1]
+        ranked, frames = scores[starts[order]], np.diff(starts, append=len(labels))[order]
+        if not np.isfinite(ranked[[0, -1]]).all():
+            raise ValueError("the scores contain NaN or infinity")
+        ends = np.flatnonzero(np.append(ranked[1:] != ranked[:-1], True))
+        true = np.cumsum(frames * (labels[starts[order]] == 1), dtype=np.float64)[ends]
+        return np.cumsum(frames)[ends] - true, true
 
     @cached_property
     def roc(self) -> tuple[np.ndarray, np.ndarray]:
         """The ROC curve (FPR, TPR) from (0, 0) to (1, 1), with a point for every distinct score."""
-        fpr, tpr, _ = self._rank("roc_curve", drop_intermediate=False)
-        return fpr, tpr
+        return _rates(*self._positives)
 
     @cached_property
     def corners(self) -> tuple[np.ndarray, np.ndarray]:
         """The ROC curve (FPR, TPR) without collinear points."""
-        fpr, tpr, _ = self._rank("roc_curve")
-        return fpr, tpr
+        false, true = self._positives
+        kept = np.ones(len(true), bool)
+        kept[1:-1] = (np.diff(false, 2) != 0) | (np.diff(true, 2) != 0)
+        return _rates(false[kept], true[kept])
+
+    @cached_property
+    def _precision_recall(self) -> tuple[np.ndarray, np.ndarray]:
+        """The precision and the recall at each distinct score, from the lowest, and then (1, 0)."""
+        false, true = self._positives
+        return np.append((true / (true + false))[::-1], 1.0), np.append((true / true[-1])[::-1], 0.0)
+
+
+def _rates(false: np.ndarray, true: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+    return np.append(0.0, false) / false[-1], np.append(0.0, true) / true[-1]
 
 
 def auc(frames: LabelledFrames) -> MetricValue:
-    """Compute the area under the ROC curve. Bit-identical to `roc_auc_score`, and twice as fast per video."""
+    """Compute the area under the ROC curve. Bit-identical to `roc_auc_score`."""
     if frames.one_class:
         return MetricValue(None, frames.one_class)
-    return MetricValue(float(_sklearn_metrics().auc(*frames.corners)))
+    fpr, tpr = frames.corners
+    return MetricValue(float(np.trapezoid(tpr, fpr)))
 
 
 def average_precision(frames: LabelledFrames) -> MetricValue:
     """Compute the average precision (AP), with anomalous frames as the positive class."""
     if frames.one_class:
         return MetricValue(None, frames.one_class)
-    return MetricValue(float(frames._rank("average_precision_score")))
+    precision, recall = frames._precision_recall
+    return MetricValue(float(-np.sum(np.diff(recall) * precision[:-1])))
 
 
 def trapezoid_precision(frames: LabelledFrames) -> MetricValue:
@@ -104,8 +111,7 @@ def trapezoid_precision(frames: LabelledFrames) -> MetricValue:
     """
     if frames.one_class:
         return MetricValue(None, frames.one_class)
-    precision, recall, _ = frames._rank("precision_recall_curve")
-    return MetricValue(float(_sklearn_metrics().auc(recall, precision)))
+    return MetricValue(float(-np.trapezoid(*frames._precision_recall)))
 
 
 def equal_error_rate(frames: LabelledFrames) -> MetricValue:
@@ -138,7 +144,7 @@ def best_f1(frames: LabelledFrames) -> MetricValue:
     """Compute the maximum F1 over all thresholds. This is an upper bound, since it uses the test labels."""
     if frames.one_class:
         return MetricValue(None, frames.one_class)
-    precision, recall, _ = frames._rank("precision_recall_curve")
+    precision, recall = frames._precision_recall
     total = precision + recall
     f1 = np.divide(2 * precision * recall, total, out=np.zeros_like(total), where=total > 0)
     return MetricValue(float(f1.max()), note="threshold chosen on the test labels: an upper bound")
@@ -257,9 +263,11 @@ def camera_metrics(single: Mapping[str, MetricValue]) -> dict[str, MetricValue]:
     return {"camera_auc": _mean_auc(single, "camera")} if single else {}
 
 
-def all_metrics(videos: Mapping[str, LabelledFrames], per_video: Mapping[str, MetricValue]) -> dict[str, MetricValue]:
-    """Compute all metrics that need only frame labels, by name."""
-    frames = pool_frames(videos)
+def all_metrics(
+    videos: Mapping[str, LabelledFrames], per_video: Mapping[str, MetricValue], pooled: LabelledFrames | None = None
+) -> dict[str, MetricValue]:
+    """Compute all metrics that need only frame labels, by name. Passing the `pooled` videos saves a sort."""
+    frames = pooled or pool_frames(videos)
     nearest_fpr, nearest_fnr = nearest_error_rates(frames)
     return {
         "micro_auc": auc(frames),
@@ -273,15 +281,17 @@ def all_metrics(videos: Mapping[str, LabelledFrames], per_video: Mapping[str, Me
     }
 
 
-def video_metrics(videos: Mapping[str, LabelledFrames], abnormal: Collection[str]) -> dict[str, MetricValue]:
+def video_metrics(
+    videos: Mapping[str, LabelledFrames], abnormal: Collection[str], pooled: LabelledFrames | None = None
+) -> dict[str, MetricValue]:
     """Compute the metrics that need video-level labels, by name. `abnormal` lists the anomalous videos.
 
     Only `auc_abnormal`, the AUC over the frames of anomalous videos, measures temporal localisation. The AUC over all
-    frames mostly measures video-level classification.
+    frames mostly measures video-level classification. `pooled` is as in `all_metrics`.
     """
     abnormal_frames = pool_frames({video: frames for video, frames in videos.items() if video in abnormal})
     normal_frames = pool_frames({video: frames for video, frames in videos.items() if video not in abnormal})
-    frames = pool_frames(videos)
+    frames = pooled or pool_frames(videos)
     far = false_alarm_rate(frames)
     return {
         "auc_abnormal": auc(abnormal_frames),

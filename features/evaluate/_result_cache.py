@@ -1,0 +1,75 @@
+"""Each system's metrics under one protocol as a JSON file, so that an edit of one model evaluates no other again."""
+
+import hashlib
+import json
+import os
+import time
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from functools import cache
+from pathlib import Path
+from typing import Any, Generic, TypeVar
+
+import numpy as np
+from pydantic import TypeAdapter
+
+from features.errors import Unwritable
+from features.utils.atomic import write_text
+
+RETENTION_SECONDS = 14 * 86_400.0  # after an entry's last use
+
+Result = TypeVar("Result")
+
+
+def content_key(description: Any, arrays: Iterable[np.ndarray]) -> str:
+    """Return the SHA-256 of JSON data and of arrays, in their order."""
+    hashed = hashlib.sha256(json.dumps(description).encode())
+    for array in arrays:
+        hashed.update(f"\0{array.dtype.str}{array.shape}".encode())
+        hashed.update(np.ascontiguousarray(array).data)
+    return hashed.hexdigest()
+
+
+class ResultCache(Generic[Result]):
+    """A folder of dataclasses of one type, by the key of their inputs.
+
+    A file's first line is a checksum of its key and its content, so a damaged or renamed one is computed again.
+    """
+
+    def __init__(self, folder: Path, kind: type[Result]) -> None:
+        self._folder, self._adapter = folder, TypeAdapter(kind)
+
+    def get(self, inputs: str, compute: Callable[[], Result]) -> Result:
+        """Return the result for these inputs: the stored one, or else that of `compute`, which is then stored."""
+        key = content_key([_source_digest(), inputs], ())
+        path = self._folder / f"{key}.jsonl"
+        with suppress(OSError, ValueError):
+            return self._read(path, key)
+        result = compute()
+        # Python's json module keeps every bit of a float, and names that are not valid Unicode.
+        text = json.dumps(self._adapter.dump_python(result))
+        with suppress(Unwritable):  # the folder may be another user's, which costs only time
+            write_text(path, f'"{content_key([key, text], ())}"\n{text}')
+        return result
+
+    def _read(self, path: Path, key: str) -> Result:
+        checksum, _, text = path.read_text(encoding="ascii").partition("\n")
+        if checksum != f'"{content_key([key, text], ())}"':
+            raise ValueError(f"{path} is damaged")
+        with suppress(OSError):
+            os.utime(path)
+        return self._adapter.validate_python(json.loads(text))
+
+    def prune(self) -> None:
+        """Delete the entries that have not been used for two weeks."""
+        for path in self._folder.glob("?" * 64 + ".jsonl"):
+            with suppress(OSError):  # another run deleted it first, or it belongs to another user
+                if time.time() - path.stat().st_mtime > RETENTION_SECONDS:
+                    path.unlink()
+
+
+@cache
+def _source_digest() -> str:
+    """Return a digest of the code that computes metrics, so that another version never reads this one's entries."""
+    files = sorted(Path(__file__).parent.glob("[!.]*.py"))
+    return content_key([np.__version__, *(hashlib.sha256(file.read_bytes()).hexdigest() for file in files)], ())
