@@ -55,6 +55,7 @@ nav:
       - guides/chain.md
       - guides/store.md
       - guides/own-code.md
+      - guides/training.md
       - guides/results.md
       - guides/slurm.md
   - More guides:

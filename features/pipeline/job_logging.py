@@ -1,21 +1,29 @@
 """Logging of a job to its log file and to the terminal."""
 
 import logging
-from collections.abc import Iterator
+import os
+import re
+import sys
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, TextIO
+
+from features._user_code.output import output_to
 
 LOGGER = logging.getLogger("features")
 
 # ANSI escape that clears the line from the cursor to its end.
 CLEAR_LINE = "\x1b[K"
+# The user's code may print the word too. A program that it runs may leave a line unfinished.
+_ERROR_LINE = re.compile(r"(?![\d :,-]{24}(?:OUTPUT|INFO) ).*?\d\d,\d{3} ERROR (.*)")
 
 
 def logged_errors(log: Path) -> list[str]:
     """Return the error messages in a job's log, in order. Empty if the job never started."""
     lines = log.read_text(encoding="utf-8", errors="replace").splitlines() if log.exists() else []
-    return [line.partition(" ERROR ")[2] for line in lines if " ERROR " in line]
+    return [match[1] for line in lines if (match := _ERROR_LINE.match(line))]
 
 
 class _EscapingFormatter(logging.Formatter):
@@ -45,18 +53,39 @@ class _TerminalHandler(logging.StreamHandler[Any]):
 
 @contextmanager
 def logging_to(log: Path, rule: str) -> Iterator[None]:
-    """Send the package's log messages to a job's log file, and to stderr prefixed with the rule name."""
+    """Send the package's log messages and the output of the user's code to a job's log file, and to stderr.
+
+    On stderr, each line is prefixed with the rule name.
+    """
     log.parent.mkdir(parents=True, exist_ok=True)
-    handlers: list[logging.Handler] = [logging.FileHandler(log, encoding="utf-8"), _TerminalHandler()]
-    handlers[0].addFilter(lambda record: not getattr(record, "renewed", False))
-    handlers[0].setFormatter(_EscapingFormatter("%(asctime)s %(levelname)s %(message)s"))
-    handlers[1].setFormatter(_EscapingFormatter(f"{rule}: %(message)s"))
-    LOGGER.setLevel(logging.INFO)
-    for handler in handlers:
-        LOGGER.addHandler(handler)
-    try:
-        yield
-    finally:
+    with _own_stderr() as stderr:
+        handlers: list[logging.Handler] = [logging.FileHandler(log, encoding="utf-8"), _TerminalHandler(stderr)]
+        handlers[0].addFilter(lambda record: not getattr(record, "renewed", False))
+        handlers[0].setFormatter(_EscapingFormatter("%(asctime)s %(levelname)s %(message)s"))
+        handlers[1].setFormatter(_EscapingFormatter(f"{rule}: %(message)s"))
+        LOGGER.setLevel(logging.INFO)
         for handler in handlers:
-            LOGGER.removeHandler(handler)
-            handler.close()
+            LOGGER.addHandler(handler)
+        try:
+            with output_to(log.absolute(), partial(_log_output, handlers)):
+                yield
+        finally:
+            for handler in handlers:
+                LOGGER.removeHandler(handler)
+                handler.close()
+
+
+def _log_output(handlers: Sequence[logging.Handler], line: str) -> None:
+    record = logging.makeLogRecord({"msg": line, "levelno": logging.INFO, "levelname": "OUTPUT"})
+    for handler in handlers:
+        handler.handle(record)
+
+
+@contextmanager
+def _own_stderr() -> Iterator[TextIO]:
+    """Yield a stderr that stays on the terminal while the user's code has the file descriptor point to the log."""
+    if sys.stderr is not sys.__stderr__:
+        yield sys.stderr
+        return
+    with os.fdopen(os.dup(2), "w", encoding=sys.stderr.encoding, errors="backslashreplace") as stream:
+        yield stream

@@ -63,7 +63,9 @@ def run_workflow(config: Path, folder: Path, cores: int) -> Iterator[Sequence[Ru
         # Snakemake sets the permissions of its copies of the rules, which a home folder on a share may reject.
         command += ["--runtime-source-cache-path", sources]
         environment = {**os.environ, PLAN_VARIABLE: str(folder.absolute())}
-        process = subprocess.Popen(command, stdout=log, stderr=subprocess.STDOUT, env=environment)
+        process = subprocess.Popen(
+            command, stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT, env=environment
+        )  # nobody would see a prompt
         plan: Plan | None = None
         warnings = WarningPrinter(folder / PROGRESS_FOLDER)
         with supervised(process):
