@@ -21,6 +21,7 @@ from docs.tools import presets
 from docs.tools.options import NESTED_CLASSES, describe_options, further_options, option_table, select_classes
 from features.cli import GROUPS
 from features.config.schema import Config
+from features.datasets._holdout import HoldOutOptions
 from features.registry import BUILTIN
 
 PROJECT = Path(__file__).parents[2]
@@ -54,6 +55,14 @@ REGISTRY_ROWS = {
 
 # Registry group -> config key, for groups whose entries are selected with `name`.
 CONFIG_KEYS = {"model": "models", "dataset": "dataset"}
+# The options that every entry of such a group may have.
+SHARED_OPTIONS = {
+    "model": {
+        "grid": "a list of values for each option to tune; every combination is trained",
+        "seeds": "a list of seeds; the model is trained with each, and results show their mean",
+    },
+    "dataset": describe_options(HoldOutOptions),
+}
 
 
 def generate_files() -> dict[Path, str]:
@@ -103,7 +112,11 @@ def config_schema() -> dict[str, Any]:
     schema = Config.model_json_schema()
     schema["$defs"] |= {name: _feature_schema(name) for name in BUILTIN["feature"]}
     schema["$defs"] |= {
-        group: {"allOf": [_entry_schema(group, name) for name in BUILTIN[group]]} for group in CONFIG_KEYS
+        group: {
+            "properties": {option: {"description": text} for option, text in SHARED_OPTIONS[group].items()},
+            "allOf": [_entry_schema(group, name) for name in BUILTIN[group]],
+        }
+        for group in CONFIG_KEYS
     }
     schema["properties"]["features"]["properties"] = {name: _one_or_many(name) for name in BUILTIN["feature"]}
     for group, key in CONFIG_KEYS.items():

@@ -16,6 +16,7 @@ from features.registry import BUILTIN, find
 
 # Selector -> class that is nested in a recipe and has its own table.
 NESTED_CLASSES = {
+    "dataset holdout": "features.datasets._holdout:HoldOutOptions",
     "boxes kept": "features.extract.boxes.select:DetectionFilter",
     "boxes tiles": "features.extract.boxes.recipe:BoxesRecipe",
     "clips view": "features.extract.clips.view:View",

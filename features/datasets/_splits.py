@@ -1,6 +1,7 @@
 """The split of a `folder` dataset, from a table or from top-level folders.
 
-Validation videos are never trained on. They are the test videos if there are no others, and are skipped otherwise.
+Validation videos are never trained on. They are the test videos if there are no others, or with `scored:
+validation`, and are skipped otherwise.
 """
 
 from collections.abc import Collection, Mapping
@@ -18,11 +19,14 @@ VALIDATION_NAMES = ("val", "valid", VALIDATION)
 PARTS: Mapping[str, str] = {**SPLIT_FOLDERS, **dict.fromkeys(VALIDATION_NAMES, VALIDATION)}
 
 
-def parts_from_folders(videos: Collection[str]) -> dict[str, str]:
-    """Return video ID -> part, for the videos in a top-level folder that names one. `val/` alone is no split."""
+def parts_from_folders(videos: Collection[str], scored: str = "test") -> dict[str, str]:
+    """Return video ID -> part, for the videos in a top-level folder that names one.
+
+    `val/` alone is no split, unless the validation videos are `scored`.
+    """
     prefixes = {f"{folder}/": part for folder, part in PARTS.items()}
     parts = {name: part for name in videos if (part := prefixes.get(name[: name.find("/") + 1].lower()))}
-    return {} if set(parts.values()) == {VALIDATION} else parts
+    return {} if set(parts.values()) == {VALIDATION} and scored != VALIDATION else parts
 
 
 def parts_from_table(sheet: Sheet) -> dict[str, str]:

@@ -169,6 +169,7 @@ class Dataset(ABC):
     classes: Sequence[str] = ()
     open_ended: ClassVar[bool] = False
     options: DatasetOptions
+    _lists_test_videos = True
 
     def __init__(self, root: Path | None, work: Path, **options: Any) -> None:
         """Validate the options. No files are read yet.
@@ -229,6 +230,10 @@ class Dataset(ABC):
         Raises:
             DatasetError: The layout is wrong. The message should state what was expected and what was found.
         """
+
+    def _skip_test_videos(self) -> None:
+        """Allow `videos()` to leave out the test videos, so that their files and labels are not opened."""
+        self._lists_test_videos = False
 
     def ready(self) -> bool:
         """Return whether the videos exist. Only a dataset that generates its videos returns False."""

@@ -88,6 +88,9 @@ class FolderOptions(DatasetOptions):
     normal: Path | None = Field(
         None, description="a separate folder or video with only normal footage, used for training"
     )
+    scored: Literal["test", "validation"] = Field(
+        "test", description="`validation` scores the validation videos, and skips the test videos"
+    )
     labels: Literal["auto", "none"] = Field(
         "auto", description="`none` ignores all labels: files, folder names, columns"
     )
@@ -109,7 +112,7 @@ class Folder(Dataset):
 
     The split comes from the split file, or else from the top-level folder: `train` or `test` (also `training` and
     `testing`, case-insensitive). With neither, all videos are test videos. Validation videos are used for testing if
-    there are no test videos, and are skipped otherwise.
+    there are no test videos or with `scored: validation`, and are skipped otherwise.
 
     IDs of videos from the option `normal` start with `normal/`. See `FolderOptions` for all options.
 
@@ -286,18 +289,23 @@ class Folder(Dataset):
     def _splits(self, paths: Mapping[str, Path]) -> dict[str, Split]:
         """Return video ID -> split for the videos that have one, and note what happens to the others."""
         sheet = self._split_table
-        parts = self._parts_from_file(sheet, paths) if sheet else parts_from_folders(paths)
-        has_split = bool(sheet or parts)
-        splits = splits_of(parts if has_split else dict.fromkeys(paths, "test"))
+        parts = self._parts_from_file(sheet, paths) if sheet else parts_from_folders(paths, self.options.scored)
+        has_split, used = bool(sheet or parts), parts if sheet or parts else dict.fromkeys(paths, "test")
+        if self.options.scored == VALIDATION:
+            used = self._without_test(used)
+        elif not self._lists_test_videos:
+            used = {name: part for name, part in used.items() if part == "train"}
+        splits = splits_of(used)
         validation = [name for name, part in parts.items() if part == VALIDATION]
-        self._scores_validation = bool(validation) and validation[0] in splits
+        self._scores_validation = any(name in splits for name in validation)
         dropped = self._drop_duplicates(splits)
         if not has_split:
             self._unsplit = self.options.normal is None
             if len(splits) > 1 and self._unsplit:
                 self._split_notes.append(f"{_NO_SPLIT}: using {format_count(len(splits), 'video')} for testing")
             return splits
-        if validation := [name for name in validation if name not in dropped]:
+        is_chosen = self.options.scored == VALIDATION or not self._lists_test_videos
+        if (validation := [name for name in validation if name not in dropped]) and not is_chosen:
             count = format_count(len(validation), "validation video")
             self._split_notes.append(
                 f"there is no test split: using {count} for testing"
@@ -308,6 +316,19 @@ class Folder(Dataset):
             reason = f"not listed in {sheet.path.name}" if sheet else "outside train/ and test/"
             self._split_notes.append(f"skipped {format_count(len(ignored), 'video')} {reason}, e.g. {min(ignored)}")
         return splits
+
+    def _without_test(self, parts: Mapping[str, str]) -> dict[str, str]:
+        """Remove the test videos under all their names. Raises DatasetError if no validation video is left."""
+        linked = {name for names in self._duplicates if "test" in map(parts.get, names) for name in names}
+        kept = {
+            name: part for name, part in parts.items() if part == "train" or (part != "test" and name not in linked)
+        }
+        if VALIDATION not in kept.values():
+            raise DatasetError(
+                f"dataset 'folder': {self.root} has no validation videos that are not test videos; put some into val/, "
+                "list them as val in split.csv, or hold out training videos with holdout: 0.2"
+            )
+        return kept
 
     def _drop_duplicates(self, splits: dict[str, Split]) -> set[str]:
         """Leave each video once in a split, preferably under a name that has a label. Returns the other names."""
@@ -537,8 +558,8 @@ class Folder(Dataset):
         notes += one_class_note([video for video in videos if video.split == "train" or self.trains_on_test()])
         test = (video for video in videos if video.split == "test" and video.id not in framed)
         if coarse := [video.id for video in test if video.annotation and video.annotation.abnormal]:
-            listed = format_first_few(coarse)
-            notes.append(f"abnormal test videos without frame labels count only in the video-level AUC: {listed}")
+            listed, scored = format_first_few(coarse), self.options.scored
+            notes.append(f"abnormal {scored} videos without frame labels count only in the video-level AUC: {listed}")
         return notes
 
 

@@ -7,6 +7,8 @@ RESULTS_ROLE = "results"  # an evaluation has caveats if its key has an input wi
 TRAINED_ON_TEST_LABELS = "trained on test labels"
 TRAINED_ON_TEST_VIDEOS = "trained on test videos"
 SNAPSHOT_FROM_TEST_LABELS = "snapshot chosen on test labels"
+OPTIONS_FROM_TEST_LABELS = "best of a grid, chosen on test labels"
+ON_VALIDATION_VIDEOS = "scored on validation videos"
 USES_TEST_LABELS = "uses test labels"
 TRAINING_FRAMES_AS_NORMAL = "training frames counted as normal"
 NOT_AS_PUBLISHED = "videos or labels differ from the published benchmark"
@@ -16,9 +18,19 @@ def saw_test_labels(caveats: Iterable[str]) -> bool:
     """Return whether a result depends on the test labels, and so cannot be compared with others.
 
     Copies of some test videos in the training split count, since that split says which of them are normal.
+    The best model of a grid stays in the ranking, since the second best would only take its place.
     """
     leaks = TRAINED_ON_TEST_LABELS, SNAPSHOT_FROM_TEST_LABELS, USES_TEST_LABELS, f"{TRAINED_ON_TEST_VIDEOS} ("
-    return any(caveat.startswith(leaks) for caveat in caveats)
+    return any(caveat.replace("validation", "test").startswith(leaks) for caveat in caveats)
+
+
+def validation_videos(caveats: Iterable[str]) -> str:
+    """Return the name of the validation videos that a result is from, or "" if it is from test videos.
+
+    >>> validation_videos(["scored on validation videos (20 % held out, seed 0)"])
+    'validation videos (20 % held out, seed 0)'
+    """
+    return next((each.removeprefix("scored on ") for each in caveats if each.startswith(ON_VALIDATION_VIDEOS)), "")
 
 
 def part_of_split(used: int, expected: int, split: str) -> list[str]:

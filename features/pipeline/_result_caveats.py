@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Sequence
 
 from features.config.stages import ModelStage
+from features.datasets._holdout import HoldOut, scored_split
 from features.datasets.base import Split
 from features.datasets.benchmarks._official import official_videos
 from features.evaluate import _caveats
@@ -41,8 +42,14 @@ def model_caveats(run: Run, stage: ModelStage, evaluated: Sequence[int]) -> tupl
 
 def dataset_caveats(run: Run, evaluated: int) -> tuple[str, ...]:
     """Return the caveats that all results share, if the headline metric counts `evaluated` test videos."""
-    missing = _caveats.part_of_split(evaluated, _expected_videos(run, "test"), "test")
-    return tuple(missing or _other_differences(run))
+    missing = _caveats.part_of_split(evaluated, _expected_videos(run, "test"), scored_split(run.dataset))
+    return (*_validation(run), *(missing or _other_differences(run)))
+
+
+def _validation(run: Run) -> list[str]:
+    """Return the caveat that the evaluated videos are validation videos, and which."""
+    which = f" ({run.dataset.description})" if isinstance(run.dataset, HoldOut) else ""
+    return [] if scored_split(run.dataset) == "test" else [_caveats.ON_VALIDATION_VIDEOS + which]
 
 
 def _expected_videos(run: Run, split: Split) -> int:
@@ -79,8 +86,8 @@ def input_caveats(run: Run, names: Iterable[str]) -> tuple[str, ...]:
 def declared_caveats(run: Run) -> list[Sequence[str]]:
     """Return the caveats that no other input of an evaluation's key determines: by name, or by absent videos."""
     of_models = ([*_schedule(run, stage), *_missing_training(run, stage)] for stage in run.stages.models)
-    of_dataset = [str(_expected_videos(run, "test")), *_other_differences(run)]
-    return [ground_truth_inputs(run, run.stages.features), of_dataset, *of_models]
+    of_dataset = [str(_expected_videos(run, "test")), *_other_differences(run), *_validation(run)]
+    return [ground_truth_inputs(run, run.stages.features), of_dataset, *of_models, *run.stages._grids.items()]
 
 
 def _schedule(run: Run, stage: ModelStage) -> list[str]:

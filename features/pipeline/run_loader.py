@@ -10,8 +10,9 @@ import numpy as np
 from features.config.event_labeler import resolve_labeler
 from features.config.schema import Config, open_store
 from features.config.stages import ModelStage, Stages
+from features.datasets._holdout import HoldOut, create_dataset, whole_dataset
 from features.datasets.base import Dataset, Video
-from features.datasets.precomputed.boxes import in_shared_file, input_digests, with_frame_offsets
+from features.datasets.precomputed.boxes import BOXES_ROLE, in_shared_file, input_digests, with_frame_offsets
 from features.datasets.precomputed.matching import attach_precomputed, require_precomputed
 from features.errors import ConfigError
 from features.extract.clips._crop_axis import configured_crop_axis
@@ -174,11 +175,10 @@ def _failures(
 
 def open_dataset(config: Config) -> Dataset:
     """Open the dataset of a config."""
-    dataset: Dataset = find("dataset", config.dataset_name)(
-        config.root, config.work / "datasets", **config.dataset_options
-    )
-    if hasattr(dataset, "crop_axis"):  # it takes the length of a video from its feature file
-        dataset.crop_axis = configured_crop_axis(config.features.get("clips"))
+    kind = find("dataset", config.dataset_name)
+    dataset = create_dataset(kind, config.root, config.work / "datasets", config.dataset_options)
+    if hasattr(whole := whole_dataset(dataset), "crop_axis"):  # it takes the length of a video from its feature file
+        whole.crop_axis = configured_crop_axis(config.features.get("clips"))
     return dataset
 
 
@@ -201,6 +201,11 @@ def _videos_for(config: Config, dataset: Dataset, stages: Stages) -> list[Video]
             read = ", ".join(stages.roles) or "none"
             hint = nearest(role, stages.roles)
             raise ConfigError(f"config key 'published': no configured feature reads {role!r}{hint}; available: {read}")
+    if isinstance(dataset, HoldOut) and BOXES_ROLE in config.published:
+        raise ConfigError(
+            f"config key 'published': a file of {BOXES_ROLE} covers a whole split, so no videos can be held out of it; "
+            "import them with boxes: {backend: import, files: FOLDER}, or run a detector"
+        )
     videos = keep_roles(attach_precomputed(dataset.videos(), config.published), stages.roles)
     # An imported feature requires the files of the role with its name. Files of other roles are optional.
     require_precomputed(videos, [recipe.kind for recipe in stages.features.values() if recipe.kind in recipe.roles])

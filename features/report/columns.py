@@ -28,7 +28,7 @@ class MetricColumn:
 
 METRICS = (
     MetricColumn(
-        "micro_auc", "Micro AUC", "Frame-level area under the ROC curve, pooled over all test videos.", always=True
+        "micro_auc", "Micro AUC", "Frame-level area under the ROC curve, pooled over all evaluated videos.", always=True
     ),
     MetricColumn(
         "auc_abnormal",

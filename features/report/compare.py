@@ -57,10 +57,13 @@ class RunComparison:
     after: StoredRun
 
     def __post_init__(self) -> None:
-        """Raise StoreError unless the runs share a dataset and a protocol."""
+        """Raise StoreError unless the runs share a dataset, its test or validation videos, and a protocol."""
         if self.before.dataset != self.after.dataset:
             both = f"{self.before.dataset} and {self.after.dataset}"
             raise StoreError(f"cannot compare results on {both}; choose two runs on the same dataset")
+        if self.before.validation != self.after.validation:
+            both = " and ".join(run.validation or "test videos" for run in (self.before, self.after))
+            raise StoreError(f"cannot compare results on {both}; choose two runs on the same videos")
         if not self.protocols:
             raise StoreError("the two runs have no protocol in common; add one to `protocols` in both configs")
 

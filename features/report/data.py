@@ -272,6 +272,7 @@ class ReportData:
         unreadable: Test videos that could not be read at all. They have no frames, and the reason in `trouble`.
         sensitivity: Sentences on what it takes for the first scorer to raise an alarm.
         examples: The best model's hits and misses. If None, they are chosen by the videos' curves.
+        scored: What the scored videos are: "test" or "validation" videos.
     """
 
     dataset: str
@@ -307,6 +308,7 @@ class ReportData:
     unreadable: Sequence[ReportVideo] = ()
     sensitivity: Sequence[str] = ()
     examples: Sequence[Example] | None = None
+    scored: str = "test"
 
     @property
     def features_only(self) -> bool:

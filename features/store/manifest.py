@@ -47,7 +47,7 @@ _FIELD_TYPES = {
 _ENTRY_FIELDS = ("facts_digest", "origin")
 _FROZEN_FIELD_TYPES = {
     **dict.fromkeys(("features", "names"), list),
-    **dict.fromkeys(("models", "learned", "variants", "of_models"), dict),
+    **dict.fromkeys(("models", "learned", "variants", "of_models", "grids"), dict),
 }
 
 

@@ -2,6 +2,7 @@
 
 from collections import Counter
 
+from features.datasets._holdout import HoldOut, scored_split, whole_dataset
 from features.datasets.base import Dataset, OfficialCounts, Split
 from features.datasets.benchmarks.base_numbered import NumberedBenchmark
 from features.datasets.benchmarks.base_pose import PoseDataset
@@ -11,6 +12,10 @@ from features.datasets.benchmarks.xd_violence import XdViolence
 
 def official_videos(dataset: Dataset) -> dict[Split, int]:
     """Return how many videos each split of the complete benchmark has. Empty for other datasets."""
+    if isinstance(dataset, HoldOut):
+        whole = official_videos(dataset.whole)
+        train = max(whole.get("train", 0), sum(video.split == "train" for video in dataset.whole.videos()))
+        return whole | {"train": train} if scored_split(dataset) == "test" else {"train": train - len(dataset.held_out)}
     if isinstance(dataset, NumberedBenchmark):
         return {"train": dataset.published.clips["training"], "test": dataset.published.clips["test"]}
     if isinstance(dataset, WeakDataset):
@@ -30,4 +35,4 @@ def official_videos(dataset: Dataset) -> dict[Split, int]:
 
 def ranks_by_ap(dataset: Dataset) -> bool:
     """Return whether the benchmark's papers lead with the AP instead of the AUC."""
-    return isinstance(dataset, XdViolence)
+    return isinstance(whole_dataset(dataset), XdViolence)

@@ -162,6 +162,15 @@ class WeakDataset(Dataset):
                 )
         return by_id
 
+    def _skip_test_videos(self) -> None:
+        super()._skip_test_videos()
+        self.options = self.options.model_copy(update={"labels": "none"})
+
+    @cached_property
+    def _wanted(self) -> dict[str, WeakEntry]:
+        """The entries whose files are looked for."""
+        return {name: entry for name, entry in self.entries.items() if self._lists_test_videos or entry.split != "test"}
+
     def videos(self) -> Sequence[Video]:
         """List training videos, then test videos, each in list order.
 
@@ -174,10 +183,10 @@ class WeakDataset(Dataset):
         """The listed videos that are available as footage or precomputed features, training videos first."""
         root = self.folder
         pictures, features = self.pictures(root), self._find_precomputed_clips(root)
-        in_order = sorted(self.entries.values(), key=lambda entry: entry.split == "test")
+        in_order = sorted(self._wanted.values(), key=lambda entry: entry.split == "test")
         candidates = {entry.id: self._video(entry, pictures, features) for entry in in_order}
         available = {name: video for name, video in candidates.items() if video is not None}
-        if not available:
+        if candidates and not available:
             folders = " or ".join(str(folder.relative_to(root)) for folder in self.feature_folders(root))
             raise DatasetError(
                 f"dataset {self.name!r}: none of the {len(candidates)} listed videos (the first is {in_order[0].name}) "
@@ -276,10 +285,10 @@ class WeakDataset(Dataset):
         """Return notes on missing videos, feature-only videos, and differences from the official counts."""
         videos = self.videos()
         notes = []
-        if len(videos) < len(self.entries):
-            missing = [name for name in self.entries if name not in self._videos_by_id]
+        if len(videos) < len(self._wanted):
+            missing = [name for name in self._wanted if name not in self._videos_by_id]
             notes.append(
-                f"{self.title}: {len(missing)} of {len(self.entries)} listed videos are missing, the first is "
+                f"{self.title}: {len(missing)} of {len(self._wanted)} listed videos are missing, the first is "
                 f"{missing[0]}; results are not comparable with published ones"
             )
         recorded = [video for video in videos if video.recording is not None]

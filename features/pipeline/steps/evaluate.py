@@ -8,11 +8,13 @@ from dataclasses import replace
 import numpy as np
 
 from features.config.stages import ModelStage
+from features.datasets._holdout import scored_split
 from features.datasets.base import Video
 from features.datasets.benchmarks._official import ranks_by_ap
 from features.errors import StoreError
 from features.evaluate._caveats import TRAINING_FRAMES_AS_NORMAL
 from features.evaluate._classification import Classification
+from features.evaluate._tuning import on_validation_videos, with_grid_caveats
 from features.evaluate.cells import ScoreMaps
 from features.evaluate.curves import write_curves
 from features.evaluate.evaluation import Evaluation, ProtocolInfo, System, evaluate
@@ -115,6 +117,10 @@ def _write_evaluation(
             merged = _evaluate_with_training(run, recipe, rows, labelled, protocols, caveats, parts)
             evaluation = _combine(evaluation, merged, protocols)
         localisation = evaluate_localisation(_masked_videos(run, rows), systems)
+    if scored_split(run.dataset) == "test":
+        evaluation = with_grid_caveats(evaluation, run.stages._grids, {each.name: each.family for each in systems})
+    else:
+        evaluation = on_validation_videos(evaluation)
     for warning in evaluation.warnings:
         LOGGER.warning("%s", warning)
     write_curves(out, systems, labels, frames)
@@ -260,11 +266,8 @@ def _masked_videos(run: Run, rows: Mapping[str, int]) -> dict[str, MaskedVideo]:
 def _failure_notes(run: Run, failed: Collection[int]) -> list[str]:
     """Return a note on the test videos that could not be evaluated."""
     ids = [run.videos[row].id for row in failed]
-    return (
-        [f"{format_count(len(ids), 'test video')} failed and could not be evaluated: {', '.join(ids[:5])}"]
-        if ids
-        else []
-    )
+    videos = format_count(len(ids), f"{scored_split(run.dataset)} video")
+    return [f"{videos} failed and could not be evaluated: {', '.join(ids[:5])}"] if ids else []
 
 
 def _variant_notes(run: Run) -> list[str]:

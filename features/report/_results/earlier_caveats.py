@@ -35,6 +35,17 @@ def with_missing_videos(evaluation: Evaluation) -> Evaluation:
     return replace(evaluation, rows=tuple(rows))
 
 
+def with_validation(evaluation: Evaluation, asked: Mapping[str, Any]) -> Evaluation:
+    """Add the caveat to each row that lacks it, if the config's keys in `asked` score validation videos."""
+    dataset = asked.get("dataset")
+    if not isinstance(dataset, Mapping) or dataset.get("scored") != "validation":
+        return evaluation
+    if any(_caveats.validation_videos(row.caveats) for row in evaluation.rows):
+        return evaluation
+    rows = (replace(row, caveats=(*row.caveats, _caveats.ON_VALIDATION_VIDEOS)) for row in evaluation.rows)
+    return replace(evaluation, rows=tuple(rows))
+
+
 def _recover(row: ResultRow, evaluation: Evaluation, recipe: Mapping[str, Any] | None, dataset: str) -> tuple[str, ...]:
     if row.role == "oracle":
         return (_caveats.USES_TEST_LABELS,)

@@ -6,10 +6,10 @@ from string import ascii_lowercase
 
 from features.evaluate._caveats import saw_test_labels
 from features.report._results.latex import escape, format_line, format_value
-from features.report._results.rows import Row
+from features.report._results.rows import Row, group_of
 from features.report.columns import MetricColumn
 
-Column = tuple[str, str]  # dataset and protocol
+Column = tuple[str, str, str]  # see `group_of`
 Cells = dict[Column, Row]
 STRUT = r"\rule{0pt}{2.6ex}"  # keeps footnote marks off the line above
 
@@ -36,9 +36,11 @@ def format_wide(rows: Sequence[Row], metrics: Mapping[Column, MetricColumn]) -> 
     lines = [
         rf"\begin{{tabular}}{{l{'c' * len(metrics)}}}",
         r"\hline",
-        format_line(["Model", *(escape(dataset) for dataset, _ in metrics)]),
         format_line(
-            ["", *(rf"{{\footnotesize {escape(f'{each.title}, {name}')}}}" for (_, name), each in metrics.items())]
+            ["Model", *(escape(dataset) + ", validation videos" * bool(videos) for dataset, videos, _ in metrics)]
+        ),
+        format_line(
+            ["", *(rf"{{\footnotesize {escape(f'{each.title}, {name}')}}}" for (*_, name), each in metrics.items())]
         ),
         r"\hline",
         *(line(name, cells) for name, cells in models.items()),
@@ -57,15 +59,15 @@ def format_wide(rows: Sequence[Row], metrics: Mapping[Column, MetricColumn]) -> 
 def _model_cells(rows: Sequence[Row]) -> dict[str, Cells]:
     """Return row name -> column -> result. A label that occurs twice in a column is followed by its config."""
     models = [row for row in rows if row["role"] == "model"]
-    counts = Counter((row["model"], _column(row)) for row in models)
+    counts = Counter((row["model"], group_of(row)) for row in models)
     table: dict[str, Cells] = {}
     for row in models:
-        name = stem = row["model"] + (f" ({row['config']})" if counts[row["model"], _column(row)] > 1 else "")
+        name = stem = row["model"] + (f" ({row['config']})" if counts[row["model"], group_of(row)] > 1 else "")
         version = 1
-        while _column(row) in table.get(name, ()):  # versions of one config, or configs of several projects
+        while group_of(row) in table.get(name, ()):  # versions of one config, or configs of several projects
             version += 1
             name = f"{stem} #{version}"
-        table.setdefault(name, {})[_column(row)] = row
+        table.setdefault(name, {})[group_of(row)] = row
     return table
 
 
@@ -74,7 +76,7 @@ def _best_baselines(rows: Sequence[Row], metrics: Mapping[Column, MetricColumn])
     return {
         column: best
         for column, metric in metrics.items()
-        if metric.compared and (best := _best([row for row in baselines if _column(row) == column], metric))
+        if metric.compared and (best := _best([row for row in baselines if group_of(row) == column], metric))
     }
 
 
@@ -96,7 +98,3 @@ def _letter(index: int) -> str:
 
 def _is_fair(row: Row) -> bool:
     return not saw_test_labels(row["caveat"].split("; "))
-
-
-def _column(row: Row) -> Column:
-    return row["dataset"], row["protocol"]

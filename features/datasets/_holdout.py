@@ -1,0 +1,246 @@
+"""Validation videos for any dataset: a seeded, stratified hold-out of its training videos."""
+
+import hashlib
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from fractions import Fraction
+from functools import cached_property
+from pathlib import Path
+from typing import Any, Literal
+
+import numpy as np
+from pydantic import Field, ValidationError
+
+from features.datasets._splits import VALIDATION
+from features.datasets.annotations.folder_annotations import annotation_from
+from features.datasets.annotations.labels import FrameLabels
+from features.datasets.base import ABNORMAL, NORMAL, Annotation, Dataset, DatasetOptions, Video
+from features.errors import ConfigError, DatasetError
+from features.store.digest import digest
+from features.utils.formatting import format_count
+from features.validation import describe_first_error, reject_booleans
+
+DEFAULT_FRACTION = 0.2
+
+
+class HoldOutOptions(DatasetOptions):
+    """Options of every dataset."""
+
+    scored: Literal["test", "validation"] = Field(
+        "test", description="`validation` scores the validation videos, and skips the test videos"
+    )
+    holdout: float | None = Field(
+        None,
+        gt=0,
+        lt=1,
+        description="fraction of the training videos that become the validation videos; 0.2 if `scored` is "
+        "`validation` and a benchmark has none",
+    )
+    holdout_seed: int = Field(0, ge=0, description="selects which videos are held out")
+
+
+def create_dataset(kind: type[Dataset], root: Path | None, work: Path, values: Mapping[str, Any]) -> Dataset:
+    """Create a dataset from its config options, with a hold-out if they ask for one."""
+    own = getattr(kind, "offers", DatasetOptions).model_fields
+    # A plug-in keeps its own options of these names. A dataset with a validation split handles `scored` itself.
+    names = HoldOutOptions.model_fields.keys() - own.keys()
+    names |= {"scored"} if "holdout" in names and values.get("holdout") is not None else set()
+    dataset = kind(root, work, **{name: value for name, value in values.items() if name not in names})
+    options = _read_options(dataset.name, {name: value for name, value in values.items() if name in names})
+    return HoldOut(dataset, options) if options.holdout or options.scored == VALIDATION else dataset
+
+
+def _read_options(dataset: str, values: Mapping[str, Any]) -> HoldOutOptions:
+    try:
+        options = HoldOutOptions.model_validate(values)
+    except ValidationError as error:
+        option, problem = describe_first_error(error, HoldOutOptions)
+        raise ConfigError(f"option {option!r} of dataset {dataset!r}: {problem}") from None
+    reject_booleans(f"dataset {dataset!r}", values, options)
+    if "holdout_seed" in values and not options.holdout and options.scored != VALIDATION:
+        raise ConfigError(f"dataset {dataset!r}: 'holdout_seed' needs a hold-out; set holdout: {DEFAULT_FRACTION}")
+    return options
+
+
+def scored_split(dataset: Dataset) -> str:
+    """Return what the videos with the split `test` are to the user: `test` or `validation` videos."""
+    options = dataset.holdout if isinstance(dataset, HoldOut) else getattr(dataset, "options", None)
+    return VALIDATION if getattr(options, "scored", "") == VALIDATION else "test"
+
+
+def whole_dataset(dataset: Dataset) -> Dataset:
+    """Return the dataset without its hold-out."""
+    return dataset.whole if isinstance(dataset, HoldOut) else dataset
+
+
+def choose_held_out(categories: Mapping[str, str], fraction: float, seed: int) -> set[str]:
+    """Choose this fraction of each category (video ID -> category): at least one video, but never all.
+
+    Videos are ranked by the SHA-256 of the seed and their ID, which depends on no order, machine or library.
+    Anomaly classes with a single video count as one class.
+
+    >>> sorted(choose_held_out({"a": "normal", "b": "normal", "c": "normal", "d": "Fire", "e": "Theft"}, 0.2, 0))
+    ['b', 'e']
+    """
+    sizes, strata = Counter(categories.values()), defaultdict(list)
+    for video, category in categories.items():
+        strata[category if sizes[category] > 1 or category == NORMAL else ABNORMAL].append(video)
+    chosen: set[str] = set()
+    for videos in strata.values():
+        videos.sort(key=lambda video: hashlib.sha256(f"{seed} {video}".encode("utf-8", "surrogatepass")).digest())
+        count = int(Fraction(str(fraction)) * len(videos) + Fraction(1, 2))
+        chosen.update(videos[: min(max(count, 1), len(videos) - 1)])
+    return chosen
+
+
+class HoldOut(Dataset):
+    """A dataset without some of its training videos. With `scored: validation`, these replace its test videos.
+
+    Videos keep their IDs and files, and so their features. Everything else is delegated to the `whole` dataset.
+    """
+
+    def __init__(self, whole: Dataset, holdout: HoldOutOptions) -> None:
+        self.whole, self.holdout = whole, holdout
+        self.fraction = holdout.holdout or DEFAULT_FRACTION
+        self._is_scored = holdout.scored == VALIDATION
+        # `Dataset` has defaults for these, so `__getattr__` would not be asked.
+        vars(self).update({name: getattr(whole, name) for name in ("title", "offers", "own", "classes", "open_ended")})
+        if self._is_scored:
+            whole._skip_test_videos()
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(object.__getattribute__(self, "whole"), name)
+
+    @property
+    def description(self) -> str:
+        """The words that tell this hold-out from others of the same dataset."""
+        return f"{100 * self.fraction:g} % held out, seed {self.holdout.holdout_seed}"
+
+    @cached_property
+    def held_out(self) -> dict[str, Annotation]:
+        """Video ID -> annotation of the held-out videos. Raises DatasetError if they would give no metric."""
+        training = [video for video in self.whole.videos() if video.split == "train"]
+        known = {video.id: annotation for video in training if (annotation := self._training_annotation(video))}
+        categories = {video: annotation.category for video, annotation in known.items()}
+        chosen = choose_held_out(categories, self.fraction, self.holdout.holdout_seed)
+        if len({known[video].abnormal for video in chosen}) < 2:
+            abnormal = sum(annotation.abnormal for annotation in known.values())
+            advice = (
+                "put labelled videos into train/normal/ and train/abnormal/, or into val/ without 'holdout'"
+                if self.own
+                else "tune on a dataset that has them, such as shanghaitech-weak, or on ubnormal's validation videos"
+            )
+            raise DatasetError(
+                f"dataset {self.name!r}: held-out videos give an AUC only if at least 2 training videos are abnormal "
+                f"and 2 normal, but {abnormal:,} and {len(known) - abnormal:,} are; {advice}"
+            )
+        return {video: annotation for video, annotation in known.items() if video in chosen}
+
+    def _training_annotation(self, video: Video) -> Annotation | None:
+        """Return a training video's ground truth. A benchmark's are normal unless it says otherwise."""
+        annotation = self.whole.annotation(video) or annotation_from(video.id, None, self.whole.labels(video.id))
+        return annotation or (None if self.own else Annotation(NORMAL))
+
+    def videos(self) -> Sequence[Video]:
+        """List the remaining training videos, then the videos to score."""
+        videos, held_out = self.whole.videos(), self.held_out
+        if not self._is_scored:
+            return [video for video in videos if video.id not in held_out]
+        return [
+            *(video for video in videos if video.split == "train" and video.id not in held_out),
+            *(replace(video, split="test", annotation=held_out[video.id]) for video in videos if video.id in held_out),
+        ]
+
+    @cached_property
+    def _unframed(self) -> set[str]:
+        """The held-out videos that count by their video-level label alone.
+
+        If no anomaly has frame labels, these are all of them. Frame labels of the normal videos alone give no AUC, and
+        a protocol would normalise their scores apart from the others, which gives away the label.
+        """
+        abnormal = [video for video, annotation in self.held_out.items() if annotation.abnormal]
+        unframed = {video for video in abnormal if not self._has_abnormal_frames(video)}
+        return set(self.held_out) if len(unframed) == len(abnormal) else unframed
+
+    def _has_abnormal_frames(self, video_id: str) -> bool:
+        labels = self.whole.labels(video_id)
+        return bool(self.held_out[video_id].runs) or (labels is not None and bool((labels == 1).any()))
+
+    def published_labels(self, video_id: str) -> FrameLabels | None:
+        """Return the frame-level ground truth of a video, if it counts."""
+        return None if video_id in self._unframed else self.whole.published_labels(video_id)
+
+    def labels(self, video_id: str) -> np.ndarray | None:
+        """Return the frame labels, int8 (frames,), if they count and their number is known."""
+        return None if video_id in self._unframed else self.whole.labels(video_id)
+
+    def labels_for(self, video_id: str, frames: int) -> np.ndarray | None:
+        """Return the frame labels, int8 (frames,), if they count. A normal video has only normal frames."""
+        if video_id in self._unframed:
+            return None
+        labels, annotation = self.whole.labels_for(video_id, frames), self.held_out.get(video_id)
+        return annotation.labels(frames) if labels is None and annotation else labels
+
+    def masks(self, video_id: str) -> Iterator[np.ndarray] | None:
+        """Iterate over the pixel masks, if there are any and they count."""
+        return None if video_id in self._unframed else self.whole.masks(video_id)
+
+    def labels_digest(self, video_ids: Sequence[str]) -> str:
+        """Return the SHA-256 of these videos' IDs and labels."""
+        runs = [self.held_out[video].runs for video in video_ids if video in self.held_out]
+        whole = self.whole.labels_digest(video_ids)
+        return digest("held-out labels", [whole, runs, sorted(self._unframed)]) if runs else whole
+
+    def notes(self) -> list[str]:
+        """Add which videos are held out, and what can be measured on them."""
+        count, abnormal = len(self.held_out), sum(annotation.abnormal for annotation in self.held_out.values())
+        use = "are the validation videos" if self._is_scored else "are not used"
+        notes = [*self.whole.notes(), f"{count:,} training videos ({self.description}), {abnormal:,} abnormal, {use}"]
+        if self._is_scored and self._unframed:
+            notes.append(
+                "the validation videos have no frame labels, so the AUC says how well videos are ranked, not frames"
+                if len(self._unframed) == count
+                else f"{format_count(len(self._unframed), 'abnormal validation video')} without frame labels will "
+                "count only in the video-level AUC"
+            )
+        return notes
+
+    # The rest is unchanged, but `Dataset` has defaults for it.
+
+    @property
+    def folder(self) -> Path:
+        """The root folder."""
+        return self.whole.folder
+
+    def ready(self) -> bool:
+        """Return whether the videos exist."""
+        return self.whole.ready()
+
+    def prepare(self) -> None:
+        """Generate the videos of a synthetic dataset."""
+        self.whole.prepare()
+
+    def label_frames(self, video_id: str) -> int | None:
+        """Return the number of frame labels."""
+        return self.whole.label_frames(video_id)
+
+    def check_frames(self, frames: Mapping[str, int], fits: Callable[[str, int], bool] = lambda *_: False) -> None:
+        """Check that each video has one label per frame."""
+        self.whole.check_frames(frames, fits)
+
+    def annotation(self, video: Video) -> Annotation | None:
+        """Return the annotation of any video."""
+        return self.whole.annotation(video)
+
+    def began(self, video: Video) -> str:
+        """Return the local start time of a video."""
+        return self.whole.began(video)
+
+    def labelling(self) -> str:
+        """Return instructions for adding labels."""
+        return self.whole.labelling()
+
+    def truth_digest(self, video_id: str) -> str:
+        """Return the SHA-256 of a video's labels and mask files."""
+        return "" if video_id in self._unframed else self.whole.truth_digest(video_id)

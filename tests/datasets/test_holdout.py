@@ -1,0 +1,155 @@
+"""`scored: validation` and `holdout`: which videos a dataset lists, and which of their labels count."""
+
+import hashlib
+import inspect
+import random
+from collections import Counter
+
+import numpy as np
+import pytest
+from pydantic import Field
+
+from features.config.schema import read_config
+from features.datasets._holdout import HoldOut, choose_held_out, create_dataset, scored_split
+from features.datasets.base import Dataset, DatasetOptions
+from features.errors import ConfigError, DatasetError
+from features.pipeline.run_loader import open_dataset, open_run
+
+TRAINING = [f"train/{label}/{number}" for label in ("abnormal", "normal") for number in range(5)]
+
+
+def folder(tmp_path, videos, **options):
+    for video in videos:
+        (tmp_path / "videos" / video).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / "videos" / f"{video}.mp4").write_text(video)
+    return open_dataset(read_config({"root": tmp_path / "videos", "work": tmp_path / "work", "dataset": options}))
+
+
+def plaza(tmp_path, **options):
+    return open_dataset(read_config({"work": tmp_path, "dataset": {"name": "plaza", "frames": 32, **options}}))
+
+
+def ids(dataset, split):
+    return [video.id for video in dataset.videos() if video.split == split]
+
+
+def write_labels(tmp_path, video, text):
+    (path := tmp_path / "videos" / "labels" / f"{video}.txt").parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(text)
+
+
+def test_the_choice_is_stratified_and_follows_from_the_seed_and_the_names():
+    categories = {
+        f"{name}{n}": name for name, size in (("normal", 50), ("Fire", 13), ("Theft", 2)) for n in range(size)
+    }
+    chosen = choose_held_out(categories, 0.2, 7)
+    assert Counter(map(categories.get, chosen)) == {"normal": 10, "Fire": 3, "Theft": 1}
+    ranked = sorted((f"Fire{n}" for n in range(13)), key=lambda v: hashlib.sha256(f"7 {v}".encode()).hexdigest())
+    assert chosen >= set(ranked[:3])
+    shuffled = dict(random.Random(0).sample(list(categories.items()), len(categories)))
+    assert choose_held_out(shuffled, 0.2, 7) == chosen != choose_held_out(categories, 0.2, 8)
+    assert chosen < choose_held_out(categories, 0.5, 7)
+    assert len(categories.keys() - choose_held_out(categories, 0.999, 7)) == 3
+
+
+def test_a_folder_scores_its_validation_videos_and_opens_no_test_label(tmp_path):
+    write_labels(tmp_path, "test/a", "not a label")
+    write_labels(tmp_path, "val/a", "0\n1\n")
+    dataset = folder(tmp_path, ["train/a", "val/a", "test/a"], scored="validation")
+    assert (ids(dataset, "train"), ids(dataset, "test"), scored_split(dataset)) == (
+        ["train/a"],
+        ["val/a"],
+        "validation",
+    )
+    assert dataset.labels("val/a").tolist() == [0, 1]
+    assert dataset.notes() == ["labels for 1 of 2 videos in labels/"] and not dataset.input_warnings()
+
+
+@pytest.mark.parametrize("linked", [False, True])
+def test_test_videos_never_pass_for_validation_videos(tmp_path, linked):
+    dataset = folder(tmp_path, ["train/a", "test/a"], scored="validation")
+    if linked:
+        (tmp_path / "videos" / "val").symlink_to("test")
+    with pytest.raises(DatasetError, match=r"has no validation videos.*holdout: 0\.2"):
+        dataset.videos()
+
+
+def test_held_out_videos_replace_the_test_videos_or_are_left_out(tmp_path):
+    write_labels(tmp_path, "test/normal/a", "1\n1\n")  # contradicts its folder, which shows if it is opened
+    dataset = folder(tmp_path, [*TRAINING, "train/unsorted", "test/normal/a"], scored="validation", holdout=0.4)
+    held_out = ids(dataset, "test")
+    assert Counter(video.split("/")[1] for video in held_out) == {"abnormal": 2, "normal": 2}
+    assert sorted([*held_out, *ids(dataset, "train")]) == [*TRAINING, "train/unsorted"]
+    assert "4 training videos (40 % held out, seed 0), 2 abnormal, are the validation videos" in dataset.notes()
+    write_labels(tmp_path, "test/normal/a", "0\n0\n")
+    final = folder(tmp_path, [], holdout=0.4)
+    assert (ids(final, "train"), ids(final, "test")) == (ids(dataset, "train"), ["test/normal/a"])
+    assert scored_split(final) == "test"
+
+
+def test_a_video_label_never_becomes_frame_labels(tmp_path):
+    dataset = plaza(tmp_path, clips=5, abnormal=6, scored="validation")
+    scored = [video for video in dataset.videos() if video.split == "test"]
+    assert {video.annotation.abnormal for video in scored} == {False, True}
+    for video in scored:
+        assert video.id.startswith("train/")
+        assert dataset.labels_for(video.id, 32) is dataset.labels(video.id) is dataset.masks(video.id) is None
+    assert "how well videos are ranked, not frames" in dataset.notes()[-1]
+
+
+def test_frame_labels_of_held_out_videos_count_where_they_exist(tmp_path):
+    options = {"scored": "validation", "holdout": 0.4}
+    first, second, *normal = ids(folder(tmp_path, TRAINING, **options), "test")
+    before = folder(tmp_path, [], **options).labels_digest([first, second, *normal])
+    write_labels(tmp_path, first, "0\n1\n1\n")
+    dataset = folder(tmp_path, [], **options)
+    assert dataset.labels_for(first, 3).tolist() == [0, 1, 1] and dataset.labels_for(second, 3) is None
+    assert np.array_equal(dataset.labels_for(normal[0], 3), [0, 0, 0])
+    assert "1 abnormal validation video without frame labels" in dataset.notes()[-1]
+    assert dataset.labels_digest([first, second, *normal]) != before
+
+
+def test_a_one_class_dataset_has_no_metric_on_held_out_videos(tmp_path):
+    with pytest.raises(DatasetError, match="at least 2 training videos are abnormal and 2 normal, but 0 and 6 are"):
+        plaza(tmp_path, scored="validation").videos()
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ({"holdout": 20}, "'holdout' of dataset 'plaza'.*less than 1"),
+        ({"holdout": 0}, "'holdout' of dataset 'plaza'.*greater than 0"),
+        ({"scored": "val"}, "'scored' of dataset 'plaza'.*validation"),
+        ({"holdout_seed": 1}, "'holdout_seed' needs a hold-out"),
+    ],
+)
+def test_invalid_options(tmp_path, options, message):
+    with pytest.raises(ConfigError, match=message):
+        plaza(tmp_path, **options)
+
+
+def test_a_box_file_of_a_whole_split_is_rejected(tmp_path):
+    dataset = {"name": "plaza", "abnormal": 4, "scored": "validation"}
+    keys = {"features": {"boxes": "import"}, "published": {"boxes": tmp_path}, "work": tmp_path}
+    with pytest.raises(ConfigError, match="no videos can be held out of it"):
+        open_run(read_config({"dataset": dataset, **keys}))
+
+
+def test_a_plug_in_keeps_its_own_options_of_these_names(tmp_path):
+    class Options(DatasetOptions):
+        holdout: str = Field("")
+        scored: int = Field(0)
+
+    class Own(Dataset):
+        name, offers = "own", Options
+
+        def videos(self):
+            return []
+
+    dataset = create_dataset(Own, None, tmp_path, {"holdout": "camera 3", "scored": 5})
+    assert type(dataset) is Own and dataset.options == Options(holdout="camera 3", scored=5)
+
+
+def test_every_method_that_a_dataset_may_override_is_delegated():
+    methods = {name for name, _ in inspect.getmembers(Dataset, inspect.isfunction) if not name.startswith("_")}
+    assert methods - vars(HoldOut).keys() == {"entry", "option_folder", "trains_on_test"}
