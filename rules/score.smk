@@ -10,7 +10,7 @@ rule score:
 
 
 rule score_model:
-    """Score the videos with one trained model."""
+    """Score the videos with one trained model, or with several cheap ones in turn."""
     input:
         PIPELINE.before("score"),
     output:

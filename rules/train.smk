@@ -10,7 +10,7 @@ rule train:
 
 
 rule train_model:
-    """Train one model on its stored features."""
+    """Train one model on its stored features, or several cheap ones in turn."""
     input:
         PIPELINE.before("train"),
     output:

@@ -120,8 +120,10 @@ class FileWatch:
         if path.parent.name == "__pycache__":
             with suppress(ValueError):
                 path = Path(importlib.util.source_from_cache(str(path)))
+        if _is_in_store(path):  # first, because a model opens one file per video there
+            return None
         library = is_installed(path) or any(map(path.is_relative_to, _SYSTEM_FOLDERS)) or _is_metadata(path)
-        if library or not os.path.isfile(path) or path.resolve() in self._keyed or _is_in_store(path):
+        if library or not os.path.isfile(path) or path.resolve() in self._keyed:
             return None
         name = _BESIDE + os.path.relpath(path, self._code_folder) if absolute else os.path.relpath(path, self._folder)
         changed = path.stat().st_mtime

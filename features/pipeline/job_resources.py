@@ -110,6 +110,15 @@ class JobResources:
         jobs = ((rule, batch) for rule in ("train", "score") for batch in self.plan.batches.get(rule, ()))
         return {bool(self._gpus_of_model(*job)) for job in jobs}
 
+    def _runs_models_serially(self) -> bool:
+        """Return whether each job that trains or scores would take all cores of this host, and so run alone."""
+        settings, rules = self._run.resource_settings, ("train", "score")
+        if not all(self._resources(rule)._shared for rule in rules):
+            return False
+        overridden = any(name.endswith(("train_model", "score_model")) for name in settings.overwrite_threads or ())
+        limited = (settings.max_threads or math.inf) < self.resources.cores
+        return self.resources.cores == 1 or not (overridden or limited or any(self._models_on_gpu))
+
     def priority(self, rule: str) -> int:
         """Return a rule's priority. Jobs with a GPU come first, or small CPU jobs would take the cores that feed it."""
         return int(any(self._models_on_gpu) if rule in ("train", "score") else self.gpus(rule))
@@ -124,7 +133,8 @@ class JobResources:
 
     def _gpus_of_model(self, rule: str, batch: Batch) -> int:
         """Return the number of GPUs, 0 or 1, for a job that trains or scores a model."""
-        return min(self._resources(rule).gpus, int(self.plan.stages.model(batch.name).recipe.uses_gpu))
+        model = self.plan.stages.model(self.plan._batches_of_job(rule, batch.id)[0].name)
+        return min(self._resources(rule).gpus, int(model.recipe.uses_gpu))
 
     def refusal(self) -> str:
         """Explain why the cluster would reject this plan's jobs; "" if it would not."""

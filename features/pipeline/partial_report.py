@@ -11,7 +11,7 @@ from features.pipeline._job_warnings import forwarding_warnings
 from features.pipeline.dependencies import JobId
 from features.pipeline.job import PROGRESS_FOLDER, Job
 from features.pipeline.job_logging import logged_errors, logging_to
-from features.pipeline.plan import Plan, batch_id
+from features.pipeline.plan import Batch, Plan, batch_id
 from features.pipeline.receipts import Receipt, write_receipt
 
 
@@ -19,7 +19,7 @@ def only_models_failed(plan: Plan, failed: Collection[JobId]) -> bool:
     """Return whether all `failed` jobs train or score, and every job that does not depend on them is done."""
     if not failed or any(rule not in ("train", "score") for rule, _ in failed):
         return False
-    labels = {plan.batch(*job).name for job in failed}
+    labels = {batch.name for _, batch in _unfinished(plan, failed)}
     return all(
         plan.receipt(rule, batch.id).exists() or (rule in ("train", "score") and batch.name in labels)
         for rule, batches in plan.batches.items()
@@ -30,10 +30,16 @@ def only_models_failed(plan: Plan, failed: Collection[JobId]) -> bool:
 
 def record_failures(plan: Plan, failed: Collection[JobId]) -> None:
     """Write a receipt with the error of each failed training or scoring job."""
-    for rule, batch in failed:
-        log = plan.folder / "logs" / rule / f"{batch}.log"
+    for rule, batch in _unfinished(plan, failed):
+        log = plan._log(rule, batch.id)
         errors = logged_errors(log) or ["its job was killed, for example for lack of memory or time"]
-        write_receipt(plan, Receipt(rule, batch, errors={plan.batch(rule, batch).name: f"{errors[-1]} (log: {log})"}))
+        write_receipt(plan, Receipt(rule, batch.id, errors={batch.name: f"{errors[-1]} (log: {log})"}))
+
+
+def _unfinished(plan: Plan, failed: Collection[JobId]) -> list[tuple[str, Batch]]:
+    """Return the rule and batch of each model of these jobs, except those whose outcome a shared job has recorded."""
+    batches = [(rule, batch) for rule, job in failed for batch in plan._batches_of_job(rule, job)]
+    return [(rule, batch) for rule, batch in batches if not (batch.job and plan.receipt(rule, batch.id).exists())]
 
 
 def write_partial_report(plan: Plan, threads: int) -> None:
@@ -43,6 +49,6 @@ def write_partial_report(plan: Plan, threads: int) -> None:
 
     steps = (("evaluate", batch_id("evaluate", [plan.dataset]), evaluate_scores), ("report", "report", write_report))
     for rule, batch, step in steps:
-        log = plan.folder / "logs" / rule / f"{batch}.log"
+        log = plan._log(rule, batch)
         with logging_to(log, rule), forwarding_warnings(plan.folder / PROGRESS_FOLDER):
             write_receipt(plan, step(Job(plan, rule, batch, threads)))

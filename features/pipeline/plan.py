@@ -47,6 +47,7 @@ class Batch:
     extra_memory  megabytes that its largest frames need beyond the feature's usual request
     part          (i, n) for the i-th of n jobs that compute the segments of one long video; its `videos` is 0. The
                   group's ordinary batch waits for these jobs and joins the segments
+    job           the ID of the job that this model shares with others; "" if the batch is a job of its own
     """
 
     id: str
@@ -59,6 +60,7 @@ class Batch:
     frame_cost: float = 0.0
     extra_memory: int = 0
     part: Sequence[int] | None = None
+    job: str = ""
 
     @property
     def _groups(self) -> Sequence[int]:
@@ -113,8 +115,30 @@ class Plan:
 
     @cached_property
     def _by_id(self) -> dict[tuple[str, str], Batch]:
-        """The batches by (rule, batch ID)."""
-        return {(rule, batch.id): batch for rule, batches in self.batches.items() for batch in batches}
+        """The batches by (rule, batch ID). A shared job counts as a batch of all its models."""
+        by_id = {(rule, batch.id): batch for rule, batches in self.batches.items() for batch in batches}
+        for (rule, job), batches in self._shared.items():
+            first, last = batches[0].name, batches[-1].name
+            name = f"{first} to {last} ({len(batches)} models)" if len(batches) > 1 else first
+            seconds = sum(batch.seconds for batch in batches) if all(batch.seconds for batch in batches) else 0.0
+            by_id[rule, job] = Batch(job, name, 0, 0, 0, seconds)
+        return by_id
+
+    @cached_property
+    def _shared(self) -> dict[tuple[str, str], list[Batch]]:
+        """The batches of each shared job, by (rule, job ID)."""
+        shared: dict[tuple[str, str], list[Batch]] = {}
+        for rule, batches in self.batches.items():
+            for batch in (batch for batch in batches if batch.job):
+                shared.setdefault((rule, batch.job), []).append(batch)
+        return shared
+
+    def _batches_of_job(self, rule: str, job: str) -> list[Batch]:
+        """Return the batches that one of Snakemake's jobs runs: one, unless models share it."""
+        return self._shared.get((rule, job)) or [self.batch(rule, job)]
+
+    def _log(self, rule: str, batch: str) -> Path:
+        return self.folder / "logs" / rule / f"{batch}.log"
 
     def members(self, rule: str, batch: str) -> dict[int, Video]:
         """Read one batch as dataset row -> video. Raises ConfigError if the plan folder was deleted."""

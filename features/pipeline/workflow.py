@@ -5,7 +5,7 @@ import re
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from types import MappingProxyType
 from typing import Any
@@ -19,6 +19,7 @@ from features.extract.feature import FeatureRecipe
 from features.installation import default_config
 from features.pipeline._code_changes import code_notices
 from features.pipeline._report_outputs import has_outputs
+from features.pipeline._shared_jobs import share_jobs
 from features.pipeline.checks.config_errors import check_config
 from features.pipeline.checks.required_weights import describe_missing_weights, required_weights
 from features.pipeline.checks.trainable import UntrainableModels
@@ -91,7 +92,9 @@ class Workflow(JobResources):
     ) -> None:
         super().__init__(plan, resources, run, by_rule)
         self._dependencies = Dependencies(plan)
-        self._draft, self._unsaved = draft, False
+        if draft:
+            self._use_new_plan(plan)
+        self._draft, self._unsaved = draft and replace(draft, plan=self.plan), False
         self._untrainable = untrainable
         self._stale_manifest = bool(draft and draft.stale_manifest)
         # Requested features that are not in the config, so that each is reported only once.
@@ -99,6 +102,12 @@ class Workflow(JobResources):
         self.features = dict.fromkeys(names("feature"), FeatureRecipe.memory)
         self.features |= {name: recipe.memory for name, recipe in plan.stages.features.items()}
         self.report = str(plan.config.work / "report.html")
+
+    def _use_new_plan(self, plan: Plan) -> None:
+        """Make a drafted plan the workflow's, and decide which of its models share a job."""
+        self.plan = plan
+        self.plan = share_jobs(plan, self._runs_models_serially())
+        self._dependencies = Dependencies(self.plan)
 
     def receipt(self, rule: str) -> str:
         """Return the path pattern of a rule's receipts."""
@@ -180,10 +189,8 @@ class Workflow(JobResources):
         if everything:
             config = self.plan.config.model_copy(update={"plan": "all"})
             plan = self.plan
-            self.plan = draft_plan(
-                config, self.resources.groups, plan.named, plan.folder, plan.devices, self._resources
-            ).plan
-            self._dependencies = Dependencies(self.plan)
+            complete = draft_plan(config, self.resources.groups, plan.named, plan.folder, plan.devices, self._resources)
+            self._use_new_plan(complete.plan)
         if missing := required_weights(draft.run):
             print(
                 f"features: before a real run, {describe_missing_weights(missing, self.plan.config)}", file=sys.stderr
@@ -191,18 +198,20 @@ class Workflow(JobResources):
         label_nodes(self._run.dag, self.plan)
 
     def _receipts_of_rules(self, *rules: str) -> list[str]:
-        return [str(self.plan.receipt(rule, b.id)) for rule in rules for b in self.plan.batches.get(rule, ())]
+        return self._receipts_of_jobs([(rule, b.id) for rule in rules for b in self.plan.batches.get(rule, ())])
 
     def before(self, rule: str) -> InputFunction:
         """Return an input function for the receipts of the jobs that one job of this rule depends on."""
 
         def receipts(wildcards: Wildcards) -> list[str]:
-            return self._receipts_of_jobs(self._dependencies.of(rule, self.plan.batch(rule, wildcards.batch)))
+            batches = self.plan._batches_of_job(rule, wildcards.batch)
+            return self._receipts_of_jobs([job for batch in batches for job in self._dependencies.of(rule, batch)])
 
         return receipts
 
     def _receipts_of_jobs(self, jobs: Sequence[JobId]) -> list[str]:
-        return [str(self.plan.receipt(*job)) for job in jobs]
+        scheduled = dict.fromkeys((rule, self.plan.batch(rule, batch).job or batch) for rule, batch in jobs)
+        return [str(self.plan.receipt(*job)) for job in scheduled]
 
     def after_features(self, rule: str) -> list[str]:
         """Return the receipts of the survey and of all feature batches that a dataset-wide step reads."""
@@ -228,10 +237,13 @@ class Workflow(JobResources):
         return [*receipts, str(newer)]
 
     def end(self) -> None:
-        """Exit with status 1 and one line if any video failed. All other work is done by then."""
+        """Exit with status 1 and one line if any video failed, or a training in a shared job. All else is done."""
+        models = self._print_failed_models()
         if failed := failed_videos(self.plan.folder):
             video, reason = next(iter(failed.items()))
             sys.exit(f"features: {format_count(len(failed), 'video')} failed, all others are done; {video}: {reason}")
+        if models:
+            sys.exit(1)
 
     def end_after_failure(self) -> None:
         """Write the report without the failed models, if nothing else failed. Snakemake then exits with status 1."""
@@ -245,8 +257,14 @@ class Workflow(JobResources):
                 write_partial_report(self.plan, self._run.resource_settings.cores or 1)
         except FeaturesError as error:
             print(f"features: the report could not be written: {error}", file=sys.stderr)
-        for label, reason in failed_models(self.plan.folder).items():
+        self._print_failed_models()
+
+    def _print_failed_models(self) -> bool:
+        """Print why each model failed, and return whether any did."""
+        failed = failed_models(self.plan.folder)
+        for label, reason in failed.items():
             print(f"features: model {label} failed: {reason}", file=sys.stderr)
+        return bool(failed)
 
     def named(self, rule: str) -> Callable[..., str]:
         """Return a params function for the display name of a batch: its videos or its model."""

@@ -11,7 +11,6 @@ from features.pipeline.job_logging import LOGGER
 from features.pipeline.receipts import Receipt
 from features.pipeline.run import Run
 from features.pipeline.run_loader import open_job_run
-from features.pipeline.steps.extract_video import Extraction
 from features.store._damage import discard_damaged
 from features.store.layout import kind_of
 
@@ -67,6 +66,8 @@ def repair_artifact(run: Run, damaged: Damaged, threads: int) -> str:
 
 
 def _recompute_artifact(run: Run, name: str, row: int, threads: int) -> None:
+    from features.pipeline.steps.extract_video import Extraction  # slow to import, and rarely needed
+
     work = Extraction(run.config, run.stages, name, threads)
     write = partial(work.write, run.videos[row], run.index(row), run.store)
     with_repairs(write, lambda: run, threads, [])
