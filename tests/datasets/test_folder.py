@@ -9,9 +9,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from features.datasets.annotations.folder_labels import LabelFile
+from features.datasets.annotations.folder_labels import LabelFile, read_intervals
 from features.datasets.annotations.object_masks import AbnormalObject, read_tracks
-from features.datasets.folder import Folder, read_intervals, read_split
+from features.datasets.folder import Folder, read_split
 from features.errors import ConfigError, DatasetError
 from features.video.frame_names import natural_sort_key, natural_sorted
 from tests.datasets import layouts

@@ -153,3 +153,9 @@ def test_a_plug_in_keeps_its_own_options_of_these_names(tmp_path):
 def test_every_method_that_a_dataset_may_override_is_delegated():
     methods = {name for name, _ in inspect.getmembers(Dataset, inspect.isfunction) if not name.startswith("_")}
     assert methods - vars(HoldOut).keys() == {"entry", "option_folder", "trains_on_test"}
+
+
+def test_a_hold_out_says_that_it_skips_a_folders_validation_videos(tmp_path):
+    dataset = folder(tmp_path, [*TRAINING, "val/a"], scored="validation", holdout=0.2)
+    assert "val/a" not in ids(dataset, "test")
+    assert "skipped 1 validation video, since holdout is set, e.g. val/a" in dataset.input_warnings()

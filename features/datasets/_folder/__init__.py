@@ -1,0 +1,1 @@
+"""The parts of the `folder` dataset: its options, files, split, frame labels and notes."""

@@ -1,0 +1,170 @@
+"""What the root of a `folder` dataset contains: videos by ID, a split file and a folder of labels."""
+
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from functools import cached_property
+from pathlib import Path
+
+from features.datasets._folder.options import FolderOptions
+from features.datasets._splits import parts_from_table
+from features.datasets.annotations.folder_labels import INTERVALS_FILE, find_label_files, read_intervals
+from features.datasets.base import NORMAL
+from features.datasets.discovery._frame_folders import separate_videos
+from features.datasets.discovery.file_types import is_video_name
+from features.datasets.discovery.videos import (
+    LABELS_FOLDER,
+    format_listing,
+    is_image_folder,
+    normalize_nfc,
+    videos_by_id,
+)
+from features.errors import DatasetError
+from features.utils.tables import SPLIT, TABLE_SUFFIXES, VIDEO, WORKBOOK_SUFFIXES, Sheet, normalize_spaces, read_sheet
+
+
+class FolderFiles:
+    """The files under `folder`, which are looked up on first use.
+
+    notes       remarks on files that are skipped; the split and the frame labels add theirs
+    duplicates  the IDs of each video that linked folders give several; filled by `paths`
+    """
+
+    def __init__(self, folder: Path, work: Path, options: FolderOptions) -> None:
+        self.folder, self.work, self.options = folder, work, options
+        self.notes: list[str] = []
+        self.duplicates: list[list[str]] = []
+
+    @cached_property
+    def paths(self) -> dict[str, Path]:
+        """ID -> path of all videos under the root, including duplicates and those without a split."""
+        same: list[list[Path]] = []
+        paths = _require_videos(self.folder, self.notes, same)
+        ids = {path: name for name, path in paths.items()} if same else {}
+        duplicates = [[ids[path] for path in group] for group in same]
+        paths = self._without_normal(paths, duplicates)
+        parts = self._separate(self.folder, paths)
+        for names in ([name for name in group if name in paths] for group in duplicates):
+            inner = parts[names[0]] if names and parts.keys() >= set(names) else ()
+            self.duplicates += [[f"{name}/{part}" for name in names] for part in inner] or [
+                [name for name in names if name not in parts]
+            ]
+        return _with_parts(self.folder, paths, parts)
+
+    @cached_property
+    def normal_paths(self) -> dict[str, Path]:
+        """ID -> path of the videos of the option `normal`."""
+        if (root := self.options.normal) is None:
+            return {}
+        found = _require_videos(root, self.notes)
+        found = _with_parts(root, found, self._separate(root, found))
+        return {f"{NORMAL}/{name}": path for name, path in found.items()}
+
+    def _separate(self, root: Path, paths: Mapping[str, Path]) -> dict[str, dict[str, Path]]:
+        """Return folder ID -> (video name -> path) for the folders under `root` that hold frames of several videos."""
+        if self.options.prefixes == "none":
+            return {}
+        is_named = (lambda name: name in self._named) if root == self.folder else (lambda name: False)
+        return separate_videos(paths, self.work, is_named, self.notes)
+
+    @cached_property
+    def _named(self) -> set[str]:
+        """The names that the split file or the frame labels give to videos."""
+        names = set(parts_from_table(self.split_table)) if self.split_table else set()
+        if self.labels_folder:
+            names |= {*find_label_files(self.labels_folder), *read_intervals(self.labels_folder / INTERVALS_FILE)}
+        return names
+
+    def _without_normal(self, paths: dict[str, Path], duplicates: Iterable[Sequence[str]]) -> dict[str, Path]:
+        """Remove the videos of the option `normal`, which may name a folder under the root, under all their names."""
+        normal, root = self.options.normal and self.options.normal.resolve(), self.folder.resolve()
+        if normal is None or not normal.is_relative_to(root):
+            return paths
+        linked = {
+            name for names in duplicates if any(normal in (root / each).parents for each in names) for name in names
+        }
+        others = {
+            name: path
+            for name, path in paths.items()
+            if name not in linked and not path.resolve().is_relative_to(normal)
+        }
+        if not others:
+            raise DatasetError(
+                f"{self.folder} has no videos besides the normal ones; add videos to score, or omit the normal ones to "
+                "score each video against all the others"
+            )
+        return others
+
+    @cached_property
+    def split_table(self) -> Sheet | None:
+        """The content of the split file, if there is one."""
+        file = self.options.split or self._split_file()
+        return None if file is None else read_sheet(file, VIDEO, SPLIT)
+
+    def _split_file(self) -> Path | None:
+        """Find the split file in the root: `split.csv` or another table format, case-insensitive."""
+        candidates = [
+            path for path in list_entries(self.folder) if re.match(r"(\w*[-_ ])?splits?\.", path.name.lower())
+        ]
+        tables = [
+            path
+            for suffix in (*TABLE_SUFFIXES, *WORKBOOK_SUFFIXES)
+            for path in candidates
+            if path.name.lower().endswith(suffix)
+        ]
+        matches = [path for path in tables if path.name.lower().startswith("split.")]
+        if not matches:
+            others = [path.name for path in candidates if path.is_file() and not is_video_name(path.name)]
+            self.notes += [f"{name} is ignored; put the split in split.csv" for name in others]
+        return next(iter(matches), None)
+
+    @cached_property
+    def labels_folder(self) -> Path | None:
+        """The folder of frame labels; None if it is absent or labels are disabled."""
+        folders = [path for path in list_entries(self.folder) if path.name.lower() == LABELS_FOLDER and path.is_dir()]
+        if self.options.labels == "none" or not folders:
+            return None
+        if len(folders) > 1:
+            raise DatasetError(f"{folders[0]} and {folders[1].name} both exist; put all labels in one of them")
+        return folders[0]
+
+
+def _require_videos(root: Path, notes: list[str], duplicates: list[list[Path]] | None = None) -> dict[str, Path]:
+    """Return ID -> path of the videos under a folder, or of a single video. Raises DatasetError if none."""
+    paths = videos_by_id(root, notes, duplicates) if root.exists() else {}
+    if not paths and not root.is_dir():
+        raise DatasetError(f"dataset 'folder': {root} is neither a folder nor a video; check the path")
+    if not paths and is_image_folder(root):  # the frames of one video
+        return {normalize_nfc(root.resolve().name): root}
+    if not paths:
+        raise DatasetError(
+            f"dataset 'folder': expected videos under {root}, found {format_listing(root)}; check the path"
+        )
+    return paths
+
+
+def _with_parts(root: Path, paths: dict[str, Path], parts: Mapping[str, Mapping[str, Path]]) -> dict[str, Path]:
+    """Replace the folders that hold several videos by these videos."""
+    inner = {
+        name if paths[folder] == root else f"{folder}/{name}": path
+        for folder, videos in parts.items()
+        for name, path in videos.items()
+    }
+    return {name: path for name, path in paths.items() if name not in parts} | inner if parts else paths
+
+
+def list_entries(folder: Path) -> list[Path]:
+    """List a folder's entries in sorted order; a file has none."""
+    return sorted(folder.iterdir()) if folder.is_dir() else []
+
+
+def with_spellings(known: Mapping[str, str], names: Iterable[str]) -> dict[str, str]:
+    """Extend `known` (name -> video ID) by the `names` that match a key up to the kind of whitespace."""
+    normalized = {normalize_spaces(name): video for name, video in known.items()}
+    return {name: video for name in names if (video := normalized.get(normalize_spaces(name)))} | dict(known)
+
+
+def ids_by_name(videos: Mapping[str, Path]) -> dict[str, str]:
+    """Map each name that a file may use for a video to its ID: the ID itself, with or without the suffix."""
+    suffixes = {name: path.suffix if is_video_name(path.name) else "" for name, path in videos.items()}
+    longer = {name.removesuffix(suffix) + suffix: name for name, suffix in suffixes.items()}
+    return longer | {name: name for name in videos}

@@ -1,0 +1,76 @@
+"""The notes of a `folder` dataset: what it skips or may misread, and what its labels mean for a run."""
+
+import re
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+
+from features.datasets._folder.files import list_entries
+from features.datasets._folder.frame_labels import FolderFrameLabels
+from features.datasets.annotations._label_cells import unused_column_notes
+from features.datasets.annotations.folder_annotations import format_first_few, label_summary, one_class_note
+from features.datasets.annotations.folder_labels import LabelFile
+from features.datasets.annotations.labels import FrameLabels
+from features.datasets.base import Video
+from features.datasets.discovery.videos import LABELS_FOLDER
+
+# Names that users commonly give to label files. These are not read, so a note points to `labels/`.
+MISPLACED_LABELS = r"label|labels?\.(csv|txt|tsv|xlsx|ods|npy|npz|json)"
+_LABELS_OF_VIDEO = r"(.+?)(?:[_. -](?:gt|labels?|masks?|annotations?))?\.(?:npy|npz|txt|csv|mat)"
+
+
+def layout_notes(labels: FolderFrameLabels) -> list[str]:
+    """Return notes on the split, and on the videos, files and columns that are not read."""
+    files = labels.files
+    names = [path.name for path in list_entries(files.folder)] if files.options.labels != "none" else []
+    unread = [name for name in names if re.fullmatch(MISPLACED_LABELS, name.lower())]
+    beside = format_first_few(_labels_beside_videos(labels)) if files.options.labels != "none" else ""
+    advice = f"frame labels belong in {LABELS_FOLDER}/ID.npy, .csv or .txt"
+    return [
+        *files.notes,
+        *([f"files beside the videos are ignored: {beside}; {advice}"] if beside else []),
+        *(f"{name} is ignored; labels belong in the folder {LABELS_FOLDER}" for name in unread),
+    ]
+
+
+def _labels_beside_videos(labels: FolderFrameLabels) -> list[str]:
+    """Return the files that look like the labels of a video in the same folder, which has no others."""
+    stems: dict[Path, set[str]] = {}
+    for video in (video for video in labels.split.videos if video.id not in (labels.sources or {})):
+        stems.setdefault(video.path.parent, set()).update((video.path.stem, video.path.name))
+    return [
+        path.name
+        for folder, names in stems.items()
+        for path in sorted(list_entries(folder))
+        if (found := re.fullmatch(_LABELS_OF_VIDEO, path.name, re.IGNORECASE)) and names & {found[1], path.stem}
+    ]
+
+
+def frame_label_notes(
+    videos: Sequence[Video], labels: FolderFrameLabels, opened: Iterable[FrameLabels | None]
+) -> list[str]:
+    """Return notes on the files and columns of the `opened` labels that are not read."""
+    notes = unused_column_notes({each.path: each.unused for each in opened if isinstance(each, LabelFile)})
+    training = {video.id for video in videos if video.split == "train"} if labels.unreadable else set()
+    for name, reason in labels.unreadable.items():
+        notes.append(f"{name} {'has no frame labels' if name in training else 'is not evaluated'}: {reason}")
+    return notes
+
+
+def video_label_notes(videos: Sequence[Video], labels: FolderFrameLabels, trains_on_test: bool) -> list[str]:
+    """Summarise the video-level labels and their effect on training and evaluation."""
+    by_video, framed = labels.split.video_labels, labels.sources or {}
+    if not framed and not by_video:
+        return []
+    below_root = {video: label for video, label in by_video.items() if video in labels.files.paths}
+    notes = label_summary(below_root)
+    if trains_on_test:
+        notes.append(
+            "models that need training videos are trained on the labelled videos that they score, so their "
+            "results say nothing about new videos; to hold videos out, use train/ and test/"
+        )
+    notes += one_class_note([video for video in videos if video.split == "train" or trains_on_test])
+    test = (video for video in videos if video.split == "test" and video.id not in framed)
+    if coarse := [video.id for video in test if video.annotation and video.annotation.abnormal]:
+        listed, scored = format_first_few(coarse), labels.files.options.scored
+        notes.append(f"abnormal {scored} videos without frame labels count only in the video-level AUC: {listed}")
+    return notes

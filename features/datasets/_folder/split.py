@@ -1,0 +1,152 @@
+"""The split of a `folder` dataset, and the video-level labels that its folders and its split file give."""
+
+from collections.abc import Mapping
+from functools import cached_property
+from pathlib import Path
+
+from features.datasets._folder.files import FolderFiles, ids_by_name, with_spellings
+from features.datasets._splits import PARTS, VALIDATION, parts_from_folders, parts_from_table, splits_of
+from features.datasets.annotations.video_labels import (
+    SPLIT_FOLDERS,
+    VideoLabel,
+    labels_from_folders,
+    labels_from_table,
+    merge_labels,
+)
+from features.datasets.base import NORMAL, Split, Video
+from features.datasets.discovery._duplicates import choose_names, duplicate_notes
+from features.errors import DatasetError
+from features.utils.formatting import format_count
+from features.utils.tables import Sheet
+from features.video.frame_names import natural_sorted
+
+SPLITS: tuple[Split, ...] = ("train", "test")
+NO_SPLIT = "no split is given"
+
+
+class FolderSplit:
+    """The split of a folder's files. Without `lists_test_videos`, it has the training videos alone.
+
+    Listing `videos` sets these:
+
+    unsplit   whether nothing defines a split, so that all videos are test videos
+    aliases   ID of a video that linked folders give several names -> those that it is not listed under
+    doubtful  the videos whose label in the split file is an error or a doubt
+    """
+
+    def __init__(self, files: FolderFiles, lists_test_videos: bool) -> None:
+        self.files, self.options, self._lists_test_videos = files, files.options, lists_test_videos
+        self.unsplit = False
+        self.aliases: dict[str, list[str]] = {}
+        self.doubtful: set[str] = set()
+        self._scores_validation = False
+        self._table_labels: dict[str, VideoLabel] = {}
+
+    @cached_property
+    def videos(self) -> list[Video]:
+        """All videos, by split and in natural order; those from the `normal` option are training videos."""
+        splits, normal = self._splits(self.files.paths), self.files.normal_paths
+        if duplicate := next((name for name in normal if name in splits), ""):
+            raise DatasetError(f"{self.files.folder} also has a video {duplicate}; rename its folder {NORMAL}")
+        paths, splits = self.files.paths | normal, splits | dict.fromkeys(normal, "train")
+        order = natural_sorted(splits)
+        return [Video(name, paths[name], split) for split in SPLITS for name in order if splits[name] == split]
+
+    @cached_property
+    def video_labels(self) -> dict[str, VideoLabel]:
+        """Video ID -> its video-level label. Raises DatasetError if two sources contradict each other."""
+        videos = self.videos
+        if self.options.labels == "none":
+            return {}
+        labels = dict(self._labels_by_name)
+        for video, aliases in self.aliases.items():
+            for label in filter(None, map(self._labels_by_name.get, aliases)):
+                if video not in labels or not label.inferred:
+                    labels[video] = merge_labels(video, labels.get(video), label)
+        if self.options.normal is not None:
+            normal = VideoLabel(NORMAL, "the option normal")
+            labels |= {video.id: normal for video in videos if self.files.paths.get(video.id) != video.path}
+        return {video.id: labels[video.id] for video in videos if video.id in labels} if labels else {}
+
+    @cached_property
+    def _labels_by_name(self) -> dict[str, VideoLabel]:
+        """The video-level labels from folders and the split file, for all names of videos. Needs the splits."""
+        if self.options.labels == "none":
+            return {}
+        labels = labels_from_folders(self.files.paths, PARTS if self._scores_validation else SPLIT_FOLDERS)
+        for video, label in self._table_labels.items():
+            labels[video] = merge_labels(video, labels.get(video), label)
+        return labels
+
+    def _splits(self, paths: Mapping[str, Path]) -> dict[str, Split]:
+        """Return video ID -> split for the videos that have one, and note what happens to the others."""
+        sheet = self.files.split_table
+        parts = self._parts_from_file(sheet, paths) if sheet else parts_from_folders(paths, self.options.scored)
+        has_split = bool(sheet or parts)
+        splits = splits_of(self._used_parts(parts if has_split else dict.fromkeys(paths, "test")))
+        validation = [name for name, part in parts.items() if part == VALIDATION]
+        self._scores_validation = any(name in splits for name in validation)
+        dropped = self._drop_duplicates(splits)
+        if not has_split:
+            self.unsplit = self.options.normal is None
+            if len(splits) > 1 and self.unsplit:
+                self.files.notes.append(f"{NO_SPLIT}: using {format_count(len(splits), 'video')} for testing")
+            return splits
+        if (validation := [name for name in validation if name not in dropped]) and self.options.scored != VALIDATION:
+            count = format_count(len(validation), "validation video")
+            reason = "there is a test split" if self._lists_test_videos else "holdout is set"
+            self.files.notes.append(
+                f"there is no test split: using {count} for testing"
+                if self._scores_validation
+                else f"skipped {count}, since {reason}, e.g. {min(validation)}"
+            )
+        if ignored := [name for name in paths if name not in parts and name not in dropped]:
+            reason = f"not listed in {sheet.path.name}" if sheet else "outside train/ and test/"
+            self.files.notes.append(f"skipped {format_count(len(ignored), 'video')} {reason}, e.g. {min(ignored)}")
+        return splits
+
+    def _used_parts(self, parts: Mapping[str, str]) -> dict[str, str]:
+        """Leave out the test videos, under all their names, unless they are scored.
+
+        Raises DatasetError if validation videos are to be scored, and none is left.
+        """
+        if self.options.scored != VALIDATION:
+            return {name: part for name, part in parts.items() if self._lists_test_videos or part == "train"}
+        linked = {name for names in self.files.duplicates if "test" in map(parts.get, names) for name in names}
+        kept = {
+            name: part for name, part in parts.items() if part == "train" or (part != "test" and name not in linked)
+        }
+        if VALIDATION not in kept.values():
+            raise DatasetError(
+                f"dataset 'folder': {self.files.folder} has no validation videos that are not test videos; put some "
+                "into val/, list them as val in split.csv, or hold out training videos with holdout: 0.2"
+            )
+        return kept
+
+    def _drop_duplicates(self, splits: dict[str, Split]) -> set[str]:
+        """Leave each video once in a split, preferably under a name that has a label. Returns the other names."""
+        labels = self._labels_by_name if self.files.duplicates else {}
+        ranks = {name: 1 if label.inferred else 2 for name, label in labels.items()}
+        self.aliases = choose_names(self.files.duplicates, splits.get, lambda name: ranks.get(name, 0))
+        self.files.notes += duplicate_notes(self.aliases.items())
+        dropped = {name for names in self.aliases.values() for name in names}
+        for name in dropped:
+            splits.pop(name, None)
+        return dropped
+
+    def _parts_from_file(self, sheet: Sheet, paths: Mapping[str, Path]) -> dict[str, str]:
+        """Read which part of the dataset each video is in, and keep any video-level labels that the table has."""
+        listed = parts_from_table(sheet)
+        by_name = with_spellings(ids_by_name(paths), listed)
+        unknown = [name for name in listed if name not in by_name]
+        if unknown:
+            raise DatasetError(
+                f"{sheet.path} lists {len(listed)} videos, of which {len(unknown)} are not under {self.files.folder}: "
+                f"{', '.join(unknown[:3])}; correct the ids or the root"
+            )
+        if self.options.labels != "none":
+            doubtful: set[str] = set()
+            labels = labels_from_table(sheet, self.files.notes, doubtful)
+            self.doubtful = {by_name[name] for name in doubtful}
+            self._table_labels = {by_name[name]: label for name, label in labels.items()}
+        return {by_name[name]: part for name, part in listed.items()}
