@@ -4,6 +4,7 @@ from collections.abc import Iterable, Sequence
 
 from features.config.stages import ModelStage
 from features.datasets._holdout import HoldOut, scored_split
+from features.datasets.annotations.folder_annotations import _ONE_CLASS_NOTE
 from features.datasets.base import Split
 from features.datasets.benchmarks._official import official_videos
 from features.evaluate import _caveats
@@ -38,6 +39,12 @@ def model_caveats(run: Run, stage: ModelStage, evaluated: Sequence[int]) -> tupl
     """Return the caveats of a model that is evaluated on the videos in these rows."""
     inputs = input_caveats(run, stage.reads.values())
     return (*_test_leak(run, stage, evaluated), *inputs, *_schedule(run, stage), *_missing_training(run, stage))
+
+
+def dataset_notes(run: Run) -> list[str]:
+    """Return the dataset's notes, without the one on one-class models if the run trains none."""
+    trains_one = any(stage.recipe.one_class and run.trained_splits(stage) for stage in run.stages.models)
+    return [note for note in run.dataset.notes() if trains_one or not note.startswith(_ONE_CLASS_NOTE)]
 
 
 def dataset_caveats(run: Run, evaluated: int) -> tuple[str, ...]:

@@ -11,6 +11,7 @@ from features.utils.formatting import format_count
 from features.utils.run_lengths import _find_runs
 
 MAX_LISTED = 5
+_ONE_CLASS_NOTE = "one-class models are trained without"
 
 
 def annotation_from(video: str, label: VideoLabel | None, frames: np.ndarray | None) -> Annotation | None:
@@ -71,10 +72,7 @@ def one_class_note(training: Sequence[Video]) -> list[str]:
     abnormal = [video.id for video in training if video.annotation and video.annotation.abnormal]
     if not abnormal:
         return []
-    return [
-        f"one-class models are trained without {format_count(len(abnormal), 'abnormal video')}: "
-        f"{format_first_few(abnormal)}"
-    ]
+    return [f"{_ONE_CLASS_NOTE} {format_count(len(abnormal), 'abnormal video')}: {format_first_few(abnormal)}"]
 
 
 def format_first_few(names: Sequence[str]) -> str:

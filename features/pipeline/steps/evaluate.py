@@ -26,7 +26,7 @@ from features.evaluate.recipe import EvaluationRecipe
 from features.evaluate.scores import Scores
 from features.evaluate.timelines import group_timelines
 from features.pipeline._evaluated import merged_features, merged_stages
-from features.pipeline._result_caveats import dataset_caveats, model_caveats, seed_family
+from features.pipeline._result_caveats import dataset_caveats, dataset_notes, model_caveats, seed_family
 from features.pipeline.artifact_wait import artifact_lock, require_artifacts
 from features.pipeline.evaluation_key import (
     _select_merged_videos,
@@ -94,7 +94,7 @@ def _write_evaluation(
     labels = {video: frame_labels(run, row) for video, row in rows.items()}
     labelled = {video: video_labels for video, video_labels in labels.items() if video_labels is not None}
     protocols = find_protocols(run.config.protocols)
-    notes = [*run.dataset.notes(), *_failure_notes(run, videos.failed), *_untrained_notes(run)]
+    notes = [*dataset_notes(run), *_failure_notes(run, videos.failed), *_untrained_notes(run)]
     listed = [run.videos[row] for row in videos.used]
     by_video = _video_labels(listed, labelled)
 

@@ -2,6 +2,7 @@
 
 from features.datasets.precomputed.boxes import check_boxes
 from features.errors import SourceError
+from features.pipeline._result_caveats import dataset_notes
 from features.pipeline.checks.required_weights import require_weights
 from features.pipeline.estimates.sizes import check_disk_space
 from features.pipeline.ground_truth import video_metadata_json
@@ -55,7 +56,7 @@ def validate_videos(job: Job) -> tuple[Run, Receipt]:
     sweep_store(run.store)
     check_disk_space(run)
     require_weights(run)
-    for note in run.dataset.notes():
+    for note in dataset_notes(run):
         LOGGER.info("%s", note)
     undecodable = {v.id: p for v, p in zip(run.videos, run.videos.problems, strict=True) if p}
     LOGGER.info("%d of %d videos can be used", len(run.videos) - len(undecodable), len(run.videos))
