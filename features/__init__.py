@@ -95,8 +95,9 @@ def compute(
         **options: Features, written as in a config: `flow="raft"`, `frames={"fps": 10}`, or a list of variants. `None`
             removes a feature of `config`. Also the config keys `store` (a folder or a list; default "store"),
             `weights`, `device`, `format`, `reader`, `published`, `retry`, `work`, and `dataset`, which selects
-            dataset-specific presets. The backend of `clips` may be your own function: `"idea.py:embed"`, or the
-            function itself with a `version`, as in `clips={"backend": embed, "version": 1}`.
+            dataset-specific presets. The backend of `clips`, `boxes`, `flow` or the `look` of `objects` may be your own
+            function: `"idea.py:embed"`, or the function itself with a `version`, as in
+            `clips={"backend": embed, "version": 1}`.
 
     Returns:
         Feature name -> artifact, in the order of computation. Arrays are read when they are indexed.

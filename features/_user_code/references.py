@@ -11,6 +11,8 @@ from features.utils.paths import escape_path
 # Takes the place of the file for a function that was passed to `features.compute` as an object.
 IN_MEMORY = "<function>"
 _REFERENCE = re.compile(rf"(.+\.py|.*{IN_MEMORY}):([^/]*)", re.DOTALL)
+# Feature -> the option of its entry that may name a function.
+_NESTED_BACKENDS = {"boxes": "detector", "things": "detector", "objects": "look"}
 
 
 def is_reference(name: object) -> bool:
@@ -43,21 +45,38 @@ def default_label(name: str) -> str:
     return split_reference(name)[1].partition("@")[0].lower() if is_reference(name) else name
 
 
+def map_backends(kind: str, choice: Any, change: Callable[[Any], Any]) -> Any:
+    """Apply `change` to whatever selects a backend in a feature's entry, but not to the backend's options.
+
+    >>> map_backends("boxes", ["yolo", {"detector": {"backend": "onnx", "input": "unit"}}], str.upper)
+    ['YOLO', {'detector': {'backend': 'ONNX', 'input': 'unit'}}]
+    """
+    if isinstance(choice, list | tuple):
+        return type(choice)(map_backends(kind, each, change) for each in choice)
+    if not isinstance(choice, Mapping):
+        return change(choice)
+    key = "backend" if "backend" in choice else _NESTED_BACKENDS.get(kind)
+    return {**choice, key: map_backends("", choice[key], change)} if key in choice else choice
+
+
 def map_references(values: Mapping[str, Any], change: Callable[[str], str]) -> dict[str, Any]:
     """Apply `change` to the references among a config's features and models, but not to their options."""
 
-    def entry(value: Any, key: str) -> Any:
-        if isinstance(value, list | tuple):
-            return type(value)(entry(each, key) for each in value)
-        if isinstance(value, Mapping) and key in value:
-            return {**value, key: entry(value[key], key)}
+    def named(value: Any) -> Any:
         return change(value) if is_reference(value) else value
+
+    def model(value: Any) -> Any:
+        if isinstance(value, list | tuple):
+            return type(value)(map(model, value))
+        if isinstance(value, Mapping) and "name" in value:
+            return {**value, "name": model(value["name"])}
+        return named(value)
 
     changed = dict(values)
     if isinstance(values.get("features"), Mapping):
-        changed["features"] = {kind: entry(choice, "backend") for kind, choice in values["features"].items()}
+        changed["features"] = {kind: map_backends(kind, choice, named) for kind, choice in values["features"].items()}
     if "models" in values:
-        changed["models"] = entry(values["models"], "name")
+        changed["models"] = model(values["models"])
     if isinstance(values.get("only"), Mapping):
         changed["only"] = {
             name: map_references(extra, change) if isinstance(extra, Mapping) else extra

@@ -4,6 +4,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from features._user_code.references import is_reference
 from features.config.schema import OFF, Choice, Config
 from features.errors import ConfigError
 from features.evaluate.object_names import NAMED_CLASSES
@@ -27,6 +28,8 @@ def resolve_labeler(config: Config) -> BoxBackendRecipe | None:
     if config.names in ("", OFF):
         return None
     entry = _entry(config.names)
+    if is_reference(entry["backend"]):
+        raise ConfigError(f"config key 'names' cannot be your own function; use e.g. names: {DEFAULT_LABELER}")
     backend: type[BoxBackendRecipe] = find("boxes", str(entry.pop("backend")))
     if backend.origin != DETECTOR:
         raise ConfigError(

@@ -29,6 +29,18 @@ def test_unknown_speed_is_measured_once(lab: Lab) -> None:
     assert all(missing.all() for missing in after.wanted().values()), "the user's store has nothing of it"
 
 
+def test_boxes_imported_by_name_are_left_out(lab: Lab, capsys: pytest.CaptureFixture[str]) -> None:
+    names = [video.stem for video in lab.videos.rglob("*.mp4")]
+    arrays = {"boxes": np.tile([8, 24, 30, 50], (14, 1)), "offsets": np.arange(15)}
+    np.savez("boxes.npz", **{f"{name}_{part}": array for name in names for part, array in arrays.items()})
+    features = {"flow": "dis", "boxes": {"backend": "import", "files": "boxes.npz"}, "cubes": "lbrspr"}
+
+    assert measure_speeds(open_run(lab.config(features=features, weights=".", models=[])))
+
+    printed = capsys.readouterr().err
+    assert "measuring the speed of flow (" in printed and "could not be measured" not in printed
+
+
 def test_calibration_skips_damaged_videos(lab: Lab) -> None:
     for video in lab.videos.rglob("*.mp4"):
         video.write_bytes(b"no video")

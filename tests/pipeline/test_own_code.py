@@ -265,7 +265,7 @@ def test_failing_feature_fails_its_models_and_is_tried_again(idea):
         ({"features": {"clips": "idea.py:Distance"}}, "is a class"),
         ({"features": {"clips": CLIPS | {"gian": 2}}}, "did you mean 'gain'"),
         ({"features": {"clips": CLIPS | {"gain": float("nan")}}}, "cannot be part of a key"),
-        ({"features": {"clips": CLIPS, "flow": "idea.py:embed"}}, "only clips and models"),
+        ({"features": {"clips": CLIPS, "poses": "idea.py:embed"}}, "only clips, boxes, flow"),
     ],
 )
 def test_mistakes_in_the_config(tmp_path, monkeypatch, values, message):

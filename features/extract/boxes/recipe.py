@@ -7,7 +7,8 @@ from typing import Any, ClassVar
 import numpy as np
 from pydantic import Field
 
-from features.errors import ConfigError
+from features.errors import ConfigError, UserCodeError
+from features.extract._user_function import UserFunctionRecipe
 from features.extract.boxes._tiling.missed_people import (
     PROBE,
     PROBE_FRAMES,
@@ -92,11 +93,11 @@ class BoxExtractor(Extractor):
     def _run_probe(
         self, probe: PeopleProbe, video: VideoInput, samples: Sequence[tuple[FrameBlock, np.ndarray]]
     ) -> dict[str, Any]:
-        """Return the statistics on missed people. A plug-in that cannot take tiles gets none, but keeps its boxes."""
+        """Return the statistics on missed people. The user's detector keeps its boxes if it cannot take tiles."""
         try:
             return probe_statistics(video, [probe.count(*sample) for sample in samples])
         except Exception as error:
-            if type(probe.detector).__module__.startswith("features."):
+            if type(probe.detector).__module__.startswith("features.") and not isinstance(error, UserCodeError):
                 raise
             self._probe = None
             LOGGER.warning("boxes: cannot check for missed people, because the detector fails on tiles: %r", error)
@@ -264,7 +265,10 @@ def _normalise_entry(choice: str | Mapping[str, Any]) -> dict[str, Any]:
     if backend.origin == MOTION:
         return {"motion": entry}
     outer = {*DetectionFilter.model_fields, *_TILE_KEYS} - backend.model_fields.keys()
-    return {name: entry.pop(name) for name in sorted(outer & entry.keys())} | {"detector": entry}
+    settings = {name: entry.pop(name) for name in sorted(outer & entry.keys())}
+    if settings and issubclass(backend, UserFunctionRecipe):  # its own default, as for `score`, would win silently
+        entry |= {name: settings[name] for name in sorted(settings.keys() & backend.parameter_names(entry))}
+    return settings | {"detector": entry}
 
 
 def _nest_detector_parameters(entry: dict[str, Any]) -> dict[str, Any]:

@@ -7,6 +7,7 @@ from typing import Any, ClassVar, Literal
 import numpy as np
 from pydantic import SerializeAsAny
 
+from features._user_code.references import is_reference
 from features.datasets.people import People
 from features.errors import ConfigError
 from features.extract.boxes.backend import COLUMNS, IMPORTED, TYPICAL_BOXES_PER_FRAME, unscored_rows
@@ -16,6 +17,7 @@ from features.extract.cubes.crop import is_nonempty
 from features.extract.feature import Extractor, Machine, Progress, VideoInput, frames_per_block
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import FrameBasedRecipe, input_frames_recipe
+from features.extract.objects._function import CropFunction, CropFunctionRecipe
 from features.extract.objects.appearance import MOBILENET, preprocess_crops, resolve_appearance_network
 from features.extract.objects.bodies import match_boxes, normalise_poses
 from features.extract.objects.motion import (
@@ -29,6 +31,7 @@ from features.extract.poses.recipe import PosesRecipe
 from features.extract.poses.table import person_boxes, read_people
 from features.extract.tracks.recipe import TracksRecipe
 from features.recipe import Context
+from features.registry import find
 from features.store.arrays import ArraySpec
 from features.store.artifact import ArtifactWriter
 from features.store.invariants import NO_INFINITY, Invariant
@@ -53,7 +56,7 @@ class ObjectsRecipe(FrameBasedRecipe):
     flow    the flow that gives box velocities, if any. Without boxes, velocities come from keypoint motion
     poses   the poses that give the `posture` attribute, if any
     tracks  tracks of these poses, which locate each person in the previous frame
-    look    the network that computes each box's appearance embedding; None for no embeddings
+    look    the network, or your own `FILE.py:NAME`, that computes each box's appearance embedding; None for none
     rules   `corrected`, or `published` to follow the reference code (talreiss/Accurate-Interpretable-VAD @88ebc02):
             flow needs `pairing: hf2vad`, is in pixels at its working size, and is resized to 224 x 224 per box; a
             frame without boxes counts as one object
@@ -69,7 +72,7 @@ class ObjectsRecipe(FrameBasedRecipe):
     flow: SerializeAsAny[FlowRecipe] | None
     poses: PosesRecipe | None
     tracks: TracksRecipe | None
-    look: SerializeAsAny[NetworkRecipe] | None
+    look: SerializeAsAny[NetworkRecipe] | CropFunctionRecipe | None
     rules: Literal["corrected", "published"] = "corrected"
 
     @classmethod
@@ -89,7 +92,7 @@ class ObjectsRecipe(FrameBasedRecipe):
         if upstream["poses"] is None or getattr(upstream["tracks"], "rows", None) != upstream["poses"]:
             upstream["tracks"] = None
         default_look = (REFERENCE_CLIP if rules == "published" else MOBILENET) if upstream["boxes"] else "off"
-        look = resolve_appearance_network(entry.get("look", default_look), context)
+        look = _resolve_look(entry.get("look", default_look), context)
         parameters = {"frames": input_frames_recipe(context), **upstream, "look": look, "rules": rules}
         recipe = cls(**parameters)
         if not recipe.attributes:
@@ -141,12 +144,23 @@ class ObjectsRecipe(FrameBasedRecipe):
         return frames * TYPICAL_BOXES_PER_FRAME * values * 4
 
 
+def _resolve_look(choice: Any, context: Context) -> NetworkRecipe | CropFunctionRecipe | None:
+    entry = dict(choice) if isinstance(choice, Mapping) else {"backend": choice}
+    name = str(entry.pop("backend", ""))
+    if not is_reference(name) and not name.endswith(".py"):
+        return resolve_appearance_network(choice, context)
+    function: type[CropFunctionRecipe] = find("look", name)
+    return function.configured(entry, context)
+
+
 class ObjectExtractor(Extractor):
     """Computes the attributes of each frame's objects. Attributes without a source get no array."""
 
     def __init__(self, recipe: ObjectsRecipe, machine: Machine) -> None:
         self.recipe = recipe
-        self.network = None if recipe.look is None else recipe.look.networks(machine.device)["rgb"]
+        look = recipe.look
+        self.network = look.networks(machine.device)["rgb"] if isinstance(look, NetworkRecipe) else None
+        self._function = CropFunction(look, machine) if isinstance(look, CropFunctionRecipe) else None
 
     def extract(self, video: VideoInput, out: ArtifactWriter, progress: Progress) -> None:
         """Write one row per non-empty box, in frame order, keeping one block of frames in memory.
@@ -174,7 +188,7 @@ class ObjectExtractor(Extractor):
         elif self.recipe.boxes is None and self.recipe.tracks is not None:
             assert people is not None
             _write_array(out, VELOCITY, pose_velocities(people, steps))
-        if self.network is not None:
+        if self.recipe.look is not None:
             self._write_embeddings(video, frame_boxes, out, progress)
         out.note(objects=sum(map(len, frame_boxes)), frames_per_second=steps.rate if steps else mean_frame_rate(video))
         progress(video.frames)
@@ -228,17 +242,22 @@ class ObjectExtractor(Extractor):
         self, video: VideoInput, frame_boxes: Sequence[np.ndarray], out: ArtifactWriter, progress: Progress
     ) -> None:
         """Write the appearance embeddings of each frame's boxes."""
-        assert self.recipe.look is not None and self.network is not None
-        view, created = self.recipe.look.view, False
+        channels = 0
         frames = chain.from_iterable(video.blocks(frames_per_block(video.height, video.width, 1)))
         for done, (frame, boxes) in enumerate(zip(frames, frame_boxes, strict=True), start=1):
             if len(boxes):
-                embeddings = self.network(preprocess_crops(frame, boxes, view))
-                if not created:
+                embeddings = self._embed(frame, boxes, channels)
+                if not channels:
                     out.add(ArraySpec(LOOK, "float32", embeddings.shape[1:], _CHUNK_ROWS, ("object", "channel")))
-                    created = True
+                    channels = embeddings.shape[1]
                 out.append(LOOK, embeddings)
             progress(done)
+
+    def _embed(self, frame: np.ndarray, boxes: np.ndarray, channels: int) -> np.ndarray:
+        if self._function is not None:
+            return self._function.embed(frame, boxes, channels)
+        assert isinstance(self.recipe.look, NetworkRecipe) and self.network is not None
+        return self.network(preprocess_crops(frame, boxes, self.recipe.look.view))
 
 
 def read_usable_people(video: VideoInput) -> People:

@@ -4,6 +4,7 @@ import shlex
 from collections.abc import Mapping
 from typing import Any
 
+from features._user_code.references import is_reference
 from features.errors import ConfigError
 from features.registry import names
 
@@ -25,7 +26,7 @@ def reject_checkpoint(kind: str, name: Any) -> None:
 def reject_checkpoint_entry(kind: str, entry: Any) -> None:
     """Raise ConfigError for a config entry that names a `.pt` file without a backend or preset that could load it."""
     reject_checkpoint(kind, entry)
-    if not isinstance(entry, Mapping):
+    if not isinstance(entry, Mapping) or is_reference(entry.get("backend")):
         return
     if "preset" not in entry and str(entry.get("backend")) not in names(kind):
         for value in entry.values():

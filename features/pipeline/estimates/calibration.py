@@ -51,7 +51,8 @@ def _quick_features(forecast: Forecast) -> list[str]:
     if not any(wanted.any() for wanted in forecast.wanted.values()):
         return quick
     frames = max(1, int(forecast.frames("index").sum()))
-    for name in stages.features:
+    # Imported boxes belong to a whole video of a certain name, so the clip has none.
+    for name in (name for name in stages.features if name not in stages._matched_by_name):
         seconds = forecast.modelled(name).sum() / frames * CLIP_IMAGES
         if seconds <= _MAX_FEATURE_SECONDS and set(stages.reads(name).values()) <= set(quick):
             quick.append(name)

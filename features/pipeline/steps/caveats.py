@@ -6,6 +6,7 @@ import numpy as np
 
 from features.evaluate.baselines import BASELINES, smoothed_name
 from features.evaluate.evaluation import Evaluation
+from features.extract._user_function import UserFunctionRecipe
 from features.extract.boxes.backend import DETECTOR
 from features.extract.boxes.onnx import OnnxDetectorRecipe
 from features.extract.boxes.recipe import BoxesRecipe
@@ -115,6 +116,8 @@ def _no_detection_advice(network: BackendRecipe) -> str:
             "If objects are visible, it may expect other pixel values: set the detector's input: plain (mmdeploy's "
             "YOLOX), normalised or unit. Alternatively, lower its score threshold."
         )
+    if isinstance(network, UserFunctionRecipe):
+        return "If objects are visible, check that it returns corners in pixels, or lower score and min_area."
     return "If objects are visible, check its weights and input options, or lower its score threshold."
 
 

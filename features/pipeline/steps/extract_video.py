@@ -10,6 +10,7 @@ from features.config.schema import Config, open_store
 from features.config.stages import Stages
 from features.datasets.base import Video, files_of
 from features.datasets.precomputed.boxes import video_input_digests
+from features.extract._user_function import noting_opened_files
 from features.extract.checked_writer import CheckedWriter
 from features.extract.feature import Extractor, VideoInput
 from features.extract.frames.recipe import FramesRecipe
@@ -107,7 +108,11 @@ class Extraction:
         """
         with self.open(video, index) as opened:
             extractor, source = self.loaded_extractor(), opened.source
-            with self.create(opened, into) as out, plugins_on(self.machine.device, self.recipe):
+            with (
+                self.create(opened, into) as out,
+                plugins_on(self.machine.device, self.recipe),
+                noting_opened_files(out),
+            ):
                 checked = CheckedWriter(out, self.recipe.invariants, opened.frame_side)
                 extractor.extract(source, checked, lambda done: progress(done * index.frames // source.frames))
         return source.frames

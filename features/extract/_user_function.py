@@ -1,0 +1,151 @@
+"""The user's own function as a backend: what clip features, detectors, flow networks and crop embeddings share."""
+
+import ast
+import inspect
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
+from typing import Any, ClassVar, Self
+
+import numpy as np
+
+from features._user_code.declarations import parameters_of
+from features._user_code.function_objects import function_digest, registered_function
+from features._user_code.references import IN_MEMORY, split_reference
+from features.errors import ConfigError, UserCodeError
+from features.extract._user_code import (
+    UserCode,
+    UserCodeRecipe,
+    as_numbers,
+    check_options,
+    describe_value,
+    option_fields,
+    read_source,
+)
+from features.extract.feature import BackendRecipe
+from features.extract.parameters import validate_options
+from features.recipe import Context
+from features.store.artifact import ArtifactWriter
+
+_called: ContextVar[set[UserCode] | None] = ContextVar("called", default=None)
+
+
+class UserFunctionRecipe(UserCodeRecipe, BackendRecipe):
+    """Base recipe of a function. A subclass declares what the function takes, and which options are its own fields.
+
+    takes     the function's inputs, for messages
+    arrays    their number
+    settings  the options that are fields of the recipe. The function gets them too if it has such a parameter
+    revision  the option `version`, for changes that the key cannot see
+    """
+
+    takes: ClassVar[str]
+    arrays: ClassVar[int] = 1
+    settings: ClassVar[tuple[str, ...]] = ()
+
+    revision: int | str | None = None
+
+    @classmethod
+    def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
+        """Build the recipe from a config entry. The function's file is parsed, but not run."""
+        what, revision = f"{cls.kind} backend {cls.backend!r}", parameters.get("version")
+        own = {name: value for name, value in parameters.items() if name in cls.settings}
+        options = {name: value for name, value in parameters.items() if name not in (*cls.settings, "version")}
+        source = None if cls.backend.startswith(IN_MEMORY) else read_source(cls.reference, options)
+        declared = parameters_of(source.declared, cls.arrays) if source else None
+        if source and source.declared and isinstance(source.declared.node, ast.ClassDef):
+            raise ConfigError(f"{what} is a class ({source.declared.where}); name a function that takes {cls.takes}")
+        check_options(what, options, declared, ("device", "seed", "version", *cls.settings))
+        fields = source.fields() if source else cls._object_fields(revision)
+        fields |= {**cls._setting_fields(what, own), "revision": revision}
+        return validate_options(cls, what, fields | option_fields(what, options, context, source, declared))
+
+    @classmethod
+    def parameter_names(cls, options: Mapping[str, Any]) -> set[str]:
+        """Return the names in the function's signature, as far as they can be read without running its file."""
+        if cls.backend.startswith(IN_MEMORY):
+            with suppress(ValueError):  # a built-in without a signature
+                return set(inspect.signature(registered_function(cls.reference)).parameters)
+        elif (declared := read_source(cls.reference, options).declared) and isinstance(declared.node, ast.FunctionDef):
+            return {each.arg for each in (*declared.node.args.args, *declared.node.args.kwonlyargs)}
+        return set()
+
+    @classmethod
+    def _setting_fields(cls, what: str, settings: Mapping[str, Any]) -> dict[str, Any]:
+        """Convert the `settings` of a config entry to fields."""
+        return dict(settings)
+
+    @classmethod
+    def _object_fields(cls, revision: Any) -> dict[str, Any]:
+        name, function = split_reference(cls.reference)[1], registered_function(cls.reference)
+        if revision is None:
+            raise ConfigError(
+                f'the key cannot cover everything that the function {name} reads; pass {{"backend": {name}, '
+                f'"version": 1}} and raise the version when its data changes, or name its file: "FILE.py:{name}"'
+            )
+        return {"code": {name: function_digest(function)}, "gpu": True}
+
+    @property
+    def is_network(self) -> bool:
+        """Whether the function probably runs a network. Time estimates assume so until a run has measured it."""
+        return self.gpu or self.weights is not None
+
+
+class UserFunction:
+    """Calls the function of a recipe in a job, and words the errors about its results.
+
+    `unsupplied` are the recipe's `settings` that the function does not get.
+    """
+
+    def __init__(self, recipe: UserFunctionRecipe, device: str, unsupplied: tuple[str, ...] = ()) -> None:
+        supplied = {name: getattr(recipe, name) for name in recipe.settings if name not in unsupplied}
+        supplied["version"] = recipe.revision
+        self._code = UserCode(recipe, device, {name: value for name, value in supplied.items() if value is not None})
+
+    def __call__(self, *arrays: np.ndarray) -> Any:
+        """Return the function's result, as an array if it is one or a tensor."""
+        if (called := _called.get()) is not None:
+            called.add(self._code)
+        with self._code.running() as function:
+            result = self._code.call(function, *arrays, options=True)
+            values = as_numbers(result)
+        return result if values is None else values
+
+    def embed(self, inputs: np.ndarray, noun: str, channels: int) -> np.ndarray:
+        """Return float32 (n, channels) for n inputs. `channels` is 0 for a video's first call."""
+        values = as_numbers(result := self(inputs))
+        if values is None or values.ndim != 2 or values.shape != (len(inputs), channels or values.shape[1] or 1):
+            raise self.error(describe_value(result), noun, inputs, f"({len(inputs)}, {channels or 'channels'})")
+        return as_float32(values)
+
+    def require_finite(self, values: np.ndarray, noun: str, inputs: np.ndarray) -> np.ndarray:
+        """Return the values. Raises UserCodeError if one is NaN or infinite."""
+        if not (finite := np.isfinite(values)).all():
+            raise self.error(f"{values[~finite][0]}", noun, inputs, "finite values")
+        return values
+
+    def error(self, returned: str, noun: str, inputs: np.ndarray, expected: str) -> UserCodeError:
+        """Build the error for a wrong result. `noun` names the inputs."""
+        return UserCodeError(
+            f"the function returned {returned} for {noun} of shape {inputs.shape}; expected {expected} "
+            f"({self._code.where})"
+        )
+
+
+def as_float32(values: np.ndarray) -> np.ndarray:
+    """Return a float32 copy, since a function may reuse its buffer. Values that are too large become infinite."""
+    with np.errstate(over="ignore"):
+        return values.astype(np.float32)
+
+
+@contextmanager
+def noting_opened_files(out: ArtifactWriter) -> Iterator[None]:
+    """Record in an artifact which files outside its key were read by the functions that this thread calls."""
+    called: set[UserCode] = set()
+    token = _called.set(called)
+    try:
+        yield
+    finally:
+        _called.reset(token)
+    for code in called:
+        out.note(**code.opened_files())
