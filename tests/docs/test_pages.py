@@ -43,6 +43,7 @@ pytestmark = [
 SKIPPED_COMMANDS = {
     "features run --config-file idea.yaml": "it needs the page's files; tests/docs/test_own_code_guide.py runs it",
     "features runs --config-file idea.yaml": "the same",
+    "features run --config models=idea.py": "it needs the README's file; tests/docs/test_readme.py runs it",
     "source ": "it is about the user's own shell",
     "mkdir store && chgrp ": "it needs a group of users",
     "chmod ": "it needs a group of users",

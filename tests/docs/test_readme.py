@@ -1,0 +1,48 @@
+"""The README's idea works as written."""
+
+import re
+import shlex
+from pathlib import Path
+
+import numpy as np
+import pytest
+import yaml
+from sklearn.metrics import roc_auc_score
+
+import features
+from features.cli import main
+from features.extract.poses.table import read_people
+from features.pipeline import launcher
+from tests.docs.documented import FENCE
+from tests.support.in_process import in_this_process
+from tests.support.paths import PROJECT
+
+BLOCKS = [text for _, text in FENCE.findall((PROJECT / "README.md").read_text(encoding="utf-8"))]
+(IDEA,) = (text for text in BLOCKS if "def fit" in text)
+(COMMAND,) = re.findall(r"^\$ features (.*idea\.py.*)$", "".join(BLOCKS), re.MULTILINE)
+CONFIG = {"dataset": {"name": "plaza", "clips": 1, "frames": 40, "size": [96, 64]}, "features": {"poses": "import"}}
+
+
+def centred_joints(people):
+    joints = people.keypoints[:, :, :2] - people.keypoints[:, :, :2].mean(1, keepdims=True)
+    return joints / (joints.std((1, 2), keepdims=True) + 1)
+
+
+@pytest.mark.integration
+def test_idea_gets_the_auc_of_plain_python(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.delenv("FEATURES_PLAN", raising=False)
+    monkeypatch.setattr(launcher, "run_workflow", in_this_process)
+    Path("idea.py").write_text(IDEA)
+    Path("config.yaml").write_text(yaml.safe_dump(CONFIG))
+    assert main(shlex.split(COMMAND)) == 0
+    printed = re.search(r"^oddpose +([\d.]+)", capsys.readouterr().out, re.MULTILINE)
+
+    store = features.open("store")
+    with store.read("plaza", "train/1", "poses") as train, store.read("plaza", "test/1", "poses") as test:
+        distances = np.square(centred_joints(read_people(test)) - centred_joints(read_people(train)).mean(0))
+        frames = test.table("poses").frame_numbers()
+    labels = store.dataset("plaza")["test/1"].labels
+    scores = np.full(len(labels), -1.0)
+    np.maximum.at(scores, frames, distances.sum((1, 2)))
+    assert float(printed[1]) == pytest.approx(100 * roc_auc_score(labels, scores), abs=0.05)
