@@ -2,7 +2,7 @@
 
 
 rule report:
-    """Write report.html and summary.txt into the work folder."""
+    """Write summary.txt into the work folder, and report.html unless the config has `report: table`."""
     input:
         PIPELINE.results,
     output:

@@ -20,6 +20,7 @@ from features.cli.shared import arguments, configs
 from features.cli.shared.ignore_option import add_ignore
 from features.cli.shared.run_setup import DEFAULT_WEIGHT_DIRS, prepare_config, uses_defaults
 from features.cli.shared.runner import _finished_run, read_events, text_output
+from features.errors import ConfigError
 from features.store.naming import config_name
 from features.utils.system import usable_cores
 
@@ -77,6 +78,8 @@ def run(args: argparse.Namespace) -> int:
         changes = configs.parse_overrides(args.config)
         if not (args.videos or args.test or args.store) and "store" not in changes:
             _check_store_variable(file, values)
+        if args.json:
+            _require_events(file, values)
         origin = "" if uses_defaults(args) else config_name([args.config_file], changes)
         with _finished_run(file, values, args.cores, args.get_weights, origin) as status:
             events = read_events(file) if args.json else None
@@ -85,6 +88,11 @@ def run(args: argparse.Namespace) -> int:
     if args.json:
         print(json.dumps(events, indent=1))
     return status
+
+
+def _require_events(file: Path, values: Mapping[str, Any] | None) -> None:
+    if (configs.config_values(file) if values is None else values).get("report") == "table":
+        raise ConfigError("--json prints the events, which 'report: table' leaves out; add --config report=page")
 
 
 def _check_store_variable(file: Path, values: Mapping[str, Any] | None) -> None:

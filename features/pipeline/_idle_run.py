@@ -16,4 +16,4 @@ def is_up_to_date(run: Run) -> bool:
         return False
     if any(step_batches(run, MeasuredRates([]), settled=True, computing=False).values()):
         return False
-    return _is_report_current(run.config.work, outputs_digest(run))
+    return _is_report_current(run.config.work, outputs_digest(run), run.config.report)

@@ -5,12 +5,18 @@ import json
 from collections.abc import Iterable
 from pathlib import Path
 
+from features.config.schema import Config
 from features.pipeline.evaluation_key import report_digest
 from features.pipeline.run import Run
 from features.store.digest import artifact_key
 from features.utils.atomic import write_text
 
 OUTPUT_LIST = ".outputs.json"  # in the work folder
+
+
+def report_path(config: Config) -> Path:
+    """Return the file that a run ends with: the page, or with `report: table` the summary."""
+    return config.work / ("report.html" if config.report == "page" else "summary.txt")
 
 
 def outputs_digest(run: Run) -> str:

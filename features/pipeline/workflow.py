@@ -18,7 +18,7 @@ from features.errors import ConfigError, FeaturesError
 from features.extract.feature import FeatureRecipe
 from features.installation import default_config
 from features.pipeline._code_changes import code_notices
-from features.pipeline._report_outputs import has_outputs
+from features.pipeline._report_outputs import has_outputs, report_path
 from features.pipeline._shared_jobs import share_jobs
 from features.pipeline.checks.config_errors import check_config
 from features.pipeline.checks.required_weights import describe_missing_weights, required_weights
@@ -101,7 +101,7 @@ class Workflow(JobResources):
         self._reported_missing: set[str] = set()
         self.features = dict.fromkeys(names("feature"), FeatureRecipe.memory)
         self.features |= {name: recipe.memory for name, recipe in plan.stages.features.items()}
-        self.report = str(plan.config.work / "report.html")
+        self.report = str(report_path(plan.config))
 
     def _use_new_plan(self, plan: Plan) -> None:
         """Make a drafted plan the workflow's, and decide which of its models share a job."""
@@ -227,7 +227,7 @@ class Workflow(JobResources):
             sys.exit(f"features: {self._untrainable}")
         self._apply_options()
         receipts = self._receipts_of_jobs(self._dependencies.final)
-        if not receipts and _is_report_current(self.plan.config.work, self.plan.report):
+        if not receipts and _is_report_current(self.plan.config.work, self.plan.report, self.plan.config.report):
             return []
         # A dry run has no plan file; the scratch store is just as new.
         newer = scratch_store() / "format" if self._unsaved else self.plan.folder / "plan.zip"
@@ -373,9 +373,13 @@ def _draft(
         return draft(config.model_copy(update={"models": ()})), str(error)
 
 
-def _is_report_current(work: Path, digest: str) -> bool:
-    """Return whether the report has this digest, which is "" if unknown, and all its files are in place."""
-    return bool(digest) and read_report_digest(work / "report.html") == digest and has_outputs(work, digest)
+def _is_report_current(work: Path, digest: str, report: str = "page") -> bool:
+    """Return whether the report has this digest, which is "" if unknown, and all its files are in place.
+
+    `report` is the config's key. A current page comes with the table.
+    """
+    has_page = report != "page" or read_report_digest(work / "report.html") == digest
+    return bool(digest) and has_page and has_outputs(work, digest)
 
 
 def read_report_digest(page: Path) -> str:

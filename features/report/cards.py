@@ -22,6 +22,8 @@ MAX_CARDS = 500  # videos with a preview and score curves
 MAX_CURVES_PER_CARD = 3  # per card
 MAX_PEOPLE_PER_CARD = 12  # per card, highest scores first
 MAX_EVENTS_PER_CARD = 3  # events listed per card
+MARGIN_SECONDS = 1.0  # before and after an event
+MAX_PEAK_DISTANCE_SECONDS = 4.0  # on each side of the peak of a long event
 HEADROOM = 1.5  # maximum factor by which the score axis is extended to include a high threshold
 # The title of a top event that normal footage has too. Its clip marks an object, which may well be an anomaly.
 _NOT_RARE = "highest score of this video"
@@ -38,6 +40,7 @@ class EventView:
     clock           date and time of day at which it starts; "" if unknown
     remark          how it continues in other videos; "" if it does not
     unchecked       whether alarms were off at its peak, so that the lack of one means nothing
+    excerpt         its start and end in the video's preview, in seconds, if it has no clip and plays from there
     """
 
     video: str
@@ -52,6 +55,7 @@ class EventView:
     clock: str = ""
     remark: str = ""
     unchecked: bool = False
+    excerpt: tuple[float, float] | None = None
 
 
 @dataclass(frozen=True)
@@ -211,6 +215,7 @@ class CardBuilder:
             if event.parts
             else "",
             any(each.first <= interval.peak <= each.last for each in off),
+            _excerpt(video, event) if (scorer, interval.peak) not in video.clips else None,
         )
 
     def _whole_event_view(self, video: ReportVideo, event: DescribedEvent, scorer: str) -> EventView:
@@ -279,6 +284,15 @@ class CardBuilder:
             lanes.append(steps)
         label = f"Scores of {formatting.format_count(len(persons), 'person')} in video {video.id} over time"
         return plot_timelines(video, lanes, formatting.printable(label))
+
+
+def _excerpt(video: ReportVideo, event: DescribedEvent) -> tuple[float, float] | None:
+    """Return the part of a video's preview that shows an event, like a clip; None if the preview is a still image."""
+    if not (video.film and video.film.mp4):
+        return None
+    first, peak, last = map(video.preview_seconds, (event.moment.first, event.moment.peak, event.moment.last))
+    start = max(0.0, first - MARGIN_SECONDS, peak - MAX_PEAK_DISTANCE_SECONDS)
+    return start, min(video.film.seconds, last + MARGIN_SECONDS, peak + MAX_PEAK_DISTANCE_SECONDS)
 
 
 def _score_ranges(data: ReportData) -> dict[str, tuple[float, float]]:

@@ -18,6 +18,27 @@ document.addEventListener("click", event => {
 if (list) {
   const cards = [...list.children];
 
+  // An event without a clip loops its part of the video's preview. Its player is created once it is in view.
+  const addPlayer = ({ target, isIntersecting }) => {
+    const source = cards.find(card => card.dataset.name === target.dataset.of)?.querySelector("video");
+    if (!isIntersecting || !source) return;
+    excerpts.unobserve(target);
+    const [start, peak, end] = target.dataset.times.split(" ").map(Number);
+    const player = Object.assign(source.cloneNode(), { controls: false, muted: true, preload: "auto" });
+    const rewind = () => { player.currentTime = start; };
+    player.removeAttribute("poster");
+    player.ariaLabel = target.dataset.label;
+    player.currentTime = peak;
+    player.addEventListener("play", rewind, { once: true });
+    player.addEventListener("timeupdate", () => { if (!player.paused && player.currentTime > end) rewind(); });
+    player.addEventListener("ended", () => { rewind(); player.play(); });
+    const button = Object.assign(document.createElement("button"), { type: "button", className: "play" });
+    button.ariaLabel = `Play ${target.dataset.label}`;
+    target.append(player, button);
+  };
+  const excerpts = new IntersectionObserver(entries => entries.forEach(addPlayer));
+  document.querySelectorAll(".excerpt").forEach(each => excerpts.observe(each));
+
   // A slider overlays each video's curves and stays in sync with its preview.
   const show = (card, seconds) => {
     const player = card.querySelector("video");

@@ -2,7 +2,7 @@
 
 import json
 import sys
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, redirect_stdout
 from dataclasses import replace
 from pathlib import Path
@@ -14,6 +14,7 @@ from features.errors import ConfigError, FeaturesError, Unwritable
 from features.utils.formatting import printable
 
 if TYPE_CHECKING:
+    from features.pipeline.launcher import RuleProgress
     from features.pipeline.run import Run
 
 
@@ -101,7 +102,7 @@ def _run_locked(file: Path, planned: "Run", cores: int, get_weights: bool) -> in
     _calibrate(planned)
     folder = new_plan_folder(config.work)
     try:
-        show_progress(run_workflow(file, folder, cores))
+        printed = _follow(run_workflow(file, folder, cores), folder)
     except KeyboardInterrupt:
         print("interrupted; finished work is saved, so run the same command to resume", file=sys.stderr)
         raise
@@ -115,8 +116,31 @@ def _run_locked(file: Path, planned: "Run", cores: int, get_weights: bool) -> in
         return _run_locked(file, inspect_run(config), cores, get_weights)
     if not receipt_path(folder, "report", "report").exists():
         update_summary(planned)
-    _print_results(planned)
+    _print_results(planned, printed)
     return int(bool(failed_videos(folder) or failed_models(folder)))
+
+
+def _follow(updates: "Iterator[Sequence[RuleProgress]]", folder: Path) -> str:
+    """Show the progress of a run, and print its table as soon as there is one. Returns the printed text."""
+    from features.pipeline.job import _EARLY_RESULTS, PROGRESS_FOLDER
+
+    results = folder / PROGRESS_FOLDER / _EARLY_RESULTS
+    printed = ""
+
+    def until_results() -> "Iterator[Sequence[RuleProgress]]":
+        nonlocal printed
+        for rules in updates:
+            yield rules
+            if results.exists() and any(each.rule == "report" and not each.done for each in rules):
+                printed = results.read_text(encoding="utf-8")
+                return
+
+    # Two displays, because one would move the table from stdout to its own stream.
+    show_progress(until_results())
+    if printed:
+        print(printed, end="", flush=True)
+        show_progress([each for each in rules if each.rule == "report"] for rules in updates)
+    return printed
 
 
 def _calibrate(run: "Run") -> None:
@@ -128,14 +152,18 @@ def _calibrate(run: "Run") -> None:
         print("measured: " + brief_plan(run).partition("\n")[0], file=sys.stderr, flush=True)
 
 
-def _print_results(run: "Run") -> None:
-    """Print the summary and the paths of the results."""
+def _print_results(run: "Run", printed: str = "") -> None:
+    """Print the summary without its start, if that has been `printed`, and the paths of the results."""
     work = run.config.work
     next_step = "".join(f"\n{line}" for line in getattr(run.dataset, "next_step", ()))  # the demo ends with it
-    print((work / "summary.txt").read_text(encoding="utf-8").removesuffix(f"{next_step}\n" if next_step else ""))
-    if run.stages.models:
-        print(f"Events: {work / 'events.csv'}")
-    print(f"Report: {work / 'report.html'}")
+    summary = (work / "summary.txt").read_text(encoding="utf-8").removeprefix(printed)
+    print(summary.removesuffix(f"{next_step}\n" if next_step else ""))
+    if run.config.report == "table":
+        print(f"Summary: {work / 'summary.txt'}")
+    else:
+        if run.stages.models:
+            print(f"Events: {work / 'events.csv'}")
+        print(f"Report: {work / 'report.html'}")
     if next_step:
         print(next_step)
 

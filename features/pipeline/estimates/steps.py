@@ -50,7 +50,8 @@ def estimate_steps(forecast: Forecast) -> StepsEstimate:
     scored = [(stage, row) for rule, stage, rows in steps if rule == "score" for row in rows]
     # Without frames, a model that reads only clips has nothing to show.
     previewed = sorted({row for stage, row in scored if not run.videos[row].recording or set(stage.reads) != {"clips"}})
-    seconds += _preview_seconds(forecast, previewed) + SECONDS_PER_LISTED_VIDEO * len(run.videos)
+    seconds += _preview_seconds(forecast, previewed) if run.config.report == "page" else 0.0
+    seconds += SECONDS_PER_LISTED_VIDEO * len(run.videos)
     seconds += JOB_START_SECONDS * (FIXED_JOBS + features + len(steps))
     untimed = tuple(dict.fromkeys(label for _, label, each in timed if each is None))
     training = {label: each for rule, label, each in timed if rule == "train" and each}

@@ -4,6 +4,7 @@ import time
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import replace
+from pathlib import Path
 
 import numpy as np
 
@@ -111,7 +112,7 @@ def _write_evaluation(
         fps = {video: run.fps(rows[video]) for video in labelled}
         on_test, cameras = [protocol for protocol in protocols if not protocol.merges], video_cameras(listed)
         evaluation = evaluate(
-            systems, labelled, on_test, notes, by_class, fps, cameras, by_video, ranks_by_ap(run.dataset)
+            systems, labelled, on_test, notes, by_class, fps, cameras, by_video, ranks_by_ap(run.dataset), _cache(run)
         )
         if len(on_test) < len(protocols):
             merged = _evaluate_with_training(run, recipe, rows, labelled, protocols, caveats, parts)
@@ -132,6 +133,11 @@ def _write_evaluation(
         systems=[system.name for system in systems],
         dataset_caveats=list(caveats),
     )
+
+
+def _cache(run: Run) -> Path:
+    """Return the folder that keeps each system's metrics for the next evaluation."""
+    return run.config.work / "metrics"
 
 
 def _count_evaluated(labels: Mapping[str, np.ndarray], abnormal: Mapping[str, bool]) -> int:
@@ -167,7 +173,7 @@ def _evaluate_with_training(
             replace(system, threshold=None, caveats=(*system.caveats, *caveats, TRAINING_FRAMES_AS_NORMAL))
             for system in (*models, *BaselineSystems(run, rows, parts).build(list(recipe.baselines)))
         ]
-        return evaluate(systems, {**normal, **labels}, merging, notes)
+        return evaluate(systems, {**normal, **labels}, merging, notes, cache=_cache(run))
 
 
 def _combine(on_test: Evaluation, merged: Evaluation, protocols: Sequence[Protocol]) -> Evaluation:

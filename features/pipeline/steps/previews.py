@@ -23,6 +23,8 @@ from features.pipeline.steps.alarm_clips import ClipPart, plan_alarm_clips
 from features.pipeline.steps.scored_events import ModelScores
 from features.report import overlays
 from features.report._results.examples import Example
+from features.report.cards import MARGIN_SECONDS as MARGIN_SECONDS
+from features.report.cards import MAX_PEAK_DISTANCE_SECONDS as MAX_PEAK_DISTANCE_SECONDS
 from features.report.cards import highlighted_events, videos_with_cards
 from features.report.data import ReportVideo
 from features.report.footage import Footage
@@ -34,8 +36,6 @@ from features.video.stored_regions import stored_mask
 PREVIEW_VERSION = 5  # of the previews; increment it when the drawing changes
 OVERVIEW_FPS = 5  # frame rate of a video's overview
 MAX_OVERVIEW_FRAMES = 600  # frames in an overview, not counting events, so long videos get a lower rate
-MARGIN_SECONDS = 1.0  # before and after an event
-MAX_PEAK_DISTANCE_SECONDS = 4.0  # on each side of the peak of a long event
 # The highest-scoring videos get previews up to this total duration. The rest get only their first frame.
 MAX_PREVIEW_SECONDS = 2 * 3600.0
 # Outside its events, the overview of a video shows only keyframes if the video has at least this many of them and this
@@ -59,6 +59,7 @@ def render_previews(
         builder = PreviewBuilder(run, rows[video.id], threads)
         clips = list(wanted.get(video.id, {}).values())
         takes = [builder.whole(video, scorers[:1], short=seconds > MAX_PREVIEW_SECONDS)]
+        clips = [clip for clip in clips if clip[0] is scorers[0] or not builder._has_shown(takes[0], *clip[:2])]
         takes += [builder.moment(*clip) for clip in clips]
         try:
             whole, *parts = make_previews(builder.footage, takes, folder)
@@ -110,11 +111,12 @@ def _render_examples(
 def _has_content(run: Run, row: int, scorers: Sequence[ModelScores]) -> bool:
     """Return whether a preview would show anything. A recording has no pixels, so it needs something to draw."""
     source = run.videos.digests[row]
-    return run.videos[row].recording is None or any(
-        scorer.persons or scorer.scores.has_cells or len(scorer.scores.objects(source))
-        for scorer in scorers
-        if source in scorer.sources
-    )
+    drawn = (_has_overlay(scorer, source) for scorer in scorers if source in scorer.sources)
+    return run.videos[row].recording is None or any(drawn)
+
+
+def _has_overlay(scorer: ModelScores, source: str) -> bool:
+    return bool(scorer.persons or scorer.scores.has_cells or len(scorer.scores.objects(source)))
 
 
 def _plan_alarm_clips(run: Run, videos: Sequence[ReportVideo], scorers: Sequence[ModelScores]) -> list[list[ClipPart]]:
@@ -173,9 +175,13 @@ class PreviewBuilder:
         return Footage(video.path, index, self.run.stages.sampling, self.threads, source_detail=True)
 
     def whole(self, video: ReportVideo, scorers: Sequence[ModelScores], short: bool) -> PreviewSpec:
-        """Specify the overview of a video with the first model's overlays; only its first frame if `short`."""
+        """Specify the overview of a video with the first model's overlays; only its first frame if `short`.
+
+        An overview with nothing drawn on it ignores the events, so an edit of the model does not encode it again.
+        """
         scorer = next((each for each in scorers if self._source_digest in each.sources), None)
-        events = [event.moment for event in video.moments.get(scorer.name, ())] if scorer else []
+        drawn = scorer is not None and _has_overlay(scorer, self._source_digest)
+        events = [event.moment for event in video.moments.get(scorer.name, ())] if scorer and drawn else []
         numbers = np.zeros(1, np.int64) if short else overview_frames(self.footage.played, events, self._key_frames)
         poster = events[0].peak if events and not short else 0
         return self._build_spec("whole", scorer, numbers, poster, partial(self._overlay, scorer, numbers.tolist()))
@@ -192,6 +198,12 @@ class PreviewBuilder:
 
         poster = min(max(found.frame if found.box else found.moment.peak, numbers[0]), numbers[-1])
         return self._build_spec(f"moment {found.frame} {found.box}", scorer, np.array(numbers), poster, drawing)
+
+    def _has_shown(self, overview: PreviewSpec, scorer: ModelScores, event: DescribedEvent) -> bool:
+        """Return whether the overview can stand in for an event's clip: it moves there, and the model draws nothing."""
+        frames = event_frames(event.moment, self.footage.fps, self.footage.count)
+        moves = sum(number in frames for number in overview.numbers) > 1
+        return moves and not _has_overlay(scorer, self._source_digest)
 
     def _still(self, scorer: ModelScores, frame: int) -> PreviewSpec:
         """Specify the image of one frame with a model's overlays."""

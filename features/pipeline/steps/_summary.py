@@ -1,0 +1,181 @@
+"""What the `report` step needs no frames for: the results table, failures and notes. `report: table` ends here."""
+
+from collections.abc import Sequence
+from datetime import UTC, datetime
+from pathlib import Path
+
+from features.config.stages import ModelStage
+from features.datasets._holdout import scored_split
+from features.datasets.discovery.videos import skipped_image_notes
+from features.errors import StoreError
+from features.evaluate.evaluation import Evaluation
+from features.evaluate.scores import Scores
+from features.pipeline._report_outputs import outputs_digest, record_outputs
+from features.pipeline._result_caveats import dataset_notes, seed_family
+from features.pipeline._work_rows import work_rows
+from features.pipeline.evaluation_key import evaluation_key
+from features.pipeline.failed_models import run_without_failed_models
+from features.pipeline.job import _EARLY_RESULTS, Job
+from features.pipeline.job_logging import LOGGER
+from features.pipeline.manifest import write_manifest
+from features.pipeline.receipts import Receipt, read_receipts
+from features.pipeline.run import Run
+from features.pipeline.steps.caveats import baseline_infos, collect_caveats, ground_truth_inputs, untrained_features
+from features.pipeline.steps.repair import repairs_damaged
+from features.pipeline.steps.start_times import start_time_notes
+from features.report._results.figures import FIGURE_FOLDER, remove_other_figures
+from features.report._results.text import results_lines
+from features.report.data import ModelInfo, ReportData, VideoFailure
+from features.report.event_files import EVENTS_CSV, EVENTS_JSON, OUTAGES_CSV, _copy_clips
+from features.report.summary import format_summary
+from features.store.artifact import Artifact
+from features.utils.atomic import write_text
+from features.utils.formatting import printable
+from features.video.index import VideoIndex, describe_defects, describe_gaps
+
+MAX_LISTED_VIDEOS = 2000  # as on the page, which is too slow to import for a table
+NO_TABLE = "There is no table, because no model or baseline has a metric. For events and alarms, set 'report: page'."
+
+
+@repairs_damaged
+def write_table(job: Job) -> Receipt:
+    """Write and log `summary.txt` without events. An earlier page is deleted, since it shows other results."""
+    run, key = open_results(job)
+    with run.store.open("evaluation", key) as evaluation:
+        data = results_data(run, evaluation)
+    receipts, folder = list(read_receipts(job.plan.folder)), job.plan.config.work
+    remarks, has_outages = _first_model_remarks(run)
+    summary = format_summary(
+        title(job),
+        work_rows(run, receipts, key),
+        recorded_failures(run),
+        [*run_notes(run, receipts), *remarks],
+        skipped_models=run.stages.skipped,
+        failed_models=run.stages.failed,
+        closing=collect_caveats(run),
+        unchecked=has_outages,
+        results=results_lines(data) or [NO_TABLE],
+    )
+    _remove_page(folder)
+    write_text(folder / "summary.txt", summary)
+    record_outputs(folder, "" if run.stages.failed else outputs_digest(run), [])
+    LOGGER.info("\n%s", summary)
+    return report_receipt(job, run)
+
+
+def _remove_page(folder: Path) -> None:
+    """Delete the page and the files that come with it. The previews stay, for the next page to reuse."""
+    for name in ("report.html", EVENTS_JSON, EVENTS_CSV, OUTAGES_CSV):
+        (folder / name).unlink(missing_ok=True)
+    remove_other_figures(folder / FIGURE_FOLDER, [])
+    _copy_clips(folder, [])
+
+
+def _first_model_remarks(run: Run) -> tuple[Sequence[str], bool]:
+    """Return the first model's remarks on its scores, and whether it left any footage unchecked."""
+    if not run.stages.models:
+        return (), False
+    with run.store.open("scores", run.scores_key(run.stages.models[0])) as artifact:
+        scores = Scores(artifact)
+        return scores.remarks, any(map(scores.outages, scores.sources))
+
+
+def open_results(job: Job) -> tuple[Run, str]:
+    """Return the job's run without its failed models, and the key of its evaluation, which the manifest then names."""
+    if job.progress:  # previews and event labels take a while
+        job.progress.write_text("0 1", encoding="ascii")
+    run = run_without_failed_models(job)
+    key = evaluation_key(run)
+    write_manifest(run, key)
+    if not run.store.has("evaluation", key):
+        raise StoreError("labels or videos changed after the evaluation; run snakemake again")
+    return run, key
+
+
+def results_data(run: Run, artifact: Artifact) -> ReportData:
+    """Collect what the results table shows."""
+    evaluation = Evaluation.from_json(artifact.meta["statistics"]["result"])
+    return ReportData(
+        dataset=run.called,
+        config=run.named or run.config.dataset_name,
+        when=f"{datetime.now(UTC):%Y-%m-%d %H:%M} UTC",
+        evaluation=evaluation,
+        models=[model_info(run, stage) for stage in run.stages.models],
+        baselines=baseline_infos(run, evaluation),
+        scored=scored_split(run.dataset),
+    )
+
+
+def title(job: Job) -> str:
+    """Return the first line of the summary."""
+    return f"dataset {job.plan.called}"
+
+
+def announce_results(job: Job, results: Sequence[str]) -> str:
+    """Log and return the summary up to the `results`, and pass that to the command that follows the run."""
+    if not results:
+        return ""
+    text = "\n".join(map(printable, [title(job), "", *results, "", ""]))
+    LOGGER.info("\n%s", text.rstrip())
+    if job.progress:
+        write_text(job.progress.with_name(_EARLY_RESULTS), text)
+    return text
+
+
+def run_notes(run: Run, receipts: Sequence[Receipt]) -> list[str]:
+    """Return the notes on the dataset, its videos and repaired artifacts."""
+    repaired = [name for receipt in receipts for name in receipt.repaired]
+    gaps = [f"{video}: {text}" for video, index in _indexes(run).items() if (text := describe_gaps(index))]
+    repairs = [f"{name} was damaged in the store and has been recomputed" for name in repaired]
+    skipped = skipped_image_notes(video.path for video in run.videos)
+    return [*dataset_notes(run), *skipped, *gaps, *repairs, *start_time_notes(run)]
+
+
+def report_receipt(job: Job, run: Run) -> Receipt:
+    """Return the job's receipt with all videos that lack a feature, including those that failed in earlier runs."""
+    failed = [pair for failures in run.failed.values() for pair in failures.items()]
+    return job.receipt(failed={run.videos[row].id: failure.reason for row, failure in failed})
+
+
+def model_info(run: Run, stage: ModelStage) -> ModelInfo:
+    """Return what the report shows about a model, apart from its metrics."""
+    with run.store.open("model", run.model_key(stage)) as model:
+        statistics = model.meta["statistics"]
+    rule, differences = str(statistics.get("rule", "")), tuple(map(str, statistics.get("differences", ())))
+    reads = stage.reads.values()
+    with run.store.open("scores", run.scores_key(stage)) as scores:
+        has_threshold = Scores(scores).threshold is not None
+    return ModelInfo(
+        stage.label,
+        seed_family(stage),
+        untrained_features(run, reads),
+        rule,
+        differences,
+        ground_truth_inputs(run, reads),
+        can_alarm=has_threshold or hasattr(stage.recipe, "false_alarms"),
+    )
+
+
+def recorded_failures(run: Run) -> list[VideoFailure]:
+    """List every video that lacks a feature, with the reason. A reason shared by several features appears once."""
+    failures: dict[tuple[str, str], VideoFailure] = {}
+    for name in run.stages.features:
+        for row, failure in sorted(run.failed[name].items()):
+            video = run.videos[row].id
+            failures.setdefault((video, failure.reason), VideoFailure(video, failure.where or name, failure.reason))
+    return [*failures.values(), *_partial_videos(run)]
+
+
+def _partial_videos(run: Run) -> list[VideoFailure]:
+    """List the truncated or damaged videos of which only the intact frames were used."""
+    return [
+        VideoFailure(video, "index", text)
+        for video, index in _indexes(run).items()
+        if (text := describe_defects(index))
+    ]
+
+
+def _indexes(run: Run) -> dict[str, VideoIndex]:
+    """Return video ID -> index for the usable videos among those that the report lists."""
+    listed = range(min(len(run.videos), MAX_LISTED_VIDEOS))
+    return {run.videos[row].id: run.index(row) for row in listed if not run.videos.problems[row]}
