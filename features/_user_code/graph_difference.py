@@ -3,11 +3,12 @@
 import collections
 import copyreg
 import enum
+import pickle
 import re
 import sys
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from pathlib import PurePath
-from types import FunctionType, ModuleType
+from types import FunctionType, MethodType, ModuleType
 from typing import Any
 
 import numpy as np
@@ -35,17 +36,32 @@ class _Unsupported(Exception):
     """A value cannot be stored."""
 
 
+_ENCODING_ERRORS = (_Unsupported, ValueError, TypeError, RuntimeError)
+
+
 class Difference:
     """What must change in the graph `fresh` to make it equal `fitted`. Each comes from its own import of `own` modules.
 
     changes  [operation, place, value] for each change, as JSON. The operation `lose` marks what cannot be stored
     blobs    the data of the arrays, as uint8
+    opaque   the places of objects that may differ inside, where no change reaches, such as a cache or a search index
+    lost     describes each part that `encode_partly` has left out
+
+    `skipped` are the (module, name) of variables that are not compared.
     """
 
     def __init__(
-        self, fitted: dict[str, Any], fresh: dict[str, Any], own: Mapping[str, ModuleType], device: str
+        self,
+        fitted: dict[str, Any],
+        fresh: dict[str, Any],
+        own: Mapping[str, ModuleType],
+        device: str,
+        skipped: Collection[tuple[str, str]] = (),
     ) -> None:
         self.blobs: list[np.ndarray] = []
+        self.opaque: list[Place] = []
+        self.lost: list[str] = []
+        self._skipped, self._partly = skipped, False
         self._own, self._device = own, device
         self._places: dict[int, Place] = {}  # of the objects that both graphs have
         self._paired: set[int] = set()
@@ -53,6 +69,27 @@ class Difference:
         self._alive: list[Any] = []  # so that no ID is used twice
         pending = list(self._compare(fitted, fresh, ()))
         self.changes = [self._change(*each) for each in pending]
+
+    def encode_partly(self, value: Any) -> Any:
+        """Encode a value that shares nothing with the graphs. A part that cannot be stored is marked as lost."""
+        self._places, self._numbers, self._partly = {}, {}, True
+        return self._encode_entry(value)
+
+    def _encode_entry(self, value: Any) -> Any:
+        if not self._partly:
+            return self._encode(value)
+        numbers, blobs = len(self._numbers), len(self.blobs)
+        try:
+            return self._encode(value)
+        except _ENCODING_ERRORS:
+            self._undo(numbers, blobs)
+            self.lost.append(f"the text {value!r:.60}" if isinstance(value, str) else f"a {type(value).__name__}")
+            return {"lost": self.lost[-1]}
+
+    def _undo(self, numbers: int, blobs: int) -> None:
+        while len(self._numbers) > numbers:
+            self._numbers.popitem()
+        del self.blobs[blobs:]
 
     def _compare(self, fitted: Any, fresh: Any, place: Place) -> Iterator[tuple[str, Place, Any]]:
         if fitted is fresh or (id(fitted) in self._places and id(fresh) in self._paired):
@@ -67,17 +104,27 @@ class Difference:
             in_place = alike and mutable and id(fresh) not in self._paired and _has_same_layout(fitted, fresh)
             if in_place or (equal and not isinstance(fitted, (*SCALARS, str))):
                 self._pair(fitted, fresh, place)
+            if equal and _may_differ_inside(fitted, fresh):
+                self.opaque.append(place)
             yield from () if equal else [("fill" if in_place else "set", place, fitted)]
         elif not alike or id(fresh) in self._paired or not _keeps_order(fitted, ours, theirs):
             yield "set", place, fitted
         else:
             self._pair(fitted, fresh, place)
-            yield from (("delete", (*place, step), None) for step in theirs if step not in ours)
-            for step, value in ours.items():
-                if step in theirs:
-                    yield from self._compare(value, theirs[step], (*place, step))
-                elif not isinstance(value, ModuleType):
-                    yield "set", (*place, step), value
+            if isinstance(fitted, FunctionType) and _may_differ_inside(fitted, fresh):
+                self.opaque.append(place)
+            yield from self._compare_parts(fitted, ours, theirs, place)
+
+    def _compare_parts(
+        self, fitted: Any, ours: Mapping[Any, Any], theirs: Mapping[Any, Any], place: Place
+    ) -> Iterator[tuple[str, Place, Any]]:
+        module = fitted.__name__ if isinstance(fitted, ModuleType) else ""
+        yield from (("delete", (*place, step), None) for step in theirs if step not in ours)
+        for step, value in ours.items():
+            if step not in theirs:
+                yield from () if isinstance(value, ModuleType) else [("set", (*place, step), value)]
+            elif not module or (module, step[1]) not in self._skipped:
+                yield from self._compare(value, theirs[step], (*place, step))
 
     def _pair(self, fitted: Any, fresh: Any, place: Place) -> None:
         self._places[id(fitted)] = place
@@ -93,10 +140,8 @@ class Difference:
                 place,
                 self._encode(generator_state(value)) if is_generator(value) else self._data(value),
             ]
-        except (_Unsupported, ValueError, TypeError, RuntimeError):
-            while len(self._numbers) > numbers:
-                self._numbers.popitem()
-            del self.blobs[blobs:]
+        except _ENCODING_ERRORS:
+            self._undo(numbers, blobs)
             return ["lose", place, f"{describe_place(place)}, a {type(value).__name__}"]
 
     def _encode(self, value: Any) -> Any:
@@ -153,9 +198,9 @@ class Difference:
         if factory not in FACTORIES:
             raise _Unsupported
         entries = [
-            [key if type(key) is str else self._encode(key), self._encode(entry)]
+            [key if type(key) is str else self._encode(key), self._encode_entry(entry)]
             for key, entry in (value.items() if isinstance(value, dict) else ())
-        ] or [self._encode(entry) for entry in value]
+        ] or [self._encode_entry(entry) for entry in value]
         extra = {"factory": factory, "maxlen": getattr(value, "maxlen", None)}
         return {"container": type(value).__name__, "entries": entries, **extra}
 
@@ -208,6 +253,27 @@ def _has_equal_value(first: Any, second: Any) -> bool:
     if callable(first) and hasattr(first, "__qualname__"):
         return bool(first.__qualname__ == second.__qualname__)
     return bool(first == second) if isinstance(first, (*SCALARS, str, bytes, complex)) else True
+
+
+def _may_differ_inside(first: Any, second: Any) -> bool:
+    """Return whether two values that are taken to be equal may not be. Their pickles are only compared."""
+    if hasattr(type(first), "cache_info"):
+        return bool(first.cache_info().currsize)
+    plain = isinstance(first, (*SCALARS, str, np.ndarray, enum.Enum, type, ModuleType, MethodType)) or is_tensor(first)
+    if plain or (hasattr(type(first), "__get__") and not isinstance(first, FunctionType)):
+        return False
+    try:
+        return pickle.dumps(_enclosed(first)) != pickle.dumps(_enclosed(second))
+    except Exception:
+        return True
+
+
+def _enclosed(value: Any) -> Any:
+    """Replace a function with the data in its closure and its default arguments."""
+    if not isinstance(value, FunctionType):
+        return value
+    parts = [*(cell.cell_contents for cell in value.__closure__ or ()), *(value.__defaults__ or ())]
+    return [part for part in parts if not isinstance(part, type | FunctionType | MethodType | ModuleType)]
 
 
 def _text(value: Any) -> str:

@@ -47,6 +47,10 @@ class Patch:
             else:
                 _assign(parent, kind, key, value, operation == "delete")
 
+    def decode(self, data: Any) -> Any:
+        """Rebuild the value of `Difference.encode_partly`."""
+        return self._decode(data)
+
     def _is_open(self, value: Any) -> bool:
         return isinstance(value, list | dict) or children(value, self._own) is not None
 
@@ -66,6 +70,8 @@ class Patch:
             if not isinstance(data, SCALARS) and not WORDS.fullmatch(data):
                 raise ValueError(f"{data!r} is not plain text")
             return data
+        if "lost" in data:
+            return NotCarried(f"{data['lost']} in its state")
         if "at" in data:
             return self._at(data["at"])
         if "same" in data:

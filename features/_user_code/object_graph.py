@@ -55,6 +55,7 @@ class NotCarried:
 
     __getattr__ = __call__ = __getitem__ = __iter__ = __len__ = __bool__ = __fspath__ = __str__ = _fail
     __eq__ = __contains__ = __float__ = __index__ = __format__ = __enter__ = __exit__ = _fail
+    __sub__ = __rsub__ = __rtruediv__ = __rmatmul__ = __array__ = _fail
     __add__ = __radd__ = __mul__ = __rmul__ = __truediv__ = __matmul__ = __setitem__ = _fail
     __hash__ = object.__hash__
 

@@ -1,15 +1,20 @@
-"""What `fit` leaves on its instance, in the user's modules and in files, and how the scoring job gets it back."""
+"""What `fit` leaves on its instance, in the user's modules and in files, and how the scoring job gets it back.
+
+The effects do not depend on `score`, which is not part of a model's key. The check calls `score`, so it records which
+code it holds for.
+"""
 
 import json
 import logging
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Any, Literal
 
 import numpy as np
 
 from features._user_code.graph_difference import Difference
 from features._user_code.graph_patch import Patch
+from features._user_code.object_graph import SCALARS, describe_place
 from features.errors import UserCodeError
 from features.extract._user_code import UserCode
 from features.store.arrays import ArraySpec
@@ -18,8 +23,12 @@ from features.store.artifact import Artifact, ArtifactWriter
 LOGGER = logging.getLogger(__name__)
 # The arrays of a model, both uint8. No name of a state has a hyphen and no number.
 CHANGES, DATA = "fit-changes", "fit-data"
-FILES = "fit_files"  # the statistic of `FitEffects.files`
+FILES, CHECK = "fit_files", "fit_check"  # the statistics of a `FitCheck`
 _CHUNK_BYTES = 1 << 22
+_HIDDEN_STATE = (
+    "score depends on something that fit changed, but that cannot be stored, such as a cache, a closure or an object "
+    "of a library; return its arrays from fit, and load them in score"
+)
 
 
 @dataclass(frozen=True)
@@ -36,112 +45,189 @@ class Instance:
 
 @dataclass(frozen=True)
 class FitEffects:
-    """The changes that turn a new instance into the fitted one.
+    """The changes that turn a new instance into the fitted one, and the part of the state that is not plain arrays.
 
-    changes, blobs  as in `Difference`
-    modules         the user's modules that the changes name
-    files           path -> digest of the files that `fit` wrote and `score` reads
+    changes, blobs, opaque  as in `Difference`
+    modules   the user's modules that the changes and the state name
+    returned  the result of `Difference.encode_partly`; None if `fit` returned nothing but arrays
     """
 
     changes: list[Any] = field(default_factory=list)
     blobs: list[np.ndarray] = field(default_factory=list)
     modules: list[str] = field(default_factory=list)
-    files: Mapping[str, str] = field(default_factory=dict)
+    opaque: list[Any] = field(default_factory=list)
+    returned: Any = None
 
     def apply(self, instance: Instance) -> None:
         """Change a new instance. Raises UserCodeError if the changes do not fit it."""
-        code = instance.code
-        if changed := code.changed_files(self.files):
-            raise UserCodeError(
-                f"score reads {changed[0]}, which fit wrote and something else has replaced, such as another seed; "
-                f"return its content from fit instead ({code.where})"
-            )
         if self.changes:
-            with code.running():
-                code.import_modules(self.modules)
-                Patch(self.blobs, code.modules(), code.device).apply(instance.graph(), self.changes)
+            with instance.code.running():
+                self._patch(instance.code).apply(instance.graph(), self.changes)
+
+    def read_returned(self, code: UserCode) -> Any:
+        """Rebuild what `fit` returned, with the classes of this import."""
+        with code.running():
+            return self._patch(code).decode(self.returned)
+
+    def _patch(self, code: UserCode) -> Patch:
+        code.import_modules(self.modules)
+        return Patch(self.blobs, code.modules(), code.device)
+
+    def selected(self, restore: str) -> "FitEffects":
+        """Return the changes for a `FitCheck.restore`."""
+        if restore == "failed":  # any use of a suspect must raise
+            return replace(self, changes=[*self.changes, *(["lose", at, describe_place(at)] for at in self.opaque)])
+        kept = {"stored": [change for change in self.changes if change[0] != "lose"], "none": []}
+        return replace(self, changes=kept.get(restore, self.changes))
+
+    def to_json(self) -> dict[str, Any]:
+        """Return everything but the blobs."""
+        return {name: value for name, value in vars(self).items() if name != "blobs"}
 
     def write(self, out: ArtifactWriter, state: Mapping[str, np.ndarray]) -> None:
-        """Add them to a model. Data that the returned `state` has too is stored once."""
-        if self.files:
-            out.note(**{FILES: self.files})
-        if not self.changes:
+        """Add them to a model. Equal data, such as that of `self.net` and of its `state_dict`, is stored once."""
+        if not self.changes and not self.opaque and self.returned is None:
             return
-        by_size: dict[int, list[str]] = {}
+        seen: dict[tuple[int, bytes], list[tuple[Any, np.ndarray]]] = {}
         for name, array in state.items():
-            by_size.setdefault(array.nbytes, []).append(name)
-        sources: list[str | int] = []
+            seen.setdefault(_signature(data := _as_bytes(array)), []).append((name, data))
+        sources: list[Any] = []  # the name of an array of the state, [number of an earlier blob], or a size in DATA
         out.add(ArraySpec(DATA, "uint8", (), _CHUNK_BYTES))
-        for blob in self.blobs:
-            equal = (name for name in by_size.get(blob.size, ()) if np.array_equal(_as_bytes(state[name]), blob))
-            sources.append(next(equal, blob.size))
+        for number, blob in enumerate(self.blobs):
+            alike = seen.setdefault(_signature(blob), [])
+            sources.append(next((source for source, data in alike if np.array_equal(data, blob)), blob.size))
             if isinstance(sources[-1], int):
                 out.append(DATA, blob)
-        text = json.dumps({"changes": self.changes, "modules": self.modules, "blobs": sources})
+                alike.append(([number], blob))
+        text = json.dumps({**self.to_json(), "blobs": sources})
         out.add(ArraySpec(CHANGES, "uint8", (), _CHUNK_BYTES))
         out.append(CHANGES, np.frombuffer(text.encode(), np.uint8))
 
     @classmethod
     def read(cls, model: Artifact, state: Mapping[str, np.ndarray]) -> "FitEffects":
         """Read what `write` has stored."""
-        files = model.meta["statistics"].get(FILES, {})
         if CHANGES not in model.names:
-            return cls(files=files)
-        stored, data, start, blobs = json.loads(model[CHANGES][:].tobytes()), model[DATA][:], 0, []
+            return cls()
+        stored, data, start = json.loads(model[CHANGES][:].tobytes()), model[DATA][:], 0
+        blobs: list[np.ndarray] = []
         for source in stored["blobs"]:
-            blobs.append(_as_bytes(state[source]).copy() if isinstance(source, str) else data[start : start + source])
-            start += 0 if isinstance(source, str) else source
-        return cls(stored["changes"], blobs, stored["modules"], files)
+            if isinstance(source, int):
+                blobs.append(data[start : (start := start + source)])
+            else:
+                blobs.append(_as_bytes(state[source]).copy() if isinstance(source, str) else blobs[source[0]])
+        return cls(stored["changes"], blobs, stored["modules"], stored.get("opaque", []), stored.get("returned"))
 
 
 def _as_bytes(array: np.ndarray) -> np.ndarray:
     return np.ascontiguousarray(array).reshape(-1).view(np.uint8)
 
 
-def find_effects(
-    fitted: Instance, create: Callable[[UserCode], Instance], score: Callable[[Instance], np.ndarray]
-) -> FitEffects:
-    """Find what `fit` changed, and check that a new instance with these changes scores like the fitted one.
+def _signature(data: np.ndarray) -> tuple[int, bytes]:
+    return data.size, data[:32].tobytes()
 
-    `score` scores one video. Raises UserCodeError if the scores differ.
-    """
-    fresh = _new_instance(fitted, create, warn=True)
+
+def find_effects(fitted: Instance, fresh: Instance, returned: Any, unused: Collection[tuple[str, str]]) -> FitEffects:
+    """Find what `fit` changed, and encode what it `returned`. `unused` are the (module, name) that it cannot reach."""
     with fresh.code.running():
         fresh.code.import_modules(fitted.code.modules())
     with fitted.code.running():
-        reference = fresh.graph()
+        reference, own = fresh.graph(), fitted.code.modules()
         graph = {name: value for name, value in fitted.graph().items() if name in reference}
-        difference = Difference(graph, reference, fitted.code.modules(), fitted.code.device)
-    text = json.dumps(difference.changes)  # the check must see what the scoring job will read
-    effects = FitEffects(json.loads(text), difference.blobs, [name for name in graph if json.dumps(name) in text])
-    try:
-        expected = score(fitted)
-    except UserCodeError as error:  # the scoring job reports it, unless only training videos cause it
-        LOGGER.info("score fails on a training video, so the restored model is not checked: %s", error)
-        return effects
-    problem = None
-    for number, candidate in enumerate(_candidates(effects)):
-        instance = _new_instance(fitted, create) if number else fresh
+        difference = Difference(graph, reference, own, fitted.code.device, _without_aliases(unused, own))
+        encoded = difference.encode_partly(returned)
+    if difference.lost:
+        message = "%s: fit returned %s, which cannot be stored, so score cannot use it"
+        LOGGER.warning(message, fitted.code.where, difference.lost[0])
+    text = json.dumps([difference.changes, difference.opaque, encoded])  # the check must see what scoring will read
+    changes, opaque, encoded = json.loads(text)
+    return FitEffects(changes, difference.blobs, [name for name in own if json.dumps(name) in text], opaque, encoded)
+
+
+def _without_aliases(unused: Collection[tuple[str, str]], own: Mapping[str, Any]) -> set[tuple[str, str]]:
+    """Keep the variables whose object has no other name, through which `fit` could change it."""
+    values = {(module, name): value for module, each in own.items() for name, value in vars(each).items()}
+    used = {id(value) for at, value in values.items() if at not in unused and not isinstance(value, SCALARS)}
+    return {at for at in unused if id(values.get(at)) not in used}
+
+
+@dataclass(frozen=True)
+class FitCheck:
+    """Whether a restored instance scored like the fitted one.
+
+    recipe   digest of the recipe whose `score` was used; "" if the check did not take place
+    restore  the changes that it needed: all, those that can be stored, or none. `failed` if nothing helped
+    files    path -> digest of the files that `fit` wrote and `score` read
+    """
+
+    recipe: str = ""
+    restore: Literal["all", "stored", "none", "failed"] = "all"
+    files: Mapping[str, str] = field(default_factory=dict)
+
+    def statistics(self) -> dict[str, Any]:
+        """Return the statistics that record it in a model."""
+        return {CHECK: {"recipe": self.recipe, "restore": self.restore}} | ({FILES: self.files} if self.files else {})
+
+    @classmethod
+    def read(cls, statistics: Mapping[str, Any], recipe: str) -> "FitCheck":
+        """Read a model's check. A model without the record has `score` in its key, and was stored only if it passed."""
+        record = statistics.get(CHECK, {"recipe": recipe, "restore": "all"})
+        return cls(record["recipe"], record["restore"], statistics.get(FILES, {}))
+
+    def restore_instance(self, instance: Instance, effects: FitEffects, recipe: str) -> None:
+        """Make a new instance like the fitted one. Raises UserCodeError if this recipe has failed the check."""
+        if self.recipe != recipe:
+            self._warn_unchecked(instance.code, effects)
+        elif self.restore == "failed":
+            raise UserCodeError(f"{_HIDDEN_STATE} ({instance.code.where})")
+        effects.selected(self.restore).apply(instance)
+
+    def _warn_unchecked(self, code: UserCode, effects: FitEffects) -> None:
+        applied = effects.selected(self.restore).changes
+        places = [*effects.opaque, *(change[1] for change in effects.changes if change not in applied)]
+        names = ["a library"] if self.restore == "failed" else [describe_place(place) for place in places]
+        if names:
+            LOGGER.warning(
+                "%s: score must not rely on what fit changed in %s, which is not restored; the training did not check "
+                "this score, so raise 'version' if in doubt",
+                code.where,
+                ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else ""),
+            )
+
+    def require_files(self, code: UserCode) -> None:
+        """Raise UserCodeError if the code has read a file of `fit` that has another content by now."""
+        if changed := code.changed_files_read(self.files):
+            raise UserCodeError(
+                f"score reads {changed[0]}, which fit wrote and something else has replaced, such as another seed; "
+                f"return its content from fit instead ({code.where})"
+            )
+
+
+def check_effects(
+    effects: FitEffects,
+    fitted: Instance,
+    instances: Iterator[Instance],
+    score: Callable[[Instance], np.ndarray],
+    recipe: str,
+) -> FitCheck:
+    """Find the changes with which a new instance scores like the fitted one. `score` scores one video.
+
+    A `score` that rebuilds its network from the state may need the new instance's own values.
+    """
+    expected, needs_lost, tried = score(fitted), False, set[int]()
+    for restore in ("all", "stored", "none"):
+        if len((candidate := effects.selected(restore)).changes) in tried:
+            continue
+        tried.add(len(candidate.changes))
         try:
-            candidate.apply(instance)
+            candidate.apply(instance := next(instances))
             if _scores_alike(expected, instance, score):
-                return replace(candidate, files=instance.code.files_written_since(fitted.code))
+                return FitCheck(recipe, restore, instance.code.files_written_since(fitted.code))
         except UserCodeError as error:
-            problem = problem or (error if "fit left" in str(error) else None)
-    raise problem or UserCodeError(
-        "score depends on something that fit changed, but that cannot be stored, such as a cache, a closure or an "
-        f"object of a library; return its arrays from fit, and load them in score ({fitted.code.where})"
-    )
+            needs_lost |= "fit left" in str(error)
+    return FitCheck(recipe, "all" if needs_lost else "failed")  # scoring names the value that is lost
 
 
-def _candidates(effects: FitEffects) -> list[FitEffects]:
-    """List what to try. A `score` that rebuilds its network from the state may need the new instance's own values."""
-    stored = [change for change in effects.changes if change[0] != "lose"]
-    partly = [replace(effects, changes=stored)] if len(stored) < len(effects.changes) else []
-    return [effects, *partly, *([FitEffects()] if stored else [])]
-
-
-def _new_instance(fitted: Instance, create: Callable[[UserCode], Instance], warn: bool = False) -> Instance:
+def new_instance(fitted: Instance, create: Callable[[UserCode], Instance], warn: bool = False) -> Instance:
     """Create an instance from a new import or, if the file cannot be imported twice, from the same."""
     try:
         return create(fitted.code.reloaded())

@@ -3,12 +3,14 @@
 `Model.train` only gets a callback for log lines, and that interface is public. So the listener is a context variable.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
+from typing import Any
 
 Listener = Callable[[float], None]
 _LISTENER: ContextVar[Listener | None] = ContextVar("training_progress", default=None)
+_SHOW: ContextVar[Callable[[Mapping[str, Any]], None] | None] = ContextVar("training_values", default=None)
 
 
 def report_fraction(fraction: float) -> None:
@@ -17,14 +19,21 @@ def report_fraction(fraction: float) -> None:
         listener(fraction)
 
 
+def report_values(values: Mapping[str, Any]) -> None:
+    """Report the latest values of the current training, such as its epoch and its loss."""
+    if show := _SHOW.get():
+        show(values)
+
+
 @contextmanager
 def listening(listener: Listener | None) -> Iterator[None]:
-    """Pass the fractions that are reported within the block to `listener`."""
-    token = _LISTENER.set(listener)
+    """Pass the fractions that are reported within the block to `listener`, and the values to its `show`, if any."""
+    token, shown = _LISTENER.set(listener), _SHOW.set(getattr(listener, "show", _SHOW.get()))
     try:
         yield
     finally:
         _LISTENER.reset(token)
+        _SHOW.reset(shown)
 
 
 @contextmanager

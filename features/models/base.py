@@ -207,6 +207,10 @@ class ModelRecipe(Recipe):
         """Return the published settings for a dataset, where they differ from the defaults."""
         return {}
 
+    def _for_training(self) -> "ModelRecipe":
+        """Return the recipe that the model's key covers and its artifact records: without what only scoring uses."""
+        return self
+
     @property
     def window(self) -> int:
         """Temporal window of the model, in frames. People who are tracked for fewer frames are not scored."""

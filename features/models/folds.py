@@ -51,6 +51,9 @@ class FoldsRecipe(ModelRecipe):
             raise ConfigError(f"model {model.backend!r} does not use labels, so it needs no folds; remove 'folds'")
         return validate_options(cls, f"model {model.backend}", {"model": model, "folds": folds})
 
+    def _for_training(self) -> ModelRecipe:
+        return type(self)(model=self.model._for_training(), folds=self.folds)
+
     @property
     def reads(self) -> tuple[str, ...]:
         """The features that the wrapped model reads."""

@@ -1,6 +1,6 @@
 """Helpers shared by the neural models: autocast, initialisation, and storing weights in a model artifact."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Literal
 
@@ -34,10 +34,12 @@ def train_on_bags(
     resume: Path,
     out: ArtifactWriter,
     progress: ProgressCallback,
+    terms: Sequence[str] = (),
 ) -> None:
     """Train a network on bags of clips, and write its parameters and training statistics to `out`.
 
-    The parameters of intermediate snapshots are named `snapshot-1.<name>` and so on. See `train_steps`.
+    The parameters of intermediate snapshots are named `snapshot-1.<name>` and so on. `terms` name the losses after
+    the total, for the curves in the report. See `train_steps`.
     """
     state = CheckpointPaths(resume, bags.identity(recipe))
     schedule = TrainingSchedule(
@@ -50,6 +52,7 @@ def train_on_bags(
         assert snapshot is not None, path
         write_parameters(out, snapshot[0], f"{path.stem}.")
     out.note(**bags.facts(), steps=steps, seed=recipe.seed, losses=trained.losses)
+    out.note(history=trained._history(steps, terms))
 
 
 def write_parameters(out: ArtifactWriter, parameters: Mapping[str, Tensor], prefix: str = "") -> None:

@@ -6,7 +6,7 @@ A checkpoint is one safetensors file, with the training progress as JSON in its 
 import json
 import os
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -21,7 +21,8 @@ from torch.utils import deterministic
 
 from features.errors import ConfigError, FeaturesError
 from features.extract.runtime.devices import deterministic_float32
-from features.models._progress import report_fraction
+from features.models._history import loss_history
+from features.models._progress import report_fraction, report_values
 from features.models.base import ProgressCallback
 from features.utils.atomic import atomic_write
 
@@ -99,6 +100,11 @@ class TrainingResult:
     parameters: dict[str, Tensor]
     snapshots: tuple[Path, ...]
     losses: list[list[float]]
+
+    def _history(self, steps: int, terms: Sequence[str]) -> list[dict[str, Any]]:
+        """Return the losses of a training of so many steps as a history. `terms` name those after the total."""
+        counts = [*range(REPORT_STEPS, steps, REPORT_STEPS), steps]
+        return loss_history("step", counts, self.losses, ("loss", *terms))
 
 
 def build_seeded(seed: int, build: Callable[[], NetworkT]) -> NetworkT:
@@ -183,6 +189,7 @@ class _Trainer:
         self.losses.append(torch.stack(losses).cpu().double().mean(dim=0).tolist())
         if not np.isfinite(self.losses[-1]).all():
             raise FeaturesError(f"the loss before step {self.steps} is not finite; lower learning_rate")
+        report_values({"step": self.steps, "loss": self.losses[-1][0]})
         return f"step {self.steps} of {self._schedule.steps}: loss {self.losses[-1][0]:.5f}"
 
     def save(self) -> None:

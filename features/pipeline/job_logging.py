@@ -84,8 +84,8 @@ def _log_output(handlers: Sequence[logging.Handler], line: str) -> None:
 @contextmanager
 def _own_stderr() -> Iterator[TextIO]:
     """Yield a stderr that stays on the terminal while the user's code has the file descriptor point to the log."""
-    if sys.stderr is not sys.__stderr__:
+    if sys.__stderr__ is None or sys.stderr is not sys.__stderr__:
         yield sys.stderr
         return
-    with os.fdopen(os.dup(2), "w", encoding=sys.stderr.encoding, errors="backslashreplace") as stream:
+    with os.fdopen(os.dup(2), "w", encoding=sys.__stderr__.encoding, errors="backslashreplace") as stream:
         yield stream

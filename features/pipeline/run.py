@@ -206,7 +206,7 @@ class Run:
             rows = self.trained_on(stage).used
             metadata = [*self.annotations_digest(stage, rows), *self.cameras_digest(stage, rows)]
             inputs = [*self._input_keys(stage, rows), *metadata, *self.began_digest(stage, rows)]
-            self._model_keys["model", stage.label] = artifact_key(stage.recipe.digest, inputs)
+            self._model_keys["model", stage.label] = artifact_key(stage.recipe._for_training().digest, inputs)
         return self._model_keys["model", stage.label]
 
     def scores_key(self, stage: ModelStage) -> str:

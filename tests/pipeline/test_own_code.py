@@ -109,6 +109,8 @@ def test_only_what_depends_on_an_edit_is_recomputed(idea):
     edit("class Distance:", 'class Distance:  # mine\n    """New."""')
     assert (notices(idea), steps(idea)) == ([], set())
     edit("return np.abs", "return -np.abs")
+    assert (notices(idea), steps(idea)) == (["distance: idea.py changed; scoring again"], {"score"})
+    edit(".mean((0, 1))", ".max((0, 1))")
     assert (notices(idea), steps(idea)) == (["distance: idea.py changed; training again"], {"train", "score"})
     np.save("weights/mine.npy", [3.0, 2.0, 1.0])
     assert notices(idea) == ["clips: mine.npy changed; computing again"]
@@ -223,7 +225,7 @@ class Short(Distance):
 
 class Pickles(Distance):
     def fit(self, videos):
-        return {"model": self}
+        return {"mean": iter(videos)}
 
 class Greedy(Distance):
     def score(self, state, video):
@@ -238,7 +240,7 @@ def test_failing_models_store_nothing_and_leave_the_others(idea):
     assert errors["raises"].startswith("ValueError: matmul") and errors["raises"].endswith("(bad.py, line 6)")
     assert errors["wild"] == "28 of 28 scores are not finite"
     assert "shape (2,)" in errors["short"] and "per frame (14) or per clip (3)" in errors["short"]
-    assert "a Pickles as 'model'" in errors["pickles"]
+    assert "fit left a list_iterator in its state, which cannot be stored" in errors["pickles"]
     assert errors["greedy"].endswith("not in its 'reads'; add it there (bad.py, line 22)")
     assert computed(plan)["score"] == ["distance"] and len(list(Path("store").rglob("*.scores.*"))) == 1
 

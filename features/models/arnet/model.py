@@ -37,9 +37,8 @@ class ArNet(Model[ArNetRecipe]):
         network = build_seeded(recipe.seed, lambda: init_random(recipe, bags.channels)).to(self.device)
         # As in the reference code, an epoch has one step per training video, regardless of the batch size.
         steps = recipe.epochs * len(bags)
-        train_on_bags(
-            bags, recipe, steps, network, partial(step_losses, network, sampler, recipe), resume, out, progress
-        )
+        losses_of = partial(step_losses, network, sampler, recipe)
+        train_on_bags(bags, recipe, steps, network, losses_of, resume, out, progress, ("MIL loss", "centre loss"))
 
     def score(
         self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: ProgressCallback

@@ -72,6 +72,7 @@ class Gru(Model[GruRecipe]):
             trained = train_steps(network, losses, schedule, state, progress)
         write_parameters(out, trained.parameters)
         out.note(channels=channels, losses=trained.losses)
+        out.note(history=trained._history(recipe.steps, ("frame loss", "cell loss")))
 
     def _labelled_video(self, video: Features, maps: Artifact) -> LabelledMaps:
         """Pair a video's feature maps with its frame and grid cell labels; -1 marks an unknown label."""

@@ -54,9 +54,8 @@ class Lad(Model[LadRecipe]):
         network = build_seeded(recipe.seed, lambda: LadNetwork(bags.channels, len(sampler.classes), recipe)).to(
             self.device
         )
-        train_on_bags(
-            bags, recipe, steps, network, partial(step_losses, network, sampler, recipe), resume, out, progress
-        )
+        losses_of = partial(step_losses, network, sampler, recipe)
+        train_on_bags(bags, recipe, steps, network, losses_of, resume, out, progress, ("class loss", "score loss"))
 
     def score(
         self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: ProgressCallback

@@ -12,6 +12,7 @@ import numpy as np
 import torch
 
 from features.errors import DatasetError, FeaturesError, SourceError
+from features.models._history import loss_history
 from features.models._progress import training_part
 from features.models.bags import sort_by_digest
 from features.models.base import Features, Model, ProgressCallback
@@ -155,7 +156,7 @@ class Lbrspr(Model[LbrsprRecipe]):
                 done += len(rows)
                 entries.append(_write_block(out, block, trained))
         statistics = {"cubes": len(samples), "videos": len(videos), "epochs": recipe.epochs, "seed": recipe.seed}
-        out.note(**statistics, mode=recipe.mode, blocks=entries)
+        out.note(**statistics, mode=recipe.mode, blocks=entries, history=_history(entries))
 
     def score(
         self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: ProgressCallback
@@ -182,6 +183,16 @@ def _write_block(out: ArtifactWriter, block: tuple[int, int], trained: BlockResu
             statistics = ErrorStatistics.of(scores)
             entry[kind] = {"mean": statistics.mean, "deviation": statistics.deviation}
     return {**entry, "losses": trained.losses}
+
+
+def _history(blocks: Sequence[dict[str, Any]]) -> list[dict[str, Any]]:
+    """Return the losses of all blocks as one history."""
+    history = []
+    for block in blocks:
+        rows = [(total, frame, flow) for frame, flow, total in block["losses"]]
+        labels = {"block": f"{block['row']},{block['column']}"} if len(blocks) > 1 else {}
+        history += loss_history("epoch", range(1, len(rows) + 1), rows, ("loss", "frame loss", "flow loss"), **labels)
+    return history
 
 
 def _write_array(out: ArtifactWriter, name: str, values: np.ndarray) -> None:

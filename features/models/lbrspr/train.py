@@ -10,7 +10,7 @@ import torch
 from torch import Tensor
 
 from features.errors import FeaturesError
-from features.models._progress import report_fraction
+from features.models._progress import report_fraction, report_values
 from features.models.base import ProgressCallback
 from features.models.lbrspr.network import (
     FLOW_CHANNELS,
@@ -147,6 +147,7 @@ def train_block(
             counters.epochs = epoch + 1
             adam = adam_state(engine.network, optimiser)
             save_checkpoint(path, identity, engine.network, adam, counters=asdict(counters))
+            report_values({"epoch": counters.epochs, "loss": losses[2]})
             say(_progress_message(block, counters, recipe, time.monotonic() - started))
         raw, flow = evaluate_errors(engine, samples, rows, recipe.batch)
     parameters = {name: value.cpu() for name, value in engine.network.state_dict().items()}

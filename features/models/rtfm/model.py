@@ -94,7 +94,8 @@ class Rtfm(Model[RtfmRecipe]):
         progress(f"{recipe.segments} segments for each of {len(bags)} videos, {len(by_label[0])} of them abnormal")
         network = build_seeded(recipe.seed, lambda: init_random(bags.channels, recipe)).to(self.device)
         losses_of = partial(step_losses, network, bags, by_label, recipe)
-        train_on_bags(bags, recipe, recipe.steps, network, losses_of, resume, out, progress)
+        terms = ("cross-entropy", "magnitude loss", "smoothness loss", "sparsity loss")
+        train_on_bags(bags, recipe, recipe.steps, network, losses_of, resume, out, progress, terms)
 
     def score(
         self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: ProgressCallback

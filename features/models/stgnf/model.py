@@ -10,6 +10,7 @@ import torch
 
 from features.errors import DatasetError, SourceError
 from features.extract.runtime.devices import deterministic_float32
+from features.models._history import loss_history
 from features.models.bags import sort_by_digest
 from features.models.base import Features, Model, ProgressCallback
 from features.models.networks import read_parameters, write_parameters
@@ -128,6 +129,7 @@ class Stgnf(Model[StgnfRecipe]):
             abnormal_windows=int((samples.labels < 0).sum()) // recipe.num_transform,
             videos=len(videos),
             losses=losses,
+            history=loss_history("epoch", range(1, len(losses) + 1), zip(losses), ["loss"]),
             seed=recipe.seed,
             **calibrate_threshold(network, ordered, recipe),
         )

@@ -9,7 +9,7 @@ import torch
 from torch import Tensor, nn
 
 from features.errors import FeaturesError
-from features.models._progress import report_fraction
+from features.models._progress import report_fraction, report_values
 from features.models.base import ProgressCallback
 from features.models.stgnf.network import NormalisingFlow, bits_per_dim
 from features.models.stgnf.recipe import StgnfRecipe
@@ -95,6 +95,7 @@ def train_network(
             started = time.monotonic()
             losses.append(_train_epoch(network, optimiser, windows, centres, recipe, epoch, say))
             save_checkpoint(path, identity, network, optimiser.moments(), losses=losses)
+            report_values({"epoch": epoch + 1, "loss": losses[-1]})
             say(f"epoch {epoch + 1} of {recipe.epochs}: loss {losses[-1]:.4f}, {time.monotonic() - started:.0f} s")
     return network.eval(), losses
 

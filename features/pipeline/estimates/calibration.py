@@ -82,7 +82,13 @@ def measure_speeds(run: Run) -> bool:
         )
         try:
             process = subprocess.run(
-                command, capture_output=True, text=True, errors="replace", check=False, timeout=_MAX_SECONDS
+                command,
+                stdin=subprocess.DEVNULL,
+                capture_output=True,
+                text=True,
+                errors="replace",
+                check=False,
+                timeout=_MAX_SECONDS,
             )
         except subprocess.TimeoutExpired:  # the features that finished are recorded; the others keep their estimates
             return False

@@ -12,6 +12,7 @@ from features.config.stages import ModelStage
 from features.errors import StoreError, UserCodeError
 from features.extract.runtime._own_code import plugins_on
 from features.extract.runtime.devices import configure_machine
+from features.models._fit_state import job_folder
 from features.models.base import Features, Model
 from features.models.scores import SCORES
 from features.pipeline._missed_people import warn_of_missed_people
@@ -68,7 +69,8 @@ def train_model(job: Job) -> Receipt:
     metadata = {**labels, **_metadata_inputs(run, stage, selection)}
     output = StepOutput("model", key, stage.recipe, selection, metadata, taught=bool(labels))
     receipt = _compute_output(job, run, stage, output, train)
-    shutil.rmtree(resume, ignore_errors=True)
+    for folder in (resume, job_folder(resume)):
+        shutil.rmtree(folder, ignore_errors=True)
     return receipt
 
 
@@ -144,7 +146,7 @@ def _compute_output(job: Job, run: Run, stage: ModelStage, output: StepOutput, w
                 run.store.create(
                     output.kind,
                     output.key,
-                    recipe=output.recipe,
+                    recipe=stage.recipe._for_training() if output.kind == "model" else output.recipe,
                     inputs={**output.more, **_input_keys(run, stage, output.videos.used)},
                     names=[run.videos[row].id for row in output.videos.used],
                     device=machine.device,
