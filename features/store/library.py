@@ -5,6 +5,7 @@ Reading needs only NumPy, and zarr or h5py. Names come from the manifests that r
 
 from collections.abc import Mapping
 from dataclasses import dataclass
+from importlib import import_module
 from pathlib import Path
 from typing import Any
 
@@ -160,6 +161,30 @@ class Library(Catalogue):
         if key is None:
             raise NotStored(f"no {kind} {name!r} in {self.store}{naming._suggestions(name, self.names(kind))}")
         return self._open_artifact(kind, key, f"{name}/{kind}")
+
+    def inputs(self, dataset: str, split: str, model: str | None = None, supervision: str | None = None) -> list[Any]:
+        """List the videos that your class gets in a run, to call its `fit` or `score` in a notebook or a debugger.
+
+        They come in the same order, with the same labels hidden. The config's features must have been computed.
+
+        Args:
+            dataset: Dataset name.
+            split: "train" for the argument of `fit`, or "test" for the videos that `score` gets.
+            model: Label of a model. It is needed if the config's classes differ in supervision or feature variants.
+            supervision: "videos", "frames", "pixels" or "", in place of the model's, as for a class that is in no
+                config yet.
+
+        Returns:
+            One `features.plugin.Features` per video.
+
+        Raises:
+            ConfigError: An argument is unknown, or `model` is needed.
+            NotStored: The dataset is unknown, or a feature is missing. For "frames" and "pixels", also if the dataset's
+                files cannot be found.
+        """
+        # Models are a layer above the store, and reading must not need their packages.
+        module = import_module("features.pipeline._stored_inputs")
+        return list(module.stored_inputs(self, dataset, split, model, supervision))
 
     def locate(self, reference: str) -> tuple[str, str]:
         """Resolve a reference to a stored artifact, written as on the command line.
