@@ -16,6 +16,7 @@ from features.datasets._splits import VALIDATION
 from features.datasets.annotations.folder_annotations import annotation_from
 from features.datasets.annotations.labels import FrameLabels
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, Dataset, DatasetOptions, Video
+from features.datasets.discovery.videos import LABELS_FOLDER
 from features.errors import ConfigError, DatasetError
 from features.store.digest import digest
 from features.utils.formatting import format_count
@@ -206,6 +207,15 @@ class HoldOut(Dataset):
             )
         return notes
 
+    def labelling(self) -> str:
+        """Return instructions for getting frame labels of the scored videos."""
+        if not self._is_scored:
+            return self.whole.labelling()
+        if self.own:
+            first = next(video for video, annotation in self.held_out.items() if annotation.abnormal)
+            return f"label the frames of each abnormal validation video, in files such as {LABELS_FOLDER}/{first}.csv"
+        return "choose a model by these results, and evaluate it on the test videos without scored: validation"
+
     # The rest is unchanged, but `Dataset` has defaults for it.
 
     @property
@@ -236,10 +246,6 @@ class HoldOut(Dataset):
     def began(self, video: Video) -> str:
         """Return the local start time of a video."""
         return self.whole.began(video)
-
-    def labelling(self) -> str:
-        """Return instructions for adding labels."""
-        return self.whole.labelling()
 
     def truth_digest(self, video_id: str) -> str:
         """Return the SHA-256 of a video's labels and mask files."""

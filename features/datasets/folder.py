@@ -177,7 +177,7 @@ class Folder(Dataset):
         folder = self.folder if self.folder.is_dir() else Path("FOLDER")
         move = "" if self.folder.is_dir() else "move the video into its own FOLDER, pass that folder instead, and "
         return (
-            f"{move}put a file for each {'abnormal ' if abnormal else ''}test video into "
+            f"{move}put a file for each {'abnormal ' if abnormal else ''}{self.options.scored} video into "
             f"{folder / LABELS_FOLDER}, such as "
             f"{first}.csv with one line per frame: 1 for abnormal, 0 for normal"
         )

@@ -101,15 +101,15 @@ class Catalogue(SelectedManifests):
 
         Raises:
             NotStored: The dataset is unknown, or was last run by a version that did not store this metadata.
-            StoreError: The name is ambiguous, the configs sample different frames (so that labels and timestamps
-                differ), or the metadata is damaged.
+            StoreError: The name is ambiguous, the configs split the videos or sample their frames differently, or
+                the metadata is damaged.
         """
         name = self.called(name)
         manifests = [root for root in self.roots_of(name) if root.facts.get(name)]
         if not manifests:
             raise NotStored(f"no video metadata is stored for {name}; run its config again")
         if other := next((root for root in manifests if root.facts[name] != manifests[0].facts[name]), None):
-            raise naming.ambiguity_error(f"the frame sampling of {name!r}", [manifests[0], other])
+            raise naming.ambiguity_error(f"the split or the frame sampling of {name!r}", [manifests[0], other])
         try:
             return DatasetMetadata(name, dict(json.loads(manifests[0].facts[name])))
         except (ValueError, TypeError):

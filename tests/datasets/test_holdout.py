@@ -2,6 +2,7 @@
 
 import hashlib
 import inspect
+import json
 import random
 from collections import Counter
 
@@ -12,8 +13,10 @@ from pydantic import Field
 from features.config.schema import read_config
 from features.datasets._holdout import HoldOut, choose_held_out, create_dataset, scored_split
 from features.datasets.base import Dataset, DatasetOptions
+from features.datasets.benchmarks._official import ranks_by_ap
 from features.errors import ConfigError, DatasetError
 from features.pipeline.run_loader import open_dataset, open_run
+from tests.datasets.weak_layouts import features, lines, pickled
 
 TRAINING = [f"train/{label}/{number}" for label in ("abnormal", "normal") for number in range(5)]
 
@@ -95,6 +98,7 @@ def test_a_video_label_never_becomes_frame_labels(tmp_path):
         assert video.id.startswith("train/")
         assert dataset.labels_for(video.id, 32) is dataset.labels(video.id) is dataset.masks(video.id) is None
     assert "how well videos are ranked, not frames" in dataset.notes()[-1]
+    assert "without scored: validation" in dataset.labelling()
 
 
 def test_frame_labels_of_held_out_videos_count_where_they_exist(tmp_path):
@@ -159,3 +163,35 @@ def test_a_hold_out_says_that_it_skips_a_folders_validation_videos(tmp_path):
     dataset = folder(tmp_path, [*TRAINING, "val/a"], scored="validation", holdout=0.2)
     assert "val/a" not in ids(dataset, "test")
     assert "skipped 1 validation video, since holdout is set, e.g. val/a" in dataset.input_warnings()
+
+
+def benchmark(tmp_path, name):
+    keys = {"dataset": {"name": name, "scored": "validation"}, "root": tmp_path, "work": tmp_path / "work"}
+    dataset = open_dataset(read_config(keys))
+    scored = [video for video in dataset.videos() if video.split == "test"]
+    return dataset, {video.annotation.abnormal: dataset.labels_for(video.id, 4) for video in scored}
+
+
+def test_lad2000_validates_on_frame_labels_and_needs_none_of_its_test_videos(tmp_path):
+    labels = {f"v_Fire_{kind}_s00{n}_c001": [0, int(kind == "a"), 0, 0] for kind in "an" for n in (1, 2)}
+    lines(tmp_path / "train_split.txt", *labels)
+    lines(tmp_path / "test_split.txt", "v_Fire_a_s009_c001")
+    features(tmp_path / "clips", dict.fromkeys(labels, 2))
+    pickled(tmp_path / "GT" / "frame_label_IET.pickle", {name: np.array([row]) for name, row in labels.items()})
+    pickled(tmp_path / "GT" / "video_label_IET.pickle", dict.fromkeys(labels, 7))
+    _, by_class = benchmark(tmp_path, "lad2000")
+    assert (by_class[True].tolist(), by_class[False].tolist()) == ([0, 1, 0, 0], [0, 0, 0, 0])
+
+
+def test_xd_violence_validates_on_video_labels_without_its_annotation_file(tmp_path):
+    train = [f"v={n}__#1_label_{kind}" for kind in ("A", "B2-0-0") for n in (1, 2)]
+    (tmp_path / "video_lists.json").write_text(json.dumps({"train": train, "test": ["v=3__#1_label_B4-0-0"]}))
+    features(tmp_path / "features", dict.fromkeys(train, 2))
+    dataset, by_class = benchmark(tmp_path, "xd_violence")
+    assert by_class == {True: None, False: None} and ranks_by_ap(dataset)
+    assert not any("missing" in note for note in dataset.notes())
+
+
+def test_ubnormal_keeps_its_own_validation_videos(tmp_path):
+    dataset = open_dataset(read_config({"dataset": {"name": "ubnormal", "scored": "validation"}, "root": tmp_path}))
+    assert not isinstance(dataset, HoldOut) and scored_split(dataset) == "validation"

@@ -9,16 +9,20 @@ import numpy as np
 import pytest
 from sklearn.metrics import roc_auc_score
 
+from features.config.resolve import resolve
+from features.config.schema import read_config
 from features.evaluate._caveats import OPTIONS_FROM_TEST_LABELS as CHOSEN
+from features.evaluate.evaluation import Evaluation, ResultRow
+from features.report._results.earlier_caveats import with_validation
+from features.report._results.options import model_options
 from features.report._results.rows import manifest_rows
 from features.store.library import Library
+from features.store.manifest import Manifest
 from features.store.store import Store
 from tests.support.commands import commands
 from tests.support.lab import Lab, computed
 
 IDEA = """
-import numpy as np
-
 class Idea:
     reads = ("clips",)
     supervision = "videos"
@@ -150,3 +154,24 @@ def test_runs_keeps_validation_results_apart(runs):
     first, *_, last = json.loads(runs("--json")[1])
     status, _, error = runs("--compare", first["run"], last["run"])
     assert status and f"cannot compare results on test videos and {VALIDATION}" in error
+
+
+def test_options_of_a_built_in_model_include_defaults_and_folds():
+    entry = {"name": "arnet", "label": "a", "folds": 2, "seed": 3, "grid": {"skip_padding": [False, True]}}
+    keys = {"features": {"clips": {"backend": "import", "provenance": "arnet-segments"}}, "models": [entry]}
+    manifest = Manifest("", "", "", 0, frozen=resolve(read_config(keys), "plaza").frozen())
+    for label, value in (("a,skip_padding=false", False), ("a,skip_padding=true", True)):
+        options = model_options(manifest, label)
+        assert (options["skip_padding"], options["folds"], options["epochs"], "seed" in options) == (
+            value,
+            2,
+            20,
+            False,
+        )
+
+
+def test_an_earlier_release_s_result_on_validation_videos_says_so():
+    stored = Evaluation((ResultRow("stgnf", "model", "raw", {}),))
+    read = with_validation(stored, {"dataset": {"name": "ubnormal", "scored": "validation"}})
+    assert read.rows[0].caveats == ("scored on validation videos",)
+    assert with_validation(stored, {"dataset": "ubnormal"}) == stored

@@ -4,13 +4,14 @@ from collections.abc import Mapping
 from typing import Any
 
 from features._user_code.references import is_reference
+from features.registry import BUILTIN, find
 from features.store.manifest import Manifest
 
 
 def model_options(manifest: Manifest, label: str) -> dict[str, Any] | None:
     """Return a model's options without its seed, or None if the manifest has no recipe.
 
-    A built-in model or a plug-in lists all of them, with their defaults. A user's class lists those that are set.
+    A built-in model lists its defaults too, a plug-in those in its recipe, and a user's class none.
     """
     recipe = manifest.frozen.get("models", {}).get(label)
     return None if recipe is None else dict(sorted(_options(recipe).items()))
@@ -23,7 +24,16 @@ def _options(recipe: Mapping[str, Any]) -> dict[str, Any]:
     if is_reference(recipe["backend"]):
         weights = {"weights": _plain(parameters["weights"])} if parameters.get("weights") else {}
         return {**parameters.get("options", {}), **weights}
+    parameters = _defaults(recipe["backend"]) | parameters
     return {name: _plain(value) for name, value in parameters.items() if name != "seed"}
+
+
+def _defaults(backend: str) -> dict[str, Any]:
+    """Return the plain defaults that a built-in recipe leaves out of its key. Reading a store imports no plug-in."""
+    fields = find("model", backend).model_fields if backend in BUILTIN["model"] else {}
+    plain = (str, int, float, type(None))
+    optional = {name: each for name, each in fields.items() if isinstance(each.default, plain)}
+    return {name: each.default for name, each in optional.items() if each.exclude_if and each.exclude_if(each.default)}
 
 
 def _plain(value: Any) -> Any:
