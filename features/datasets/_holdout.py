@@ -214,7 +214,7 @@ class HoldOut(Dataset):
         if self.own:
             first = next(video for video, annotation in self.held_out.items() if annotation.abnormal)
             return f"label the frames of each abnormal validation video, in files such as {LABELS_FOLDER}/{first}.csv"
-        return "choose a model by these results, and evaluate it on the test videos without scored: validation"
+        return "choose a model by these results, and remove scored: validation from the config"
 
     # The rest is unchanged, but `Dataset` has defaults for it.
 

@@ -98,7 +98,7 @@ def test_a_video_label_never_becomes_frame_labels(tmp_path):
         assert video.id.startswith("train/")
         assert dataset.labels_for(video.id, 32) is dataset.labels(video.id) is dataset.masks(video.id) is None
     assert "how well videos are ranked, not frames" in dataset.notes()[-1]
-    assert "without scored: validation" in dataset.labelling()
+    assert "remove scored: validation" in dataset.labelling()
 
 
 def test_frame_labels_of_held_out_videos_count_where_they_exist(tmp_path):
@@ -176,7 +176,8 @@ def test_lad2000_validates_on_frame_labels_and_needs_none_of_its_test_videos(tmp
     labels = {f"v_Fire_{kind}_s00{n}_c001": [0, int(kind == "a"), 0, 0] for kind in "an" for n in (1, 2)}
     lines(tmp_path / "train_split.txt", *labels)
     lines(tmp_path / "test_split.txt", "v_Fire_a_s009_c001")
-    features(tmp_path / "clips", dict.fromkeys(labels, 2))
+    for name in labels:
+        features(tmp_path / "features_video" / "i3d" / "combine" / name, {"feature": 2})
     pickled(tmp_path / "GT" / "frame_label_IET.pickle", {name: np.array([row]) for name, row in labels.items()})
     pickled(tmp_path / "GT" / "video_label_IET.pickle", dict.fromkeys(labels, 7))
     _, by_class = benchmark(tmp_path, "lad2000")
