@@ -81,7 +81,11 @@ def compare_with_window_speed(library: Library, protocol: str, smooth: Smoothing
     It is the speed cue of `unusual` without anything that is fitted. `smooth` is the models' own smoothing.
     """
     evaluation, (dataset,) = read_evaluation(library), library.datasets()
-    videos = [library.dataset(dataset)[name] for name in evaluation.videos]
+    listed, protocols = library.dataset(dataset), find_protocols([protocol])
+    merged = [video for video in listed.values() if video.split == "train" and protocols[0].merges]
+    labels = {video.id: np.zeros(video.frames, np.int8) for video in merged}
+    labels |= {name: listed[name].labels for name in evaluation.videos}
+    videos = [listed[name] for name in labels]
     speeds = {}
     for video in videos:
         with library.read(dataset, video.id, "motion") as motion:
@@ -93,6 +97,6 @@ def compare_with_window_speed(library: Library, protocol: str, smooth: Smoothing
             scores = {video.id: Scores(stored).frames(library.source(dataset, video.id)) for video in videos}
         family = row.family_uncertainty.systems[0] if row.family_uncertainty else ""
         systems.append(System(row.system, "model", scores, family=family))
-    extra = evaluate(systems, {video.id: video.labels for video in videos}, find_protocols([protocol]))
+    extra = evaluate(systems, labels, protocols)
     pairs = zip(compare(evaluation, protocol), compare(extra, protocol), strict=True)
     return [max(pair, key=lambda each: each.baseline_auc) for pair in pairs]

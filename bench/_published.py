@@ -2,7 +2,7 @@
 
 import shutil
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -27,6 +27,7 @@ class Experiment:
 
     root      prepares the dataset in a folder, and returns its root
     features  added to those of the config, or replacing them; with `motion`, the window speed is a baseline
+    also      further protocols, whose rows name them
     """
 
     data: str
@@ -36,6 +37,7 @@ class Experiment:
     protocol: str
     models: list[dict[str, Any]]
     features: Mapping[str, Any]
+    also: tuple[str, ...] = ()
 
 
 def write_skeletons(folder: Path) -> Path:
@@ -67,9 +69,10 @@ EXPERIMENTS = {
         "ucsdped2",
         lbrspr.write_dataset,
         (DETECTOR,),
-        "lbrspr-merge",
+        "lbrspr-published",
         [{"name": "lbrspr", "mode": "merge", "use_flow": False, "epochs": 30, "precision": "bfloat16"}],
         {"motion": DEFAULT_MOTION},
+        also=("lbrspr-merge",),
     ),
     "attributes": Experiment(
         "UCSD Ped2, all clips",
@@ -138,11 +141,16 @@ def measure(experiment: Experiment, folder: Path, cores: int) -> list[Comparison
     weights = [str(shared("weights", needs=experiment.weights))] if experiment.weights else []
     paths = {"root": str(root), "weights": weights, "store": str(folder / "store"), "work": str(work)}
     features = {**keys["features"], **experiment.features}
-    protocols = list(dict.fromkeys([*keys["protocols"], experiment.protocol]))
+    protocols = list(dict.fromkeys([*keys["protocols"], experiment.protocol, *experiment.also]))
     changes = {"features": features, "models": experiment.models, "protocols": protocols}
     write_config(work / "config.yaml", {**keys, **paths, **changes})
     run(work / "config.yaml", cores)
     library = Library(folder / "store", project=work)
-    if "motion" in features:
-        return compare_with_window_speed(library, experiment.protocol)
-    return list(compare(read_evaluation(library), experiment.protocol))
+
+    def under(protocol: str) -> list[Comparison]:
+        if "motion" in features:
+            return compare_with_window_speed(library, protocol)
+        return list(compare(read_evaluation(library), protocol))
+
+    others = [replace(each, model=f"{each.model}, under {name}") for name in experiment.also for each in under(name)]
+    return [*under(experiment.protocol), *others]

@@ -33,7 +33,12 @@ DATASETS = {
 }
 PARTS = ("events", *DATASETS, *_published.EXPERIMENTS)
 # Only where the test set and the metric are the same. The manual gives the sources.
-PUBLISHED = {"ped2": "99.3 (HF2-VAD)", "lbrspr": "97.2", "attributes, published": "99.1", "arnet": "91.2"}
+PUBLISHED = {
+    "ped2": "99.3 (HF2-VAD)",
+    "lbrspr": "97.2 (mode unknown)",
+    "attributes, published": "99.1",
+    "arnet": "91.2",
+}
 
 
 @dataclass(frozen=True)
@@ -137,7 +142,8 @@ def published_rows(name: str, folder: Path, args: argparse.Namespace) -> Iterato
     for found in _published.measure(experiment, folder, args.cores):
         seeds = ", ".join(f"{auc:.1f}" for auc in found.aucs) if len(found.aucs) > 1 else ""
         published = PUBLISHED.get(found.model, "")
-        yield Row(experiment.data, title or found.model, published=published, seeds=seeds, **found.cells())
+        model = f"{found.model}, mode merge without flow" if name == "lbrspr-merge" else title or found.model
+        yield Row(experiment.data, model, published=published, seeds=seeds, **found.cells())
 
 
 if __name__ == "__main__":
