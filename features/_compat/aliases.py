@@ -679,6 +679,7 @@ NAMES: dict[str, dict[str, str]] = {
         "find_videos": "features.datasets.discovery.videos:find_videos",
         "label_files": "features.datasets.annotations.folder_labels:find_label_files",
         "read_intervals": "features.datasets.annotations.folder_labels:read_intervals",
+        "read_split": "features._compat.unused.folder:read_split",
         "videos_by_id": "features.datasets.discovery.videos:videos_by_id",
     },
     "features.datasets.formats.base": {

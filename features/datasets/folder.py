@@ -28,7 +28,6 @@ from features.datasets._folder.frame_labels import FolderFrameLabels
 from features.datasets._folder.notes import frame_label_notes, layout_notes, video_label_notes
 from features.datasets._folder.options import FolderOptions
 from features.datasets._folder.split import NO_SPLIT, FolderSplit
-from features.datasets._splits import parts_from_table, splits_of
 from features.datasets.annotations.folder_annotations import (
     MAX_LISTED,
     annotation_from,
@@ -36,12 +35,11 @@ from features.datasets.annotations.folder_annotations import (
     implicitly_normal,
 )
 from features.datasets.annotations.labels import FrameLabels
-from features.datasets.base import ABNORMAL, NORMAL, Annotation, Dataset, Split, Video
+from features.datasets.base import ABNORMAL, NORMAL, Annotation, Dataset, Video
 from features.datasets.discovery.start_time import read_start_time
 from features.datasets.discovery.videos import LABELS_FOLDER
 from features.store.digest import digest
 from features.utils.formatting import format_count
-from features.utils.tables import SPLIT, VIDEO, read_sheet
 
 
 class Folder(Dataset):
@@ -207,13 +205,3 @@ class Folder(Dataset):
         """Open all frame labels, and return notes on the files and columns that are not read."""
         opened = [self.published_labels(video) for video in self._frame_labels.sources or ()]
         return frame_label_notes(self.videos(), self._frame_labels, opened)
-
-
-def read_split(file: Path) -> dict[str, Split]:
-    """Read video ID -> split from a table with these two columns. The header is optional; `#` starts a comment.
-
-    Validation videos are test videos if there are no others, and are left out otherwise.
-
-    Raises DatasetError for an invalid line, or for a video that is in both splits.
-    """
-    return splits_of(parts_from_table(read_sheet(file, VIDEO, SPLIT)))
