@@ -2,6 +2,8 @@
 
 import logging
 import runpy
+import subprocess
+import sys
 from pathlib import Path
 
 import cv2
@@ -232,6 +234,13 @@ def test_an_edit_recomputes_what_depends_on_it(idea):
         assert steps(idea, **CONFIG) == {name, "objects", "train", "score"}
     edit("    tables = []", "    tables = [1 / 0]")
     assert "boxes failed on" in run(idea, **CONFIG)[1]["bright"]
+
+
+def test_code_may_import_a_module_of_this_package_first(idea):
+    edit("import cv2", "import cv2\nfrom features.plugin import Features")
+    code = f"import features; print(features.compute({VIDEO!r}, boxes='idea.py:detect')['boxes']['boxes'].shape)"
+    output = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout
+    assert output == "(14, 7)\n"
 
 
 def test_references_start_from_the_folder_of_the_config(tmp_path):
