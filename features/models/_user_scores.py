@@ -63,7 +63,8 @@ def write_scores(out: ArtifactWriter, videos: Sequence[Features], results: Seque
             if isinstance(result, ScoredObjects):
                 frames = np.maximum(result.frame_scores(video.frames), lowest)
                 ids = np.full(len(result.rows), NO_TRACK_ID) if result.ids is None else result.ids
-                writer.video(video.source, frames.astype(dtype), result.rows.astype(dtype), ids)
+                located = np.isfinite(result.rows).all(axis=1)  # a pose without any keypoint has no box to draw
+                writer.video(video.source, frames.astype(dtype), result.rows[located].astype(dtype), ids[located])
             else:
                 rounded = result.astype(np.float32)
                 writer.video(video.source, np.where(np.isfinite(rounded), result, rounded).astype(dtype))

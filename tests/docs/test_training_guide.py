@@ -2,21 +2,59 @@
 
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
 import torch
+import yaml
 
 import features
 from features.pipeline import launcher
 from tests.docs.documented import FENCE
 from tests.support.in_process import in_this_process
+from tests.support.lab import write_video
 from tests.support.paths import PROJECT
 
 pytestmark = pytest.mark.integration
 BLOCKS = [text for _, text in FENCE.findall((PROJECT / "docs/guides/training.md").read_text(encoding="utf-8"))]
 MODEL, NOTEBOOK = (next(text for text in BLOCKS if part in text) for part in ("class Weak", "from idea import Weak"))
 EMBED = "\n\ndef embed(clips):\n    return clips.std((1, 2, 3)) / 50\n"
+
+
+def block(part):
+    return next(text for text in BLOCKS if part in text)
+
+
+def test_object_model_runs_on_a_video_without_objects():
+    exec(block("class Fast"), scope := {})
+    model = scope["Fast"]()
+    two, none = (SimpleNamespace(open=lambda _, n=n: {"flow_cubes": np.ones((n, 5, 2, 4, 4))}) for n in (2, 0))
+    state = model.fit([two, none])
+    assert [model.score(state, video)["cubes"].tolist() for video in (two, none)] == [[0, 0], []]
+
+
+NETWORK = """
+import torch
+
+class Detector(torch.nn.Linear):
+    def __init__(self):
+        super().__init__(1, 4)
+
+    def forward(self, images):
+        assert images.shape[1] == 3 and images.max() <= 1
+        return [{"boxes": self.bias[None], "scores": torch.tensor([0.5]), "labels": torch.tensor([1])} for _ in images]
+"""
+
+
+def test_detector(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    torch.save({"weight": torch.zeros(4, 1), "bias": torch.tensor([1.0, 2, 30, 40])}, "people.pt")
+    Path("network.py").write_text(NETWORK)
+    Path("idea.py").write_text(block("def detect"))
+    write_video(Path("clip.mp4"), frames=2)
+    boxes = features.compute("clip.mp4", weights=".", **yaml.safe_load(block("people.pt"))["features"])["boxes"]
+    assert boxes["boxes"][:].tolist() == [[1, 2, 30, 40, 0.5, 1, 0]] * 2
 
 
 def test_guide(tmp_path, monkeypatch):

@@ -160,6 +160,15 @@ def test_an_empty_frame_never_outranks_a_scored_one(tmp_path, parts, expected, f
     assert scores.object_scores().tolist() == [score for part in parts for _, score in part]
 
 
+def test_a_pose_without_a_box_counts_for_its_frame_alone(tmp_path):
+    store, video = Store(tmp_path / "store", create=True), Features("0" * 64, 2, 8, 8, "test", None)
+    rows = np.array([[0, 0, 0, 4, 4, 1], [1, *[np.nan] * 4, 2]])
+    with store.create("scores", video.source, recipe=Placeholder(), inputs={}) as out:
+        write_scores(out, [video], [ScoredObjects(rows, np.array([5, 6]))])
+    scores = Scores(store.open("scores", video.source))
+    assert scores.frames(video.source).tolist() == [1, 2] and scores.ids(video.source).tolist() == [5]
+
+
 def test_an_empty_frame_of_a_stream_raises_no_alarm():
     objects = np.array([[1, 0, 0, 4, 4, -2]], np.float32)
     chunk = ChunkScores(np.full(3, -2, np.float32), objects, objects[:, 5:], ())
