@@ -1,6 +1,7 @@
 """The example `examples/neighbours` finds the anomalous objects of the synthetic plaza."""
 
 import numpy as np
+import pytest
 
 import features
 from examples.neighbours.neighbours import describe
@@ -11,6 +12,7 @@ from tests.support.lab import Lab
 from tests.support.paths import PROJECT
 
 
+@pytest.mark.integration
 def test_scores_are_distances_to_the_nearest_normal_cubes(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     Lab(tmp_path).run(
