@@ -9,7 +9,6 @@ from typing import Any
 
 import numpy as np
 
-from features.extract._user_code import as_numbers
 from features.models._progress import report_fraction, report_values
 from features.models.base import ProgressCallback
 
@@ -74,6 +73,8 @@ class TrainingLog:
 
 
 def _plain(value: Any) -> int | float | str:
+    from features.extract._user_code import as_numbers  # lazy: every job imports this module
+
     array = None if isinstance(value, str) else as_numbers(value)
     if array is None or array.size != 1:
         return str(value)[:100]

@@ -43,6 +43,24 @@ def family_id(unseeded: str, variants: Mapping[str, str]) -> str:
 
 
 @dataclass(frozen=True)
+class TrainingCurve:
+    """One quantity of one training. Curves of the same `method`, `quantity` and `counter` share a chart.
+
+    name     the model's label, with its fold or block
+    counter  the name of x, such as `epoch`
+    last     the last value; `y` may hold the means of neighbouring values
+    """
+
+    method: str
+    quantity: str
+    counter: str
+    name: str
+    x: tuple[float, ...]
+    y: tuple[float, ...]
+    last: float
+
+
+@dataclass(frozen=True)
 class Preview:
     """A preview clip of a video or event. Paths are relative to the page.
 
@@ -309,6 +327,7 @@ class ReportData:
     sensitivity: Sequence[str] = ()
     examples: Sequence[Example] | None = None
     scored: str = "test"
+    training: Sequence[TrainingCurve] = ()
 
     @property
     def features_only(self) -> bool:

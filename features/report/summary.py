@@ -171,7 +171,7 @@ def _failure_lines(failures: Sequence[VideoFailure]) -> list[str]:
     head = f"{format_count(len(failures), 'failure')} (set retry=failed to retry unreadable or invalid videos):"
     groups: dict[tuple[str, str, str], list[str]] = {}
     for each in failures:  # an error in the user's code is one fault, however many videos it fails
-        shared = re.search(r"\.py, line \d+\)$", each.reason)
+        shared = re.search(r"\.py, line \d+\)$|\(log: .*\)$", each.reason)
         groups.setdefault((each.feature, each.reason, "" if shared else each.video), []).append(each.video)
     lines = (f"  {feature}  {format_first_few(videos)}: {reason}" for (feature, reason, _), videos in groups.items())
     return [head, *map(printable, lines)]

@@ -1,6 +1,7 @@
 """What the `report` step needs no frames for: the results table, failures and notes. `report: table` ends here."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -48,7 +49,7 @@ def write_table(job: Job) -> Receipt:
     summary = format_summary(
         title(job),
         work_rows(run, receipts, key),
-        recorded_failures(run),
+        with_logs(recorded_failures(run), job, receipts),
         [*run_notes(run, receipts), *remarks],
         skipped_models=run.stages.skipped,
         failed_models=run.stages.failed,
@@ -154,6 +155,15 @@ def model_info(run: Run, stage: ModelStage) -> ModelInfo:
         ground_truth_inputs(run, reads),
         can_alarm=has_threshold or hasattr(stage.recipe, "false_alarms"),
     )
+
+
+def with_logs(failures: Sequence[VideoFailure], job: Job, receipts: Sequence[Receipt]) -> list[VideoFailure]:
+    """Name a log with the output and the traceback of each distinct error in the user's code."""
+    logs = {error: job.plan._log(each.rule, each.batch) for each in receipts for error in each.errors.values()}
+    return [
+        replace(each, reason=f"{each.reason} (log: {logs[each.reason]})") if each.reason in logs else each
+        for each in failures
+    ]
 
 
 def recorded_failures(run: Run) -> list[VideoFailure]:

@@ -122,6 +122,7 @@ def _require_working_features(job: Job, run: Run, stage: ModelStage, videos: Vid
     for name in run.stages.needed(stage.reads.values()) if failed else ():
         for receipt in read_batch_receipts(job.plan, name, job.plan.batches.get(name, ())):
             if video := next((video for video in receipt.errors if video in failed), None):
+                LOGGER.info("the log of %s is %s", name, job.plan._log(name, receipt.batch))
                 raise UserCodeError(f"{name} failed on {video}: {receipt.errors[video]}")
 
 
