@@ -21,6 +21,7 @@ from filelock import FileLock
 from features.pipeline.receipts import read_receipts
 from features.store.store import Store
 from tests.slurm.cluster import PROGRAMS, cluster, output_of, wait_for
+from tests.support import top_k
 from tests.support.lab import write_video
 from tests.support.paths import SHARED
 from tests.support.segments import contents, lease_holder
@@ -202,6 +203,26 @@ def test_stopped_job_is_resubmitted(disturb: Callable[[str], None], shared: Path
         for node in ("node1", "node2"):  # fails harmlessly for a node that was not drained
             subprocess.run(["scontrol", "update", f"nodename={node}", "state=resume"], check=False)
     assert same(run.flow(), local)
+
+
+def kill(job: str) -> None:
+    output_of("scancel", "--full", "--signal=KILL", job)
+
+
+@pytest.mark.slow
+def test_own_training_resumes_after_a_preemption_and_a_kill(shared: Path) -> None:
+    whole, run = Run(shared, "whole"), Run(shared, "resumed", "cheap")
+    for each in (whole, run):
+        top_k.write_project(each.folder, epochs=top_k.LONG)
+    whole.end(whole.start("--cores", "1"))
+    process = run.submit()
+    for attempt, disturb in enumerate([preempt, kill], start=1):
+        wait_for(lambda attempt=attempt: top_k.logged_epoch(run.folder) >= attempt * top_k.LONG // 5, 400)
+        disturb(output_of("squeue", "-h", "-t", "running", "-p", "cheap", "-o", "%i"))
+    run.end(process)
+    assert top_k.resumed_after(run.folder) >= top_k.LONG // 3
+    assert top_k.outcome(run.folder) == top_k.outcome(whole.folder)
+    assert not list((run.folder / "work/checkpoints").iterdir())
 
 
 @pytest.mark.slow
