@@ -13,6 +13,7 @@ from features.cli import main
 from features.evaluate import evaluation
 from features.pipeline import launcher
 from features.pipeline.job import PROGRESS_FOLDER, Job
+from features.pipeline.launcher import run_workflow
 from features.pipeline.receipts import write_receipt
 from features.pipeline.steps import previews, report
 from features.report import previews as encoding
@@ -148,6 +149,25 @@ def test_the_table_is_printed_before_the_page_is_made_and_only_once(idea, monkey
     summary = Path("work/summary.txt").read_text()
     assert early == [f"{table_of(summary)}\n\n"]
     assert early[0] + capsys.readouterr().out == f"{summary}\nEvents: work/events.csv\nReport: work/report.html\n"
+
+
+@pytest.mark.integration
+def test_a_real_run_with_table_counts_its_work(idea, monkeypatch, capsys):
+    run(70, report="table")
+    monkeypatch.setattr(launcher, "run_workflow", run_workflow)
+    capsys.readouterr()
+    assert run(60, report="table") == 0
+    printed = capsys.readouterr()
+    assert re.search(r"^score +2 of 2 +1 +0 +0 ", printed.out, re.MULTILINE) and "report: done" in printed.err
+
+
+@pytest.mark.slow
+@pytest.mark.integration
+def test_a_table_names_the_model_that_failed(idea, monkeypatch):
+    monkeypatch.setattr(launcher, "run_workflow", run_workflow)
+    result = features.run(root="videos", cores=1, **config(70, "text", 30, report="table"))
+    assert list(result.failed) == ["m1"] and {"m0", "m2"} <= {row["model"] for row in result.rows}
+    assert "1 model failed" in result.report.read_text() and not Path("work/report.html").exists()
 
 
 @pytest.mark.slow
