@@ -1,6 +1,6 @@
 """Write the report."""
 
-from features.utils.startup import program_imports
+from features.utils.startup import _rare_collections, program_imports
 
 with program_imports():
     from features.pipeline.job import run_job
@@ -11,4 +11,5 @@ with program_imports():
         from features.pipeline.steps._summary import write_table as write_report
 
 if __name__ == "__main__":  # a spawned worker process imports this file too
-    run_job(snakemake, write_report)  # noqa: F821
+    with _rare_collections():
+        run_job(snakemake, write_report)  # noqa: F821

@@ -33,7 +33,8 @@ def write_curves(
     out.add(ArraySpec(LABELS, "int8", (), 4096, ("frame",)))
     if systems:
         names = tuple(system.name for system in systems)
-        out.add(ArraySpec(CURVES, dtype, (len(systems),), 4096, ("frame", "system"), columns=names))
+        # Each edit of a model writes all curves again. Level 5 takes four times as long, and saves a few per cent.
+        out.add(ArraySpec(CURVES, dtype, (len(systems),), 4096, ("frame", "system"), columns=names, level=2))
     out.add(ArraySpec(VIDEO_OFFSETS, "int64", (), 4096, ("video",)))
     for video, count in frames.items():
         video_labels = labels[video]

@@ -3,7 +3,7 @@
 All curves of a set of frames come from one sort. They equal scikit-learn's bit for bit, which the tests check.
 """
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 from functools import cached_property
 
@@ -49,19 +49,24 @@ class LabelledFrames:
         return "" if self.labels.any() else "only normal frames"
 
     @cached_property
-    def _positives(self) -> tuple[np.ndarray, np.ndarray]:
-        """The false and the true positives at each distinct score, from the highest, float64 (thresholds,).
-
-        Each run of equal frames is sorted as one. The frames of a clip share its score, so that leaves a sixteenth.
-        """
+    def _runs(self) -> "_Runs":
+        """The runs of equal frames. The frames of a clip share its score, so there are a sixteenth as many to sort."""
         labels, scores = self.labels, self.scores
-        starts = np.flatnonzero(np.append(True, (labels[1:] != labels[:-1]) | (scores[1:] != scores[:-1])))
-        order = np.argsort(scores[starts])[::-1]
-        ranked, frames = scores[starts[order]], np.diff(starts, append=len(labels))[order]
+        changes = np.ones(len(labels), bool)
+        changes[1:] = (labels[1:] != labels[:-1]) | (scores[1:] != scores[:-1])
+        starts = np.flatnonzero(changes)
+        return _Runs(labels[starts], scores[starts], np.diff(starts, append=len(labels)))
+
+    @cached_property
+    def _positives(self) -> tuple[np.ndarray, np.ndarray]:
+        """The false and the true positives at each distinct score, from the highest, float64 (thresholds,)."""
+        runs = self if isinstance(self, _Runs) else self._runs
+        order = np.argsort(runs.scores)[::-1]
+        ranked, frames = runs.scores[order], runs.frames[order]
         if not np.isfinite(ranked[[0, -1]]).all():
             raise ValueError("the scores contain NaN or infinity")
         ends = np.flatnonzero(np.append(ranked[1:] != ranked[:-1], True))
-        true = np.cumsum(frames * (labels[starts[order]] == 1), dtype=np.float64)[ends]
+        true = np.cumsum(frames * (runs.labels[order] == 1), dtype=np.float64)[ends]
         return np.cumsum(frames)[ends] - true, true
 
     @cached_property
@@ -82,6 +87,21 @@ class LabelledFrames:
         """The precision and the recall at each distinct score, from the lowest, and then (1, 0)."""
         false, true = self._positives
         return np.append((true / (true + false))[::-1], 1.0), np.append((true / true[-1])[::-1], 0.0)
+
+
+@dataclass(frozen=True)
+class _Runs(LabelledFrames):
+    """Runs of frames with one label and score, and their lengths. They have the curves of those frames."""
+
+    frames: np.ndarray
+
+
+def _pooled_auc(videos: Iterable[LabelledFrames]) -> MetricValue:
+    """Compute the AUC of these videos together. It joins their runs, which is quicker than joining their frames."""
+    runs = [_Runs(np.zeros(0, np.int8), np.zeros(0), np.zeros(0, np.int64)), *(video._runs for video in videos)]
+    return auc(
+        _Runs(*(np.concatenate([getattr(each, name) for each in runs]) for name in ("labels", "scores", "frames")))
+    )
 
 
 def _rates(false: np.ndarray, true: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
@@ -162,9 +182,8 @@ def cross_validated_f1(videos: Mapping[str, LabelledFrames]) -> MetricValue:
     if len(videos) < 2:
         return MetricValue(None, "choosing the threshold needs at least two videos")
     quantiles = np.linspace(0, 1, NUM_THRESHOLDS)
-    thresholds = np.unique(
-        [np.quantile(each, quantiles) for each in (all_frames.scores, all_frames.scores[all_frames.labels == 1])]
-    )
+    candidates = all_frames.scores, all_frames.scores[all_frames.labels == 1]
+    thresholds = np.unique([np.quantile(np.sort(each), quantiles) for each in candidates])  # faster once sorted
     counts = np.stack([_counts(each, thresholds) for each in videos.values()])
     best = _f1(counts.sum(axis=0) - counts).argmax(axis=1)
     return MetricValue(float(_f1(counts[np.arange(len(best)), :, best].sum(axis=0)[:, None])[0]))
@@ -249,7 +268,7 @@ def camera_aucs(videos: Mapping[str, LabelledFrames], cameras: Mapping[str, str]
     Empty unless at least two cameras have an AUC, since a single one would repeat the overall AUC.
     """
     aucs = {
-        name: auc(pool_frames({video: frames for video, frames in videos.items() if cameras.get(video) == name}))
+        name: _pooled_auc(frames for video, frames in videos.items() if cameras.get(video) == name)
         for name in sorted({cameras[video] for video in videos if video in cameras})
     }
     return aucs if sum(metric.value is not None for metric in aucs.values()) > 1 else {}
@@ -289,12 +308,11 @@ def video_metrics(
     Only `auc_abnormal`, the AUC over the frames of anomalous videos, measures temporal localisation. The AUC over all
     frames mostly measures video-level classification. `pooled` is as in `all_metrics`.
     """
-    abnormal_frames = pool_frames({video: frames for video, frames in videos.items() if video in abnormal})
     normal_frames = pool_frames({video: frames for video, frames in videos.items() if video not in abnormal})
     frames = pooled or pool_frames(videos)
     far = false_alarm_rate(frames)
     return {
-        "auc_abnormal": auc(abnormal_frames),
+        "auc_abnormal": _pooled_auc(frames for video, frames in videos.items() if video in abnormal),
         "ap_trapezoid": trapezoid_precision(frames),
         "far_normal": far if far.value is None else false_alarm_rate(normal_frames),
         "far": far,
@@ -318,13 +336,11 @@ def class_aucs(videos: Mapping[str, LabelledFrames], classes: Mapping[str, str],
     names = sorted({classes[video] for video in videos} - {normal})
     if len(names) < 2:
         return {}
-    normal_videos = {video: frames for video, frames in videos.items() if classes[video] == normal}
+    normal_videos = [frames for video, frames in videos.items() if classes[video] == normal]
     aucs = {}
     for name in names:
-        class_videos = {video: frames for video, frames in videos.items() if classes[video] == name}
-        aucs[name] = ClassAuc(
-            len(class_videos), auc(pool_frames(class_videos)), auc(pool_frames({**class_videos, **normal_videos}))
-        )
+        of_class = [frames for video, frames in videos.items() if classes[video] == name]
+        aucs[name] = ClassAuc(len(of_class), _pooled_auc(of_class), _pooled_auc([*of_class, *normal_videos]))
     return aucs
 
 

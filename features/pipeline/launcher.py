@@ -21,11 +21,17 @@ from features.pipeline.plan import PLAN_VARIABLE, Batch, Plan, load_plan, receip
 from features.pipeline.receipts import failed_videos, read_batch_receipts
 from features.utils._watchdog import supervised
 from features.utils.formatting import printable
+from features.utils.startup import _RARE_THRESHOLD
 
 SNAKEFILE = workflow_folder() / "Snakefile"
 LOG_NAME = "run.log"
 POLL_SECONDS = 0.5  # interval between progress checks
 JOIN_SHARE = 0.05  # of a long video's progress, for joining its segments
+# Like `python -m`, with fewer runs of the cycle collector. They would take a third of Snakemake's start-up.
+_RUN_MODULE = (
+    f"import gc, runpy, sys; gc.set_threshold({_RARE_THRESHOLD}); "
+    "runpy.run_module(sys.argv.pop(1), run_name='__main__', alter_sys=True)"
+)
 
 
 @dataclass(frozen=True)
@@ -56,8 +62,8 @@ def run_workflow(config: Path, folder: Path, cores: int) -> Iterator[Sequence[Ru
         raise ConfigError(f"{SNAKEFILE} is missing, so the installation is incomplete; reinstall the package")
     (folder / PROGRESS_FOLDER).mkdir()  # makes the jobs report their progress
     # -P keeps the working directory off the import path, where a user's own features.py would hide this package.
-    command = [sys.executable, "-P", "-m", "snakemake", "--snakefile", str(SNAKEFILE), "--configfile", str(config)]
-    command += ["--workflow-profile", str(SNAKEFILE.parent / "profiles" / "default")]
+    command = [sys.executable, "-P", "-c", _RUN_MODULE, "snakemake", "--snakefile", str(SNAKEFILE)]
+    command += ["--configfile", str(config), "--workflow-profile", str(SNAKEFILE.parent / "profiles" / "default")]
     command += ["--cores", str(cores), "--quiet", "rules", "progress", "host", "reason"]
     with (folder / LOG_NAME).open("wb") as log, tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as sources:
         # Snakemake sets the permissions of its copies of the rules, which a home folder on a share may reject.

@@ -196,7 +196,9 @@ def _encoder(path: Path, height: int, width: int, rate: float) -> Iterator[Calla
             if round(seconds * TICKS_PER_SECOND) <= last:  # sampling may repeat a frame
                 return
             last = round(seconds * TICKS_PER_SECOND)
-            even = np.pad(image, ((0, height % 2), (0, width % 2), (0, 0)), mode="edge")
+            even = (
+                np.pad(image, ((0, height % 2), (0, width % 2), (0, 0)), "edge") if height % 2 or width % 2 else image
+            )
             frame = av.VideoFrame.from_ndarray(np.ascontiguousarray(even), format="rgb24")
             frame.pts, frame.time_base = last, Fraction(1, TICKS_PER_SECOND)
             file.mux(stream.encode(frame))
