@@ -11,6 +11,7 @@ import threading
 from collections.abc import Callable
 from multiprocessing import Pipe
 from multiprocessing.connection import Connection
+from multiprocessing.reduction import ForkingPickler
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -142,7 +143,8 @@ def main() -> None:
         limit_cpu_time(seconds)
         limit_memory(memory)
         try:
-            connection.send((read(*request), None, _resident_bytes()))
+            # Protocol 4 delivers arrays in native byte order, which torch needs. Python 3.14 defaults to 5.
+            connection.send_bytes(ForkingPickler.dumps((read(*request), None, _resident_bytes()), 4))
         except Exception as error:  # raised by `read`, or because its result cannot be pickled
             connection.send((None, _picklable_error(error), _resident_bytes()))
 

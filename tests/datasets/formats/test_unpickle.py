@@ -4,6 +4,7 @@ import collections
 import io
 import os
 import pickle
+import sys
 from pathlib import Path
 from typing import Any
 
@@ -163,7 +164,16 @@ def test_crafted_pickles_give_one_line_errors(data: bytes, tmp_path: Path) -> No
 @pytest.mark.integration
 @pytest.mark.parametrize(
     ("data", "reason"),
-    [(nested(2, 60), "takes too long to parse"), (nested(1, 200_000), r"crashes the parser \(SIGSEGV\)")],
+    [
+        pytest.param(
+            nested(2, 60),
+            "takes too long to parse",
+            marks=pytest.mark.skipif(
+                sys.version_info >= (3, 14), reason="tuples cache their hash, so it does not hang"
+            ),
+        ),
+        (nested(1, 200_000), r"crashes the parser \(SIGSEGV\)"),
+    ],
     ids=["shared 60 deep", "nested 200,000 deep"],
 )
 def test_key_that_hangs_or_crashes_hashing_is_rejected(
