@@ -26,7 +26,8 @@ def test_help_lists_every_command(features: Run) -> None:
 
 def test_help_groups_the_commands(features: Run) -> None:
     headings = [line for line in features("--help")[1].splitlines() if line.endswith(":")]
-    assert headings == ["run:", "inspect:", "import and export:", "manage the store:"]
+    assert headings == ["run:", "inspect:", "import and export:", "manage the store:", "camera monitoring:"]
+    assert list(COMMANDS)[:8] == ["run", "plan", "runs", "weights", "ls", "show", "export", "doctor"]
 
 
 @pytest.mark.parametrize("name", COMMANDS)
