@@ -6,6 +6,7 @@ All curves of a set of frames come from one sort. They equal scikit-learn's bit 
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 from functools import cached_property
+from typing import NamedTuple
 
 import numpy as np
 
@@ -58,16 +59,14 @@ class LabelledFrames:
         return _Runs(labels[starts], scores[starts], np.diff(starts, append=len(labels)))
 
     @cached_property
+    def _ranked(self) -> "_Ranked":
+        """The frames of each class at each distinct score."""
+        runs = self._runs
+        return _Ranked.of(runs.scores, runs.frames * (runs.labels == 1), runs.frames)
+
+    @cached_property
     def _positives(self) -> tuple[np.ndarray, np.ndarray]:
-        """The false and the true positives at each distinct score, from the highest, float64 (thresholds,)."""
-        runs = self if isinstance(self, _Runs) else self._runs
-        order = np.argsort(runs.scores)[::-1]
-        ranked, frames = runs.scores[order], runs.frames[order]
-        if not np.isfinite(ranked[[0, -1]]).all():
-            raise ValueError("the scores contain NaN or infinity")
-        ends = np.flatnonzero(np.append(ranked[1:] != ranked[:-1], True))
-        true = np.cumsum(frames * (runs.labels[order] == 1), dtype=np.float64)[ends]
-        return np.cumsum(frames)[ends] - true, true
+        return self._ranked.positives()
 
     @cached_property
     def roc(self) -> tuple[np.ndarray, np.ndarray]:
@@ -77,10 +76,7 @@ class LabelledFrames:
     @cached_property
     def corners(self) -> tuple[np.ndarray, np.ndarray]:
         """The ROC curve (FPR, TPR) without collinear points."""
-        false, true = self._positives
-        kept = np.ones(len(true), bool)
-        kept[1:-1] = (np.diff(false, 2) != 0) | (np.diff(true, 2) != 0)
-        return _rates(false[kept], true[kept])
+        return _corners(*self._positives)
 
     @cached_property
     def _precision_recall(self) -> tuple[np.ndarray, np.ndarray]:
@@ -89,19 +85,65 @@ class LabelledFrames:
         return np.append((true / (true + false))[::-1], 1.0), np.append((true / true[-1])[::-1], 0.0)
 
 
-@dataclass(frozen=True)
-class _Runs(LabelledFrames):
-    """Runs of frames with one label and score, and their lengths. They have the curves of those frames."""
+class _Runs(NamedTuple):
+    """Runs of frames with one label and score, and their lengths."""
 
+    labels: np.ndarray
+    scores: np.ndarray
     frames: np.ndarray
 
 
-def _pooled_auc(videos: Iterable[LabelledFrames]) -> MetricValue:
-    """Compute the AUC of these videos together. It joins their runs, which is quicker than joining their frames."""
-    runs = [_Runs(np.zeros(0, np.int8), np.zeros(0), np.zeros(0, np.int64)), *(video._runs for video in videos)]
-    return auc(
-        _Runs(*(np.concatenate([getattr(each, name) for each in runs]) for name in ("labels", "scores", "frames")))
-    )
+class _Ranked(NamedTuple):
+    """The distinct scores of some frames, ascending, and the int64 counts of abnormal and all frames at each."""
+
+    scores: np.ndarray
+    abnormal: np.ndarray
+    frames: np.ndarray
+
+    @classmethod
+    def of(cls, scores: np.ndarray, abnormal: np.ndarray, frames: np.ndarray, presorted: bool = False) -> "_Ranked":
+        """Sort counts by score, and add up those of equal scores. `presorted` ones have a few ascending stretches."""
+        if not len(scores):
+            return cls(scores, abnormal, frames)
+        order = np.argsort(scores, kind="stable" if presorted else None)
+        scores, abnormal, frames = scores[order], abnormal[order], frames[order]
+        if not np.isfinite(scores[[0, -1]]).all():
+            raise ValueError("the scores contain NaN or infinity")
+        starts = np.flatnonzero(np.append(True, scores[1:] != scores[:-1]))
+        if len(starts) == len(scores):
+            return cls(scores, abnormal, frames)
+        return cls(scores[starts], np.add.reduceat(abnormal, starts), np.add.reduceat(frames, starts))
+
+    @classmethod
+    def pooled(cls, parts: Iterable["_Ranked"], presorted: bool = False) -> "_Ranked":
+        """Rank the frames of several parts together."""
+        empty = cls(np.zeros(0), np.zeros(0, np.int64), np.zeros(0, np.int64))
+        scores, abnormal, frames = map(np.concatenate, zip(empty, *parts, strict=True))
+        return cls.of(scores, abnormal, frames, presorted)
+
+    def positives(self) -> tuple[np.ndarray, np.ndarray]:
+        """Return the false and the true positives at each score, from the highest, int64 (scores,)."""
+        true = np.cumsum(self.abnormal[::-1])
+        return np.cumsum(self.frames[::-1]) - true, true
+
+    def auc(self) -> MetricValue:
+        """Compute the AUC, as the function `auc` does."""
+        abnormal, frames = self.abnormal.sum(), self.frames.sum()
+        if not 0 < abnormal < frames:
+            return auc(LabelledFrames(self.abnormal[:1] > 0, self.scores[:1]))  # which gives the reason
+        fpr, tpr = _corners(*self.positives())
+        return MetricValue(float(np.trapezoid(tpr, fpr)))
+
+
+def _pool_ranked(videos: Iterable[LabelledFrames]) -> _Ranked:
+    """Rank these videos together, which is quicker than joining their frames."""
+    return _Ranked.pooled(video._ranked for video in videos)
+
+
+def _corners(false: np.ndarray, true: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+    kept = np.ones(len(true), bool)
+    kept[1:-1] = (np.diff(false, 2) != 0) | (np.diff(true, 2) != 0)
+    return _rates(false[kept], true[kept])
 
 
 def _rates(false: np.ndarray, true: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
@@ -191,12 +233,12 @@ def cross_validated_f1(videos: Mapping[str, LabelledFrames]) -> MetricValue:
 
 def _counts(frames: LabelledFrames, thresholds: np.ndarray) -> np.ndarray:
     """Count true positives, predicted positives and actual positives at each threshold, int64 (3, thresholds)."""
-    abnormal = frames.labels == 1
-    above = [
-        len(scores) - np.searchsorted(np.sort(scores), thresholds)
-        for scores in (frames.scores[abnormal], frames.scores)
-    ]
-    return np.stack([*above, np.full(len(thresholds), abnormal.sum())])
+    ranked = frames._ranked
+    below = np.searchsorted(ranked.scores, thresholds)
+    true, predicted = (
+        np.append(np.cumsum(counts[::-1])[::-1], 0)[below] for counts in (ranked.abnormal, ranked.frames)
+    )
+    return np.stack([true, predicted, np.full(len(thresholds), ranked.abnormal.sum())])
 
 
 def _f1(counts: np.ndarray) -> np.ndarray:
@@ -268,7 +310,7 @@ def camera_aucs(videos: Mapping[str, LabelledFrames], cameras: Mapping[str, str]
     Empty unless at least two cameras have an AUC, since a single one would repeat the overall AUC.
     """
     aucs = {
-        name: _pooled_auc(frames for video, frames in videos.items() if cameras.get(video) == name)
+        name: _pool_ranked(frames for video, frames in videos.items() if cameras.get(video) == name).auc()
         for name in sorted({cameras[video] for video in videos if video in cameras})
     }
     return aucs if sum(metric.value is not None for metric in aucs.values()) > 1 else {}
@@ -312,7 +354,7 @@ def video_metrics(
     frames = pooled or pool_frames(videos)
     far = false_alarm_rate(frames)
     return {
-        "auc_abnormal": _pooled_auc(frames for video, frames in videos.items() if video in abnormal),
+        "auc_abnormal": _pool_ranked(frames for video, frames in videos.items() if video in abnormal).auc(),
         "ap_trapezoid": trapezoid_precision(frames),
         "far_normal": far if far.value is None else false_alarm_rate(normal_frames),
         "far": far,
@@ -336,11 +378,12 @@ def class_aucs(videos: Mapping[str, LabelledFrames], classes: Mapping[str, str],
     names = sorted({classes[video] for video in videos} - {normal})
     if len(names) < 2:
         return {}
-    normal_videos = [frames for video, frames in videos.items() if classes[video] == normal]
+    of_normal = _pool_ranked(frames for video, frames in videos.items() if classes[video] == normal)
     aucs = {}
     for name in names:
-        of_class = [frames for video, frames in videos.items() if classes[video] == name]
-        aucs[name] = ClassAuc(len(of_class), _pooled_auc(of_class), _pooled_auc([*of_class, *normal_videos]))
+        members = [frames for video, frames in videos.items() if classes[video] == name]
+        of_class = _pool_ranked(members)
+        aucs[name] = ClassAuc(len(members), of_class.auc(), _Ranked.pooled([of_class, of_normal], presorted=True).auc())
     return aucs
 
 

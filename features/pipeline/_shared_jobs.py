@@ -5,14 +5,21 @@ each model in turn. The user's code runs only in those processes, so a model's i
 with it, and scoring has only what training stored.
 """
 
+import atexit
+import gc
+import io
 import os
 import signal
 import sys
+import threading
 import time
+import traceback
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
+from typing import NoReturn
 
 from features._user_code.references import is_reference
 from features.models.base import ModelRecipe
@@ -104,15 +111,43 @@ def _run_forked(plan: Plan, rule: str, batch: Batch, run_model: Callable[[Batch]
     """Run one model in a child process. Returns why it failed, or ""."""
     log = plan._log(rule, batch.id)
     log.unlink(missing_ok=True)  # as Snakemake does before another attempt
-    for stream in (sys.stdout, sys.stderr):
-        stream.flush()  # or the child would print it again
+    _flush_streams()  # or the child would print their content again
     if not (child := os.fork()):
-        run_model(batch)
-        sys.exit(0)  # like a job of its own: it joins the user's threads and runs their exit handlers
+        _run_and_exit(partial(run_model, batch))
     status = _wait_for(child)
     if _has_succeeded(plan, rule, batch):
         return ""
     return f"{(logged_errors(log) or [_describe_exit(status)])[-1]} (log: {log})"
+
+
+def _run_and_exit(work: Callable[[], None]) -> NoReturn:
+    """Do a child's work and end its process, as a program ends: with its threads, exit handlers and open files.
+
+    It skips the teardown of the inherited modules, which would copy all their memory and take longer than a model.
+    """
+    status = 1
+    try:
+        try:
+            work()
+            status = 0
+        except SystemExit as error:
+            status = error.code if isinstance(error.code, int) else 1
+        except BaseException:
+            traceback.print_exc()
+        threading._shutdown()  # type: ignore[attr-defined]  # as in multiprocessing
+        made = gc.get_objects()  # without the inherited ones, which are frozen
+        atexit._run_exitfuncs()
+        for file in (each for each in made if issubclass(type(each), io.IOBase)):
+            with suppress(OSError, ValueError):  # it is closed
+                file.flush()
+        _flush_streams()
+    finally:
+        os._exit(status)
+
+
+def _flush_streams() -> None:
+    for stream in (sys.stdout, sys.stderr):
+        stream.flush()
 
 
 def _wait_for(child: int) -> int:

@@ -3,6 +3,7 @@
 import json
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
+from pathlib import Path
 from types import MappingProxyType
 
 import numpy as np
@@ -25,6 +26,8 @@ from features.pipeline.videos import RunVideos, read_videos
 from features.registry import find, nearest
 from features.store.digest import artifact_key
 from features.store.store import Failure, Store
+
+_preloaded: dict[Path, Run] = {}  # by plan folder
 
 
 def open_run(config: Config, named: str = "") -> Run:
@@ -55,10 +58,21 @@ def open_run(config: Config, named: str = "") -> Run:
 def open_job_run(job: Job) -> Run:
     """Open a job's run with all videos of the plan."""
     plan = job.plan
+    if inherited := _preloaded.pop(plan.folder, None):
+        return inherited
     videos = read_videos(plan)
     # One file may hold the boxes of many videos. A video's offset in it depends on the lengths of the others.
     videos = replace(videos, listed=with_frame_offsets(videos.listed, videos.frames.tolist()))
     return _run_from_plan(plan, videos, None)
+
+
+def _preload_run(job: Job) -> None:
+    """Open the run of a job that models share, for the first `open_job_run` of each of its forked processes."""
+    run = open_job_run(job)
+    for row, video in enumerate(run.videos if job.rule == "score" else ()):
+        if video.split == "test" and video.recording and not run.videos.problems[row]:
+            run.index(row)  # the run keeps it. That of a video file could start a decoder, which forks cannot share
+    _preloaded[job.plan.folder] = run
 
 
 def open_batch_run(job: Job) -> Run:

@@ -55,6 +55,8 @@ class Model:
     def fit(self, videos):
         self.act("fit")
         atexit.register(lambda: open("exits", "a").write("x"))
+        np.unclosed = open("unclosed", "a")
+        np.unclosed.write("x")
         return {"seen": np.array([np.visits, len(os.environ["VISITS"]), np.random.random()])}
 
     def score(self, state, video):
@@ -138,7 +140,7 @@ def test_failures_and_state_stay_with_their_model(idea):
         np.testing.assert_allclose(
             scores.frames(scores.sources[0])[:4], [1, 1, np.random.RandomState(0).random(), 0], rtol=1e-6
         )
-    assert Path("exits").read_text() == "xxxx"
+    assert Path("exits").read_text() == Path("unclosed").read_text() == "xxxx"
 
 
 @pytest.mark.slow

@@ -213,3 +213,27 @@ def test_page_renders(chromium, tmp_path):
     shot = tmp_path / "shot.png"
     browse(chromium, tmp_path, (tmp_path / "report.html").as_uri(), f"--screenshot={shot}", "--window-size=1280,2000")
     assert shot.stat().st_size > 50_000
+
+
+# A page that is only dumped is never drawn, so nothing would come into view.
+ALL_IN_VIEW = """<script>
+    IntersectionObserver = class {
+        constructor(report) { this.observe = target => report([{target, isIntersecting: true}]); }
+        unobserve() {}
+    };
+</script>"""
+CHECK_EXCERPT = """
+    const excerpt = [...document.querySelectorAll('.excerpt')].find(each => each.dataset.times.split(' ')[1] < 4);
+    const card = [...document.querySelectorAll('.card')].find(card => card.dataset.name === excerpt.dataset.of);
+    const player = excerpt.querySelector('video'), peak = Number(excerpt.dataset.times.split(' ')[1]);
+    document.title = player.src === card.querySelector('video').src && player.currentTime === peak;
+"""
+
+
+@pytest.mark.slow
+def test_an_event_without_a_clip_plays_from_the_preview(chromium, tmp_path):
+    data = sample()
+    data = replace(data, videos=[replace(video, clips={}) for video in data.videos])
+    page = render_with_script(data, CHECK_EXCERPT).replace("</head>", f"{ALL_IN_VIEW}</head>")
+    (tmp_path / "report.html").write_text(page, encoding="utf-8")
+    assert "<title>true</title>" in browse(chromium, tmp_path, (tmp_path / "report.html").as_uri(), "--dump-dom").stdout
