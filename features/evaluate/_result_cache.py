@@ -33,7 +33,7 @@ def content_key(description: Any, arrays: Iterable[np.ndarray]) -> str:
 class ResultCache(Generic[Result]):
     """A folder of dataclasses of one type, by the key of their inputs.
 
-    A file's first line is a checksum of its key and its content, so a damaged or renamed one is computed again.
+    A file starts with a checksum of its key and its content, so a damaged or renamed one is computed again.
     """
 
     def __init__(self, folder: Path, kind: type[Result]) -> None:
@@ -42,19 +42,20 @@ class ResultCache(Generic[Result]):
     def get(self, inputs: str, compute: Callable[[], Result]) -> Result:
         """Return the result for these inputs: the stored one, or else that of `compute`, which is then stored."""
         key = content_key([_source_digest(), inputs], ())
-        path = self._folder / f"{key}.jsonl"
+        path = self._folder / f"{key}.json"
         with suppress(OSError, ValueError):
             return self._read(path, key)
         result = compute()
         # Python's json module keeps every bit of a float, and names that are not valid Unicode.
         text = json.dumps(self._adapter.dump_python(result))
         with suppress(Unwritable):  # the folder may be another user's, which costs only time
-            write_text(path, f'"{content_key([key, text], ())}"\n{text}')
+            write_text(path, _with_checksum(key, text))
         return result
 
     def _read(self, path: Path, key: str) -> Result:
-        checksum, _, text = path.read_text(encoding="ascii").partition("\n")
-        if checksum != f'"{content_key([key, text], ())}"':
+        content = path.read_text(encoding="ascii")
+        text = content.partition("\n")[2].removesuffix("]")
+        if content != _with_checksum(key, text):
             raise ValueError(f"{path} is damaged")
         with suppress(OSError):
             os.utime(path)
@@ -62,10 +63,15 @@ class ResultCache(Generic[Result]):
 
     def prune(self) -> None:
         """Delete the entries that have not been used for two weeks."""
-        for path in self._folder.glob("?" * 64 + ".jsonl"):
+        for path in self._folder.glob("?" * 64 + ".json"):
             with suppress(OSError):  # another run deleted it first, or it belongs to another user
                 if time.time() - path.stat().st_mtime > RETENTION_SECONDS:
                     path.unlink()
+
+
+def _with_checksum(key: str, text: str) -> str:
+    """Return the JSON of [checksum, result], with the result's `text` on a line of its own."""
+    return f'["{content_key([key, text], ())}",\n{text}]'
 
 
 @cache

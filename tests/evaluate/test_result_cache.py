@@ -106,7 +106,7 @@ def test_entries_of_another_version_are_not_read(tmp_path, measured, monkeypatch
 
 def test_only_old_unused_entries_are_deleted(tmp_path):
     evaluate(**arguments(), cache=tmp_path)
-    (tmp_path / "notes.jsonl").touch()
+    (tmp_path / "notes.json").touch()
     for path in tmp_path.iterdir():
         os.utime(path, (0, 0))
     evaluate(**arguments(systems=arguments()["systems"][:1]), cache=tmp_path)
