@@ -91,6 +91,6 @@ def _plot(curves: Sequence[TrainingCurve], styles: Mapping[str, LineStyle]) -> M
         for curve in curves:
             axes.plot(curve.x, curve.y, marker="o" if len(curve.x) < 4 else "", markersize=3, **styles[curve.name].line)
         whole = all(float(curve.x[0]).is_integer() for curve in curves)
-        axes.xaxis.set_major_locator(MaxNLocator(5, integer=whole, min_n_ticks=1))
+        axes.xaxis.set_major_locator(MaxNLocator(5, steps=[1, 2, 5, 10], integer=whole, min_n_ticks=1))
         axes.set_xlabel(curves[0].counter)
         return to_inline_svg(figure, f"{curves[0].quantity} of {curves[0].method} in training")

@@ -81,6 +81,7 @@ def test_failures_stay_local_under_snakemake(capsys):
     summary, line = capsys.readouterr().out, len(IDEA.splitlines()) + 4
     assert f"broken: ValueError: shapes do not match (idea.py, line {line})" in summary
     assert "wild: 40 of 40 scores are not finite" in summary and "internal error" not in summary
+    assert "return 1 / 0" in Path(re.search(r"clips-blind  .*\(log: (.*)\)", summary)[1]).read_text()
     assert "ZeroDivisionError" in result.failed["distance-blind"]
 
 

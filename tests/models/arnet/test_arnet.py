@@ -28,6 +28,7 @@ class TestArNet(ClipModelConformance):
     def test_temporal_networks_train(self, store: Store, tmp_path: Path, network: str) -> None:
         model = self.train(store, "a", self.made(network=network), balanced_videos(store), tmp_path / "resume")
         losses = [loss for loss, *_ in model.meta["statistics"]["losses"]]
+        assert [entry["loss"] for entry in model.meta["statistics"]["history"]] == losses
         assert losses[-1] < np.log(2)
 
     def test_model_records_training_statistics(self, taught: TrainedModel) -> None:
