@@ -1,11 +1,10 @@
 """Evaluate all scores and the baselines."""
 
-from features.utils.startup import _rare_collections, program_imports
+from features.utils.startup import program_imports
 
 with program_imports():
     from features.pipeline.job import run_job
     from features.pipeline.steps.evaluate import evaluate_scores
 
 if __name__ == "__main__":  # a spawned worker process imports this file too
-    with _rare_collections():
-        run_job(snakemake, evaluate_scores)  # noqa: F821
+    run_job(snakemake, evaluate_scores)  # noqa: F821

@@ -3,9 +3,8 @@
 from features.utils.startup import program_imports
 
 with program_imports():
-    from features.pipeline.job import run_job
-    from features.pipeline.run_loader import _preload_run
+    from features.pipeline import job, run_loader
     from features.pipeline.steps.train import score_model
 
 if __name__ == "__main__":  # a spawned worker process imports this file too
-    run_job(snakemake, score_model, _preload_run)  # noqa: F821
+    job.run_job(snakemake, score_model, run_loader._preload_run)  # noqa: F821

@@ -53,11 +53,13 @@ from features.pipeline.steps.repair import repairs_damaged
 from features.store.artifact import Artifact, ArtifactWriter
 from features.store.digest import artifact_key
 from features.utils.formatting import format_count
+from features.utils.startup import _rare_collections
 
 # Opens an artifact, given a video ID and a kind.
 ArtifactOpener = Callable[[str, str], Artifact]
 
 
+@_rare_collections()
 @repairs_damaged
 def evaluate_scores(job: Job) -> Receipt:
     """Evaluate all models and baselines of the config, unless the store has the evaluation."""
