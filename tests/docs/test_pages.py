@@ -44,6 +44,7 @@ SKIPPED_COMMANDS = {
     "features run --config-file idea.yaml": "it needs the page's files; tests/docs/test_own_code_guide.py runs it",
     "features runs --config-file idea.yaml": "the same",
     "features run --config models=idea.py": "it needs the README's file; tests/docs/test_readme.py runs it",
+    "features run --config-file examples/top_k/": "it needs more videos to hold out; it has a test on synthetic videos",
     "source ": "it is about the user's own shell",
     "mkdir store && chgrp ": "it needs a group of users",
     "chmod ": "it needs a group of users",
@@ -284,6 +285,7 @@ def test_documented_weights_are_in_the_catalog() -> None:
 # Configs that cannot be planned here: substring -> reason.
 SKIPPED_CONFIGS = {
     "alphapose": "it needs AlphaPose",
+    "scored: validation}": "it needs more videos to hold out; tests/pipeline/test_tuning.py has them",
     "idea.py:": "it needs the page's files; tests/docs/test_own_code_guide.py runs it",
     "dataset: listed": "it needs the examples as a package; tests/pipeline/test_extending.py has one",
 }

@@ -76,9 +76,10 @@ def graph(*options):
 
 
 def real_run(*options):
-    before = set(Path("work").glob("plans/*/receipts/*/*.json"))
+    """Count the jobs by Snakemake's benchmark files. Models that share a job each have a receipt."""
+    before = set(Path("work").glob("plans/*/benchmarks/*/*.tsv"))
     snakemake(*options)
-    return Counter(path.parent.name for path in set(Path("work").glob("plans/*/receipts/*/*.json")) - before)
+    return Counter(path.parent.name for path in set(Path("work").glob("plans/*/benchmarks/*/*.tsv")) - before)
 
 
 def check(changes, options):

@@ -32,7 +32,7 @@ def no_decoders_left():
 
 def decoders() -> list[psutil.Process]:
     """Return the decoder processes among our children; other tests may have left other children."""
-    return [child for child in psutil.Process().children() if "import main; main(" in command_of(child)]
+    return [child for child in psutil.Process().children() if "import main; main(*map(int" in command_of(child)]
 
 
 def command_of(child: psutil.Process) -> str:

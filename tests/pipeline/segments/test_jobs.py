@@ -204,8 +204,8 @@ def test_snakemake_resumes_after_a_job_is_killed(tmp_path: Path) -> None:
     command = command_line(lab, "--cores", "1", "--retries", "0", "flow", asked=asked | {"segment_frames": 100})
     with subprocess.Popen(command, cwd=tmp_path, stderr=subprocess.DEVNULL) as run:
         wait_for(lambda: segment_files(store) and list(store.glob("segments/*/.*.tmp")), 200)
-        (lease,) = store.glob("leases/[0-9a-f]*")
-        os.kill(lease_holder(lease), signal.SIGKILL)
+        (holder,) = {lease_holder(lease) for lease in store.glob("leases/[0-9a-f]*")}
+        os.kill(holder, signal.SIGKILL)
     assert run.returncode == 1
     kept = len(segment_files(store))
     second = snakemake(lab, "--cores", "2", "flow", asked=asked | {"segment_frames": 100})
