@@ -8,6 +8,7 @@ import json
 import logging
 from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass, field, replace
+from pathlib import PurePath
 from typing import Any, Literal
 
 import numpy as np
@@ -33,10 +34,25 @@ _HIDDEN_STATE = (
 
 @dataclass(frozen=True)
 class Instance:
-    """An instance of the user's class, and the import of the code that it comes from."""
+    """An instance of the user's class, and the import of the code that it comes from.
+
+    texts  the strings and paths that the constructor has set, which are not stored
+    """
 
     code: UserCode
     value: Any
+    texts: dict[str, str | PurePath] = field(init=False, default_factory=dict)
+
+    def __post_init__(self) -> None:
+        attributes = getattr(self.value, "__dict__", {})
+        self.texts.update({name: each for name, each in attributes.items() if isinstance(each, str | PurePath)})
+
+    def unconstructed(self) -> "Instance":
+        """Return an instance with only the `texts`. All other attributes differ from it, and so are stored whole."""
+        with self.code.running():
+            value = type(self.value).__new__(type(self.value))
+        getattr(value, "__dict__", {}).update(self.texts)
+        return Instance(self.code, value)
 
     def graph(self) -> dict[str, Any]:
         """Return the objects from which everything that `score` can read is reached."""
@@ -228,14 +244,17 @@ def check_effects(
 
 
 def new_instance(fitted: Instance, create: Callable[[UserCode], Instance], warn: bool = False) -> Instance:
-    """Create an instance from a new import or, if the file cannot be imported twice, from the same."""
+    """Create an instance from a new import. Code that works only once in a process must not cost the training."""
     try:
         return create(fitted.code.reloaded())
-    except UserCodeError as error:  # as when it adds a class to a library's registry
+    except Exception as error:  # as when it adds a class to a library's registry
         if warn:
-            message = "%s: what fit changes outside the instance does not reach score, since a second import fails: %s"
+            message = "%s: what fit changes outside the instance does not reach score, since a second set-up fails: %s"
             LOGGER.warning(message, fitted.code.where, error)
+    try:
         return create(fitted.code)
+    except Exception:  # as when the constructor starts a process group, or a second network does not fit the GPU
+        return fitted.unconstructed()
 
 
 def _scores_alike(expected: np.ndarray, instance: Instance, score: Callable[[Instance], np.ndarray]) -> bool:

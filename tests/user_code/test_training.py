@@ -2,6 +2,8 @@
 
 import collections
 import multiprocessing
+import shutil
+from contextlib import suppress
 from pathlib import Path
 
 import numpy as np
@@ -289,6 +291,34 @@ def test_a_crash_in_score_does_not_lose_the_training(lab):
     edit("os._exit(9)", "return super().score(state, video)")
     assert job.exitcode == 9 and steps(lab, **CONFIG) == {"train", "score"} and Path("fits").read_text() == "x"
     assert scores(lab).std() > 0 and not list(Path("work/checkpoints").iterdir())
+
+
+@pytest.mark.parametrize("error", ["RuntimeError('context has already been set')", "MemoryError"])
+def test_a_constructor_that_works_once_in_a_process_does_not_lose_the_training(lab, monkeypatch, error):
+    source = f"""
+class Model(Trained):
+    def __init__(self):
+        if os.environ.get("STARTED"):
+            raise {error}
+        os.environ["STARTED"] = os.environ["ONCE"]
+        self.net, self.file = Net(3), "a/b.pt"
+
+    def score(self, state, video):
+        assert self.file == "a/b.pt"
+        return super().score(state, video)
+"""
+    write(TORCH + source)
+    monkeypatch.setenv("STARTED", "")
+    monkeypatch.setenv("ONCE", "")
+    steps(lab, **CONFIG)
+    expected = scores(lab)
+    shutil.rmtree("store")
+    monkeypatch.setenv("ONCE", "yes")
+    with suppress(MemoryError):  # here, scoring shares the process
+        run(lab, **CONFIG)
+    monkeypatch.setenv("STARTED", "")
+    assert steps(lab, **CONFIG) == {"score"}
+    np.testing.assert_array_equal(scores(lab), expected)
 
 
 def test_state_that_is_not_restored_is_never_used_silently(lab, caplog):
