@@ -12,6 +12,7 @@ from pathlib import Path, PurePosixPath
 from typing import Any
 
 from features.errors import NotStored, StoreError, Unreachable
+from features.store._links import writable_path
 from features.store.artifact import Artifact, read_artifact
 from features.store.checksums import require_seal
 from features.store.layout import (
@@ -199,6 +200,8 @@ class RemoteStore:
 
     def _write_file(self, name: str, write: Callable[[Any, str], object]) -> None:
         """Write a file, creating its folder first. It appears only when it is complete."""
+        if self.path.startswith(("file://", "local://")):
+            writable_path(Path(open_filesystem(self.path)[1]), name)
 
         def write_with_parents(fs: Any, remote_path: str) -> None:
             if self.path.partition("://")[0] in OBJECT_STORE_SCHEMES:  # they expose only complete files

@@ -163,6 +163,31 @@ def test_newer_manifest_becomes_current_and_the_older_is_kept(store: Store, age:
     assert (store.root(now.name), store.root(older.earlier_name)) == (newer, older)
 
 
+@pytest.mark.parametrize("age", [0.0, 9.0])
+def test_a_project_with_the_same_path_on_another_machine_releases_no_artifact(tmp_path: Path, age: float) -> None:
+    def manifest(time, *sources):
+        videos = {f"video{number}": source for number, source in enumerate(sources)}
+        flow = {"a": {"flow": {source: source for source in sources}}}
+        return Manifest("p", "root", "/workspace", time, {"a": videos}, flow, {}, "config.yaml", recipes="same")
+
+    store = Store(tmp_path / "own", create=True)
+    for root in (manifest(5.0, FIRST), manifest(age, SECOND), manifest(age + 1, SECOND, MISSING)):
+        add_manifest(store, root)
+    roots = [store.root(name) for name in store.root_names()]
+    assert {key for root in roots for _, key in root.keys()} == {FIRST, SECOND, MISSING}  # noqa: SIM118
+    assert store.root(roots[0].name).time == max(5.0, age + 1)
+    assert age < 5 or len(roots) == 2  # a version with one more video replaces the earlier
+
+
+@pytest.mark.parametrize("folder", ["roots", "objects"])
+def test_push_to_a_file_url_does_not_follow_a_link(features: Run, other: Path, tmp_path: Path, folder: str) -> None:
+    (outside := tmp_path / "outside").mkdir()
+    (outside / "notes.txt").touch()
+    (other / folder).symlink_to(outside)
+    status, _, errors = features("push", other.as_uri(), "ped2")
+    assert status and f"{folder} is a link" in errors and list(outside.iterdir()) == [outside / "notes.txt"]
+
+
 def test_an_interrupted_upload_leaves_no_truncated_file(features: Run, other: Path, monkeypatch) -> None:
     def interrupted(fs, source, target):
         Path(target).write_bytes(Path(source).read_bytes()[:100])
