@@ -12,6 +12,7 @@ from xml.etree import ElementTree
 import numpy as np
 from pydantic import Field
 
+from features.datasets.annotations.folder_annotations import format_first_few
 from features.datasets.annotations.labels import FrameLabels, IntervalLabels, MaskFile
 from features.datasets.annotations.video_lists import check_frame_count
 from features.datasets.base import Split
@@ -212,12 +213,24 @@ class Aihub(PoseDataset):
         return max(super().recorded_frames(clip), self.posed_frames(clip))
 
     def notes(self) -> list[str]:
-        """Return notes on how splits were assigned, and on the rule for XML labels if there are any."""
+        """Return notes on how splits were assigned, on the rule for XML labels, and on abnormal training clips."""
         notes = super().notes()
         if any(isinstance(clip.labels, EventLabels) for clip in self.clips.values()):
             before = f", from {self.options.lead:g} s before" if self.options.lead else ""
             notes.append(f"XML labels use the rule {self.options.rule!r}{before}")
+        if abnormal := [video.id for video in self.videos() if video.split == "train" and self._has_anomaly(video.id)]:
+            notes.append(
+                f"one-class models treat {format_count(len(abnormal), 'training clip')} with abnormal frames as "
+                f"normal; move them out of the training split to avoid that: {format_first_few(abnormal)}"
+            )
         return notes + self._split_notes
+
+    def _has_anomaly(self, video_id: str) -> bool:
+        try:
+            labels = self.labels(video_id)
+        except DatasetError:  # the survey reports it
+            return False
+        return labels is not None and bool((labels == 1).any())
 
 
 def split_of(video_id: str) -> Split | None:

@@ -56,6 +56,13 @@ def test_blocks_of_the_target_in_the_name_are_abnormal(fork: Path) -> None:
     assert open_dataset(fork).labels(f"test/{CLIP}").tolist() == [0, 0, 0, 1, 1, 1, 0, 0]
 
 
+@pytest.mark.parametrize(("listed", "noted"), [(BLOCKS, 1), ([("A19", 0, 9)], 0)])
+def test_abnormal_training_clips_are_noted(fork: Path, listed: list[tuple[str, int, int]], noted: int) -> None:
+    blocks(fork / "C031_A20_SY01_P01_S01_01DAS.json", listed)
+    notes = open_dataset(fork, size="1920x1080").notes()
+    assert sum("1 training clip with abnormal frames" in note and "train/C031" in note for note in notes) == noted
+
+
 def test_frames_after_the_last_block_are_unknown(fork: Path) -> None:
     dataset = open_dataset(fork, size="1920x1080")
     frames = dataset.videos()[1].recording.frames
