@@ -39,6 +39,7 @@ class Peak:
     def score(self, state, video):
         return np.exp(-np.abs(np.arange(video.frames) - self.at) / 5)
 """
+FIGURES = True
 PAGE_FILES = ("report.html", "events.json", "events.csv", "outages.csv", "figures/roc.svg")
 
 

@@ -16,6 +16,7 @@ from tests.releases.samples import RELEASES, install_sample
 from tests.support.lab import Lab, write_video
 
 pytestmark = pytest.mark.integration
+FIGURES = True
 
 CLIPS = {"clips": {"preset": "mist", "weights": "random", "resize": {"size": [32, 48]}}}
 ARNET = {"name": "arnet", "epochs": 1, "sample_size": 1}
