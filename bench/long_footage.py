@@ -38,6 +38,7 @@ def long_video(folder: Path, clip: Path, camera: str, seconds: int) -> Path:
     """Return a video of this length made from a street clip. Files that exist in `folder` are reused."""
     path = folder / f"{camera}-{seconds}s.mp4"
     if not path.exists():
+        folder.mkdir(parents=True, exist_ok=True)
         empty, busy = (_piece(folder / f"{camera}-{kind}.mp4", clip, CAMERAS[camera]) for kind in ("empty", "busy"))
         count = seconds * FPS // PIECE_FRAMES
         _join([busy if number % BUSY_EVERY == 2 else empty for number in range(count)], path)
