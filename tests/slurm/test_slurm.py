@@ -18,6 +18,7 @@ import pytest
 import yaml
 from filelock import FileLock
 
+import features
 from features.pipeline.receipts import read_receipts
 from features.store.store import Store
 from tests.slurm.cluster import PROGRAMS, cluster, output_of, wait_for
@@ -150,6 +151,24 @@ class Distance:
     def score(self, state, video):
         return np.abs(video.open("clips")["features"][:] - state["mean"]).sum((1, 2))
 """
+SWEEP = """
+import numpy as np
+
+def embed(clips):
+    return clips.mean((1, 2, 3))
+
+class Power:
+    reads = ("clips",)
+
+    def __init__(self, power):
+        self.power = power
+
+    def fit(self, videos):
+        return {"value": 6 / (self.power - 2) if len(videos) > 2 else 0}
+
+    def score(self, state, video):
+        return state["value"] + np.arange(video.frames)
+"""
 
 
 @pytest.mark.slow
@@ -169,6 +188,26 @@ def test_plain_file_runs_on_both_nodes(shared: Path) -> None:
     kinds = Counter(each.kind for each in Store(run.folder / "store").artifacts())
     assert (kinds["clips"], kinds["model"], kinds["scores"]) == (4, 1, 1)
     assert "distance" in (run.folder / "work/report.html").read_text(encoding="utf-8")
+
+
+@pytest.mark.slow
+def test_timed_models_share_a_job_and_a_failure_stays_with_its_model(shared: Path) -> None:
+    run = Run(shared, "sweep")
+    for number, split in enumerate(["train", "train", "test", "test"]):
+        write_video(run.folder / "videos" / split / f"{number}.mp4", frames=32, seed=number)
+    (run.folder / "idea.py").write_text(SWEEP)
+    models = [{"name": "idea.py:Power", "label": f"m{power}", "power": power} for power in (1, 2, 3)]
+    config = {"root": "videos", "features": {"clips": "idea.py:embed"}, "models": models, "report": "table"}
+    (run.folder / "config.yaml").write_text(yaml.safe_dump(config), encoding="utf-8")
+    run.end(run.start("--cores", "1"))
+    (run.folder / "log.txt").unlink()
+    write_video(run.folder / "videos/train/4.mp4", frames=32, seed=4)
+    assert run.submit("--retries", "0").wait(600) == 1
+    log = (run.folder / "log.txt").read_text()
+    assert re.search(r"^train_model +1$", log, re.MULTILINE) and "model m2 failed: ZeroDivisionError" in log
+    library = features.open(run.folder / "store", project="all")
+    assert [library.read_named(f"videos/{label}", "model")["value"][:] for label in ("m1", "m3")] == [-6, 6]
+    assert library.read_named("videos/m3", "scores")["scores"][:2].tolist() == [6, 7]
 
 
 def cancel(job: str) -> None:
