@@ -32,6 +32,7 @@ def jackknife_auc(videos: Sequence[LabelledFrames]) -> Jackknife:
     # Correctly ordered pairs: all of them, those with a frame of each video, and those within each video.
     ordered = abnormal @ normal_below
     involved = np.bincount(video, abnormal * normal_below + normal * abnormal_above)
+    del at_rank, normal_below, abnormal_above  # the next sort needs the memory
     positives, negatives = np.bincount(video, abnormal), np.bincount(video, normal)
     own_rank = np.unique(video * (rank.max() + 1) + rank, return_inverse=True)[1]
     own_below = _below(np.bincount(own_rank, normal))[own_rank] - (negatives.cumsum() - negatives)[video]

@@ -409,6 +409,8 @@ def _measure(protocol: Protocol, scores: ScoresByVideo, truth: _Truth, intervals
     units = highest if truth.headline_metric == VIDEO_LEVEL_AUC else videos
     pooled = pooled if units is videos else pool_frames(units)
     fpr, tpr = roc_points(pooled)
+    precision, one_class = _precision_at(fpr, tpr, pooled), pooled.one_class
+    del pooled  # the jackknife needs the memory of its curves
     row = ResultRow(
         system="",
         role="model",
@@ -417,12 +419,12 @@ def _measure(protocol: Protocol, scores: ScoresByVideo, truth: _Truth, intervals
         video_auc=video_auc,
         fpr=fpr,
         tpr=tpr,
-        precision=_precision_at(fpr, tpr, pooled),
+        precision=precision,
         notes=tuple(f"{name}: {metric.note}" for name, metric in metrics.items() if metric.note),
         classes={} if truth.groups.classes is None else class_aucs(videos, truth.groups.classes, NORMAL),
         cameras=by_camera,
     )
-    return _Measured(row, None if pooled.one_class else intervals.jackknife(list(units.values())))
+    return _Measured(row, None if one_class else intervals.jackknife(list(units.values())))
 
 
 def _apply_protocol(protocol: Protocol, scores: ScoresByVideo, truth: _Truth) -> dict[str, LabelledFrames]:

@@ -50,47 +50,30 @@ class LabelledFrames:
         return "" if self.labels.any() else "only normal frames"
 
     @cached_property
-    def _runs(self) -> "_Runs":
-        """The runs of equal frames. The frames of a clip share its score, so there are a sixteenth as many to sort."""
+    def _ranked(self) -> "_Ranked":
+        """The frames of each class at each distinct score. A clip's frames share a score, and are sorted as one."""
         labels, scores = self.labels, self.scores
         changes = np.ones(len(labels), bool)
         changes[1:] = (labels[1:] != labels[:-1]) | (scores[1:] != scores[:-1])
         starts = np.flatnonzero(changes)
-        return _Runs(labels[starts], scores[starts], np.diff(starts, append=len(labels)))
-
-    @cached_property
-    def _ranked(self) -> "_Ranked":
-        """The frames of each class at each distinct score."""
-        runs = self._runs
-        return _Ranked.of(runs.scores, runs.frames * (runs.labels == 1), runs.frames)
-
-    @cached_property
-    def _positives(self) -> tuple[np.ndarray, np.ndarray]:
-        return self._ranked.positives()
+        frames = np.diff(starts, append=len(labels))
+        return _Ranked.of(scores[starts], frames * (labels[starts] == 1), frames)
 
     @cached_property
     def roc(self) -> tuple[np.ndarray, np.ndarray]:
         """The ROC curve (FPR, TPR) from (0, 0) to (1, 1), with a point for every distinct score."""
-        return _rates(*self._positives)
+        return _rates(*self._ranked.positives())
 
     @cached_property
     def corners(self) -> tuple[np.ndarray, np.ndarray]:
         """The ROC curve (FPR, TPR) without collinear points."""
-        return _corners(*self._positives)
+        return _corners(*self._ranked.positives())
 
     @cached_property
     def _precision_recall(self) -> tuple[np.ndarray, np.ndarray]:
         """The precision and the recall at each distinct score, from the lowest, and then (1, 0)."""
-        false, true = self._positives
+        false, true = self._ranked.positives()
         return np.append((true / (true + false))[::-1], 1.0), np.append((true / true[-1])[::-1], 0.0)
-
-
-class _Runs(NamedTuple):
-    """Runs of frames with one label and score, and their lengths."""
-
-    labels: np.ndarray
-    scores: np.ndarray
-    frames: np.ndarray
 
 
 class _Ranked(NamedTuple):
