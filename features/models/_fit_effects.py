@@ -49,8 +49,9 @@ class Instance:
 
     def unconstructed(self) -> "Instance":
         """Return an instance with only the `texts`. All other attributes differ from it, and so are stored whole."""
+        cls: Any = type(self.value)
         with self.code.running():
-            value = type(self.value).__new__(type(self.value))
+            value = cls.__new__(cls)
         getattr(value, "__dict__", {}).update(self.texts)
         return Instance(self.code, value)
 
