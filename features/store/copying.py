@@ -161,16 +161,16 @@ def copy_all(
 def add_manifest(store: Store | RemoteStore, root: Manifest) -> None:
     """Add a manifest from another store. Of two manifests for the same config, the newer one stays current.
 
-    The older one is kept as superseded if it has other recipes or further videos. It may be another machine's: a
-    project's ID depends only on its path, which containers often have in common.
+    The older one is kept as superseded, unless the newer one extends it. It may be another machine's: a project's ID
+    depends only on its path, which containers often have in common.
     """
     existing = store.root(root.name) if root.name in store.root_names() else root
     # On a tie the incoming copy wins, since it may list more videos of the same manifest.
     newer, older = sorted((root, existing), key=lambda each: each.time, reverse=True)
     if newer._supersedes(older):
         store.write_root(older.earlier_name, older)
-    elif not (sources := _sources(older)) <= _sources(newer):
-        store.write_root(f"{older.name}.{digest('videos', sorted(sources))[:16]}", older)
+    elif not _sources(older) < _sources(newer) and not (keys := set(older.keys())) <= set(newer.keys()):
+        store.write_root(f"{older.name}.{digest('keys', sorted(key for _, key in keys))[:16]}", older)
     store.write_root(root.name, newer)
 
 

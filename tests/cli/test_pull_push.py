@@ -179,6 +179,14 @@ def test_a_project_with_the_same_path_on_another_machine_releases_no_artifact(tm
     assert age < 5 or len(roots) == 2  # a version with one more video replaces the earlier
 
 
+def test_a_model_of_the_same_videos_with_other_labels_is_not_released(tmp_path: Path) -> None:
+    own = Manifest("p", "root", "/workspace", 5.0, {"a": {"v": MISSING}}, {"a": {}}, {"model": {"a/x": FIRST}}, "c")
+    store = Store(tmp_path / "own", create=True)
+    for root in (own, own, replace(own, time=9.0, named={"model": {"a/x": SECOND}})):
+        add_manifest(store, root)
+    assert [store.root(name).named["model"]["a/x"] for name in store.root_names()] == [SECOND, FIRST]
+
+
 @pytest.mark.parametrize("folder", ["roots", "objects"])
 def test_push_to_a_file_url_does_not_follow_a_link(features: Run, other: Path, tmp_path: Path, folder: str) -> None:
     (outside := tmp_path / "outside").mkdir()
