@@ -218,12 +218,16 @@ class Aihub(PoseDataset):
         if any(isinstance(clip.labels, EventLabels) for clip in self.clips.values()):
             before = f", from {self.options.lead:g} s before" if self.options.lead else ""
             notes.append(f"XML labels use the rule {self.options.rule!r}{before}")
-        if abnormal := [video.id for video in self.videos() if video.split == "train" and self._has_anomaly(video.id)]:
+        if abnormal := self._abnormal_training_clips:
             notes.append(
                 f"one-class models treat {format_count(len(abnormal), 'training clip')} with abnormal frames as "
                 f"normal; move them out of the training split to avoid that: {format_first_few(abnormal)}"
             )
         return notes + self._split_notes
+
+    @cached_property
+    def _abnormal_training_clips(self) -> list[str]:
+        return [video.id for video in self.videos() if video.split == "train" and self._has_anomaly(video.id)]
 
     def _has_anomaly(self, video_id: str) -> bool:
         try:
