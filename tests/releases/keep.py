@@ -1,20 +1,23 @@
 """Records the output and the public interface of a release, to test later versions against.
 
-    python -m tests.releases.keep VERSION
+    python -m tests.releases.keep COMMIT
 
-Run this once, with the code of the release, and commit `tests/golden/releases/VERSION`:
+Run this once, with the code of the release, and commit `tests/golden/releases/COMMIT`:
 
     videos        a store of a folder of videos, one of which is broken, in both file formats
     people        a store of poses and tracks, with a model that has an alarm threshold
     lobby         a project after `features run lobby --normal normal`, with a broken video
     marked        the same with the default features and model, after `features normal` marked a false alarm
     labelled      a store of labelled videos: flow at its working size, `unusual`, AR-Net, per-video scores, baselines
+    own           a project with two models of its own: a torch network and a scikit-learn pipeline on the instance
     programs      the examples, the Python blocks of the documentation, and the config files
     surface.json  commands, options, config keys, names in configs, targets, documented imports
     names.json    every importable name without an underscore, with its signature
     answers.json  the fields that commands print with --json
+    version.txt   the package version
 
-An existing sample is never rewritten, because it represents what users of that version have.
+An existing sample is never rewritten, because it represents what users of that version have. Each release needs
+a package version of its own, or pip would not upgrade to it.
 """
 
 import argparse
@@ -65,6 +68,52 @@ LABELLED_CONFIG: dict[str, Any] = {
     "published": {"clips": "clips"},
     "models": ["unusual", {"name": "arnet", "epochs": 2, "sample_size": 1}],
 }
+OWN_CONFIG: dict[str, Any] = {
+    "features": {"clips": {"backend": "import", "format": "rtfm"}},
+    "published": {"clips": "clips"},
+    "models": ["idea.py:Autoencoder", "idea.py:Mixture"],
+}
+# What `fit` leaves on these instances is stored with the libraries' internal attributes, which an upgrade may change.
+OWN_MODELS = """\
+import numpy as np
+import torch
+from sklearn.mixture import GaussianMixture
+from sklearn.pipeline import make_pipeline
+from sklearn.preprocessing import StandardScaler
+from torch import nn
+
+
+def rows(*videos):
+    return np.concatenate([video.open("clips")["features"][:].mean(1) for video in videos]).astype(np.float32)
+
+
+class Autoencoder:
+    reads = ("clips",)
+
+    def fit(self, videos):
+        inputs = torch.from_numpy(rows(*videos))
+        self.network = nn.Sequential(nn.Linear(8, 3), nn.BatchNorm1d(3), nn.ReLU(), nn.Dropout(), nn.Linear(3, 8))
+        optimiser = torch.optim.SGD(self.network.parameters(), 0.1)
+        for _ in range(5):
+            optimiser.zero_grad()
+            (self.network(inputs) - inputs).square().mean().backward()
+            optimiser.step()
+        self.network.eval()
+
+    def score(self, state, video):
+        inputs = torch.from_numpy(rows(video))
+        return (self.network(inputs) - inputs).square().mean(1).detach().numpy()
+
+
+class Mixture:
+    reads = ("clips",)
+
+    def fit(self, videos):
+        self.density = make_pipeline(StandardScaler(), GaussianMixture(covariance_type="diag")).fit(rows(*videos))
+
+    def score(self, state, video):
+        return -self.density.score_samples(rows(video))
+"""
 # The features that `features run` uses without downloaded networks, so the sample needs no weights.
 LOBBY_FEATURES = (
     "{frames: {fps: 10, max_side: 640}, flow: {backend: dis, size: 480}, boxes: motion, objects: {look: off}}"
@@ -142,6 +191,18 @@ def keep_labelled(folder: Path) -> None:
     flow = LABELLED_CONFIG["features"]["flow"] | {"size": 24}
     lab.run(features={"flow": flow}, models=[], format="hdf5")
     lab.run(**LABELLED_CONFIG)
+    shutil.rmtree(folder / "work")
+
+
+def keep_own(folder: Path) -> None:
+    """Record a project whose models are classes of its own."""
+    lab, random = Lab(folder), np.random.default_rng(0)
+    (folder / "clips").mkdir()
+    (folder / "idea.py").write_text(OWN_MODELS, encoding="utf-8")
+    for seed, video in enumerate(("train/walk", "train/stroll", "test/run")):
+        write_video(lab.videos / f"{video}.mp4", frames=48, seed=seed)
+        np.save(folder / "clips" / f"{Path(video).name}_i3d.npy", random.random((3, 10, 8), np.float32))
+    lab.run(**OWN_CONFIG)
     shutil.rmtree(folder / "work")
 
 
@@ -264,6 +325,7 @@ PARTS: dict[str, Callable[[Path], None]] = {
     "lobby": keep_lobby,
     "marked": keep_marked,
     "labelled": keep_labelled,
+    "own": keep_own,
     "programs": keep_programs,
 }
 
@@ -277,12 +339,21 @@ def keep(release: Path, part: str) -> None:
         shutil.copytree(place, release / part)
 
 
+def require_new_version(version: str) -> None:
+    """Exit if a recorded release has this package version."""
+    for file in RELEASES.glob("*/version.txt"):
+        if file.read_text(encoding="utf-8").strip() == version:
+            raise SystemExit(f"release {file.parent.name} has version {version}; raise it in pyproject.toml")
+
+
 if __name__ == "__main__":
     os.environ["HF_HUB_CACHE"] = str(RELEASES / "no-hub-cache")  # a cached detector would label the sample's events
+    require_new_version(features.__version__)
     release = RELEASES / sys.argv[1]
     release.mkdir()  # fails if the sample exists, so it is never overwritten
     for part in PARTS:
         keep(release, part)
+    (release / "version.txt").write_text(f"{features.__version__}\n", encoding="utf-8")
     answered = {part: answers(release / part) for part in JSON_COMMANDS}
     for name, kept in {"surface.json": surface(), "answers.json": answered}.items():
         (release / name).write_text(json.dumps(kept, indent=1, sort_keys=True) + "\n", encoding="utf-8")

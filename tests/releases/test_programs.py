@@ -10,7 +10,7 @@ import sys
 from collections.abc import Iterator
 from contextlib import chdir, suppress
 from pathlib import Path
-from types import SimpleNamespace
+from types import ModuleType, SimpleNamespace
 from typing import Any
 
 import numpy as np
@@ -28,7 +28,7 @@ from features.errors import MissingWeights, NotStored
 from features.pipeline import launcher
 from features.pipeline.receipts import write_receipt
 from tests.datasets.weak_layouts import TEST, TRAIN
-from tests.releases.samples import RELEASES, release_samples
+from tests.releases.samples import RELEASES, install_sample, release_samples
 from tests.support.hub_folders import saved
 from tests.support.in_process import in_this_process
 from tests.support.lab import Lab, computed, do, order, write_video
@@ -115,12 +115,18 @@ def known(world: Path) -> dict[str, Any]:
 
 @pytest.mark.parametrize("page", release_samples("programs/docs/*.py"))
 @pytest.mark.filterwarnings("ignore")  # warnings from other packages
-def test_a_page_runs(page: Path, known: dict[str, Any], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_page_runs(page: Path, known: dict[str, Any], monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     text = page.read_text(encoding="utf-8")
     if page.stem == "guides-own-code":
         Path("idea.py").write_text(text.partition("# %%")[0], encoding="utf-8")
         Path("idea.yaml").write_text(json.dumps(IDEA), encoding="utf-8")
         monkeypatch.setattr(launcher, "run_workflow", in_this_process)
+    if page.stem == "guides-training":  # it imports its first block, and needs labelled training videos
+        exec(text.partition("# %%")[0], vars(idea := ModuleType("idea")))
+        monkeypatch.setitem(sys.modules, "idea", idea)
+        sample = install_sample(page.parents[2] / "labelled", tmp_path)
+        monkeypatch.chdir(sample)
+        text = text.replace('"plaza"', '"videos"')
     for there, here in REPLACEMENTS.items():
         text = text.replace(there, here)
     for statement in ast.parse(text).body:
