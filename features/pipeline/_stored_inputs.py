@@ -13,7 +13,8 @@ from features.config._own_configs import for_listing_videos
 from features.config.stages import ModelStage, Stages, unfreeze_recipe
 from features.datasets.base import Annotation, Video
 from features.errors import ConfigError, FeaturesError, NotStored, StoreError
-from features.models._user_class import UserClassRecipe, open_listed
+from features.models._user_model.model import open_listed
+from features.models._user_model.recipe import UserClassRecipe
 from features.models.bags import sort_by_digest
 from features.models.base import Features, Supervision
 from features.pipeline.model_inputs import _anchored, _open_feature, open_features

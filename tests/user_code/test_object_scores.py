@@ -12,8 +12,8 @@ from features.datasets.people import People
 from features.errors import UserCodeError
 from features.evaluate.scores import Scores, person_scores
 from features.live.scorer import ChunkScores, _without_empty_alarms
-from features.models._object_scores import ScoredObjects
-from features.models._user_scores import read_result, write_scores
+from features.models._user_model.object_scores import ScoredObjects
+from features.models._user_model.scores import read_result, write_scores
 from features.models.base import Features
 from features.models.scores import ConcatScoresWriter
 from features.pipeline.inspection import inspect_run

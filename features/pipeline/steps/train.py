@@ -12,7 +12,7 @@ from features.config.stages import ModelStage
 from features.errors import StoreError, UserCodeError
 from features.extract.runtime._own_code import plugins_on
 from features.extract.runtime.devices import configure_machine
-from features.models._fit_state import job_folder
+from features.models._user_model.fit_state import job_folder
 from features.models.base import Features, Model
 from features.models.scores import SCORES
 from features.pipeline._missed_people import warn_of_missed_people

@@ -10,7 +10,7 @@ from features.datasets.people import NO_TRACK_ID
 from features.errors import UserCodeError
 from features.extract._user_code import as_numbers, describe_value
 from features.extract.clips.table import read_clips
-from features.models._object_scores import ScoredObjects, read_scored_objects
+from features.models._user_model.object_scores import ScoredObjects, read_scored_objects
 from features.models.base import Features
 from features.models.clip_scoring import clip_to_frame_scores
 from features.models.scores import _EMPTY_FRAME_SCORE, OBJECT_SCORES, SCORES, ConcatScoresWriter, ScoresWriter

@@ -13,7 +13,7 @@ import numpy as np
 
 from features.errors import FeaturesError
 from features.extract._user_code import as_numbers
-from features.models._fit_effects import FitEffects, Instance
+from features.models._user_model.fit_effects import FitEffects, Instance
 from features.store.arrays import DTYPES, ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
 from features.utils.atomic import atomic_write

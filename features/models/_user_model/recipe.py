@@ -1,0 +1,131 @@
+"""The recipe of the user's own class with `fit` and `score`: `models: ["idea.py:Distance"]`."""
+
+import ast
+from collections.abc import Mapping
+from typing import Any, ClassVar, Self, get_args
+
+from pydantic import Field
+
+from features._user_code.declarations import Declaration, lineage, literal, member, parameters_of
+from features._user_code.references import split_reference
+from features.errors import ConfigError
+from features.extract._user_code import (
+    Source,
+    UserCodeRecipe,
+    check_options,
+    option_fields,
+    read_source,
+)
+from features.extract.parameters import validate_options
+from features.models.base import ModelRecipe, Supervision, entry_parameters
+from features.recipe import Context
+from features.registry import names
+from features.validation import require_known
+
+READS_EXAMPLE = 'reads = ("clips",)'
+
+
+class UserClassRecipe(UserCodeRecipe, ModelRecipe):
+    """A class with `fit(videos)` and `score(state, video)`. `inputs` and `supervision` are its class attributes.
+
+    fit_code  like `code`, without `score` and what only that uses. Empty if `fit` may call `score`
+    """
+
+    version: ClassVar[int] = 2
+    worker: ClassVar[str] = "features.models._user_model.model:UserClassModel"
+
+    inputs: tuple[str, ...]
+    supervision: Supervision = ""
+    fit_code: dict[str, str] = Field(default_factory=dict, exclude=True, exclude_if=lambda code: not code)
+
+    @classmethod
+    def resolve(cls, choice: Mapping[str, Any], context: Context) -> Self:
+        """Build the recipe from a config entry. The class's file is parsed, but not run."""
+        what, options = f"model {cls.backend!r}", entry_parameters(choice)
+        source = read_source(cls.reference, options)
+        declared = _require_model_class(what, source)
+        parameters = _constructor_parameters(source, declared)
+        check_options(what, options, parameters, ("device", "seed"))
+        attributes = {"inputs": _reads(what, source, declared), "supervision": _supervision(what, source, declared)}
+        fields = {**source.fields(), **attributes, **option_fields(what, options, context, source, parameters)}
+        return validate_options(cls, what, {**fields, "fit_code": fit_code(source, cls.reference)})
+
+    def _for_training(self) -> Self:
+        fields = {name: getattr(self, name) for name in type(self).model_fields}
+        return type(self)(**{**fields, "code": self.fit_code}) if self.fit_code else self
+
+    @property
+    def recorded_digests(self) -> set[str]:
+        """The digests under which the model and its scores record this recipe."""
+        return {self.digest, self._for_training().digest}
+
+    @classmethod
+    def of_version(cls, version: int) -> "type[UserClassRecipe] | None":
+        """Return the class for a version. Models of version 1 hold only what `fit` returned, and still score."""
+        if version != 1:
+            return cls if version == cls.version else None
+        return type(cls.__name__, (cls,), {"__module__": cls.__module__, "version": 1})
+
+    @property
+    def reads(self) -> tuple[str, ...]:
+        """The features that the class lists in `reads`."""
+        return self.inputs
+
+    @property
+    def taught(self) -> Supervision:
+        """The labels that the class requests with `supervision`."""
+        return self.supervision
+
+
+def fit_code(source: Source, reference: str) -> dict[str, str]:
+    """Return the field `fit_code` for a class."""
+    training = source.for_training(split_reference(reference)[1])
+    return {} if training is source.dependencies else training.digests
+
+
+def _require_model_class(what: str, source: Source) -> Declaration:
+    declared = source.declared
+    if declared is None or not isinstance(declared.node, ast.ClassDef):
+        raise ConfigError(f"{what} is not a class at the top level of its file; name one with fit and score")
+    for method, arguments in (("fit", "videos"), ("score", "state, video")):
+        if _has_only_own_bases(source, declared) and not member(source.program, declared, method):
+            raise ConfigError(f"{what} has no method {method} ({declared.where}); add {method}(self, {arguments})")
+    return declared
+
+
+def _has_only_own_bases(source: Source, declared: Declaration) -> bool:
+    return all(isinstance(each.node, ast.ClassDef) for each in lineage(source.program, declared))
+
+
+def _constructor_parameters(source: Source, declared: Declaration) -> dict[str, bool] | None:
+    """Return the parameters of `__init__`, or None if a decorator or another package may supply them."""
+    classes = [each.node for each in lineage(source.program, declared)]
+    if getattr(declared.node, "decorator_list", None):
+        return None
+    own = member(source.program, declared, "__init__")
+    plain = all(isinstance(node, ast.ClassDef) and not node.decorator_list for node in classes)
+    return parameters_of(own, 1) if own or not plain else {}
+
+
+def _reads(what: str, source: Source, declared: Declaration) -> tuple[str, ...]:
+    if not (attribute := member(source.program, declared, "reads")):
+        raise ConfigError(
+            f"{what} does not list its features ({declared.where}); add a class attribute: {READS_EXAMPLE}"
+        )
+    reads = as_names(literal(attribute, f"{what}: 'reads'", READS_EXAMPLE))
+    if not reads:
+        raise ConfigError(f"{what}: 'reads' lists no feature ({attribute.where}); write e.g. {READS_EXAMPLE}")
+    require_known(f"{what} ({attribute.where}): the pipeline", reads, names("feature"), "feature")
+    return tuple(dict.fromkeys(reads))
+
+
+def as_names(reads: Any) -> tuple[Any, ...]:
+    """Return the attribute `reads` as a tuple. It may be a single name."""
+    return tuple(reads) if isinstance(reads, list | tuple) else (reads,)
+
+
+def _supervision(what: str, source: Source, declared: Declaration) -> str:
+    attribute = member(source.program, declared, "supervision")
+    value = attribute and literal(attribute, f"{what}: 'supervision'", 'supervision = "videos"')
+    require_known(what, [value] if value else [], filter(None, get_args(Supervision)), "supervision")
+    return str(value or "")
