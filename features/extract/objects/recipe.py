@@ -1,11 +1,12 @@
 """The `objects` recipe and extractor, which compute the velocity, pose and appearance embedding of each box."""
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from itertools import chain
 from typing import Any, ClassVar, Literal
 
 import numpy as np
-from pydantic import SerializeAsAny
+from pydantic import Field, SerializeAsAny
 
 from features._user_code.references import is_reference
 from features.datasets.people import People
@@ -19,7 +20,7 @@ from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import FrameBasedRecipe, input_frames_recipe
 from features.extract.objects._function import CropFunction, CropFunctionRecipe
 from features.extract.objects.appearance import MOBILENET, preprocess_crops, resolve_appearance_network
-from features.extract.objects.bodies import match_boxes, normalise_poses
+from features.extract.objects.bodies import match_boxes, normalise_poses, rows_by_track
 from features.extract.objects.motion import (
     DIRECTIONS,
     FrameSteps,
@@ -27,6 +28,8 @@ from features.extract.objects.motion import (
     incoming_flow_indices,
     pose_velocities,
 )
+from features.extract.parameters import validate_options
+from features.extract.poses._filling import fill_along_body
 from features.extract.poses.recipe import PosesRecipe
 from features.extract.poses.table import person_boxes, read_people
 from features.extract.tracks.recipe import TracksRecipe
@@ -60,6 +63,8 @@ class ObjectsRecipe(FrameBasedRecipe):
     rules   `corrected`, or `published` to follow the reference code (talreiss/Accurate-Interpretable-VAD @88ebc02):
             flow needs `pairing: hf2vad`, is in pixels at its working size, and is resized to 224 x 224 per box; a
             frame without boxes counts as one object
+    follow_body  a tracked person's missing joints turn with the body; on in any config with poses and `corrected`.
+            `false` holds them in place within the box, as models stored by version 0.1.0 expect
     """
 
     kind: ClassVar[str] = "objects"
@@ -74,12 +79,13 @@ class ObjectsRecipe(FrameBasedRecipe):
     tracks: TracksRecipe | None
     look: SerializeAsAny[NetworkRecipe] | CropFunctionRecipe | None
     rules: Literal["corrected", "published"] = "corrected"
+    follow_body: bool = Field(False, exclude_if=lambda follows: not follows)  # stored recipes may lack the field
 
     @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "ObjectsRecipe":
         """Build the recipe from `corrected`, `published`, or a mapping such as `{look: clip}`."""
         entry = {"rules": choice} if isinstance(choice, str) else dict(choice)
-        require_known("objects", entry, ["rules", "look"])
+        require_known("objects", entry, ["rules", "look", "follow_body"])
         rules = entry.get("rules", "corrected")
         require_known("objects", [rules], RULES, "preset")
         upstream: dict[str, Any] = {kind: context.recipes.get(kind) for kind in ("boxes", "flow", "poses", "tracks")}
@@ -94,7 +100,8 @@ class ObjectsRecipe(FrameBasedRecipe):
         default_look = (REFERENCE_CLIP if rules == "published" else MOBILENET) if upstream["boxes"] else "off"
         look = _resolve_look(entry.get("look", default_look), context)
         parameters = {"frames": input_frames_recipe(context), **upstream, "look": look, "rules": rules}
-        recipe = cls(**parameters)
+        follow_body = upstream["poses"] is not None and entry.get("follow_body", rules == "corrected")
+        recipe = validate_options(cls, "objects", {**parameters, "follow_body": follow_body})
         if not recipe.attributes:
             raise ConfigError(
                 "objects: the boxes have no attributes; add 'flow' or 'poses' under 'features', or remove 'look: off'"
@@ -207,7 +214,8 @@ class ObjectExtractor(Extractor):
 
     def _postures(self, people: People, frame_boxes: Sequence[np.ndarray]) -> np.ndarray:
         """Return the float32 (n, 34) normalised poses, matched per frame to the objects' boxes if needed."""
-        poses = normalise_poses(people, person_boxes(people))
+        whole = _fill_tracked_poses(people) if self.recipe.follow_body else people
+        poses = normalise_poses(whole, person_boxes(whole))
         if self.recipe.boxes is None:
             return poses
         # The last row is for boxes without a person.
@@ -265,6 +273,15 @@ def read_usable_people(video: VideoInput) -> People:
     people = read_people(video.upstream["poses"], video.upstream.get("tracks"))
     people = people.only(np.asarray((people.keypoints[..., 2] > 0).any(axis=1)))
     return people.only(is_nonempty(person_boxes(people), video.height, video.width))
+
+
+def _fill_tracked_poses(people: People) -> People:
+    """Return usable poses with the missing joints of each track filled in, and marked as detected."""
+    keypoints, tracked = people.keypoints.copy(), rows_by_track(people)
+    for rows in np.split(tracked, np.flatnonzero(np.diff(people.ids[tracked])) + 1):
+        keypoints[rows, :, :2] = fill_along_body(people.frames[rows], people.keypoints[rows])
+    keypoints[tracked, :, 2] = 1
+    return replace(people, keypoints=keypoints)
 
 
 def to_box_rows(boxes: np.ndarray) -> np.ndarray:

@@ -28,6 +28,7 @@ from features.models.stgnf.samples import (
 from features.models.stgnf.tracks import PoseTrack
 from features.models.stgnf.train import train_network
 from features.models.stgnf.weights import load_weights
+from features.models.stgnf.windows import MAX_MISSING_FRAMES
 from features.store.artifact import Artifact, ArtifactWriter
 from features.store.digest import digest
 from features.utils.formatting import format_count
@@ -192,7 +193,8 @@ def _check_samples(samples: PoseSamples, videos: int, recipe: StgnfRecipe) -> No
 def _rule_statistics(recipe: StgnfRecipe) -> dict[str, Any]:
     """Return the statistics that describe the window rule."""
     rule = window_rule(recipe)
-    return {"rule": rule.name, "differences": list(rule.differences)}
+    limits = f"up to {MAX_MISSING_FRAMES} missing", f"up to {recipe.max_missing} missing"
+    return {"rule": rule.name, "differences": [text.replace(*limits) for text in rule.differences]}
 
 
 def _training_identity(recipe: StgnfRecipe, videos: Sequence[Features]) -> str:

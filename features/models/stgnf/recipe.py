@@ -12,7 +12,7 @@ from features.extract.pretrained.weights import find_weights
 from features.extract.runtime._precision import Float32Precision
 from features.extract.tracks.recipe import TracksRecipe
 from features.models.base import ModelRecipe, Workload, entry_parameters, preset_settings
-from features.models.stgnf.windows import NUM_TRANSFORMS
+from features.models.stgnf.windows import MAX_MISSING_FRAMES, NUM_TRANSFORMS
 from features.recipe import Context, Weights
 
 # orhir/STG-NF @edb5f32, README.md and args.py; mininiii/STG-NF-AIHub @38f93f3.
@@ -46,6 +46,9 @@ class StgnfRecipe(ModelRecipe):
     windows          how tracks are cut into windows: `sound` (corrected), or `published`, which reproduces the defects
                      of the reference code
     fill             interpolate missing joints; always on with `sound`, and off by default with `published`
+    follow_body      filled joints move and turn with the body; on in any config that fills them. `false` interpolates
+                     pixel positions, as models stored by version 0.1.0 do
+    max_missing      frames of a window that may be interpolated, at most `seg_len` - 2; only with `sound`
     frame_order      `integer`, or `string` to sort frame numbers as text, as the reference code does when they are not
                      zero-padded; only with `published`
     min_body_size    lower bound in pixels on the body size that `sound` divides by, about a fifth of a person's height;
@@ -73,6 +76,8 @@ class StgnfRecipe(ModelRecipe):
 
     windows: Literal["published", "sound"] = "sound"
     fill: bool = True
+    follow_body: bool = Field(False, exclude_if=lambda follows: not follows)  # stored recipes may lack the field
+    max_missing: int = Field(MAX_MISSING_FRAMES, ge=0, exclude_if=lambda frames: frames == MAX_MISSING_FRAMES)
     frame_order: Literal["integer", "string"] = "integer"
     min_body_size: float | None = Field(None, gt=0, exclude_if=lambda size: size is None)
     seg_len: int = Field(24, ge=4, multiple_of=4)
@@ -102,6 +107,15 @@ class StgnfRecipe(ModelRecipe):
             raise ValueError("'frame_order: string' requires 'windows: published'; remove 'frame_order'")
         if self.windows != "sound" and self.min_body_size is not None:
             raise ValueError("'min_body_size' requires 'windows: sound'; remove 'min_body_size'")
+        if self.follow_body and not self.fill:
+            raise ValueError("'follow_body' applies to filled joints; set 'fill: true', or remove 'follow_body'")
+        if self.windows != "sound" and self.max_missing != MAX_MISSING_FRAMES:
+            raise ValueError("'max_missing' requires 'windows: sound'; remove 'max_missing'")
+        if self.max_missing > self.seg_len - 2:
+            raise ValueError(
+                f"'max_missing' is {self.max_missing}, but a window of {self.seg_len} frames starts and ends with a "
+                f"pose; set it to at most {self.seg_len - 2}"
+            )
         return self
 
     @property
@@ -131,7 +145,7 @@ class StgnfRecipe(ModelRecipe):
             }
         if parameters.get("windows") == "published":
             parameters = {"fill": False, **parameters}
-        return validate_options(cls, "model stgnf", parameters)
+        return validate_options(cls, "model stgnf", {"follow_body": parameters.get("fill", True), **parameters})
 
     @property
     def reads(self) -> tuple[str, ...]:

@@ -36,8 +36,8 @@ class PoseSamples:
 def window_rule(recipe: StgnfRecipe) -> PoseWindowRule:
     """Return the window rule that a recipe selects."""
     if recipe.windows == "sound":
-        return SoundRule(recipe.min_body_size)
-    return PublishedRule(recipe.fill, recipe.frame_order)
+        return SoundRule(recipe.min_body_size, recipe.follow_body, recipe.max_missing)
+    return PublishedRule(recipe.fill, recipe.frame_order, recipe.follow_body)
 
 
 @contextmanager

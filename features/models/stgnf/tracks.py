@@ -7,6 +7,7 @@ import numpy as np
 from features.datasets.keypoints import bounding_boxes
 from features.datasets.people import NO_TRACK_ID, People
 from features.errors import SourceError
+from features.extract.poses._filling import fill_along_body
 
 
 @dataclass(frozen=True)
@@ -64,15 +65,19 @@ def keypoint_boxes(keypoints: np.ndarray) -> np.ndarray:
     return np.asarray(np.nan_to_num(bounding_boxes(keypoints[..., :2], keypoints[..., 2] != 0), posinf=0.0, neginf=0.0))
 
 
-def fill_missing_joints(person: PoseTrack) -> PoseTrack:
+def fill_missing_joints(person: PoseTrack, follow_body: bool = False) -> PoseTrack:
     """Fill in missing joints, and drop frames without any joint.
 
-    A joint is interpolated linearly in time, and held constant before its first and after its last detection. A joint
-    that was never detected gets the mean of the detected joints in each frame.
+    With `follow_body`, a filled joint moves and turns with the detected ones. Otherwise its pixel position is
+    interpolated in time, and held before its first and after its last detection, so that a walker leaves it behind; a
+    joint that was never detected gets the mean of the detected joints in each frame.
     """
     track = person.at(np.flatnonzero((person.joints[..., 2] > 0).any(axis=1)))
     detected = track.joints[..., 2] > 0
     joints = track.joints.copy()
+    if follow_body:
+        joints[..., :2] = fill_along_body(track.frames, track.joints)
+        return replace(track, joints=joints)
     centre = (joints[..., :2] * detected[..., None]).sum(axis=1) / np.maximum(detected.sum(axis=1), 1)[:, None]
     for joint in range(joints.shape[1]):
         valid = detected[:, joint]

@@ -92,6 +92,7 @@ class PublishedRule(PoseWindowRule):
     fill         fill in missing joints first, as `sound` does; the reference code leaves them at (0, 0)
     frame_order  `string` sorts the poses by frame number as text ("10" before "9"), but not the frame numbers
                  themselves; the reference code does this if a file's frame keys are not zero-padded
+    follow_body  filled joints move with the body
     """
 
     name: ClassVar[str] = "published"
@@ -107,10 +108,11 @@ class PublishedRule(PoseWindowRule):
 
     fill: bool = False
     frame_order: Literal["integer", "string"] = "integer"
+    follow_body: bool = False
 
     def cut(self, person: PoseTrack, seg_len: int, stride: int) -> PoseWindows:
         """Cut a window at every `stride`-th index except the last, keeping those with at most 2 missing frames."""
-        person = fill_missing_joints(person) if self.fill else person
+        person = fill_missing_joints(person, self.follow_body) if self.fill else person
         firsts = np.arange(0, len(person) - seg_len, stride)
         if len(firsts) == 0:
             return empty_windows(seg_len)
@@ -161,6 +163,8 @@ class SoundRule(PoseWindowRule):
     """The corrected window rule, without the defects of the reference code.
 
     min_body_size  lower bound on the body size in pixels; None for `MIN_BODY_SIZE` of the frame height
+    follow_body    filled joints move with the body
+    max_missing    frames of a window that may be interpolated
     """
 
     name: ClassVar[str] = "sound"
@@ -174,20 +178,22 @@ class SoundRule(PoseWindowRule):
     )
 
     min_body_size: float | None = None
+    follow_body: bool = False
+    max_missing: int = MAX_MISSING_FRAMES
 
     def cut(self, person: PoseTrack, seg_len: int, stride: int) -> PoseWindows:
-        """Cut all windows of `seg_len` consecutive frames that have at most 2 missing frames.
+        """Cut all windows of `seg_len` consecutive frames that have at most `max_missing` missing frames.
 
         Missing joints and frames are interpolated, so poses are one frame apart. A window must start and end with a
         detection, so long gaps are never interpolated.
         """
-        person = fill_missing_joints(person)
+        person = fill_missing_joints(person, self.follow_body)
         if len(person) == 0 or person.frames[-1] - person.frames[0] + 1 < seg_len:
             return empty_windows(seg_len)
         frames, joints, detected = interpolate_track(person)
         missing = sliding_window_view(~detected, seg_len).sum(axis=1)
         ends_detected = detected[: len(missing)] & detected[seg_len - 1 :]
-        firsts = np.flatnonzero(ends_detected & (missing <= MAX_MISSING_FRAMES))[::stride]
+        firsts = np.flatnonzero(ends_detected & (missing <= self.max_missing))[::stride]
         windows = sliding_window_view(to_openpose18(joints).astype(np.float32), seg_len, axis=0)[firsts]
         starts = frames[firsts]
         rows = person.rows[np.searchsorted(person.frames, starts)]
