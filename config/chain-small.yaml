@@ -15,7 +15,7 @@ features:
 
 models:
   - {name: lbrspr, epochs: 1, warmup: 0, batch: 64}
-  - stgnf
+  - {name: stgnf, max_missing: 8}
   - arnet
   - {name: lad, max_epoch: 10}
 missing_labels: skip

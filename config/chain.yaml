@@ -14,6 +14,6 @@ features:
   cubes: lbrspr
   clips: i3d
 
-models: [lbrspr, stgnf, arnet, lad]
+models: [lbrspr, {name: stgnf, max_missing: 8}, arnet, lad]
 missing_labels: skip
 protocols: [raw, gaussian-per-video]

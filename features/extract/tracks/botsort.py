@@ -8,6 +8,7 @@ from pydantic import Field
 
 from features.errors import ConfigError
 from features.extract.frames.recipe import FramesRecipe, input_frames_recipe
+from features.extract.tracks._buffered_iou import IouBuffer, buffered_iou
 from features.extract.tracks.online import OnlineTrackerRecipe, with_box_recording
 from features.recipe import Context
 
@@ -25,6 +26,7 @@ class BotSortRecipe(OnlineTrackerRecipe):
                unconfirmed tracks. The first and third apply to IoU times score
     high_conf_det_threshold  minimum score of a high-confidence box; boxes that score 0.1 or less are ignored
     instant_first_frame_activation  confirm the tracks of the first frame without a second box
+    iou_buffer  enlarge boxes by this fraction on each side before matching, which keeps fast people tracked
     camera     camera motion estimation: `flow` tracks corners by optical flow, `orb` matches ORB features, and `still`
                assumes no motion and reads no frames
     downscale  factor by which frames are downscaled to estimate camera motion
@@ -40,6 +42,7 @@ class BotSortRecipe(OnlineTrackerRecipe):
     minimum_iou_threshold_unconfirmed_assoc: float = Field(0.3, ge=0, le=1)
     high_conf_det_threshold: float = Field(0.6, ge=0, le=1)
     instant_first_frame_activation: bool = True
+    iou_buffer: IouBuffer = 0.0
     camera: Literal["flow", "orb", "still"] = "flow"
     downscale: int | None = Field(2, ge=1, le=16)
     frames: FramesRecipe | None
@@ -76,7 +79,8 @@ class BotSortRecipe(OnlineTrackerRecipe):
         if self.camera != "still":
             camera = {"cmc_method": CMC_METHODS[self.camera], "cmc_downscale": self.downscale}
         return BoTSORTTracker(
-            **self.model_dump(exclude={"camera", "downscale", "frames"}),
+            **self.model_dump(exclude={"camera", "downscale", "frames", "iou_buffer"}),
+            iou=buffered_iou(self.iou_buffer),
             **camera,
             frame_rate=fps,
             state_estimator_class=with_box_recording(XCYCWHStateEstimator),

@@ -4,6 +4,7 @@ from typing import Any, ClassVar
 
 from pydantic import Field
 
+from features.extract.tracks._buffered_iou import IouBuffer, buffered_iou
 from features.extract.tracks.online import OnlineTrackerRecipe, with_box_recording
 
 
@@ -14,6 +15,7 @@ class ByteTrackRecipe(OnlineTrackerRecipe):
     minimum_consecutive_frames  number of consecutive boxes needed to confirm a track, but at least two
     minimum_iou_threshold  minimum IoU with the predicted box
     high_conf_det_threshold  minimum score of a high-confidence box; these are matched first
+    iou_buffer  enlarge boxes by this fraction on each side before matching, which keeps fast people tracked
     """
 
     backend: ClassVar[str] = "bytetrack"
@@ -22,6 +24,7 @@ class ByteTrackRecipe(OnlineTrackerRecipe):
     minimum_consecutive_frames: int = Field(2, ge=1)
     minimum_iou_threshold: float = Field(0.1, ge=0, le=1)
     high_conf_det_threshold: float = Field(0.6, ge=0, le=1)
+    iou_buffer: IouBuffer = 0.0
 
     def tracker(self, fps: float) -> Any:
         """Create a ByteTrack tracker."""
@@ -29,4 +32,9 @@ class ByteTrackRecipe(OnlineTrackerRecipe):
         from trackers.utils.state_representations import XYXYStateEstimator
 
         estimator = with_box_recording(XYXYStateEstimator)
-        return ByteTrackTracker(**self.model_dump(), frame_rate=fps, state_estimator_class=estimator)
+        return ByteTrackTracker(
+            **self.model_dump(exclude={"iou_buffer"}),
+            iou=buffered_iou(self.iou_buffer),
+            frame_rate=fps,
+            state_estimator_class=estimator,
+        )
