@@ -1,12 +1,13 @@
 """95 % intervals of the systems under one protocol, and of their leads over each other.
 
-The frames of one video are not independent, so the unit is the video: Student's interval with the jackknife's standard
-error. A metric's own interval is computed on the logit scale. A lead's is paired, since both sides lose the same video.
+The frames of one video are not independent, so standard errors come from a jackknife over videos. A metric gets
+Wilson's interval with an effective sample size. A lead gets Student's, paired because both sides lose the same video.
 The spread over seeds has a Welch interval of its own, and the two half-widths are added in quadrature.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from statistics import NormalDist
 
 import numpy as np
 
@@ -19,8 +20,10 @@ JACKKNIFE = "jackknife"
 # Mann-Whitney test.
 MIN_VIDEOS, MIN_VIDEOS_PER_CLASS = 6, 4
 NO_ERRORS = "a result of exactly 0 or 100 % has no interval, because no video shows how much it varies"
-# Leaving out a video can give a perfect result, whose logit is infinite. It counts as this fraction of the errors.
-MIN_ERROR_FRACTION = 0.01
+NORMAL_QUANTILE = NormalDist().inv_cdf((1 + CONFIDENCE) / 2)
+# A few videos that agree do not rule out a hard one, so each of m videos counts as at most max(5, m / 4) samples.
+# These limits are ours, chosen on pools like those of `bench.intervals`.
+SAMPLES_PER_VIDEO, VIDEOS_PER_SAMPLE = 5, 4
 DIGITS = 9  # rounding turns the float error of equal results into an exact zero, which is no lead
 
 Bounds = tuple[float, float]
@@ -62,6 +65,46 @@ class Jackknifed:
     results: Mapping[str, tuple[float, list[float]]]
 
 
+@dataclass(frozen=True)
+class _SeedMeans:
+    """The mean results of groups of seeds, with one row per group.
+
+    value, without  the metric (groups,), and its values without each video (groups, videos)
+    variance        the squared standard error of `value` over the seeds; 0 for one seed
+    welch           the denominator of the Welch-Satterthwaite degrees of freedom
+    """
+
+    value: np.ndarray
+    without: np.ndarray
+    variance: np.ndarray
+    welch: np.ndarray
+
+    @classmethod
+    def of(cls, groups: Sequence[Sequence[Jackknife]]) -> "_SeedMeans":
+        values = [np.array([seed.value for seed in group]) for group in groups]
+        without = np.array([np.mean([seed.without for seed in group], axis=0) for group in groups])
+        degrees = np.array([max(1, len(group) - 1) for group in groups])
+        variance = np.array([each.var() for each in values]) / degrees
+        return cls(np.array([each.mean() for each in values]), without, variance, variance**2 / degrees)
+
+    def minus(self, other: "_SeedMeans") -> "_SeedMeans":
+        """Return the differences, which are paired over videos and independent over seeds."""
+        variance, welch = self.variance + other.variance, self.welch + other.welch
+        return _SeedMeans(self.value - other.value, self.without - other.without, variance, welch)
+
+    def video_half_widths(self, degrees: float) -> np.ndarray:
+        """Return the half-widths of Student's intervals with the jackknife's standard error."""
+        errors = np.sqrt((self.without.shape[1] - 1) * self.without.var(axis=1))
+        return np.asarray(_student_quantile(degrees) * errors)
+
+    def seed_half_widths(self) -> np.ndarray:
+        """Return the half-widths of Welch's intervals over the seeds."""
+        errors, widths = np.sqrt(self.variance), np.zeros(len(self.variance))
+        varies = errors.round(DIGITS) > 0
+        widths[varies] = _student_quantile(errors[varies] ** 4 / self.welch[varies]) * errors[varies]
+        return widths
+
+
 class ProtocolIntervals:
     """Collects systems that were evaluated on the same videos. `headline` is a second metric that gets intervals."""
 
@@ -70,6 +113,7 @@ class ProtocolIntervals:
         self._headline = ProtocolIntervals(headline) if headline else None
         self._reason, self._degrees = "", 0.0
         self._results: dict[str, Jackknife] = {}
+        self._means: dict[tuple[tuple[str, ...], ...], _SeedMeans] = {}
 
     def add(self, system: str, videos: Sequence[LabelledFrames]) -> None:
         """Jackknife one system's videos."""
@@ -91,6 +135,7 @@ class ProtocolIntervals:
         if not self._reason:
             value, without = jackknifed.results[self._metric]
             self._results[system] = Jackknife(value, np.array(without))
+            self._means.clear()
         if self._headline:
             self._headline.include(system, jackknifed)
 
@@ -99,46 +144,33 @@ class ProtocolIntervals:
         headline = self._headline.of(systems, rivals) if self._headline else None
         if self._reason:
             return Uncertainty(self._metric, tuple(systems), None, {}, self._reason, JACKKNIFE, headline)
-        interval = self._interval(systems)
-        leads = {group[0]: self._lead(systems, group) for group in rivals if group[0] not in systems}
+        interval, leads = self._interval(systems), self._leads(systems, rivals) if rivals else {}
         reason = "" if interval else NO_ERRORS
         return Uncertainty(self._metric, tuple(systems), interval, leads, reason, JACKKNIFE, headline)
 
     def _interval(self, systems: Sequence[str]) -> Bounds | None:
-        from scipy.special import expit, logit  # slow to import, and not needed for planning
-
-        mean = self._mean(systems)
-        errors = min(mean.value, 1 - mean.value)
-        if not round(errors, 12):
+        """Return Wilson's interval (1927), with Korn and Graubard's effective sample size (1998) between limits."""
+        mean, videos = self._mean([systems]), self._degrees + 1
+        if not round(variance := (mean.value * (1 - mean.value)).item(), 12):
             return None
-        logits = logit(mean.without.clip(MIN_ERROR_FRACTION * errors, 1 - MIN_ERROR_FRACTION * errors))
-        centre = Jackknife(float(logit(mean.value)), logits)
-        slope = 1 / (mean.value * (1 - mean.value))
-        return self._bounds(centre, slope * self._seed_half_width(systems), expit)
+        sizes = np.array([videos * max(SAMPLES_PER_VIDEO, videos / VIDEOS_PER_SAMPLE), videos])
+        narrowest, widest = NORMAL_QUANTILE * np.sqrt(variance / sizes)
+        half = np.hypot(mean.video_half_widths(self._degrees).clip(narrowest, widest), mean.seed_half_widths())
+        shrinkage = half**2 / variance  # Wilson's z² / n
+        centre, radius = mean.value + shrinkage / 2, np.hypot(half, shrinkage / 2)
+        return _bounds(centre / (1 + shrinkage), radius / (1 + shrinkage))[0]
 
-    def _lead(self, systems: Sequence[str], rival: Sequence[str]) -> Bounds:
-        ours, theirs = self._mean(systems), self._mean(rival)
-        lead = Jackknife(ours.value - theirs.value, ours.without - theirs.without)
-        return self._bounds(lead, self._seed_half_width(systems, rival), lambda ends: ends.clip(-1, 1))
+    def _leads(self, systems: Sequence[str], rivals: Sequence[Sequence[str]]) -> dict[str, Bounds]:
+        leads = self._mean([systems]).minus(self._mean(rivals))
+        bounds = _bounds(leads.value, np.hypot(leads.video_half_widths(self._degrees), leads.seed_half_widths()))
+        return {group[0]: each for group, each in zip(rivals, bounds, strict=True) if group[0] not in systems}
 
-    def _bounds(self, centre: Jackknife, seeds: float, transform: Callable[[np.ndarray], np.ndarray]) -> Bounds:
-        half = np.hypot(_student_quantile(self._degrees) * centre.standard_error, seeds)
-        low, high = (transform(centre.value + np.array([-half, half])).round(DIGITS) + 0.0).tolist()
-        return low, high
-
-    def _seed_half_width(self, *groups: Sequence[str]) -> float:
-        """Return the half-width of Welch's interval for the mean of one group of seeds, or the difference of two."""
-        seeds = [[self._results[name].value for name in group] for group in groups if len(group) > 1]
-        counts = np.array([len(values) for values in seeds])
-        variances = np.array([np.var(values, ddof=1) for values in seeds]) / counts
-        if not round(error := float(np.sqrt(variances.sum())), DIGITS):
-            return 0.0
-        return _student_quantile(error**4 / (variances**2 / (counts - 1)).sum()) * error
-
-    def _mean(self, systems: Sequence[str]) -> Jackknife:
-        results = [self._results[name] for name in systems]
-        without = np.mean([each.without for each in results], axis=0)
-        return Jackknife(float(np.mean([each.value for each in results])), without)
+    def _mean(self, groups: Sequence[Sequence[str]]) -> _SeedMeans:
+        """Average each group. All models of a grid have the same rivals, so the result is kept."""
+        key = tuple(map(tuple, groups))
+        if key not in self._means:
+            self._means[key] = _SeedMeans.of([[self._results[name] for name in group] for group in groups])
+        return self._means[key]
 
 
 def why_too_few(videos: Sequence[LabelledFrames]) -> str:
@@ -157,7 +189,12 @@ def effective_videos(videos: Sequence[LabelledFrames]) -> float:
     return float((frames.sum(axis=0) ** 2 / (frames**2).sum(axis=0)).min())
 
 
-def _student_quantile(degrees: float) -> float:
-    from scipy.special import stdtrit
+def _bounds(centres: np.ndarray, half_widths: np.ndarray) -> list[Bounds]:
+    lows, highs = (np.clip([centres - half_widths, centres + half_widths], -1, 1).round(DIGITS) + 0.0).tolist()
+    return list(zip(lows, highs, strict=True))
 
-    return float(stdtrit(degrees, (1 + CONFIDENCE) / 2))
+
+def _student_quantile(degrees: float | np.ndarray) -> np.ndarray:
+    from scipy.special import stdtrit  # slow to import, and not needed for planning
+
+    return np.asarray(stdtrit(degrees, (1 + CONFIDENCE) / 2))

@@ -18,11 +18,6 @@ class Jackknife:
     value: float
     without: np.ndarray
 
-    @property
-    def standard_error(self) -> float:
-        """Tukey's estimate of the statistic's standard error."""
-        return float(np.sqrt((len(self.without) - 1) * self.without.var()))
-
 
 def jackknife_auc(videos: Sequence[LabelledFrames]) -> Jackknife:
     """Jackknife the pooled AUC exactly, in O(frames log frames). Each class must occur in two videos."""

@@ -265,7 +265,7 @@ def evaluate(
         stored.prune()
     families = {system.name: system.family for system in systems}
     return Evaluation(
-        tuple(_with_intervals(row, rows, families, intervals[row.protocol], truth.headline_metric) for row in rows),
+        tuple(_with_intervals(rows, families, intervals, truth.headline_metric)),
         infos,
         {video: _count_labels(values) for video, values in truth.all_labels.items()},
         tuple(dict.fromkeys([*notes, *_missing_snapshot_notes(systems, protocols)])),
@@ -460,23 +460,37 @@ def _precision_at(fpr: Sequence[float], tpr: Sequence[float], frames: LabelledFr
 
 
 def _with_intervals(
-    row: ResultRow, rows: Sequence[ResultRow], families: Mapping[str, str], intervals: ProtocolIntervals, metric: str
-) -> ResultRow:
-    """Add a row's intervals. A model also gets those of its lead over each baseline and each other model."""
-    if row.metrics[metric].value is None:
-        return row
-    if row.role != "model":
-        return replace(row, uncertainty=intervals.of([row.system]))
-    same = [each for each in rows if each.protocol == row.protocol]
-    baselines = [[each.system] for each in same if each.role == "baseline"]
-    seeds: dict[str, list[str]] = {}
-    for name in (each.system for each in same if each.role == "model"):
-        seeds.setdefault(families[name] or f"name {name}", []).append(name)
-    own = next(names for names in seeds.values() if row.system in names)
-    of_family = intervals.of(own, [*baselines, *seeds.values()])
-    if len(own) == 1:
-        return replace(row, uncertainty=of_family)
-    return replace(row, uncertainty=intervals.of([row.system], baselines), family_uncertainty=of_family)
+    rows: Sequence[ResultRow], families: Mapping[str, str], intervals: Mapping[str, ProtocolIntervals], metric: str
+) -> list[ResultRow]:
+    """Add the intervals to the rows in which `metric` is defined."""
+    defined = [row for row in rows if row.metrics[metric].value is not None]
+    completed = {
+        (row.system, protocol): row
+        for protocol, of_protocol in intervals.items()
+        for row in _compare_rows([each for each in defined if each.protocol == protocol], families, of_protocol)
+    }
+    return [completed.get((row.system, row.protocol), row) for row in rows]
+
+
+def _compare_rows(
+    rows: Sequence[ResultRow], families: Mapping[str, str], intervals: ProtocolIntervals
+) -> Iterator[ResultRow]:
+    """Yield one protocol's rows with intervals. A model also gets those of its lead over each baseline and model."""
+    seeds: dict[str, list[ResultRow]] = {}
+    for row in rows:
+        if row.role == "model":
+            seeds.setdefault(families[row.system] or f"name {row.system}", []).append(row)
+        else:
+            yield replace(row, uncertainty=intervals.of([row.system]))
+    baselines = [(row.system,) for row in rows if row.role == "baseline"]
+    models = [tuple(row.system for row in members) for members in seeds.values()]
+    for names, members in zip(models, seeds.values(), strict=True):
+        of_family = intervals.of(names, [*baselines, *models])
+        for row in members:
+            if len(members) == 1:
+                yield replace(row, uncertainty=of_family)
+            else:
+                yield replace(row, uncertainty=intervals.of([row.system], baselines), family_uncertainty=of_family)
 
 
 def best_snapshot(snapshots: ScoresByVideo, labels: LabelsByVideo) -> tuple[ScoresByVideo, str] | None:

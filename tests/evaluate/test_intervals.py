@@ -4,7 +4,7 @@ import json
 
 import numpy as np
 import pytest
-from scipy import special, stats
+from scipy import stats
 from sklearn.metrics import average_precision_score, roc_auc_score
 
 from features.evaluate import _jackknife
@@ -48,17 +48,53 @@ def test_leaving_out_a_video_gives_the_metric_of_the_others(frames, decimals):
         assert ours(videos).without == pytest.approx(without, abs=error)
 
 
-def test_the_intervals_are_students_of_the_pseudo_values():
+def test_a_metric_has_wilsons_interval_and_a_lead_students():
     labels = labelled(16)
     scores, base = scored(labels, 1, 0), scored(labels, 0.5, 1)
     row = evaluate([System("m", "model", scores), System("b", "baseline", base)], labels, RAW, rank_by_ap=True).rows[0]
     for metric, found in ((roc_auc_score, row.uncertainty), (average_precision_score, row.uncertainty.headline)):
         (whole, without), (rival, rival_without) = (left_out(metric, labels, each) for each in (scores, base))
-        logits = stats.t.interval(0.95, 7, special.logit(whole), stats.sem(15 * special.logit(without)))
-        assert found.interval == pytest.approx(special.expit(logits))
+        z, half = stats.norm.ppf(0.975), stats.t.ppf(0.975, 7) * stats.sem(15 * without)
+        size = np.clip(whole * (1 - whole) * (z / half) ** 2, 8, 40)
+        assert [(whole - end) / np.sqrt(end * (1 - end) / size) for end in found.interval] == pytest.approx([z, -z])
         lead = stats.t.interval(0.95, 7, whole - rival, stats.sem(15 * (without - rival_without)))
         assert found.leads["b"] == pytest.approx(np.clip(lead, -1, 1))
     assert (row.uncertainty.metric, row.uncertainty.headline.metric) == ("micro_auc", "ap")
+
+
+def interval_with_gains(rng, gains):
+    labels, intervals = (np.arange(60) < 25).astype(np.int8), ProtocolIntervals("micro_auc")
+    intervals.add("m", [LabelledFrames(labels, rng.normal(gain * labels)) for gain in gains])
+    return intervals.of(["m"]).interval
+
+
+def test_one_hard_video_leaves_an_informative_interval():
+    low, high = interval_with_gains(np.random.default_rng(0), [0, 5, 5, 5, 5, 5])
+    assert 0.5 < low < 0.7 and 0.95 < high < 0.999
+
+
+def test_the_interval_covers_a_model_that_misses_one_anomaly_in_ten():
+    rng, truth = np.random.default_rng(0), 0.9 * stats.norm.cdf(3.3 / 2**0.5) + 0.05
+    low, high = np.transpose([interval_with_gains(rng, 3.3 * (rng.random(6) > 0.1)) for _ in range(100)])
+    assert np.mean((low <= truth) & (truth <= high)) >= 0.92
+
+
+@pytest.mark.parametrize(("videos", "samples"), [(8, 40), (40, 400)])
+def test_equal_videos_count_as_a_limited_sample(videos, samples):
+    intervals = ProtocolIntervals("micro_auc")
+    intervals.add("m", [LabelledFrames(np.array([0, 1, 0, 1]), np.arange(4.0))] * videos)
+    expected = stats.binomtest(samples * 3 // 4, samples).proportion_ci(method="wilson")
+    assert intervals.of(["m"]).interval == pytest.approx(tuple(expected))
+
+
+def test_a_lead_does_not_depend_on_the_other_models():
+    labels = labelled(10)
+    systems = [System(f"{name}{n}", "model", scored(labels, 1, n), family=name) for n, name in enumerate("abacbb")]
+    leads = evaluate(systems, labels, RAW).rows[2].family_uncertainty.leads
+    assert list(leads) == ["b1", "c3"]
+    for rival, lead in leads.items():
+        pair = [system for system in systems if system.family in ("a", rival[0])]
+        assert evaluate(pair, labels, RAW).rows[0].family_uncertainty.leads == {rival: lead}
 
 
 def test_one_long_anomaly_counts_as_few_videos():
