@@ -18,6 +18,7 @@ from typing import Any, ClassVar, Self, TypedDict
 from features import installation
 from features.errors import ConfigError, MissingWeights, PackageMissing, WeightsError
 from features.extract.feature import BackendRecipe
+from features.extract.pretrained._failed_downloads import holds_weights
 from features.extract.pretrained.catalog import HUB_CONFIG, HUB_PREFIX, HUB_WEIGHTS, hub_url
 from features.extract.pretrained.checkpoints import surplus_blocks
 from features.extract.pretrained.hub_cache import (
@@ -123,7 +124,7 @@ def resolve_hub_model(what: str, parameters: Mapping[str, Any], folders: Sequenc
 def _needs_download(name: str, folders: Sequence[Path], with_weights: bool) -> bool:
     """Return whether a model is missing or partly downloaded. A sharded model counts as complete here."""
     for folder in islice(_model_folders(name, folders), 1):
-        return with_weights and not (folder / WEIGHTS).is_file() and not (folder / SHARD_INDEX).is_file()
+        return with_weights and not holds_weights(folder / WEIGHTS) and not (folder / SHARD_INDEX).is_file()
     return True
 
 
@@ -162,7 +163,7 @@ def find_model(name: str, folders: Sequence[Path]) -> Path:
 def has_model(name: str, folders: Sequence[Path]) -> bool:
     """Return whether `find_model` finds the model with its weights; a download may have been interrupted."""
     with suppress(MissingWeights):
-        return (find_model(name, folders) / WEIGHTS).is_file()
+        return holds_weights(find_model(name, folders) / WEIGHTS)
     return False
 
 

@@ -1,6 +1,7 @@
 """Resumable, verified downloads of pretrained weights."""
 
 import logging
+import os
 import re
 import shutil
 import subprocess
@@ -41,6 +42,7 @@ LOGGER = logging.getLogger(__name__)
 BLOCK_BYTES = 1 << 16
 DRIVE_LINK = re.compile(r"https://drive\.google\.com/(?:file/d/|open\?id=)([\w-]+)")
 DRIVE_DOWNLOAD = "https://drive.usercontent.google.com/download"
+_HUB = "https://huggingface.co/"
 # Give up early on a host that has sent nothing, so that an offline machine fails quickly.
 CONNECTION_TRIES = 2
 
@@ -79,8 +81,8 @@ def download_weights(name: str, folder: Path) -> Path:
 def download_catalog_file(name: str, folder: Path, progress: DownloadProgress = lambda done, whole: None) -> Path:
     """Download a catalog file to a folder unless a valid copy exists, and return its path.
 
-    The URL and its mirrors are tried in order. If several processes request the file, one downloads it and the others
-    wait.
+    The URL and its mirrors are tried in order, after their copies on `HF_ENDPOINT`. If several processes request the
+    file, one downloads it and the others wait.
 
     Raises WeightsError if the name is unknown or every source fails, with one line per source.
     """
@@ -122,11 +124,21 @@ def _entry_for_path(path: Path) -> CatalogEntry:
     )
 
 
+def _sources(entry: CatalogEntry) -> dict[str, str]:
+    """Return URL -> the suffix of its partial file, in the order of trial. The user's mirror of the Hub is first."""
+    urls = {url: f".{number}" if number else "" for number, url in enumerate((entry.url, *entry.mirrors))}
+    endpoint = os.environ.get("HF_ENDPOINT", "").rstrip("/") + "/"
+    if endpoint in ("/", _HUB):
+        return urls
+    on_hub = [url for url in urls if url.startswith(_HUB)]
+    return {endpoint + url.removeprefix(_HUB): f"{urls[url]}.endpoint" for url in on_hub} | urls
+
+
 def _fetch_any(entry: CatalogEntry, path: Path, progress: DownloadProgress) -> Path:
     """Try each source in turn and return the first temporary file that passes verification."""
     # Each source resumes its own partial file: two archives with the same member may differ.
-    urls = (entry.url, *entry.mirrors)
-    partials = [path.with_name(f".{path.name}{f'.{number}' if number else ''}.part") for number in range(len(urls))]
+    urls = _sources(entry)
+    partials = [path.with_name(f".{path.name}{suffix}.part") for suffix in urls.values()]
     failures = []
     for url, partial in zip(urls, partials, strict=True):
         try:
@@ -137,7 +149,7 @@ def _fetch_any(entry: CatalogEntry, path: Path, progress: DownloadProgress) -> P
         for other in set(partials) - {partial}:
             other.unlink(missing_ok=True)
         return partial
-    raise WeightsUnavailable("\n".join(failures)) if entry.mirrors else WeightsError(failures[0])
+    raise WeightsUnavailable("\n".join(failures)) if len(urls) > 1 else WeightsError(failures[0])
 
 
 def _fetch(entry: CatalogEntry, path: Path, partial: Path, progress: DownloadProgress) -> None:
@@ -197,6 +209,8 @@ def _download_url(url: str, target: Path, progress: DownloadProgress) -> None:
     for attempt in range(1, MAX_ATTEMPTS + 1):
         try:
             return _resume_download(direct_url, target, progress)
+        except (requests.exceptions.MissingSchema, requests.exceptions.InvalidSchema):
+            raise WeightsError(f"{url} is not a web URL; start HF_ENDPOINT with https://") from None
         except requests.RequestException as error:
             reason, seconds = _root_cause(error), backoff_seconds(error, attempt)
             no_response = isinstance(error, requests.ConnectionError | requests.Timeout) and not target.exists()

@@ -7,6 +7,7 @@ from fnmatch import fnmatch
 from pathlib import Path
 
 from features.errors import WeightsError
+from features.extract.pretrained._failed_downloads import holds_weights
 from features.extract.pretrained.catalog import HUB_FILES, HUB_MODELS, HUB_WEIGHTS, hub_url
 from features.extract.pretrained.hub_cache import (
     COMMIT_FILE,
@@ -35,6 +36,8 @@ def download_from_hub(model: str, folder: Path) -> Path:
     name, _, revision = model.partition("@")
     model_dir = folder / name
     make_folder(folder)
+    if (model_dir / HUB_WEIGHTS).is_file() and not holds_weights(model_dir / HUB_WEIGHTS):
+        (model_dir / HUB_WEIGHTS).unlink()  # or the folder would pass for a complete copy
     try:
         _download_model(name, revision, model_dir)
     except Exception as error:  # the client and its HTTP library have many exception types

@@ -11,6 +11,8 @@ from features.utils.formatting import format_size
 from features.utils.safe_read import LFS_POINTER_PREFIX
 
 _MARKUP = re.compile(rb"(\xef\xbb\xbf)?\s*<(!doctype|!--|\?xml|(html|head|body|meta|title|script|h1|p|div|a)\b)", re.I)
+# The plain-text responses of GitHub and the Hub, which `curl -o` saves like a file.
+_SERVER_MESSAGE = re.compile(rb'\d{3}: \w|(\w+ )?not found|[\w ]+\. Redirecting to |Invalid username|\{"error"', re.I)
 
 
 class Integrity(NamedTuple):
@@ -31,6 +33,8 @@ def check_file(path: Path, entry: CatalogEntry, downloaded: str = "") -> Integri
     """
     if reason := content_problem(path, entry):
         return Integrity("wrong", reason)
+    if path.suffix == ".onnx" and _read_head(path).startswith(b"PK\x03\x04"):
+        return Integrity("wrong", "it is a zip archive, not an ONNX file")
     if entry.git_blob and not entry.full_digest:
         return _compare_checksum("git blob ID", git_blob_id(path), entry.git_blob)
     if not entry.sha256 and not downloaded:
@@ -46,18 +50,24 @@ def check_file(path: Path, entry: CatalogEntry, downloaded: str = "") -> Integri
 
 def content_problem(path: Path, entry: CatalogEntry) -> str:
     """Run checks that need no digest (empty file, HTML, LFS pointer, size). Return the problem, or ""."""
-    with path.open("rb") as file:
-        head = file.read(1024)
+    head = _read_head(path)
     if not head:
         return "it is empty"
     if _MARKUP.match(head):
         return "it is a web page"
+    if _SERVER_MESSAGE.match(head):
+        return "it is a web server's message"
     if head.startswith(LFS_POINTER_PREFIX):
         return "it is a Git LFS pointer"
     # Some published sizes are estimates from the number of parameters, so only a gross shortfall counts.
     if path.stat().st_size < entry.size_bytes / 2:
         return f"its size is {format_size(path.stat().st_size)}, expected {entry.size}"
     return ""
+
+
+def _read_head(path: Path) -> bytes:
+    with path.open("rb") as file:
+        return file.read(1024)
 
 
 def git_blob_id(path: Path) -> str:

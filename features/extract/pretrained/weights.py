@@ -13,6 +13,7 @@ from typing import Any
 
 from features import installation
 from features.errors import ConfigError, MissingWeights, WeightsError
+from features.extract.pretrained._failed_downloads import holds_weights
 from features.extract.pretrained.catalog import HUB_WEIGHTS, find_catalog_entry, load_catalog, suggest_weights
 from features.extract.pretrained.checkpoints import find_state_dicts, strip_wrappers
 from features.extract.pretrained.export_advice import export_command
@@ -87,14 +88,15 @@ def find_weights(name: str, folders: Sequence[Path]) -> Weights:
     """Find a weights file by an absolute path or a path relative to one of `folders`, and compute its digest.
 
     The first match wins, and the installation's weights directory is searched last. The search is then repeated with or
-    without the optional subfolder (`onnx/`, `stgnf/`). Hub model weights are also found in `HF_HOME`.
+    without the optional subfolder (`onnx/`, `stgnf/`). Hub model weights are also found in `HF_HOME`. Under a catalog
+    name, a failed download, such as an empty file or a web page, counts as missing.
 
     Raises ConfigError if `name` is not a file name, and MissingWeights outside `allow_missing_weights`.
     """
     if not isinstance(name, str) or not name:
         raise ConfigError(f"'weights' is {name!r}, expected a file name; set one, or remove 'weights'")
     for spelling, path in _candidates(name, folders):
-        if path.is_file():
+        if holds_weights(path):
             reject_lfs_pointer(path, WeightsError)
             # Recipes are shared with their artifacts, so they must not contain local directories.
             recorded = path.name if Path(spelling).is_absolute() else spelling

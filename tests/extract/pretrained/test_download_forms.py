@@ -13,12 +13,14 @@ from pathlib import Path, PurePath
 from urllib.parse import urlsplit
 
 import pytest
+import requests
 
 from features.cli import main
 from features.errors import WeightsError
 from features.extract.pretrained import downloads
 from features.extract.pretrained.catalog import CatalogEntry, load_catalog
 from features.extract.pretrained.integrity import git_blob_id
+from features.extract.pretrained.weights import find_weights
 from features.store import retry
 
 CONTENT = bytes(range(256)) * 8
@@ -233,3 +235,80 @@ def test_mirrors_and_repository_files_are_pinned() -> None:
         assert entry.publisher, name
         assert not entry.mirrors or entry.full_digest or entry.git_blob, name
         assert {"main", "master"}.isdisjoint(urlsplit(entry.url).path.split("/")), name
+
+
+CHAIN = ["raft_large_C_T_SKHT_V2-ff5fadd5.pth", "yolox_s.onnx", RTMPOSE, "rgb_imagenet.pt"]
+
+
+@pytest.fixture
+def hosts(web: Web, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """Send all requests to the loopback server, and list their hosts. The chain's files keep their real URLs."""
+    asked, get = [], requests.get
+
+    def get_locally(url: str, **options: object) -> requests.Response:
+        asked.append(urlsplit(url).netloc)
+        return get(web.local(url), **options)
+
+    monkeypatch.setattr(requests, "get", get_locally)
+    monkeypatch.setattr("features.installation.SHARED_WEIGHTS_DIR", tmp_path / "none")
+    monkeypatch.delenv("HF_ENDPOINT", raising=False)
+    monkeypatch.chdir(tmp_path)
+    for name in CHAIN:
+        web.entry(name, url=load_catalog()[name].url, mirrors=load_catalog()[name].mirrors)
+    return asked
+
+
+def serve_hub_copies(web: Web, host: str, content: bytes = CONTENT) -> None:
+    for entry in (load_catalog()[name] for name in CHAIN):
+        for url in (url for url in entry.mirrors if urlsplit(url).netloc == "huggingface.co"):
+            served = zip_of({entry.member: content}) if entry.member else content
+            web.put(web.local(url.replace("huggingface.co", host)), served)
+
+
+def downloaded_chain() -> list[bytes]:
+    assert main(["weights", "get", "--for", "chain"]) == 0
+    return [Path("weights", name).read_bytes() for name in CHAIN]
+
+
+def test_the_chain_downloads_from_the_hub_alone(web: Web, hosts: list[str]) -> None:
+    serve_hub_copies(web, "huggingface.co")
+    assert downloaded_chain() == [CONTENT] * 4
+    assert hosts[0] == "download.pytorch.org"
+
+
+def test_hf_endpoint_comes_first(web: Web, hosts: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("HF_ENDPOINT", "https://mirror.test/hub/")
+    serve_hub_copies(web, "mirror.test/hub")
+    assert downloaded_chain() == [CONTENT] * 4
+    assert hosts == ["mirror.test"] * 4
+
+
+def test_wrong_files_on_hf_endpoint_are_discarded(
+    web: Web, hosts: list[str], monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setenv("HF_ENDPOINT", "https://mirror.test")
+    serve_hub_copies(web, "mirror.test", CONTENT[::-1])
+    assert main(["weights", "get", "--for", "chain"]) == 2
+    errors = capsys.readouterr().err
+    assert "set HF_ENDPOINT" in errors and "chain-hub" in errors
+    assert re.search(r"or end2end\.onnx in https://huggingface\.co/\S+ \(unverified mirror\)", errors)
+    assert not list(Path("weights").glob("[!.]*"))
+    serve_hub_copies(web, "huggingface.co")
+    assert downloaded_chain() == [CONTENT] * 4
+
+
+def test_failed_manual_downloads_are_replaced(web: Web, hosts: list[str], caplog: pytest.LogCaptureFixture) -> None:
+    Path("weights").mkdir()
+    for name, content in zip(CHAIN, [b"<!DOCTYPE html>", b"", sdk_archive(""), b"404: Not Found"], strict=True):
+        Path("weights", name).write_bytes(content)
+    serve_hub_copies(web, "huggingface.co")
+    assert downloaded_chain() == [CONTENT] * 4
+    assert caplog.text.count("counts as missing") == 4
+
+
+def test_a_failed_download_hides_no_network_however_small(tmp_path: Path) -> None:
+    for folder, content in (("first", b""), ("second", zip_of({"data.pkl": b"."}))):
+        (tmp_path / folder).mkdir()
+        (tmp_path / folder / "rgb_imagenet.pt").write_bytes(content)
+    found = find_weights("rgb_imagenet.pt", [tmp_path / "first", tmp_path / "second"])
+    assert found.path == tmp_path / "second" / "rgb_imagenet.pt"
