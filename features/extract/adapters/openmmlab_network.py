@@ -1,7 +1,7 @@
 """OpenMMLab networks, built from a config and loaded with the safe weights reader, on any PyTorch version.
 
 The packages expect mmcv with compiled operators, which is not available from package indexes. If `mmcv._ext` cannot be
-imported, a fallback module provides the only operator that one-stage networks need: non-maximum suppression.
+imported, a fallback module provides the operators that most detectors need: non-maximum suppression and RoIAlign.
 """
 
 import importlib
@@ -22,6 +22,7 @@ import torch
 from torch import Tensor, nn
 
 from features.errors import PackageMissing, WeightsError
+from features.extract.adapters._roi_align import roi_align_forward
 from features.extract.adapters.openmmlab import INSTALL_COMMAND, config_path
 from features.extract.pretrained.checkpoints import surplus_parameters
 from features.extract.pretrained.weights import load_state_dict
@@ -146,6 +147,7 @@ class _FallbackOperators(ModuleType):
     """A fallback for `mmcv._ext`. mmcv looks up all of its operators at import time, but calls few of them."""
 
     nms = staticmethod(non_max_suppression)
+    roi_align_forward = staticmethod(roi_align_forward)
 
     def __getattr__(self, name: str) -> Callable[..., Any]:
         if name.startswith("__"):
@@ -153,9 +155,7 @@ class _FallbackOperators(ModuleType):
 
         def missing(*_: Any, **__: Any) -> Any:
             """Raise PackageMissing in place of the compiled mmcv operator."""
-            raise PackageMissing(
-                f"needs mmcv's compiled operator {name}, like all two-stage networks; compile mmcv, or use another"
-            )
+            raise PackageMissing(f"needs mmcv's compiled operator {name}; compile mmcv, or use another network")
 
         return missing
 

@@ -48,8 +48,7 @@ VEC_GRADIENT = {
 VEC_GRADIENT_DEFAULT = {"threshold": 18, "blur": 5, "min_area": DEFAULT_MIN_AREA}
 HF2VAD_GRADIENT_AREA = {"shanghaitech": 1600, "shanghaitech-hr": 1600}
 
-# LBR-SPR's detector: YOLOv3 at 608 x 608. It also replaces the Cascade R-CNN of VEC and HF2-VAD, which needs compiled
-# operators.
+# LBR-SPR's detector: YOLOv3 at 608 x 608. It also replaces the Cascade R-CNN of VEC and HF2-VAD.
 YOLOV3 = {
     "backend": "mmdet",
     "config": "yolov3_d53_8xb8-ms-608-273e_coco",

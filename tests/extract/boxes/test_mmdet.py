@@ -3,10 +3,12 @@
 import shutil
 import sys
 from functools import cache
+from itertools import product
 
 import numpy as np
 import pytest
 import torch
+from scipy.ndimage import map_coordinates
 
 from features.errors import ConfigError, PackageMissing, WeightsError
 from features.extract.boxes.decode import non_max_suppression
@@ -100,18 +102,51 @@ def test_reference_yolov3_loads_and_runs():
     assert sum(p.numel() for p in untrained.load(Machine()).network.model.parameters()) == 61_949_149
 
 
-def test_two_stage_detector_reports_missing_compiled_operators(folder):
+def test_cascade_rcnn_runs_without_compiled_operators(folder):
+    small = NANO[NANO.index("test_pipeline") :].replace("320", "64")
+    small += "model = dict(backbone=dict(depth=18), neck=dict(in_channels=[64, 128, 256, 512]),"
+    small += " test_cfg=dict(rpn=dict(max_per_img=10), rcnn=dict(score_thr=0)))"
+    (folder / "two.py").write_text("_base_ = 'mmdet::cascade_rcnn/cascade-rcnn_r50_fpn_1x_coco.py'\n" + small)
+    (table,) = recipe(folder, config="two.py", weights="random", floor=0).load(Machine()).detect(list(walkers(1)))
+    assert len(table) and np.isfinite(table).all()
+
+
+def roi_align_by_definition(image, box, bins, ratio, aligned):
+    """Average bilinear samples of an image (h, w) over a grid in each bin."""
+    start = box[1::-1] - 0.5 * aligned
+    sides = np.maximum(box[:1:-1] - box[1::-1], 1 - aligned) / bins
+    samples = np.full(2, ratio) if ratio else np.ceil(sides).astype(int)
+    pooled = np.zeros(bins)
+    for cell, sample in product(np.ndindex(*bins), np.ndindex(*samples)):
+        point = start + sides * (cell + (np.array(sample) + 0.5) / samples)
+        if (point >= -1).all() and (point <= image.shape).all():
+            pooled[cell] += map_coordinates(image, point[:, None], order=1, mode="nearest")[0] / samples.prod()
+    return pooled
+
+
+@pytest.mark.parametrize(("ratio", "aligned"), [*product([0, 2], [True, False])])
+def test_roi_align_matches_its_definition(ratio, aligned):
+    from features.extract.adapters.openmmlab_network import import_registry
+
+    import_registry("mmdet")
+    random = np.random.default_rng(0)
+    maps, boxes = random.normal(size=(2, 1, 9, 12)), np.sort(random.uniform(-8, 30, (20, 2, 2)), 1).reshape(-1, 4)
+    boxes[0] = 5  # no area
+    rois = np.column_stack([np.arange(20) % 2, boxes])
+    layer = sys.modules["mmcv.ops"].RoIAlign((2, 3), 0.5, ratio, aligned=aligned)
+    expected = [roi_align_by_definition(maps[int(roi[0]), 0], roi[1:] / 2, (2, 3), ratio, aligned) for roi in rois]
+    np.testing.assert_allclose(layer(torch.Tensor(maps), torch.Tensor(rois))[:, 0], expected, atol=1e-5)
+
+
+def test_other_compiled_operators_are_reported():
     from features.extract.adapters.openmmlab_network import import_registry
 
     import_registry("mmdet")
     if hasattr(sys.modules["mmcv._ext"], "__file__"):
         pytest.skip("mmcv has its compiled operators here")
-    small = NANO[NANO.index("test_pipeline") :].replace("320", "64")
-    (folder / "two.py").write_text("_base_ = 'mmdet::faster_rcnn/faster-rcnn_r50_fpn_1x_coco.py'\n" + small)
-    with pytest.raises(
-        PackageMissing, match=r"two\.py needs mmcv's compiled operator roi_align_forward, like all two-"
-    ):
-        recipe(folder, config="two.py", weights="random").load(Machine())
+    for layer in (sys.modules["mmcv.ops"].RoIPool(2), sys.modules["mmcv.ops"].RoIAlign(2, pool_mode="max")):
+        with pytest.raises(PackageMissing, match=r"needs mmcv's compiled .*; compile mmcv"):
+            layer(torch.ones(1, 1, 4, 4), torch.zeros(1, 5))
 
 
 def test_weights_of_another_network_are_rejected(folder):
