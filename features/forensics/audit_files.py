@@ -210,18 +210,24 @@ def _count_frames(video: Path) -> int:
 
 
 def _truth_of_annotation(dataset: WeakDataset, name: str, listed: Sequence[ListedVideo]) -> AuditGroundTruth:
-    """Load the labels of all annotated test videos. Needs only their frame counts, not the video files."""
+    """Load the labels of all annotated test videos. A video is read only if no list has its frame count."""
     entries = {entry.id: entry for entry in dataset.entries.values() if entry.split == "test" and entry.annotation}
     in_list = match_video_names(
         {each.name: np.array(each.frames) for each in listed if each.frames is not None}, list(entries)
     )
     frames = {video: int(in_list[video]) if video in in_list else entry.frames for video, entry in entries.items()}
-    unknown = [video for video, count in frames.items() if count is None]
-    if unknown or not entries:
-        missing = f"no frame count for {unknown[0]}" if unknown else "no labelled test videos"
-        raise ConfigError(
-            f"{dataset.name} has {missing}; pass --list with a name and frame count on each line, or --ground-truth"
-        )
+    if None in frames.values():
+        # Only footage counts: a length that is estimated from clip features would shift the labels.
+        footage = dataset.pictures(dataset.folder)
+        uncounted = {video: entries[video].name for video, count in frames.items() if count is None}
+        if absent := [video for video, stem in uncounted.items() if stem not in footage]:
+            raise ConfigError(
+                f"{dataset.name} has no frame count for {absent[0]}; pass --list with a name and frame count on each "
+                "line, or --ground-truth, or put the video under --root"
+            )
+        frames |= {video: _count_frames(footage[stem]) for video, stem in uncounted.items()}
+    if not entries:
+        raise ConfigError(f"{dataset.name} has no labelled test videos; pass --ground-truth")
     labels = {video: dataset.labels_for(video, count or 0) for video, count in frames.items()}
     abnormal = [video for video, entry in entries.items() if entry.annotation and entry.annotation.abnormal]
     labelled = {video: video_labels for video, video_labels in labels.items() if video_labels is not None}

@@ -7,6 +7,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from features.cli import main
 from features.errors import ConfigError, DatasetError
 from features.forensics.audit_files import (
     ListedVideo,
@@ -17,6 +18,7 @@ from features.forensics.audit_files import (
     read_values,
     split_row,
 )
+from tests.support.lab import write_video
 
 VALUES = {"a/1": [0.0, 0.5], "b": [1.0]}
 
@@ -219,3 +221,21 @@ def test_splitting_a_flat_array_needs_frame_counts(tmp_path: Path) -> None:
 def test_flat_array_is_split_by_the_rule_that_fits() -> None:
     rows = split_row(np.arange(5.0), {"a": 33, "b": 20})
     assert {video: row.tolist() for video, row in rows.items()} == {"a": [0, 1, 2], "b": [3, 4]}
+
+
+def test_frames_are_counted_in_the_videos_that_are_present(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    normal = "MSAD_normal_testing_1"
+    (tmp_path / "anomaly_annotation.csv").write_text("name,scene,frames,first,last\nAssault_1,shop,64,11,64\n")
+    (tmp_path / "msad-i3d.list").write_text("MSAD_normal_training_1_i3d.npy\n")
+    (tmp_path / "msad-i3d-test.list").write_text(f"Assault_1_i3d.npy\n{normal}_i3d.npy\n")
+    np.savez(tmp_path / "s.npz", Assault_1=(np.arange(64) >= 10) * 1.0, **{normal: np.zeros(21)})
+    (tmp_path / "clips").mkdir()
+    np.save(tmp_path / "clips" / f"{normal}_i3d.npy", np.zeros((2, 1024), np.float32))
+    write_video(tmp_path / "Assault_1.mp4", frames=64)
+    command = ["audit", str(tmp_path / "s.npz"), "--dataset", "msad", "--root", str(tmp_path)]
+    assert main(command) == 2, "features give only an estimate"
+    assert f"no frame count for test/{normal}" in capsys.readouterr().err
+    write_video(tmp_path / f"{normal}.mp4", frames=21)
+    assert main(command) == 0
+    printed = capsys.readouterr().out
+    assert "85 frames" in printed and "100.0" in printed
