@@ -131,7 +131,10 @@ def _parameters(args: argparse.Namespace) -> dict[str, Any]:
 
 def _format_import_summary(imported: Sequence["ImportResult"], remarks: Sequence[str]) -> str:
     head = ("kind", "videos", "imported", "existing", "failed")
-    rows = [(each.kind, each.videos, each.imported, each.there, len(each.failed)) for each in imported]
+    rows = [
+        (each.kind, each.videos, each.imported, max(0, each.there - each.imported), len(each.failed))
+        for each in imported
+    ]
     # Tracks fail for the same reason as their poses; print it once.
     failed = {video: reason for each in reversed(imported) for video, reason in each.failed.items()}
     lines = [output.format_table(head, rows)]

@@ -37,7 +37,7 @@ def parts_from_table(sheet: Sheet) -> dict[str, str]:
         row = sheet.rows[number]
         part = PARTS.get(row[splits].lower()) if sheet.head or len(row) in (2, 3) else None
         if part is None:
-            raise DatasetError(f"{sheet.where(number)}: expected id,train or id,test, found {','.join(row)!r}")
+            raise DatasetError(f"{sheet.where(number)}: expected id,train, id,val or id,test, found {','.join(row)!r}")
         name = normalize_nfc(row[names])
         both = {by_video.setdefault(name, part), part}
         if both == {"test", VALIDATION}:  # many projects validate on their test videos

@@ -67,8 +67,8 @@ class TestImport:
         code, out, _ = features("import", "poses", "published")
         assert code == 0
         assert [line.split() for line in out.split("\n")[1:3]] == [
-            ["poses", "3", "3", "3", "0"],
-            ["tracks", "3", "3", "3", "0"],
+            ["poses", "3", "3", "0", "0"],
+            ["tracks", "3", "3", "0", "0"],
         ]
         assert "remarks\n  test/3: 3.json has no poses in any of the 14 frames" in out
 

@@ -127,7 +127,7 @@ def test_an_id_with_a_comma_is_quoted(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("text, problem", [
     ("a,test\nc,train\n", r"lists 2 videos, of which 1 are not under .*: c"),
-    ("a,holdout\n", r"line 1: expected id,train or id,test, found 'a,holdout'"),
+    ("a,holdout\n", r"line 1: expected id,train, id,val or id,test, found 'a,holdout'"),
     ("a\n", r"line 1: expected id,train"),
     ("a,test\na,train\n", r"line 2: a is both train and test"),
 ])  # fmt: skip

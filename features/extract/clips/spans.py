@@ -103,6 +103,7 @@ def _advice(rows: int, counts: Mapping[TailPolicy, int], matching: Sequence[Tail
     listed = ", ".join(f"{tail} {count}" for tail, count in counts.items())
     hint = " (for 32 segments, set layout: segments)" if rows == SEGMENTS else ""
     return (
-        f"no tail rule gives {rows} ({listed}); check whether the video is different, trimmed or re-timed, or set "
-        f"counts: spread to stretch the clips over it{hint}"
+        f"no tail rule gives {rows} ({listed}); set length: N and stride: N to the frames that the extractor used, "
+        f"check whether the video is different, trimmed or re-timed, or set counts: spread to stretch the clips "
+        f"over it{hint}"
     )

@@ -57,7 +57,8 @@ def test_auto_picks_first_rule_with_matching_clip_count(frames: int, clips: int,
             ClipRule(16, 16, "drop"),
             25,
             r"tail 'drop' gives 30; no tail rule gives 25 \(drop 30, repeat 31, repeat-extra 31, drop-last 30, "
-            r"one-more 30\); check whether the video is different, trimmed or re-timed, "
+            r"one-more 30\); set length: N and stride: N to the frames that the extractor used, "
+            r"check whether the video is different, trimmed or re-timed, "
             r"or set counts: spread to stretch the clips over it",
         ),
         (BY_SIXTEEN, 25, r"481 frames \(16 frames, one every 16\): no tail rule gives 25 \(drop 30, "),
