@@ -2,6 +2,7 @@
 
 import os
 import shutil
+import subprocess
 
 import pytest
 
@@ -79,14 +80,30 @@ def take_lease(store):
 def test_nothing_is_written_through_a_link(store, folder, write):
     listing = link_out(store, folder)
     before = listing()
-    with pytest.raises(StoreError, match=f"{folder} is a link"):
+    with pytest.raises(StoreError, match=f"{folder} is a link") as error:
         write(store)
     assert listing() == before
+    subprocess.run(
+        str(error.value).partition("with a copy: ")[2], shell=True, check=True, cwd=(store.path / folder).parent
+    )
+    assert [path.name for path in sorted((store.path / folder).rglob("*"))] == [path.name for path in before]
+    write(store)
+    assert listing() == before
+
+
+def test_a_link_to_a_missing_disk_is_not_replaced(store, tmp_path):
+    link_out(store, "leases")
+    shutil.rmtree(tmp_path / "outside")
+    with pytest.raises(StoreError, match="mount its disk"):
+        take_lease(store)
 
 
 def test_the_store_itself_or_its_artifacts_may_be_on_another_disk(store, tmp_path, caplog):
     shutil.move(store.path / "objects", tmp_path / "disk")
     (store.path / "objects").symlink_to(tmp_path / "disk")
+    for hidden in (".snapshot", "@eaDir", "#recycle", "$RECYCLE.BIN"):
+        (tmp_path / "disk" / hidden).mkdir()
+    (tmp_path / "disk" / ".DS_Store").touch()
     (tmp_path / "link").symlink_to(store.path)
     linked = Store(tmp_path / "link")
     put(linked, SECOND, Dis(iterations=20), "a")
