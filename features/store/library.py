@@ -5,7 +5,6 @@ Reading needs only NumPy, and zarr or h5py. Names come from the manifests that r
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from importlib import import_module
 from pathlib import Path
 from typing import Any
 
@@ -182,9 +181,10 @@ class Library(Catalogue):
             NotStored: The dataset is unknown, or a feature is missing. For "frames" and "pixels", also if the dataset's
                 files cannot be found.
         """
-        # Models are a layer above the store, and reading must not need their packages.
-        module = import_module("features.pipeline._stored_inputs")
-        return list(module.stored_inputs(self, dataset, split, model, supervision))
+        # The only upward import: the result is a models' type, and frame labels and masks come from the dataset.
+        from features.pipeline._stored_inputs import stored_inputs
+
+        return stored_inputs(self, dataset, split, model, supervision)
 
     def locate(self, reference: str) -> tuple[str, str]:
         """Resolve a reference to a stored artifact, written as on the command line.
