@@ -8,6 +8,7 @@ from datetime import datetime
 
 from features.cli.shared import arguments, output, stores
 from features.errors import NotStored
+from features.store._kept_manifests import keep_copy
 from features.store._links import writable_path
 from features.store.commit import delete_file
 from features.store.library import Library
@@ -43,7 +44,7 @@ def run(args: argparse.Namespace) -> int:
 
 def _pin_dataset(store: Store, library: Library, name: str) -> None:
     for root in library.roots_of(name):
-        store.write_root(root.pin_name, root)
+        keep_copy(store, root.pin_name, root)
 
 
 def _unpin_dataset(store: Store, library: Library, name: str) -> None:

@@ -21,6 +21,7 @@ from features.pipeline.run_loader import open_dataset, open_job_run, open_run
 from features.pipeline.steps.extract import extract_batch
 from features.pipeline.steps.index import index_batch
 from features.pipeline.steps.prepare import prepare, validate_videos
+from features.store._kept_manifests import keep_copy
 from features.store._links import writable_path
 from features.store.commit import delete_file
 from features.store.manifest import Manifest, is_pin, is_superseded, manifest_path, project_of, read_manifests
@@ -160,7 +161,7 @@ def _write_manifest(run: Run) -> None:
         replace_manifest(run.store, previous, replace(manifest, features={run.called: kept}, facts=facts))
     elif previous and (stored or not any(starmap(run.store.has, previous.keys()))):
         if stored:  # archive the previous manifest, as for a changed config
-            run.store.write_root(previous.earlier_name, previous)
+            keep_copy(run.store, previous.earlier_name, previous)
         delete_file(writable_path(run.store.path, manifest_path(previous.name)))
 
 

@@ -1,5 +1,6 @@
 """A config's manifest in the store: the names of its videos and the keys of its artifacts."""
 
+import hashlib
 from dataclasses import replace
 from pathlib import Path
 
@@ -7,6 +8,7 @@ from features.config.stages import Stages
 from features.errors import ConfigError, StoreError
 from features.pipeline.evaluation_key import evaluation_key
 from features.pipeline.run import Run
+from features.store._kept_manifests import keep_if_superseded
 from features.store.digest import digest
 from features.store.manifest import Manifest, new_manifest
 from features.store.store import Store
@@ -30,11 +32,11 @@ def write_manifest(run: Run, evaluation: str, facts: str | None = None) -> None:
 def replace_manifest(store: Store, former: Manifest | None, root: Manifest) -> None:
     """Replace a config's manifest.
 
-    If the recipes or overrides changed since the last run, the previous manifest is kept under another name, so that
-    its artifacts stay protected and can still be opened by recipe.
+    If the config changed since the last run, the previous manifest is kept under another name, so that its artifacts
+    stay protected and can still be opened by recipe.
     """
-    if former and root._supersedes(former):
-        store.write_root(former.earlier_name, former)
+    if former:
+        keep_if_superseded(store, former, root)
     store.write_root(root.name, root)
 
 
@@ -43,7 +45,11 @@ def build_manifest(run: Run, evaluation: str) -> Manifest:
     datasets, features = {run.called: _source_digests(run)}, {run.called: _feature_keys(run)}
     named, recipes = _named_keys(run, evaluation), (recipes_digest(run.stages), run.stages.frozen())
     manifest = new_manifest(Path.cwd(), datasets, features, named, run.named, run.config.own_folder, *recipes)
-    return replace(manifest, asked=run.config.asked, facts_digest=run._metadata_digest, origin=run.origin)
+    # Every key counts: one that changes no result can at worst keep a manifest longer.
+    values = hashlib.sha256(ascii(run.config).encode()).hexdigest()
+    return replace(
+        manifest, asked=run.config.asked, facts_digest=run._metadata_digest, origin=run.origin, config_digest=values
+    )
 
 
 def _stored_evaluation(run: Run) -> str:

@@ -10,6 +10,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from features.errors import Damaged, NotStored
+from features.store._kept_manifests import keep_if_superseded
 from features.store.digest import digest
 from features.store.hub import HUB_PREFIX, HubStore
 from features.store.layout import kind_of
@@ -85,10 +86,11 @@ def copy_named(
         if not any(keys for matched_name, _, keys in matches if matched_name == name):
             available = ", ".join(library.datasets()) or "none"
             raise NotStored(f"{name!r} matches nothing in {library.store}; available: {available}")
-    roots = {root.name: root for _, root, keys in matches if keys}
+    # Not by name, which a config's pins share, as do its runs with different overrides.
+    roots = sorted({id(root): root for _, root, keys in matches if keys}.values(), key=lambda root: root.time)
     if only_named:
-        roots = {name: _shared_part(root, names, target) for name, root in roots.items()}
-    for root in roots.values():
+        roots = [_shared_part(root, names, target) for root in roots]
+    for root in roots:
         add_manifest(target, root)
     wanted = {artifact: None for _, _, keys in matches for artifact in keys}
     with TemporaryDirectory(prefix="features-") as folder:
@@ -99,13 +101,13 @@ def copy_named(
                 source, missing = Store(Path(folder, "fetched"), create=True), wanted.keys() - _existing(target, wanted)
                 damaged = copy_all(library.store, missing, source, lambda _: None).damaged
             # The Hub reads the files only when it commits them.
-            source = RenamingStore(source, roots.values(), Path(folder), keep=isinstance(target, HubStore))
+            source = RenamingStore(source, roots, Path(folder), keep=isinstance(target, HubStore))
         copied = copy_all(source, wanted, target, progress)
         if isinstance(target, RemoteStore):
             target.finish()
     copied.damaged += damaged
     copied.absent -= len(damaged)
-    copied.projects = sorted({root.path for root in roots.values()})
+    copied.projects = sorted({root.path for root in roots})
     return copied
 
 
@@ -161,21 +163,15 @@ def copy_all(
 def add_manifest(store: Store | RemoteStore, root: Manifest) -> None:
     """Add a manifest from another store. Of two manifests for the same config, the newer one stays current.
 
-    The older one is kept as superseded, unless the newer one extends it. It may be another machine's: a project's ID
-    depends only on its path, which containers often have in common.
+    The older one is kept as superseded, unless the newer one lists all its artifacts. It may be another machine's: a
+    project's ID depends only on its path, which containers often have in common.
     """
+    root = replace(root, config_digest="")  # so that a later run of an equal config keeps this one too
     existing = store.root(root.name) if root.name in store.root_names() else root
     # On a tie the incoming copy wins, since it may list more videos of the same manifest.
     newer, older = sorted((root, existing), key=lambda each: each.time, reverse=True)
-    if newer._supersedes(older):
-        store.write_root(older.earlier_name, older)
-    elif not _sources(older) < _sources(newer) and not (keys := set(older.keys())) <= set(newer.keys()):
-        store.write_root(f"{older.name}.{digest('keys', sorted(key for _, key in keys))[:16]}", older)
+    keep_if_superseded(store, older, newer)
     store.write_root(root.name, newer)
-
-
-def _sources(root: Manifest) -> set[str]:
-    return {source for videos in root.datasets.values() for source in videos.values()}
 
 
 def _existing(store: Store | RemoteStore, wanted: Collection[ArtifactId]) -> set[ArtifactId]:

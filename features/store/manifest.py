@@ -7,7 +7,7 @@ columnar with one row per video, which loads a million videos in a second:
      "recipes": ..., "frozen": ..., "asked": ...,
      "datasets": {dataset: {"videos": [video ID, ...], "sources": "<digests>", "features": {kind: "<keys>"},
                             "facts": "<JSON: per-video metadata, see `features.store.video_metadata`>",
-                            "facts_digest": ..., "origin": ...}},
+                            "facts_digest": ..., "origin": ..., "config_digest": ...}},
      "named": {kind: {name: key}}}
 
 Digests and keys have 64 hex digits each and are concatenated in video order. 64 zeros mark a missing entry.
@@ -44,7 +44,7 @@ _FIELD_TYPES = {
     "config": str | None,
 }
 # Stored in the entry of a config's only dataset, since earlier versions reject new fields at the top level.
-_ENTRY_FIELDS = ("facts_digest", "origin")
+_ENTRY_FIELDS = ("facts_digest", "origin", "config_digest")
 _FROZEN_FIELD_TYPES = {
     **dict.fromkeys(("features", "names"), list),
     **dict.fromkeys(("models", "learned", "variants", "of_models", "grids"), dict),
@@ -133,6 +133,8 @@ class Manifest:
     asked      the config's dataset and feature settings, see `features.config.schema.Config.asked`
     facts_digest  digest of the inputs of `facts`, which tells planning whether they are current; "" if unknown
     origin     if `config` is a generated file, the name of the config and overrides that it was generated from
+    config_digest  digest of the config's values, which tells an edit from a change of the data; "" in a manifest from
+               an earlier version or another store
     """
 
     project: str
@@ -150,6 +152,7 @@ class Manifest:
     asked: Mapping[str, Any] = field(default_factory=dict)
     facts_digest: str = ""
     origin: str = ""
+    config_digest: str = field(default="", compare=False)
 
     @property
     def name(self) -> str:
@@ -161,15 +164,11 @@ class Manifest:
 
     @property
     def earlier_name(self) -> str:
-        """The file stem under which the manifest is kept once the config's recipes or origin have changed."""
+        """The file stem under which the manifest is kept once the config has changed, unless that name is taken."""
         version = (
             hashlib.sha256(f"{self.recipes} {self.origin!a}".encode()).hexdigest() if self.origin else self.recipes
         )
         return f"{self.name}.{version[:16]}"
-
-    def _supersedes(self, former: "Manifest") -> bool:
-        """Return whether the `former` manifest of the same name must be kept under its `earlier_name`."""
-        return former.recipes != self.recipes or former.origin not in ("", self.origin)
 
     @property
     def pin_name(self) -> str:

@@ -64,6 +64,7 @@ def public_manifest(root: Manifest, wanted: Collection[tuple[str, str]], title: 
         path=title,
         place="",
         facts_digest="",
+        config_digest="",
         origin="",
         frozen={},
         config=None if root.config is None else _public_config_name(root.config),
