@@ -225,10 +225,10 @@ def test_flat_array_is_split_by_the_rule_that_fits() -> None:
 
 def test_frames_are_counted_in_the_videos_that_are_present(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     normal = "MSAD_normal_testing_1"
-    (tmp_path / "anomaly_annotation.csv").write_text("name,scene,frames,first,last\nAssault_1,shop,64,11,64\n")
+    (tmp_path / "anomaly_annotation.csv").write_text("name,scene,frames,first,last\nAssault_1,shop,64,1,10\n")
     (tmp_path / "msad-i3d.list").write_text("MSAD_normal_training_1_i3d.npy\n")
     (tmp_path / "msad-i3d-test.list").write_text(f"Assault_1_i3d.npy\n{normal}_i3d.npy\n")
-    np.savez(tmp_path / "s.npz", Assault_1=(np.arange(64) >= 10) * 1.0, **{normal: np.zeros(21)})
+    np.savez(tmp_path / "s.npz", Assault_1=(np.arange(64) < 10) * 1.0, **{normal: np.zeros(21)})
     (tmp_path / "clips").mkdir()
     np.save(tmp_path / "clips" / f"{normal}_i3d.npy", np.zeros((2, 1024), np.float32))
     write_video(tmp_path / "Assault_1.mp4", frames=64)
