@@ -126,7 +126,9 @@ def test_a_page_runs(page: Path, known: dict[str, Any], monkeypatch: pytest.Monk
         monkeypatch.setitem(sys.modules, "idea", idea)
         sample = install_sample(page.parents[2] / "labelled", tmp_path)
         monkeypatch.chdir(sample)
-        text = text.replace('"plaza"', '"videos"')
+        text = text.replace('"plaza", "train"', '"videos", "train", "arnet"').replace(
+            '"plaza", "test"', '"videos", "test", "arnet"'
+        )
     for there, here in REPLACEMENTS.items():
         text = text.replace(there, here)
     for statement in ast.parse(text).body:

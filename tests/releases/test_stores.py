@@ -9,9 +9,13 @@ import numpy as np
 import pytest
 
 import features as package
+from features.config.trained import load_trained_stages
 from features.evaluate.recipe import EvaluationRecipe
 from features.evaluate.scores import Scores
 from features.extract.poses.table import read_people
+from features.models.stgnf.samples import window_rule
+from features.models.stgnf.windows import SoundRule
+from features.recipe import recipe_digest
 from features.store.store import Store
 from features.store.verify import verify_artifact
 from tests.releases.keep import VIDEOS_CONFIG
@@ -106,6 +110,13 @@ def test_people_and_the_scores_of_a_model_are_read(people: Path) -> None:
         scores = Scores(artifact)
         assert scores.threshold is not None and scores.threshold.value > 0
         assert len(scores.frames(str(library.source("plaza", "test/1")))) == 40
+
+
+def test_a_stored_stgnf_keeps_the_rule_that_trained_it(people: Path) -> None:
+    (model,) = load_trained_stages(package.open("store"), "plaza").models
+    with Store("store").open("model", model.learned) as stored:
+        assert model.recipe.digest == recipe_digest(stored.meta["recipe"])
+    assert window_rule(model.recipe) == SoundRule(follow_body=False, max_missing=2)
 
 
 @pytest.mark.parametrize("odd", ['{"version": 1, "datasets": []}', '{"version": 1, "path": 7}', "[]"])
