@@ -238,3 +238,21 @@ def test_tiles_find_the_real_people_of_a_wide_view(shared, tmp_path, caplog):
             missed.append(boxes.meta["statistics"]["missed_people"])
     assert recall[0] < 0.6 and recall[1] >= 0.9 and missed[0] > 0.4 > missed[1]
     assert caplog.text.count("Missed people") == 1 and "tile: 680" in caplog.text
+
+
+@pytest.mark.parametrize(
+    ("counts", "warns"),
+    [
+        ([(6, 6)] * 100, True),
+        ([(6, 4)] * 3, True),
+        ([(12, 6)] * 3, True),
+        ([(6, 6)] * 5 + [(200, 10)], True),
+        ([(6, 6)] * 2, False),
+        ([(6, 2)] * 100, False),
+        ([(6, 6)] * 3 + [(60, 5)] * 100, False),
+    ],
+)
+def test_videos_of_lone_people_are_pooled(counts, warns):
+    probe = {"below_min_area": 0, "frame_size": [1080, 1920], "source_side": 1920}
+    videos = {f"v{k}": {"people_probe": {**probe, "found": n, "missed": m}} for k, (n, m) in enumerate(counts)}
+    assert bool(missed_people_warning("boxes", None, videos)) == warns

@@ -26,6 +26,7 @@ MIN_PEOPLE = 10  # fewer say nothing: a bottle that looks like a person counts o
 MAX_MISSED = 0.4  # ordinary footage has about 0.2, mostly people who are half hidden
 # Among hundreds of ordinary videos a few exceed the limit, so a warning needs this fraction of them.
 MIN_AFFECTED_VIDEOS = 0.1
+MIN_POOLED_VIDEOS = 3  # with missed people, where no single video has enough to tell
 
 
 def finer_tile(tile: int | None, height: int, width: int) -> int:
@@ -90,7 +91,7 @@ def missed_people_warning(name: str, tile: int | None, videos: Mapping[str, Mapp
     """
     by_size: dict[tuple[int, ...], dict[str, Any]] = defaultdict(dict)
     for video, statistics in videos.items():
-        if PROBE in statistics and statistics[PROBE]["found"] >= MIN_PEOPLE:
+        if PROBE in statistics and statistics[PROBE]["found"]:
             by_size[tuple(statistics[PROBE]["frame_size"])][video] = statistics[PROBE]
     affected = max(map(_affected_videos, by_size.values()), key=len, default={})
     if not affected:
@@ -104,12 +105,21 @@ def missed_people_warning(name: str, tile: int | None, videos: Mapping[str, Mapp
 
 
 def _affected_videos(probes: Mapping[str, Any]) -> dict[str, Any]:
-    affected = {
-        video: probe
-        for video, probe in probes.items()
-        if probe["missed"] >= MIN_PEOPLE and probe["missed"] > MAX_MISSED * probe["found"]
-    }
-    return affected if len(affected) >= MIN_AFFECTED_VIDEOS * len(probes) else {}
+    """Return the videos that lack many people by themselves, or else together, as those of lone people do."""
+    sparse = {video: probe for video, probe in probes.items() if probe["found"] < MIN_PEOPLE}
+    affected = {video: probe for video, probe in probes.items() if _misses_many(probe)}
+    if affected and len(affected) >= MIN_AFFECTED_VIDEOS * (len(probes) - len(sparse)):
+        return affected
+    for pool in (probes, sparse):  # a few crowded videos would outweigh the sparse ones
+        affected = {video: probe for video, probe in pool.items() if probe["missed"]}
+        widespread = len(affected) >= max(MIN_POOLED_VIDEOS, MIN_AFFECTED_VIDEOS * len(probes))
+        if widespread and _misses_many(_sum_counts(pool.values())):
+            return affected
+    return {}
+
+
+def _misses_many(counts: Mapping[str, int]) -> bool:
+    return counts["missed"] >= MIN_PEOPLE and counts["missed"] > MAX_MISSED * counts["found"]
 
 
 def _advice(name: str, tile: int | None, probes: Sequence[Mapping[str, Any]]) -> str:
