@@ -7,6 +7,7 @@ DETECTION_SECONDS, POSE_SECONDS, DEFAULT_MEGABYTES = 0.009, 0.001, 30.0
 TABLE_SECONDS = 0.002  # per frame, for features that only read tables
 CLIP_SECONDS = 0.6  # one crop of 16 frames of 224 x 224
 PATCHES_SECONDS = 0.2  # the one image per second of `patches`
+LOWER_FRAME_RATE = "a lower frame rate, such as frames: {fps: 5}"  # the cheaper choice of any feature that decodes
 
 
 def weights_megabytes(backend: Any) -> float:

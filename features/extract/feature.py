@@ -12,7 +12,7 @@ import numpy as np
 
 from features.datasets.base import Video, files_of
 from features.errors import SourceError
-from features.extract._costs import TABLE_SECONDS
+from features.extract._costs import LOWER_FRAME_RATE, TABLE_SECONDS
 from features.extract.cuts import Cuts, Segment
 from features.extract.frames.stored import StoredFrames
 from features.extract.parameters import validate_options
@@ -287,7 +287,7 @@ class FeatureRecipe(BackendRecipe):
     @property
     def cheaper_choice(self) -> str:
         """A config setting that makes this feature much quicker. The plan names it before a run of many hours."""
-        return "a lower frame rate, such as frames: {fps: 5}" if self.decodes else ""
+        return LOWER_FRAME_RATE if self.decodes else ""
 
     def plan_notes(self, height: int, width: int) -> tuple[str, ...]:
         """Return the notes of the backends."""

@@ -89,6 +89,14 @@ def test_slow_features_are_not_calibrated_and_get_a_cheaper_choice(tmp_path, mon
     assert re.search(r"flow takes about \d+ hours; .* set flow: dis", brief_plan(run))
 
 
+@pytest.mark.parametrize("models", [[], ["stgnf"]])
+def test_a_lower_frame_rate_is_not_advised_to_a_model_of_tracks(tmp_path, monkeypatch, models):
+    monkeypatch.setattr("features.pipeline.estimates._advice._feature_seconds", lambda _: {"boxes": 1e6})
+    features = {"boxes": "motion", "poses": "import", "tracks": "bytetrack"}
+    run = inspect_run(Lab(tmp_path).config(dataset="plaza", root=None, features=features, models=models))
+    assert ("fps: 5" in brief_plan(run)) == (not models)
+
+
 def test_calibration_is_announced_and_ends_in_time(tmp_path, monkeypatch, capsys):
     write_video(tmp_path / "videos/test/a.mp4")
     monkeypatch.setattr(calibration, "_MAX_SECONDS", 0.001)

@@ -6,6 +6,7 @@ from typing import NamedTuple, get_args
 
 import numpy as np
 
+from features.extract._costs import LOWER_FRAME_RATE
 from features.extract.feature import FeatureRecipe
 from features.extract.runtime.gpus import resolves_to_gpu
 from features.models.arnet.recipe import ArNetRecipe
@@ -95,9 +96,12 @@ class _Part(NamedTuple):
 
 def _parts(forecast: Forecast, steps: StepsEstimate) -> Iterator[_Part]:
     stages = forecast.run.stages
+    # At a low frame rate, fast people lose their tracks or leave before a window is full.
+    follows_people = any("tracks" in stages.below(model) for model in stages.models)
     for name, seconds in _feature_seconds(forecast).items():
         feature = stages.feature(name)
-        yield _Part(seconds, name, " and ".join(_rounding(feature, forecast.on_gpu(name))), feature.cheaper_choice)
+        method = "" if follows_people and feature.cheaper_choice == LOWER_FRAME_RATE else feature.cheaper_choice
+        yield _Part(seconds, name, " and ".join(_rounding(feature, forecast.on_gpu(name))), method)
     for label, seconds in steps.training.items():
         model, fraction = stages.model(label).recipe, min(0.5, TRIAL_SECONDS / max(seconds, 1.0))
         settings = _rounding(model, resolves_to_gpu(forecast.run.config.device))
