@@ -7,9 +7,11 @@ from pathlib import Path
 
 import av
 import numpy as np
+from scipy.optimize import linear_sum_assignment
 
 from bench.machine import ped2_folder, shared
 from features.plaza import Plaza
+from features.utils.iou import box_iou
 
 SCENES = ((14, 10), (15, 10), (15, 220), (16, 10))  # the clip and first frame of each quarter of the wide view
 HEIGHT, WIDTH = 480, 856  # of ShanghaiTech
@@ -86,6 +88,22 @@ def plaza_drone(folder: Path) -> Clips:
         yield video.path, references
 
 
+def rider(clip: int, track: int) -> tuple[Path, dict[int, np.ndarray]]:
+    """Return a ShanghaiTech clip, and frame -> the box (1, 4) of a published track, as fractions of the frame."""
+    mask = np.load(shared("data", "hr_shanghaitech_skeletons", "test_frame_mask", f"01_{clip:04}.npy"))
+    references = map(_from_joints, _skeletons(clip, range(len(mask)), track))
+    boxes = [np.vstack([each.boxes, each.others]) / ([WIDTH, HEIGHT] * 2) for each in references]
+    return _clip_file(clip), {frame: boxes[frame] for frame in np.flatnonzero(mask).tolist()}
+
+
+def match(known: np.ndarray, boxes: np.ndarray, threshold: float) -> tuple[np.ndarray, np.ndarray]:
+    """Match boxes one to one, so that a box around two people counts once. Returns the indices of the pairs."""
+    iou = box_iou(known, boxes)
+    rows, columns = linear_sum_assignment(np.where(iou >= threshold, 1 + iou, 0), maximize=True)
+    good = iou[rows, columns] >= threshold
+    return rows[good], columns[good]
+
+
 def _clip_file(clip: int) -> Path:
     return shared("data", "shanghaitech_clip", f"01_{clip:04}.mp4")
 
@@ -95,10 +113,10 @@ def _decode(clip: int, first: int, count: int) -> Iterator[np.ndarray]:
         yield from (frame.to_ndarray(format="rgb24") for frame in islice(file.decode(video=0), first, first + count))
 
 
-def _skeletons(clip: int, frames: range) -> list[np.ndarray]:
+def _skeletons(clip: int, frames: range, track: int | None = None) -> list[np.ndarray]:
     """Return the published joints (k, 17, 2) of each frame, with NaN for missing ones."""
     with np.load(shared("data", "hr_shanghaitech_skeletons", "testing_01.npz")) as file:
-        rows = file["video"] == clip
+        rows = (file["video"] == clip) & (track is None or file["person"] == track)
         joints, numbers = file["xy"].T.reshape(-1, 17, 2)[rows].astype(np.float64), file["frame"][rows]
     joints[(joints <= 0).any(axis=2)] = np.nan
     return [joints[(numbers == frame) & ~np.isnan(joints).all(axis=(1, 2))] for frame in frames]

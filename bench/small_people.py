@@ -1,9 +1,11 @@
 """The share of known people that get a box, a pose, a track and a cube, with and without tiles, and what that costs.
 
     python -m bench.small_people [--folder FOLDER]
+    python -m bench.small_people --anomalous   # only those who fall, ride or flee; also needs DETR in ./weights
 
 Computes the features of `config/wide-view.yaml`, without flow, on one thread. With --folder, it keeps the store and an
-image of each case there. Needs external data (docs/development/testing.md). Writes bench/results/small_people.json.
+image of each case there. Needs external data (docs/development/testing.md). Writes small_people.json or
+anomalous_people.json to bench/results.
 """
 
 import argparse
@@ -20,10 +22,11 @@ from unittest.mock import patch
 import av
 import cv2
 import numpy as np
-from scipy.optimize import linear_sum_assignment
 
 import features
 from bench import _reference_people as people
+from bench._anomalous_people import measure_anomalous_people
+from bench._reference_people import match
 from bench.machine import save, shared
 from features.config.schema import read_config_keys
 from features.extract.boxes.recipe import BoxExtractor
@@ -49,16 +52,29 @@ def main() -> None:
     """Run the benchmark, then print and save the results."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--folder", type=Path, help="a new folder for the store and the images")
-    folder, weights, rows = parser.parse_args().folder, shared("weights", needs=WEIGHTS), []
+    parser.add_argument("--anomalous", action="store_true", help="follow the anomalous people up to STG-NF's windows")
+    args, rows = parser.parse_args(), []
+    weights = shared("weights", needs=WEIGHTS)
     with tempfile.TemporaryDirectory() as temporary:
-        folder = folder or Path(temporary, "small_people")
-        folder.mkdir(parents=True)  # a stored result would have no cost
-        for data, (list_clips, tile, iou) in CASES.items():
-            clips = list(list_clips(folder))
-            for side in (None, tile):
-                rows.append({"data": data, "tile": side, **measure(clips, side, iou, folder, weights)})
-                print(rows[-1], flush=True)
-    save("small_people", {"rows": rows})
+        folder = args.folder or Path(temporary, "small_people")
+        folder.mkdir(parents=True, exist_ok=args.anomalous)  # otherwise it times the boxes, so none may be stored
+        measured = (
+            measure_anomalous_people(folder, [weights, Path("weights")])
+            if args.anomalous
+            else measure_all(folder, weights)
+        )
+        for row in measured:
+            rows.append(row)
+            print(row, flush=True)
+    save("anomalous_people" if args.anomalous else "small_people", {"rows": rows})
+
+
+def measure_all(folder: Path, weights: Path) -> Iterator[dict[str, Any]]:
+    """Yield the results of each case, without and with tiles."""
+    for data, (list_clips, tile, iou) in CASES.items():
+        clips = list(list_clips(folder))
+        for side in (None, tile):
+            yield {"data": data, "tile": side, **measure(clips, side, iou, folder, weights)}
 
 
 def measure(
@@ -118,14 +134,6 @@ def count_people(stored: Mapping[str, Artifact], references: list[people.Referen
         counts.update(box=len(match(reference.boxes, boxes, iou)[0]), cube=len(match(reference.boxes, cubes, iou)[0]))
         counts.update(pose=len(rows), track=int((here.ids[rows] >= 0).sum()))
     return counts
-
-
-def match(known: np.ndarray, boxes: np.ndarray, threshold: float) -> tuple[np.ndarray, np.ndarray]:
-    """Match boxes one to one, so that a box around two people counts once. Returns the indices of the pairs."""
-    iou = box_iou(known, boxes)
-    rows, columns = linear_sum_assignment(np.where(iou >= threshold, 1 + iou, 0), maximize=True)
-    good = iou[rows, columns] >= threshold
-    return rows[good], columns[good]
 
 
 def draw_middle_frame(
