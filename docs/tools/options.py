@@ -29,6 +29,8 @@ HIDDEN_FIELDS = {"arguments", "checkout", "own", "release", "keep", "view"}
 DEFAULT_OVERRIDES = {
     ("lbrspr", "use_flow"): "",
     ("stgnf", "fill"): "",
+    ("stgnf", "follow_body"): "",
+    ("objects", "follow_body"): "",
     ("cells", "by_place"): "`false`",
     ("patches", "model"): "`facebook/dinov2-small`",
 }

@@ -217,6 +217,13 @@ class ModelRecipe(Recipe):
         return 1
 
     @property
+    def window_advice(self) -> str:
+        """What to try if many people reach the model but get no score. The run's caveat ends with it."""
+        if self.window > 1:
+            return f"the model needs tracks of {self.window} frames, so try a shorter window or a higher frame rate"
+        return "the model received them, so check which people or boxes it leaves out"
+
+    @property
     def smoothing(self) -> Smoothing | None:
         """The filter over time that the model applies to its scores. It is compared with baselines that get it too."""
         return None

@@ -50,7 +50,13 @@ def test_a_baseline_on_untrained_features_is_marked():
     assert '<span class="tag warn">untrained flow</span>' in render_page(data)
 
 
-def test_features_derived_from_untrained_features_are_untrained():
+@pytest.fixture
+def without_store(monkeypatch):
+    for name in ("unscored_caveats", "coordinate_warnings"):
+        monkeypatch.setattr(caveats, name, lambda run: {})
+
+
+def test_features_derived_from_untrained_features_are_untrained(without_store):
     features = {"flow": {"backend": "flownet2", "weights": "random"}, "boxes": "motion", "cubes": "lbrspr"}
     stages = resolve(read_config({"features": features, "models": ["lbrspr"]}), "plaza")
     assert caveats.collect_caveats(SimpleNamespace(stages=stages, dataset=None)) == [
@@ -68,7 +74,7 @@ def test_models_on_ground_truth_are_listed(monkeypatch, labels, listed):
 
 
 @pytest.mark.parametrize(("untracked", "mentioned"), [(53, True), (5, False)])
-def test_many_poses_without_a_track_are_mentioned(monkeypatch, untracked, mentioned):
+def test_many_poses_without_a_track_are_mentioned(without_store, monkeypatch, untracked, mentioned):
     stages = resolve(read_config({"features": {"poses": "import", "tracks": "bytetrack"}}), "plaza")
     monkeypatch.setattr(caveats, "_count_untracked", lambda *_: (untracked, 151))
     lines = caveats.collect_caveats(SimpleNamespace(stages=stages, dataset=None, present={"tracks": [True]}))

@@ -51,7 +51,7 @@ def files_by_split(named: Path) -> dict[Split, Path]:
         )
     files: dict[Split, Path] = {}
     for path in paths:
-        count_entries(path)
+        _require_npy(path)
         for split in _splits(path):
             if split in files:
                 raise ConfigError(
@@ -62,6 +62,19 @@ def files_by_split(named: Path) -> dict[Split, Path]:
                 )
             files[split] = path
     return files
+
+
+def _require_npy(path: Path) -> None:
+    """Raise SourceError for a damaged npy file, or with the accepted forms for a file of another format."""
+    try:
+        count_entries(path)
+    except SourceError:
+        if path.suffix.lower() == ".npy":
+            raise
+        raise SourceError(
+            f"{path} is not an npy file; convert it to one with an array (k, 4) of x1, y1, x2, y2 in pixels for each "
+            "frame, or list an npz file with <clip>_boxes and <clip>_offsets under boxes: {backend: import, files: ...}"
+        ) from None
 
 
 def _splits(path: Path) -> tuple[Split, ...]:

@@ -22,11 +22,11 @@ from features.video.display import Orientation
 
 
 class BoxImportRecipe(BoxBackendRecipe):
-    """Precomputed boxes, in source pixels. By default they come from the dataset's multi-video box file.
+    """Precomputed boxes as x1, y1, x2, y2 in source pixels. By default they come from the dataset's box file.
 
-    files        npz files to read instead, with `<clip>_boxes` (n, 4) and `<clip>_offsets` (frames + 1) for each clip;
-                 frame i of a clip has rows offsets[i] to offsets[i + 1]. `<clip>` is a video's ID, such as `test/01`,
-                 or its last part if that is unambiguous
+    files        npz files to read instead, with `<clip>_boxes` (n, 4) as x1, y1, x2, y2 in pixels and `<clip>_offsets`
+                 (frames + 1) for each clip; frame i of a clip has rows offsets[i] to offsets[i + 1]. `<clip>` is a
+                 video's ID, such as `test/01`, or its last part if that is unambiguous
     coordinates  for images with an EXIF orientation, whether the boxes refer to the `upright` or the `stored` image;
                  `auto` assumes upright unless they fit the stored image better
     """

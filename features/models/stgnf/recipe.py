@@ -123,6 +123,13 @@ class StgnfRecipe(ModelRecipe):
         """The length of a pose window, in frames."""
         return self.seg_len
 
+    @property
+    def window_advice(self) -> str:
+        """The settings that give short or broken tracks a window. A checkpoint's cannot be changed."""
+        settings = "a higher max_missing" if self.windows == "sound" else "windows: sound"
+        shorter = "training with a lower seg_len" if self.weights else f"a lower seg_len, {settings}"
+        return f"that takes a track of {self.seg_len} frames, so try {shorter}, iou_buffer or a higher frame rate"
+
     @classmethod
     def resolve(cls, choice: Mapping[str, Any], context: Context) -> Self:
         """Build the recipe from a config entry such as `{name: stgnf, windows: published, seed: 29}`.

@@ -1,6 +1,6 @@
-"""Caveats on a run's results: random weights, ground-truth inputs, missed objects and untracked poses."""
+"""Caveats on a run's results: random weights, ground-truth inputs, and people who get no score."""
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 
 import numpy as np
 
@@ -15,7 +15,9 @@ from features.extract.poses.recipe import PosesRecipe
 from features.extract.poses.table import IDS, POSES
 from features.extract.things.recipe import ThingsRecipe
 from features.extract.tracks.recipe import TracksRecipe
-from features.pipeline._missed_people import missed_people_warnings
+from features.pipeline._coverage.coordinates import coordinate_warnings
+from features.pipeline._coverage.missed_people import missed_people_warnings
+from features.pipeline._coverage.unscored import unscored_caveats
 from features.pipeline._result_caveats import ground_truth_inputs as ground_truth_inputs
 from features.pipeline._result_caveats import is_ground_truth as is_ground_truth
 from features.pipeline._result_caveats import untrained_features as untrained_features
@@ -46,12 +48,16 @@ def baseline_infos(run: Run, evaluation: Evaluation) -> list[ModelInfo]:
 
 def collect_caveats(run: Run) -> list[str]:
     """Return one message for each caveat that affects how far the results can be trusted."""
+    unscored = unscored_caveats(run)
+    explained = {name for stages in unscored.values() for stage in stages for name in stage.reads.values()}
     return [
         *_untrained_caveats(run),
         *_ground_truth_caveats(run),
         *_no_detection_caveats(run),
         *missed_people_warnings(run),
-        *_untracked_caveats(run),
+        *coordinate_warnings(run),
+        *_untracked_caveats(run, explained),
+        *unscored,
     ]
 
 
@@ -121,11 +127,11 @@ def _no_detection_advice(network: BackendRecipe) -> str:
     return "If objects are visible, check its weights and input options, or lower its score threshold."
 
 
-def _untracked_caveats(run: Run) -> list[str]:
-    """Return a warning for each tracker that left too many poses without a track ID."""
+def _untracked_caveats(run: Run, explained: Collection[str]) -> list[str]:
+    """Return a warning for each tracker that left too many poses without a track ID, unless it is `explained`."""
     messages = []
     for name, recipe in run.stages.features.items():
-        if not isinstance(recipe, TracksRecipe) or recipe.rows.kind != POSES:
+        if name in explained or not isinstance(recipe, TracksRecipe) or recipe.rows.kind != POSES:
             continue
         stored = np.flatnonzero(run.present[name])
         untracked, total = _count_untracked(run, name, stored[:SAMPLED_VIDEOS].tolist())

@@ -26,6 +26,7 @@ from features.evaluate.protocols import Protocol, find_protocols
 from features.evaluate.recipe import EvaluationRecipe
 from features.evaluate.scores import Scores
 from features.evaluate.timelines import group_timelines
+from features.pipeline._coverage.unscored import unscored_caveats
 from features.pipeline._evaluated import merged_features, merged_stages
 from features.pipeline._result_caveats import dataset_caveats, dataset_notes, model_caveats, seed_family
 from features.pipeline.artifact_wait import artifact_lock, require_artifacts
@@ -89,6 +90,14 @@ def evaluate_scores(job: Job) -> Receipt:
     return receipt
 
 
+def _without_explained_warnings(run: Run, evaluation: Evaluation) -> Evaluation:
+    """Do not ask whether the labels are inverted if a model is below chance because it saw nobody."""
+    if not evaluation.warnings:
+        return evaluation
+    explained = tuple(f"{stage.label}: " for stages in unscored_caveats(run).values() for stage in stages)
+    return replace(evaluation, warnings=tuple(each for each in evaluation.warnings if not each.startswith(explained)))
+
+
 def _write_evaluation(
     run: Run, recipe: EvaluationRecipe, videos: VideoSelection, out: ArtifactWriter, parts: PartStore
 ) -> None:
@@ -124,6 +133,7 @@ def _write_evaluation(
         evaluation = with_grid_caveats(evaluation, run.stages._grids, {each.name: each.family for each in systems})
     else:
         evaluation = on_validation_videos(evaluation)
+    evaluation = _without_explained_warnings(run, evaluation)
     for warning in evaluation.warnings:
         LOGGER.warning("%s", warning)
     write_curves(out, systems, labels, frames)

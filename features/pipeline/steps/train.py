@@ -15,7 +15,7 @@ from features.extract.runtime.devices import configure_machine
 from features.models._user_model.fit_state import job_folder
 from features.models.base import Features, Model
 from features.models.scores import SCORES
-from features.pipeline._missed_people import warn_of_missed_people
+from features.pipeline._coverage.missed_people import warn_of_missed_people
 from features.pipeline.artifact_wait import artifact_lock, require_artifacts
 from features.pipeline.estimates._models import declared_seconds
 from features.pipeline.job import Job

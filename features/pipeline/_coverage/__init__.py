@@ -1,0 +1,1 @@
+"""Warnings about people who do not reach a model: undetected, imported at the wrong coordinates, or never scored."""
