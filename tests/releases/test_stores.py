@@ -112,7 +112,9 @@ def test_people_and_the_scores_of_a_model_are_read(people: Path) -> None:
         assert len(scores.frames(str(library.source("plaza", "test/1")))) == 40
 
 
-def test_a_stored_stgnf_keeps_the_rule_that_trained_it(people: Path) -> None:
+@pytest.mark.parametrize("release", ["d01efa90", "7da25143"])
+def test_a_stored_stgnf_keeps_the_rule_that_trained_it(release, tmp_path, monkeypatch) -> None:
+    monkeypatch.chdir(install_sample(RELEASES / release / "people", tmp_path))
     (model,) = load_trained_stages(package.open("store"), "plaza").models
     with Store("store").open("model", model.learned) as stored:
         assert model.recipe.digest == recipe_digest(stored.meta["recipe"])
