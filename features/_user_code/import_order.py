@@ -16,6 +16,7 @@ from features._user_code.modules import (
     Import,
     Module,
     Program,
+    forget_installed,
     imported_names,
     is_main_block,
     locate_entry,
@@ -41,6 +42,7 @@ def read_program(file: Path, options: Mapping[str, Any] | None = None) -> Progra
 
     `options` are the values of the parameters of those names, which may be folders that the code imports from.
     """
+    forget_installed()
     name, file, roots = locate_entry(file)
     program = Program(roots)
     program.read(name, file)

@@ -3,11 +3,14 @@
 # ruff: noqa: PTH112, PTH113  (Path's methods raise for a folder that cannot be read; Python skips it)
 
 import ast
+import csv
+import hashlib
 import importlib.util
 import os
 import site
 import sys
 import sysconfig
+from base64 import urlsafe_b64encode
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -204,7 +207,41 @@ def imported_names(module: Module, node: Import, alias: ast.alias) -> list[str]:
 
 def is_installed(path: Path) -> bool:
     """Return whether a file belongs to Python or to an installed package, as opposed to the user's own code."""
-    return not {"site-packages", "dist-packages"}.isdisjoint(path.parts) or any(map(path.is_relative_to, _libraries()))
+    if not {"site-packages", "dist-packages"}.isdisjoint(path.parts) or any(map(path.is_relative_to, _libraries())):
+        return True
+    return any(path in _installed_files(record) for folder in path.parents for record in _records(folder))
+
+
+def forget_installed() -> None:
+    """Look at packages outside `site-packages` again. A notebook outlives their installation, and edits of them."""
+    _records.cache_clear()
+    _installed_files.cache_clear()
+
+
+@cache
+def _records(folder: Path) -> list[Path]:
+    """Find the file lists of the packages that `pip install --target` has put into a folder."""
+    with suppress(OSError):
+        return list(folder.glob("*.dist-info/RECORD"))
+    return []
+
+
+@cache
+def _installed_files(record: Path) -> frozenset[Path]:
+    """Return a package's files; none if its code was edited, which makes it the user's own."""
+    with suppress(OSError, ValueError, csv.Error):
+        rows = (row for row in csv.reader(record.read_text("utf-8").splitlines()) if len(row) > 1)
+        files, since = {record.parents[1] / row[0]: row[1] for row in rows}, record.stat().st_mtime
+        if not any(_is_edited(file, recorded, since) for file, recorded in files.items() if file.suffix == ".py"):
+            return frozenset(files)
+    return frozenset()
+
+
+def _is_edited(file: Path, recorded: str, since: float) -> bool:
+    algorithm, _, expected = recorded.partition("=")
+    if not expected or not os.path.isfile(file) or file.stat().st_mtime < since:
+        return False
+    return urlsafe_b64encode(hashlib.new(algorithm, file.read_bytes()).digest()).decode().rstrip("=") != expected
 
 
 @cache

@@ -6,10 +6,11 @@ import hashlib
 import importlib.util
 import math
 import os
+import re
 import sys
 import threading
 import time
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from functools import cache, lru_cache
 from pathlib import Path
@@ -19,10 +20,18 @@ from features._user_code.modules import is_installed
 
 # The statistic of an artifact: path -> digest of the files that its code read, but that its key does not cover.
 OPENED_FILES = "opened_files"
+# A statistic: whether the code opened a store by itself. What a name in a store stands for changes with each run.
+OPENED_STORE = "opened_store"
 MAX_RECORDED = 100
 _SYSTEM_FOLDERS = ("/proc", "/sys", "/dev", "/etc", "/run", "/usr/lib", "/usr/share", "/System", "/private/etc")
+_LIBRARY_EVENT = "features.open"  # raised by each `Library`, whose store may be remote
+_EVENTS = frozenset({"open", "os.mkdir", "os.rename", _LIBRARY_EVENT})
+_STORE_FILE = re.compile(r"/objects/\w\w/[0-9a-f]{62,64}\.(?P<kind>\w+)\.|/roots/")
 _BESIDE = "<code>/"
 _watching: list["FileWatch"] = []
+_in_hook = threading.local()
+# Gets an absolute path, whether the code gave it as one, and whether it writes. The path "" stands for a store.
+Listener = Callable[[str, bool, bool], None]
 
 
 def files_in(path: Path) -> list[Path]:
@@ -74,11 +83,20 @@ class FileWatch:
     """Notes the files that code opens through Python. `named` are those that a library may open by itself.
 
     A record names a file from the working folder if the code does, and else from the code's folder.
+
+    ignored_folders  their files are never recorded
+    made_folders     those that the code has created, or tried to
+    opened_store     whether it has looked into a store, other than through the videos that it was given
     """
 
     def __init__(self, code_folder: Path, keyed: Collection[Path], named: Iterable[Path]) -> None:
         self.started = time.time()
-        self._code_folder, self._keyed, self._folder = code_folder, keyed, Path.cwd()
+        self._code_folder, self._keyed, self.folder = code_folder, keyed, Path.cwd()
+        self.ignored_folders: list[Path] = []
+        self.made_folders: set[str] = set()
+        self.opened_store = False
+        self._listener: Listener | None = None
+        self._opened: dict[tuple[str, bool, bool], None] = {}
         self._read = {(os.path.abspath(file), file.is_absolute()): None for file in named}
         self._written: set[str] = set()
         self._ignored_threads: set[int | None] = set()
@@ -95,14 +113,74 @@ class FileWatch:
         finally:
             _watching.remove(self)
 
-    def note(self, file: str, flags: int) -> None:
-        """Note that a file is opened."""
-        if threading.get_ident() not in self._ignored_threads:
-            path = os.path.abspath(file)
-            if flags & (os.O_WRONLY | os.O_RDWR):
-                self._written.add(path)
-            else:
-                self._read.setdefault((path, os.path.isabs(file)))
+    @contextmanager
+    def reporting(self, listener: Listener) -> Iterator[None]:
+        """Tell a listener of the files that were opened so far, and of each further one just before it is opened."""
+        for opened in list(self._opened):
+            listener(*opened)
+        self._listener = listener
+        try:
+            yield
+        finally:
+            self._listener = None
+
+    def note(self, event: str, arguments: tuple[Any, ...]) -> None:
+        """Note one of Python's audit events."""
+        if threading.get_ident() in self._ignored_threads:
+            return
+        if event == _LIBRARY_EVENT:
+            self._note_store()
+        elif event == "os.mkdir":
+            self.made_folders.add(os.path.abspath(os.fsdecode(arguments[0])))
+        elif event == "os.rename":
+            self._note_file(os.fsdecode(arguments[1]), writes=True)
+        elif not isinstance(arguments[0], int):
+            self._note_file(os.fsdecode(arguments[0]), bool(arguments[2] & (os.O_WRONLY | os.O_RDWR)))
+
+    def _note_file(self, file: str, writes: bool) -> None:
+        path = os.path.abspath(file)
+        if (found := _STORE_FILE.search(path)) and (found["kind"] or _is_in_store(Path(path))):
+            if not found["kind"] or found["kind"] in ("model", "scores", "evaluation"):
+                self._note_store()
+            return
+        if writes:
+            self._written.add(path)
+        else:
+            self._read.setdefault((path, os.path.isabs(file)))
+        self._report(path, os.path.isabs(file), writes)
+
+    def _note_store(self) -> None:
+        self.opened_store = True
+        self._report("", False, False)
+
+    def _report(self, path: str, absolute: bool, writes: bool) -> None:
+        self._opened[path, absolute, writes] = None
+        if self._listener:
+            self._listener(path, absolute, writes)
+
+    def opened_paths(self) -> set[str]:
+        """Return the absolute paths that the code has opened through Python, and not written."""
+        return {path for path, _, _ in self._opened} - self._written
+
+    def is_recent(self, changed: float) -> bool:
+        """Return whether a file's timestamp is from the time of this watch."""
+        return self.started <= changed <= time.time() + 60  # a file server's clock may be ahead
+
+    def is_keyed(self, path: str) -> bool:
+        """Return whether the key covers a file."""
+        return Path(path).resolve() in self._keyed
+
+    def is_data(self, file: str) -> bool:
+        """Return whether a path is outside the key, and belongs to no library, store or ignored folder."""
+        path = Path(file)
+        ignored = "__pycache__" in path.parts or any(
+            map(path.is_relative_to, (*_SYSTEM_FOLDERS, *self.ignored_folders))
+        )
+        return not (ignored or is_installed(path) or _is_metadata(path) or _is_in_store(path) or self.is_keyed(file))
+
+    def name(self, path: str, absolute: bool) -> str:
+        """Return the name of a file in a record."""
+        return _BESIDE + os.path.relpath(path, self._code_folder) if absolute else os.path.relpath(path, self.folder)
 
     def record(self, after: float = -math.inf, before: float = math.inf) -> dict[str, str]:
         """Return name -> digest of the files that the code only read, and that were last changed in this period."""
@@ -120,12 +198,9 @@ class FileWatch:
         if path.parent.name == "__pycache__":
             with suppress(ValueError):
                 path = Path(importlib.util.source_from_cache(str(path)))
-        if _is_in_store(path):  # first, because a model opens one file per video there
+        if not self.is_data(str(path)) or not os.path.isfile(path):
             return None
-        library = is_installed(path) or any(map(path.is_relative_to, _SYSTEM_FOLDERS)) or _is_metadata(path)
-        if library or not os.path.isfile(path) or path.resolve() in self._keyed:
-            return None
-        name = _BESIDE + os.path.relpath(path, self._code_folder) if absolute else os.path.relpath(path, self._folder)
+        name = self.name(str(path), absolute)
         changed = path.stat().st_mtime
         return name, content_digest(path), 0.0 if changed > time.time() else changed  # a clock may be wrong
 
@@ -148,8 +223,12 @@ def _install_hook() -> None:
 
 
 def _on_event(event: str, arguments: tuple[Any, ...]) -> None:
-    if _watching and event == "open" and isinstance(arguments[0], str | bytes | os.PathLike):
+    if _watching and event in _EVENTS and not getattr(_in_hook, "busy", False):
         if sys._getframe().f_back and sys._getframe(1).f_globals.get("__name__") == "tokenize":
             return  # the source lines of a traceback, which torch records when it is seeded
-        with suppress(OSError):
-            _watching[-1].note(os.fsdecode(arguments[0]), arguments[2])
+        _in_hook.busy = True  # a listener opens files too
+        try:
+            with suppress(OSError, TypeError, ValueError):
+                _watching[-1].note(event, arguments)
+        finally:
+            _in_hook.busy = False

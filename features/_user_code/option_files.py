@@ -19,7 +19,7 @@ _WRITES = re.compile(
     r"save|dump$|write|tofile|touch|export|^to_(csv|json|pickle|hdf)|handler|basicconfig", re.IGNORECASE
 )
 # Files that libraries open without Python.
-_WEIGHTS = (".safetensors", ".onnx", ".pt", ".pth", ".h5", ".hdf5", ".pb", ".tflite")
+WEIGHTS_SUFFIXES = (".safetensors", ".onnx", ".pt", ".pth", ".h5", ".hdf5", ".pb", ".tflite")
 
 
 def named_paths(options: Any) -> Iterator[str]:
@@ -34,7 +34,7 @@ def named_paths(options: Any) -> Iterator[str]:
 def keyed_options(options: Mapping[str, Any], code: Dependencies | None) -> list[str]:
     """Return the files among the options that are certainly inputs. An output in the key would change it every run."""
     files = [name for name in named_paths(options) if os.path.isfile(os.path.expanduser(name))]
-    return [] if not files or code is None or _may_write(code) else files
+    return [] if not files or code is None or may_write(code) else files
 
 
 def watched_options(options: Mapping[str, Any], code: Dependencies | None) -> Iterator[Path]:
@@ -42,21 +42,85 @@ def watched_options(options: Mapping[str, Any], code: Dependencies | None) -> It
     for path in (Path(name).expanduser() for name in named_paths(options)):
         if not path.is_dir():
             yield path
-        elif code and path.name and not _may_write(code):
-            yield from islice((each for each in sorted(path.iterdir()) if each.suffix in _WEIGHTS), MAX_RECORDED)
+        elif code and path.name and not may_write(code):
+            yield from islice(
+                (each for each in sorted(path.iterdir()) if each.suffix in WEIGHTS_SUFFIXES), MAX_RECORDED
+            )
 
 
-def _may_write(code: Dependencies) -> bool:
-    calls = (node for each in code.statements for node in ast.walk(each.node) if isinstance(node, ast.Call))
-    for call in calls:
-        name = getattr(call.func, "attr", getattr(call.func, "id", ""))
-        texts = [
-            each.value for each in ast.walk(call) if isinstance(each, ast.Constant) and isinstance(each.value, str)
-        ]
-        opens = name in ("open", "File", "memmap") and any(re.fullmatch(r"[wax][bt+]*|rb?\+b?", each) for each in texts)
-        if opens or _WRITES.search(name):
-            return True
-    return False
+def named_folders(options: Mapping[str, Any], code: Dependencies) -> Iterator[Path]:
+    """Yield the folders that the options and the literals of the code name, or name a file in."""
+    texts = [node.value for node in _nodes(code) if isinstance(node, ast.Constant) and isinstance(node.value, str)]
+    for path in map(os.path.expanduser, named_paths([options, texts, [each.rpartition("/")[0] for each in texts]])):
+        yield Path(path).parent if os.path.isfile(path) else Path(path)
+
+
+def may_write(code: Dependencies) -> bool:
+    """Return whether the code may write a file outside the folder `checkpoints` that a model's `fit` gets."""
+    fits = (node for node in _nodes(code) if isinstance(node, ast.FunctionDef) and node.name == "fit")
+    harmless = {call for fit in fits for call in _calls_on_checkpoints(fit)}
+    return any(isinstance(node, ast.Call) and node not in harmless and _is_write(node) for node in _nodes(code))
+
+
+def _nodes(code: Dependencies) -> Iterator[ast.AST]:
+    return (node for each in code.statements for node in ast.walk(each.node))
+
+
+def _called(call: ast.Call) -> str:
+    return str(getattr(call.func, "attr", getattr(call.func, "id", "")))
+
+
+def _is_write(call: ast.Call) -> bool:
+    if _called(call) not in ("open", "File", "memmap"):
+        return bool(_WRITES.search(_called(call)))
+    texts = (each.value for each in ast.walk(call) if isinstance(each, ast.Constant) and isinstance(each.value, str))
+    return any(re.fullmatch(r"[wax][bt+]*|rb?\+b?", each) for each in texts)
+
+
+def _calls_on_checkpoints(fit: ast.FunctionDef) -> Iterator[ast.Call]:
+    """Yield the calls in `fit` whose file is certainly in its parameter `checkpoints`."""
+    if not any(isinstance(node, ast.arg) and node.arg == "checkpoints" for node in ast.walk(fit.args)):
+        return
+    values = _assigned_values(fit)
+    names = (
+        {"checkpoints"} if all(_is_below(each, {"checkpoints"}) for each in values.get("checkpoints", ())) else set()
+    )
+    while more := {name for name in values.keys() - names if all(_is_below(each, names) for each in values[name])}:
+        names |= more
+    for call in (node for node in ast.walk(fit) if isinstance(node, ast.Call)):
+        arguments = (
+            []
+            if _called(call).startswith("write")
+            else [*call.args, *(each.value for each in call.keywords if each.arg in ("f", "fp", "file"))]
+        )
+        if any(_is_below(each, names) for each in (getattr(call.func, "value", None), *arguments)):
+            yield call
+
+
+def _assigned_values(function: ast.FunctionDef) -> dict[str, list[ast.AST | None]]:
+    """Return variable -> the expressions that it is set to; None for one that is not written out."""
+    known: dict[Any, ast.AST] = {}
+    values: dict[str, list[ast.AST | None]] = {}
+    for node in ast.walk(function):  # a statement comes before its targets
+        if isinstance(node, ast.Assign):
+            known |= dict.fromkeys(node.targets, node.value)
+        elif isinstance(node, ast.withitem):
+            known[node.optional_vars] = node.context_expr
+        elif isinstance(node, ast.Tuple) and isinstance(value := known.get(node), ast.Tuple):
+            known.update(zip(node.elts, value.elts, strict=False))
+        elif isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store):
+            values.setdefault(node.id, []).append(known.get(node))
+    return values
+
+
+def _is_below(node: ast.AST | None, names: set[str]) -> bool:
+    """Return whether an expression is a path, or an open file, that starts with one of these variables."""
+    match node:
+        case ast.BinOp(left=start) | ast.JoinedStr(values=[ast.FormattedValue(value=start), *_]):
+            return _is_below(start, names)
+        case ast.Call() if _called(node) in ("Path", "str", "join", "joinpath", "open", "with_name", "with_suffix"):
+            return any(_is_below(each, names) for each in (getattr(node.func, "value", None), *node.args[:1]))
+    return isinstance(node, ast.Name) and node.id in names
 
 
 def listed_files(option: Any) -> list[str]:

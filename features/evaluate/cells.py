@@ -20,10 +20,12 @@ class ScoreMaps:
 
     scores     float32 (frames, rows, columns); higher is more anomalous
     attention  same shape, summing to 1 in each frame; None if the model has no attention
+    limits     the scores that are drawn as transparent and as the full colour
     """
 
     scores: np.ndarray
     attention: np.ndarray | None = None
+    limits: tuple[float, float] = (0.0, 1.0)
 
 
 def evaluation_grid(height: int, width: int) -> Grid:

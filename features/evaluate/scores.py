@@ -348,7 +348,8 @@ class Scores:
             for name in (CELL_SCORES, CELL_ATTENTION)
         )
         assert scores is not None
-        return ScoreMaps(scores, attention)
+        limits = self._statistic("cell_range", list) or [0.0, 1.0]
+        return ScoreMaps(scores, attention, (limits[0], limits[-1]))
 
     def _predicted_classes(self) -> dict[str, tuple[str, Mapping[str, int]]]:
         """Return SHA-256 -> the video's predicted class and its windows' counts by class. Most models have none."""

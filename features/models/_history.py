@@ -29,7 +29,7 @@ class TrainingLog:
     def __init__(self, progress: ProgressCallback, file: Path | None = None) -> None:
         self._progress, self._file = progress, file
         self._entries: list[Entry] = []
-        self._earlier: dict[str, int] = {}  # the entries of earlier attempts, which this one may repeat
+        self._earlier: dict[str, list[int]] = {}  # the entries of earlier attempts, which this one may repeat
         for line in file.read_bytes().splitlines() if file and file.exists() else ():
             with suppress(ValueError):  # an attempt's first line, or one that was cut short
                 self._add(json.loads(line))
@@ -53,11 +53,13 @@ class TrainingLog:
             report_fraction(min(1.0, max(0.0, float(done))))
 
     def _start_attempt(self) -> None:
-        self._earlier = {_identity(entry): number for number, entry in enumerate(self._entries)}
+        self._earlier = {}
+        for number, entry in reversed(list(enumerate(self._entries))):
+            self._earlier.setdefault(_identity(entry), []).append(number)
 
     def _add(self, entry: Entry) -> None:
-        if self._earlier and (number := self._earlier.pop(_identity(entry), None)) is not None:
-            self._entries[number] = entry
+        if self._earlier and (numbers := self._earlier.get(_identity(entry))):
+            self._entries[numbers.pop()] = entry
         else:
             self._entries.append(entry)
 

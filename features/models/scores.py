@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from types import MappingProxyType
+from typing import Any
 
 import numpy as np
 
@@ -170,6 +171,7 @@ class ConcatScoresWriter:
         self._ends = {VIDEO_OFFSETS: 0, OBJECT_OFFSETS: 0}
         self._sources: list[str] = []
         self._remarks: list[str] = []
+        self._of_own_code: dict[str, Any] = {}
         self._classes: dict[str, list[object]] = {}
         # Held until `close`, when the lowest score of all models is known.
         self._scores: list[np.ndarray] = []
@@ -198,10 +200,15 @@ class ConcatScoresWriter:
         self._empty_frames.append(np.flatnonzero(empty) + self._ends[VIDEO_OFFSETS] - len(empty))
 
     def note(self, sources: Sequence[str] = (), remarks: Sequence[str] = (), **facts: object) -> None:
-        """Collect sources, remarks and predicted classes. Other statistics, such as a threshold, are dropped."""
+        """Collect the statistics that can be joined. Others, such as a threshold, are dropped."""
         for name in ("categories", "window_categories"):
             if isinstance(per_video := facts.get(name), list):
                 self._classes.setdefault(name, []).extend(per_video)
+        for name in facts.keys() & {"opened_files", "opened_store", "fit_outputs"}:  # dicts, and a bool
+            self._of_own_code[name] = self._of_own_code.get(name, facts[name]) | facts[name]
+        if isinstance(ends := facts.get("cell_range"), list):
+            ends = [*ends, *self._of_own_code.get("cell_range", ())]
+            self._of_own_code["cell_range"] = [min(ends), max(ends)]
         self._sources += sources
         self._remarks += [remark for remark in remarks if remark not in self._remarks]
 
@@ -214,4 +221,4 @@ class ConcatScoresWriter:
             self._out.note(**{_EMPTY_FRAME_SCORE: lowest})
         for rows in self._scores:
             self._out.append(SCORES, rows)
-        self._out.note(sources=self._sources, remarks=[*remarks, *self._remarks], **self._classes)
+        self._out.note(sources=self._sources, remarks=[*remarks, *self._remarks], **self._classes, **self._of_own_code)

@@ -58,12 +58,13 @@ def anomaly_map_overlay(maps: ScoreMaps, masks: Mapping[int, np.ndarray]) -> Ove
 
     `masks` holds the ground-truth masks, bool (height, width), of the frames to draw. They are outlined in white.
     """
+    low, high = maps.limits
 
     def draw(picture: np.ndarray, number: int, scale: float) -> np.ndarray:
         # Attention sums to 1, so normalise it by its maximum.
         attention = [] if maps.attention is None else [maps.attention[number] / maps.attention[number].max()]
         panels = [
-            _blend(picture, maps.scores[number], HIGHLIGHT_COLOUR),
+            _blend(picture, (maps.scores[number] - low) / (high - low or 1), HIGHLIGHT_COLOUR),
             *(_blend(picture, each, DEFAULT_COLOUR) for each in attention),
         ]
         for panel in panels:

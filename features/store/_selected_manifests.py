@@ -1,5 +1,6 @@
 """The manifests that a `Library` takes its names from, chosen by project and config."""
 
+import sys
 from functools import cached_property
 from pathlib import Path
 
@@ -23,6 +24,7 @@ class SelectedManifests:
     ) -> None:
         self.store = store if isinstance(store, Store | RemoteStore) else open_stores(store, project, config)
         self._config = config
+        sys.audit("features.open", self.store)  # a job warns if the user's code does this
         # If several stores have a manifest of the same name, the first store wins.
         stores = reversed((self.store, *(self.store.named_others if isinstance(self.store, Store) else ())))
         self._store_by_manifest = {name: each for each in stores for name in each.root_names()}

@@ -6,6 +6,8 @@ code it holds for.
 
 import json
 import logging
+import re
+from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import PurePath
@@ -16,14 +18,18 @@ import numpy as np
 from features._user_code.graph_difference import Difference
 from features._user_code.graph_patch import Patch
 from features._user_code.object_graph import SCALARS, describe_place
-from features.errors import UserCodeError
+from features.errors import Newer, UserCodeError
 from features.extract._user_code import UserCode
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
+from features.utils.formatting import format_size
 
 LOGGER = logging.getLogger(__name__)
 # The arrays of a model, both uint8. No name of a state has a hyphen and no number.
 CHANGES, DATA = "fit-changes", "fit-data"
+# The version of their format is a statistic, so that adding it changed no model's content. Absent, it is 1.
+VERSION, FORMAT_VERSION = "fit_changes_version", 1
+LARGE_BYTES = 100_000_000
 FILES, CHECK = "fit_files", "fit_check"  # the statistics of a `FitCheck`
 _CHUNK_BYTES = 1 << 22
 _HIDDEN_STATE = (
@@ -97,6 +103,21 @@ class FitEffects:
         kept = {"stored": [change for change in self.changes if change[0] != "lose"], "none": []}
         return replace(self, changes=kept.get(restore, self.changes))
 
+    def warn_if_large(self, where: str) -> None:
+        """Warn if the changes take much space, as when `fit` keeps its training data, and name the largest."""
+        sizes = Counter[str]()
+        for _, place, value in self.changes:
+            blobs = re.findall(r'"(?:array|tensor)": (\d+)', text := json.dumps(value))
+            sizes[describe_place(place[:2])] += len(text) + sum(self.blobs[int(number)].size for number in blobs)
+        if sizes.total() > LARGE_BYTES:
+            LOGGER.warning(
+                "%s: fit leaves %s behind, most in %s, and each model stores it; delete what score does not need "
+                "before fit returns",
+                where,
+                format_size(sizes.total()),
+                sizes.most_common(1)[0][0],
+            )
+
     def to_json(self) -> dict[str, Any]:
         """Return everything but the blobs."""
         return {name: value for name, value in vars(self).items() if name != "blobs"}
@@ -119,10 +140,16 @@ class FitEffects:
         text = json.dumps({**self.to_json(), "blobs": sources})
         out.add(ArraySpec(CHANGES, "uint8", (), _CHUNK_BYTES))
         out.append(CHANGES, np.frombuffer(text.encode(), np.uint8))
+        out.note(**{VERSION: FORMAT_VERSION})
 
     @classmethod
     def read(cls, model: Artifact, state: Mapping[str, np.ndarray]) -> "FitEffects":
-        """Read what `write` has stored."""
+        """Read what `write` has stored. Raises Newer if a later version has."""
+        if (version := model.meta["statistics"].get(VERSION, 1)) != FORMAT_VERSION:
+            raise Newer(
+                f"model {model.key[:12]} has {CHANGES} of version {version!r}, but this release reads version "
+                f"{FORMAT_VERSION}; upgrade vad-features, or raise the model's option 'version' to train it again"
+            )
         if CHANGES not in model.names:
             return cls()
         stored, data, start = json.loads(model[CHANGES][:].tobytes()), model[DATA][:], 0
@@ -208,14 +235,6 @@ class FitCheck:
                 "this score, so raise 'version' if in doubt",
                 code.where,
                 ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else ""),
-            )
-
-    def require_files(self, code: UserCode) -> None:
-        """Raise UserCodeError if the code has read a file of `fit` that has another content by now."""
-        if changed := code.changed_files_read(self.files):
-            raise UserCodeError(
-                f"score reads {changed[0]}, which fit wrote and something else has replaced, such as another seed; "
-                f"return its content from fit instead ({code.where})"
             )
 
 

@@ -21,6 +21,7 @@ from features.utils.atomic import atomic_write
 _ARRAY_NAME = re.compile(r"(?!.*\.json$)[A-Za-z][\w.]{0,99}", re.ASCII)
 _CHUNK_VALUES = 1 << 20
 RETURNED = "fit_returned"  # a statistic, if `fit` returned None or its instance
+TENSORS = "state_tensors"  # a statistic: the top-level values of the state that were tensors
 
 
 def job_folder(checkpoints: Path) -> Path:

@@ -13,6 +13,8 @@ from typing import Any
 
 import numpy as np
 
+from features._user_code.object_graph import is_tensor
+from features._user_code.opened_files import OPENED_STORE
 from features._user_code.training_code import score_disabled
 from features.errors import UserCodeError
 from features.extract._user_code import (
@@ -20,6 +22,7 @@ from features.extract._user_code import (
 )
 from features.extract.feature import Machine
 from features.models._history import HISTORY, TrainingLog
+from features.models._user_model.checkpoints import Checkpoints
 from features.models._user_model.fit_effects import (
     FitCheck,
     FitEffects,
@@ -28,14 +31,14 @@ from features.models._user_model.fit_effects import (
     find_effects,
     new_instance,
 )
-from features.models._user_model.fit_state import RETURNED, FitOutcome, job_folder, join_state, split_state
+from features.models._user_model.fit_files import OUTPUTS, FitFiles, require_outputs
+from features.models._user_model.fit_state import RETURNED, TENSORS, FitOutcome, join_state, split_state
 from features.models._user_model.object_scores import probe_video
 from features.models._user_model.recipe import UserClassRecipe, as_names
-from features.models._user_model.scores import UserScores, read_result, scored_values, write_scores
+from features.models._user_model.scores import UserScores, UserScoresWriter, read_result, scored_values
 from features.models.bags import sort_by_digest
 from features.models.base import Features, Model, ProgressCallback
 from features.store.artifact import Artifact, ArtifactWriter
-from features.utils.atomic import make_folder
 
 LOGGER = logging.getLogger(__name__)
 
@@ -45,19 +48,26 @@ class UserClassModel(Model[UserClassRecipe]):
 
     def __init__(self, recipe: UserClassRecipe, machine: Machine) -> None:
         super().__init__(recipe, machine)
-        self._code = UserCode(recipe, machine.device, {})
+        self._cannot_score: UserCodeError | None = None
+        try:
+            self._code = UserCode(recipe, machine.device, {})
+        except UserCodeError as error:  # an edit of `score` leaves the key of a waiting training as it is
+            if (edited := recipe.with_edited_score()) is None:
+                raise
+            self.recipe, self._code, self._cannot_score = edited, UserCode(edited, machine.device, {}), error
         # The model whose variables the imported modules hold, if any. Another model needs a new import.
         self._patched: tuple[Artifact, Instance] | None = None
 
     def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: ProgressCallback) -> None:
         """Call `fit` with the videos in the order of their digests, and store what it returns and what it changes."""
-        finished = job_folder(resume) / "finished.npz"
+        checkpoints = Checkpoints(resume.absolute())
+        files, finished = checkpoints.prepare(self._code), checkpoints.finished
         if outcome := FitOutcome.load(finished):
             progress("an earlier attempt has finished fit; storing its result")
             return outcome.write(out)
-        make_folder(finished.parent)
         inputs = [self._guarded(each) for each in sort_by_digest(videos)]
-        outcome, run_check = self._fit(inputs, resume.absolute(), progress)
+        with checkpoints.named_in_errors():
+            outcome, run_check = self._fit(inputs, checkpoints, files, progress)
         outcome.save(finished)  # `score` may crash the process
         check = run_check()
         outcome = replace(outcome, statistics={**outcome.statistics, **check.statistics()})
@@ -66,22 +76,29 @@ class UserClassModel(Model[UserClassRecipe]):
         return outcome.write(out)
 
     def _fit(
-        self, videos: list[Features], folder: Path, progress: ProgressCallback
+        self, videos: list[Features], checkpoints: Checkpoints, files: FitFiles, progress: ProgressCallback
     ) -> tuple[FitOutcome, Callable[[], FitCheck]]:
         """Return the outcome of `fit`, and the function that checks it."""
-        checkpoints, history = [str(file) for file in folder.rglob("*")], job_folder(folder) / "history.jsonl"
-        if not checkpoints:
-            history.unlink(missing_ok=True)
-        log = TrainingLog(progress, history)
-        with self._code.running() as cls, score_disabled(cls) if self.recipe.fit_code else nullcontext():
+        log = TrainingLog(progress, checkpoints.history)
+        with (
+            files.recording(),
+            self._code.running() as cls,
+            score_disabled(cls) if self.recipe.fit_code else nullcontext(),
+        ):
             fitted = Instance(self._code, self._construct(self._code, cls))
-            result = self._code.call(_supply(fitted.value.fit, log, folder), list(videos))
+            result = self._code.call(_supply(fitted.value.fit, log, checkpoints.folder), list(videos))
             returned = "none" if result is None else "self" if result is fitted.value else ""
             arrays, rest = split_state(None if returned else result)
+        statistics = files.statistics() | FitCheck().statistics()
         fresh = new_instance(fitted, self._create, warn=True)
-        effects = find_effects(fitted, fresh, rest, self._code.unused_in_training())
-        statistics = {name: value for name, value in ((RETURNED, returned), (HISTORY, log.history)) if value}
-        statistics |= self._code.opened_files(besides=checkpoints) | FitCheck().statistics()
+        effects = find_effects(fitted, fresh, rest, self._code.training_code().unused)
+        effects.warn_if_large(self._code.where)
+        facts = {
+            RETURNED: returned,
+            HISTORY: log.history,
+            TENSORS: [name for name in arrays if is_tensor(result[name])],
+        }
+        statistics |= {name: value for name, value in facts.items() if value}
         outcome = FitOutcome(arrays, effects, statistics)
         return outcome, partial(self._check, fitted, fresh, rest, outcome, videos)
 
@@ -107,17 +124,28 @@ class UserClassModel(Model[UserClassRecipe]):
     def score(
         self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: ProgressCallback
     ) -> None:
-        """Call `score` for each video. It returns scores per frame, per clip or per object."""
+        """Call `score` for each video. It returns scores per frame, clip, object or cell."""
+        if self._cannot_score:
+            raise self._cannot_score
         outcome = FitOutcome.read(model)
         check = FitCheck.read(outcome.statistics, self.recipe.digest)
         instance = self._restore(model, outcome.effects, check)
-        state, ordered, scores = outcome.state(instance), sort_by_digest(videos), []
-        for number, video in enumerate(ordered, start=1):
-            scores.append(self._score(instance, state, self._guarded(video)))
+        state, writer = outcome.state(instance), UserScoresWriter(out, self._code.where)
+        outputs = {**check.files, **outcome.statistics.get(OUTPUTS, {})}
+        for number, video in enumerate(sort_by_digest(videos), start=1):
+            try:
+                result = self._score(instance, state, self._guarded(video))
+            except UserCodeError as error:
+                require_outputs(instance.code, outputs)  # the weights of another model may not even load
+                advice = _advice(error, outcome.statistics.get(TENSORS, []), check.recipe == self.recipe.digest)
+                raise UserCodeError(f"{error}{advice}") from error.__cause__
+            writer.add(video, result)
             progress(f"video {number} of {len(videos)}: {video.frames} frames")
-        check.require_files(instance.code)
-        write_scores(out, ordered, scores)
-        out.note(**instance.code.opened_files(besides=check.files))
+        read = require_outputs(instance.code, outputs)
+        writer.close()
+        out.note(
+            **{OPENED_STORE: False, **instance.code.opened_files(besides=outputs)}, **({OUTPUTS: read} if read else {})
+        )
 
     def _restore(self, model: Artifact, effects: FitEffects, check: FitCheck) -> Instance:
         """Return an instance as `fit` left it."""
@@ -152,6 +180,16 @@ class UserClassModel(Model[UserClassRecipe]):
     def _guarded(self, video: Features) -> Features:
         """Return the video with an `open` that explains a feature that is missing from `reads`."""
         return replace(video, open=partial(open_listed, video.open, self.recipe.reads))
+
+
+def _advice(error: UserCodeError, tensors: Sequence[str], checked: bool) -> str:
+    """Return what to add to an error of `score` that may come from the way in which the model is stored."""
+    if "fit left" in str(error) and "in its state" not in str(error) and not checked:
+        return "; if it does so already, raise 'version', since the training did not check this score"
+    if tensors and isinstance(error.__cause__, TypeError | AttributeError | RuntimeError):
+        names = ", ".join(f"state[{name!r}]" for name in tensors[:3]) + (" and more" if tensors[3:] else "")
+        return f"; top-level tensors of the state arrive as NumPy arrays ({names}), so use torch.as_tensor"
+    return ""
 
 
 def _supply(fit: Callable[..., Any], log: TrainingLog, checkpoints: Path) -> Callable[..., Any]:

@@ -38,7 +38,7 @@ def read_scored_objects(result: Mapping[Any, Any], video: Features, reads: Seque
     kind = _scored_feature(result, reads, where)
     boxes, ids = _read_poses(video, reads) if kind == POSES else (_read_boxes(video, kind), None)
     scores = as_numbers(result[kind])
-    if scores is None or not scores.ndim or not scores.size == len(scores) == len(boxes):
+    if scores is None or not scores.ndim or scores.size != len(boxes) or scores.size not in scores.shape:
         raise UserCodeError(
             f"score returned {describe_value(result[kind])} as {kind!r} for {video.name}; expected one value per row "
             f"of that feature ({len(boxes)}) ({where})"

@@ -54,6 +54,15 @@ class UserClassRecipe(UserCodeRecipe, ModelRecipe):
         fields = {name: getattr(self, name) for name in type(self).model_fields}
         return type(self)(**{**fields, "code": self.fit_code}) if self.fit_code else self
 
+    def with_edited_score(self) -> Self | None:
+        """Return the recipe of the code as it is now, if that trains the same model."""
+        reference = f"{self.file}:{split_reference(self.backend)[1]}"
+        source = read_source(reference, self.options) if self.file and self.fit_code else None
+        if source is None or fit_code(source, reference) != self.fit_code:
+            return None
+        fields = {name: getattr(self, name) for name in type(self).model_fields}
+        return type(self)(**{**fields, "code": source.dependencies.digests})
+
     @property
     def recorded_digests(self) -> set[str]:
         """The digests under which the model and its scores record this recipe."""

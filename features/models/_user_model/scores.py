@@ -1,7 +1,8 @@
 """Turns what an own model's `score` returns into a `scores` artifact."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
+from functools import partial
 from typing import Any, cast
 
 import numpy as np
@@ -13,38 +14,149 @@ from features.extract.clips.table import read_clips
 from features.models._user_model.object_scores import ScoredObjects, read_scored_objects
 from features.models.base import Features
 from features.models.clip_scoring import clip_to_frame_scores
-from features.models.scores import _EMPTY_FRAME_SCORE, OBJECT_SCORES, SCORES, ConcatScoresWriter, ScoresWriter
+from features.models.scores import (
+    _EMPTY_FRAME_SCORE,
+    CELL_GRIDS,
+    CELL_SCORES,
+    OBJECT_SCORES,
+    SCORES,
+    ConcatScoresWriter,
+    ScoresWriter,
+)
 from features.store.arrays import ArraySpec
 from features.store.artifact import ArtifactWriter
 
-# One video's scores: float64 (frames,), or its scored objects.
-UserScores = np.ndarray | ScoredObjects
+CELL_RANGE = "cell_range"  # a statistic: the lowest and the highest value of the maps, which are no probabilities
+
+
+@dataclass(frozen=True)
+class FrameScores:
+    """The scores of one video's frames.
+
+    frames  float64 (frames,)
+    maps    float32 (frames, rows, columns), or None
+    filled  the number of frames at its ends that were NaN, and have the nearest score
+    """
+
+    frames: np.ndarray
+    maps: np.ndarray | None = None
+    filled: int = 0
+
+
+UserScores = FrameScores | ScoredObjects
 
 
 def read_result(result: Any, video: Features, reads: Sequence[str], where: str) -> UserScores:
     """Check what `score` returned, and expand scores per clip to frames. Raises UserCodeError for another shape."""
-    if isinstance(result, Mapping):
+    if isinstance(result, Mapping) and not ("maps" in result and result.keys() <= {"frames", "maps"}):
         return read_scored_objects(result, video, reads, where)
-    scores, expected = as_numbers(result), f"one value per frame ({video.frames})"
-    flat = scores.ravel() if scores is not None and scores.ndim and scores.size == len(scores) else None
     with np.errstate(over="ignore", invalid="ignore"):  # the step rejects scores that are not finite
-        if flat is not None and len(flat) == video.frames:
-            return flat.astype(np.float64)
-        if "clips" in reads:
-            with video.open("clips") as artifact:
-                clips = read_clips(artifact)
-            if flat is not None and len(flat) == len(clips):
-                frames = clip_to_frame_scores(flat.astype(np.float64), clips.start, clips.stop, video.frames)
-                return frames.astype(np.float64)
-            expected += f" or per clip ({len(clips)})"
+        if not isinstance(result, Mapping):
+            return _read_maps(result, video.frames) or _read_frames(result, video, reads, where)
+        if (scores := _read_maps(result["maps"], video.frames)) is None:
+            raise UserCodeError(
+                f"score returned {describe_value(result['maps'])} as 'maps' for {video.name}; expected "
+                f"({video.frames}, rows, columns) ({where})"
+            )
+        own = _read_frames(result["frames"], video, reads, where) if "frames" in result else scores
+        return FrameScores(own.frames, scores.maps, max(own.filled, scores.filled))
+
+
+def _read_maps(result: Any, frames: int) -> FrameScores | None:
+    """Read one map per frame, and score each frame with its mean. None for any other shape."""
+    maps = as_numbers(result)
+    sides = [] if maps is None else [side for side in maps.shape if side != 1]
+    if maps is None or not maps.size or len(sides) < 2 or sides[:-2] != ([frames] if frames > 1 else []):
+        return None
+    maps, missing = _fill_margins(maps.reshape(frames, *sides[-2:]))
+    return FrameScores(maps.mean((1, 2), np.float64), maps.astype(np.float32), int(missing.sum()))
+
+
+def _read_frames(result: Any, video: Features, reads: Sequence[str], where: str) -> FrameScores:
+    scores, expected = as_numbers(result), f"one value per frame ({video.frames})"
+    count = scores.size if scores is not None and scores.size in scores.shape else 0
+    values, missing = _fill_margins(np.empty(0) if scores is None or not count else scores.ravel().astype(np.float64))
+    if count == video.frames:
+        return FrameScores(values, filled=int(missing.sum()))
+    if "clips" in reads:
+        with video.open("clips") as artifact:
+            clips = read_clips(artifact)
+        if count == len(clips):
+            expand = partial(clip_to_frame_scores, start=clips.start, stop=clips.stop, frames=video.frames)
+            return FrameScores(expand(values), filled=int((expand(missing) > 0).sum()) if missing.any() else 0)
+        expected += f" or per clip ({len(clips)})"
     if kind := next((kind for kind in ("cubes", "objects", "poses", "boxes") if kind in reads), None):
         expected += f", or {{{kind!r}: values}} with one per row"
+    expected += f", or maps ({video.frames}, rows, columns)"
+    if scores is not None and scores.squeeze().ndim in (1, 3) and len(scores.squeeze()) < video.frames:
+        expected += "; pad an unscored start or end with NaN"
     raise UserCodeError(f"score returned {describe_value(result)} for {video.name}; expected {expected} ({where})")
+
+
+def _fill_margins(rows: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+    """Replace the rows of NaN at both ends with the nearest other row. Also returns which they are, bool (rows,)."""
+    scored, numbers = np.flatnonzero(~np.isnan(rows).all(tuple(range(1, rows.ndim)))), np.arange(len(rows))
+    nearest = numbers.clip(scored[0], scored[-1]) if len(scored) else numbers
+    missing = nearest != numbers
+    return rows[nearest] if missing.any() else rows, missing
 
 
 def scored_values(scores: UserScores) -> np.ndarray:
     """Return the score of each frame or object."""
-    return scores.rows[:, 5] if isinstance(scores, ScoredObjects) else scores
+    return scores.rows[:, 5] if isinstance(scores, ScoredObjects) else scores.frames
+
+
+class UserScoresWriter:
+    """Writes the results of `score`: maps at once, since a dataset's do not fit in memory, and the rest at the end."""
+
+    def __init__(self, out: ArtifactWriter, where: str) -> None:
+        self._out, self._where = out, where
+        self._videos: list[Features] = []
+        self._results: list[UserScores] = []
+        self._map_ends: list[float] = []
+
+    def add(self, video: Features, result: UserScores) -> None:
+        """Add a video. Raises UserCodeError if it has NaN between its scores, or if only some videos have maps."""
+        maps = result.maps if isinstance(result, FrameScores) else None
+        if self._videos and (maps is not None) != bool(self._map_ends):
+            raise UserCodeError(
+                f"score returned maps for only one of {self._videos[0].name} and {video.name}; expected the same kind "
+                f"of result for all videos ({self._where})"
+            )
+        if isinstance(result, FrameScores):
+            self._reject(video, np.isnan(result.frames))
+            result = replace(result, maps=None)
+        if maps is not None:
+            self._reject(video, ~np.isfinite(maps).all((1, 2)))
+            self._write_maps(maps)
+        self._videos.append(video)
+        self._results.append(result)
+
+    def _reject(self, video: Features, invalid: np.ndarray) -> None:
+        if invalid.any():
+            raise UserCodeError(
+                f"{invalid.sum()} of {video.frames} scores are not finite in {video.name}, first at frame "
+                f"{invalid.argmax()}; only whole frames before or after the scored ones may be NaN ({self._where})"
+            )
+
+    def _write_maps(self, maps: np.ndarray) -> None:
+        if not self._map_ends:  # squared errors can be too large or too small for the built-in models' float16
+            self._out.add(ArraySpec(CELL_SCORES, "float32", (), 2**20, ("cell",)))
+            self._out.add(ArraySpec(CELL_GRIDS, "int64", (2,), 4096, ("video", "side")))
+        self._out.append(CELL_SCORES, maps.ravel())
+        self._out.append(CELL_GRIDS, np.array([maps.shape[1:]], np.int64))
+        self._map_ends += [float(maps.min()), float(maps.max())]
+
+    def close(self) -> None:
+        """Write the scores of frames and objects, and the statistics."""
+        write_scores(self._out, self._videos, self._results)
+        if self._map_ends:
+            self._out.note(**{CELL_RANGE: [min(self._map_ends), max(self._map_ends)]})
+        if filled := sum(each.filled for each in self._results if isinstance(each, FrameScores)):
+            counts = f"{filled:,} of {sum(video.frames for video in self._videos):,} frames"
+            self._out.note(
+                remarks=[f"{counts} are unscored (NaN) at a video's start or end, and take the nearest score"]
+            )
 
 
 def write_scores(out: ArtifactWriter, videos: Sequence[Features], results: Sequence[UserScores]) -> None:
@@ -66,8 +178,8 @@ def write_scores(out: ArtifactWriter, videos: Sequence[Features], results: Seque
                 located = np.isfinite(result.rows).all(axis=1)  # a pose without any keypoint has no box to draw
                 writer.video(video.source, frames.astype(dtype), result.rows[located].astype(dtype), ids[located])
             else:
-                rounded = result.astype(np.float32)
-                writer.video(video.source, np.where(np.isfinite(rounded), result, rounded).astype(dtype))
+                rounded = result.frames.astype(np.float32)
+                writer.video(video.source, np.where(np.isfinite(rounded), result.frames, rounded).astype(dtype))
     writer.close()
     if objects:
         out.note(**{_EMPTY_FRAME_SCORE: lowest})

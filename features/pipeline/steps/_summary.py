@@ -11,6 +11,7 @@ from features.datasets.discovery.videos import skipped_image_notes
 from features.errors import StoreError
 from features.evaluate.evaluation import Evaluation
 from features.evaluate.scores import Scores
+from features.pipeline._code_changes import own_model_notes
 from features.pipeline._report_outputs import outputs_digest, record_outputs
 from features.pipeline._result_caveats import dataset_notes, seed_family
 from features.pipeline._work_rows import work_rows
@@ -46,11 +47,12 @@ def write_table(job: Job) -> Receipt:
         data = results_data(run, evaluation)
     receipts, folder = list(read_receipts(job.plan.folder)), job.plan.config.work
     remarks, has_outages = _first_model_remarks(run)
+    notes = run_notes(run, receipts)
     summary = format_summary(
         title(job),
         work_rows(run, receipts, key),
         with_logs(recorded_failures(run), job, receipts),
-        [*run_notes(run, receipts), *remarks],
+        [*notes, *(remark for remark in remarks if not any(note.endswith(remark) for note in notes))],
         skipped_models=run.stages.skipped,
         failed_models=run.stages.failed,
         closing=collect_caveats(run),
@@ -129,7 +131,7 @@ def run_notes(run: Run, receipts: Sequence[Receipt]) -> list[str]:
     gaps = [f"{video}: {text}" for video, index in _indexes(run).items() if (text := describe_gaps(index))]
     repairs = [f"{name} was damaged in the store and has been recomputed" for name in repaired]
     skipped = skipped_image_notes(video.path for video in run.videos)
-    return [*dataset_notes(run), *skipped, *gaps, *repairs, *start_time_notes(run)]
+    return [*dataset_notes(run), *skipped, *gaps, *repairs, *start_time_notes(run), *own_model_notes(run)]
 
 
 def report_receipt(job: Job, run: Run) -> Receipt:

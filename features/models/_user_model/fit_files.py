@@ -1,0 +1,158 @@
+"""The files that the user's `fit` reads and writes, over all its attempts.
+
+A key does not cover them. So a journal beside the checkpoints has the digest that each input had when it was opened,
+even if the job is killed, and the model has the digest that each output had when `fit` ended.
+"""
+
+# ruff: noqa: PTH100, PTH112, PTH113, PTH120, PTH204  (unlike Path's methods, these follow no link, or never raise)
+
+import json
+import logging
+import os
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
+from itertools import islice
+from pathlib import Path
+from typing import Any, Literal, NamedTuple
+
+from features._user_code.opened_files import MAX_RECORDED, OPENED_STORE, changed_files, content_digest, locate_recorded
+from features._user_code.option_files import WEIGHTS_SUFFIXES, may_write, named_folders
+from features.errors import UserCodeError
+from features.extract._user_code import UserCode
+
+LOGGER = logging.getLogger(__name__)
+OUTPUTS = "fit_outputs"  # a statistic of a model: path -> digest. Of its scores: those of them that `score` read
+_MAX_SEARCHED = 2000  # files of one folder; more than that is a dataset
+
+
+class Entry(NamedTuple):
+    """A line of the journal. A file is `unclear` if a library may write it unseen, as `torch.save` does."""
+
+    role: Literal["input", "unclear", "output", "store"]
+    name: str
+    digest: str = ""
+
+
+def read_journal(file: Path, code_folder: Path) -> dict[str, Entry]:
+    """Return absolute path -> entry. Empty if there is no journal."""
+    entries = {}
+    for line in file.read_bytes().splitlines() if file.exists() else ():
+        with suppress(ValueError, TypeError):  # a line that was cut short
+            entry = Entry(*json.loads(line))
+            entries[os.path.abspath(locate_recorded(entry.name, code_folder))] = entry
+    return entries
+
+
+def changed_entries(entries: dict[str, Entry], role: str) -> list[str]:
+    """Return the files of a role that were edited or deleted. One whose folder is absent is on another machine."""
+    return [
+        os.path.relpath(path)
+        for path, entry in entries.items()
+        if entry.role == role and os.path.isdir(os.path.dirname(path)) and content_digest(Path(path)) != entry.digest
+    ]
+
+
+class FitFiles:
+    """Keeps the journal of one attempt, which continues that of the earlier ones."""
+
+    def __init__(self, journal: Path, code: UserCode) -> None:
+        self._journal, self._code, self._watch = journal, code, code.watch
+        self._entries = read_journal(journal, code.folder)
+        self._training = code.training_code()
+        self._writes = may_write(self._training)
+        self._named = {os.path.abspath(file): file.is_absolute() for file in code.named_files(self._training)}
+        self._opened: set[str] = set()
+        self._inputs = 0
+
+    def changed(self, role: str) -> list[str]:
+        """Return the files of a role that differ from those of the earlier attempts, or that have appeared since."""
+        new = self._named.keys() - self._entries.keys() if self._journal.exists() and role == self._named_role else ()
+        return changed_entries(self._entries, role) + sorted(map(os.path.relpath, filter(self._watch.is_data, new)))
+
+    @property
+    def _named_role(self) -> Literal["input", "unclear"]:
+        return "unclear" if self._writes else "input"
+
+    @contextmanager
+    def recording(self) -> Iterator[None]:
+        """Note the files that the code names or has opened, and those that it opens in the block."""
+        self._append("")
+        for path, absolute in self._named.items():
+            if path not in self._entries and self._watch.is_data(path):
+                self._add(path, Entry(self._named_role, self._watch.name(path, absolute), content_digest(Path(path))))
+        with self._watch.reporting(self._note):
+            yield
+
+    def _note(self, path: str, absolute: bool, writes: bool) -> None:
+        known = self._entries.get(path)
+        if not path:
+            self._add(str(self._watch.folder), Entry("store", os.curdir))
+        elif writes:
+            if self._watch.is_data(path):
+                self._add(path, Entry("output", self._watch.name(path, absolute)))
+        elif self._watch.is_keyed(path):
+            if self._is_new(path):
+                self._code.require_unchanged_files()
+        elif path not in self._opened and (known.role != "output" if known else self._inputs < MAX_RECORDED):
+            self._note_input(path, absolute)
+
+    def _note_input(self, path: str, absolute: bool) -> None:
+        if self._watch.is_data(path) and os.path.isfile(path):
+            self._opened.add(path)
+            self._inputs += 1
+            unclear = self._writes and (path.endswith(WEIGHTS_SUFFIXES) or self._is_new(path))
+            name = self._watch.name(path, absolute)
+            self._add(path, Entry("unclear" if unclear else "input", name, content_digest(Path(path))))
+
+    def _is_new(self, path: str) -> bool:
+        """Return whether a file has changed during this attempt."""
+        with suppress(OSError):
+            return os.path.isfile(path) and self._watch.is_recent(os.path.getmtime(path))
+        return False
+
+    def _add(self, path: str, entry: Entry) -> None:
+        if self._entries.get(path) != entry:
+            self._entries[path] = entry
+            self._append(json.dumps(entry))
+
+    def _append(self, line: str) -> None:
+        with self._journal.open("a", encoding="ascii") as file:
+            file.write(line + "\n")
+
+    def statistics(self) -> dict[str, Any]:
+        """Return the model's record of its files. Call this as soon as `fit` has ended."""
+        entries = self._entries.values()
+        inputs = {each.name: each.digest for each in entries if each.role == "input"}
+        written = {path: each.name for path, each in reversed(self._entries.items()) if each.role == "output"}
+        written = {path: self._watch.name(path, absolute=False) for path in self._unseen_outputs()} | written
+        existing = islice(filter(os.path.isfile, written), MAX_RECORDED)
+        outputs = {written[path]: content_digest(Path(path)) for path in existing}
+        store = {OPENED_STORE: True} if any(each.role == "store" for each in entries) else {}
+        return self._code.opened_files(written.values(), inputs) | store | ({OUTPUTS: outputs} if outputs else {})
+
+    def _unseen_outputs(self) -> Iterator[str]:
+        """Yield the files that have changed during this attempt, in the folders where a library may have saved them."""
+        if not self._writes:
+            return
+        folders = {self._watch.folder, self._code.folder, *named_folders(self._code.options, self._training)}
+        for folder in sorted({*map(os.path.abspath, folders), *self._watch.made_folders}):
+            with suppress(OSError), os.scandir(folder) as listing:
+                for path in (each.path for each in islice(listing, _MAX_SEARCHED) if not each.name.startswith(".")):
+                    is_input = path in self._entries and self._entries[path].role == "input"
+                    if not is_input and self._is_new(path) and self._watch.is_data(path):
+                        yield path
+
+
+def require_outputs(code: UserCode, outputs: Mapping[str, str]) -> dict[str, str]:
+    """Return the outputs of `fit` that `score` has read. Raises UserCodeError if one has another content by now."""
+    read = code.files_read_by_score(outputs)
+    if changed := changed_files(read, code.folder):
+        raise UserCodeError(
+            f"score reads {changed[0]}, which fit wrote and something else has replaced, such as another seed; "
+            f"return its content from fit instead ({code.where})"
+        )
+    weights = {name: was for name, was in outputs.items() if name.endswith(WEIGHTS_SUFFIXES)}
+    if changed := changed_files(weights, code.folder):  # a library may have opened it unseen
+        message = "%s: fit wrote %s, and something else has replaced it, such as another seed; score must not read it"
+        LOGGER.warning(message, code.where, changed[0])
+    return read

@@ -1,0 +1,43 @@
+"""Notices on `work/checkpoints`: which trainings resume, and how much space the others take."""
+
+import os
+from collections.abc import Iterator
+
+from features.config.stages import ModelStage
+from features.extract._user_code import UserCodeRecipe
+from features.models._user_model.checkpoints import Checkpoints
+from features.models._user_model.fit_files import changed_entries, read_journal
+from features.pipeline.run import Run
+from features.store.usage import folder_bytes
+from features.utils.formatting import format_count, format_size
+
+
+def checkpoint_notices(run: Run) -> Iterator[str]:
+    """Yield a line for each training that resumes, and one for all checkpoints that this config will not use."""
+    root = run.config.work / "checkpoints"
+    found = {
+        folder.name: each
+        for folder in root.glob("*/")
+        if folder.suffix != ".job" and (each := Checkpoints(folder)).has_work()
+    }
+    if not found or not run.videos.known.all():  # a model has no key until its videos are indexed
+        return
+    for stage in run.stages.models:
+        key = run.model_key(stage)
+        if key in found and not run.store.has("model", key) and not _is_outdated(found.pop(key), stage):
+            yield f"{stage.label}: resuming from {os.path.relpath(root / key)}"
+    if sizes := {name: folder_bytes(each.folder) + folder_bytes(each.job_folder) for name, each in found.items()}:
+        yield (
+            f"{os.path.relpath(root)} has {format_size(sum(sizes.values()))} from "
+            f"{format_count(len(sizes), 'abandoned training')}, most in {max(sizes, key=sizes.__getitem__)}; "
+            "delete those that no other config or setting should resume"
+        )
+
+
+def _is_outdated(checkpoints: Checkpoints, stage: ModelStage) -> bool:
+    """Return whether the job will start again, which it then explains."""
+    model = getattr(stage.recipe, "model", stage.recipe)
+    if not isinstance(model, UserCodeRecipe):
+        return False
+    parts = [checkpoints, *map(Checkpoints, checkpoints.folder.glob("fold-*"))]
+    return any(changed_entries(read_journal(each.journal, model.folder), "input") for each in parts)

@@ -1,0 +1,91 @@
+"""What frame-prediction models return: scores with a batch axis or unscored margins, and error maps."""
+
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+import features
+from features.errors import UserCodeError
+from features.models._user_model.scores import UserScoresWriter, read_result
+from features.models.base import Features
+from tests.pipeline.test_own_code import stored
+from tests.user_code.test_fit_effects import CONFIG
+from tests.user_code.test_training import scores, write
+
+VIDEO = Features("0" * 64, 5, 8, 8, "test", None, id="a")
+PADDED = np.array([np.nan, np.nan, 1, 2, np.nan])
+MAPS = PADDED[:, None, None] * [[0, 2, 1], [1, 1, 1]]
+
+
+@pytest.mark.parametrize(
+    "result",
+    [
+        PADDED,
+        PADDED[None],
+        PADDED[None, :, None],
+        MAPS,
+        MAPS[None, :, None],
+        {"maps": MAPS},
+        {"maps": -MAPS, "frames": PADDED},
+    ],
+)
+def test_margins_take_the_nearest_score(result):
+    read = read_result(result, VIDEO, (), "")
+    assert read.frames.tolist() == [1, 1, 1, 2, 2] and read.filled == 3
+
+
+@pytest.mark.parametrize(
+    ("result", "message"),
+    [
+        (
+            np.ones(3),
+            r"shape \(3,\) for a; expected one value per frame \(5\), or maps \(5, rows, columns\); pad .* NaN",
+        ),
+        (np.ones((3, 4, 4)), "pad an unscored start or end"),
+        (np.ones((5, 1, 4)), r"shape \(5, 1, 4\)"),
+        (np.ones((5, 3, 4, 4)), r"shape \(5, 3, 4, 4\)"),
+        (np.ones((5, 0, 4)), r"shape \(5, 0, 4\)"),
+        (1.0, r"shape \(\)"),
+        ({"maps": np.ones(5)}, r"as 'maps' for a; expected \(5, rows, columns\)"),
+        ([1, np.nan, 1, 1, 1], "1 of 5 scores are not finite in a, first at frame 1"),
+        (np.full(5, np.nan), "5 of 5 scores are not finite"),
+        ({"maps": MAPS + np.array([0, 0, np.inf]), "frames": PADDED}, "not finite"),
+    ],
+)
+def test_a_wrong_result_is_explained(result, message):
+    with pytest.raises(UserCodeError, match=message):
+        UserScoresWriter(None, "").add(VIDEO, read_result(result, VIDEO, (), ""))
+
+
+def test_unscored_clips_are_noted_in_the_summary(lab):
+    write("class Model(Base):\n    def score(self, state, video): return [[np.nan, 1, 2]]")
+    lab.run(**CONFIG, report="table")
+    assert scores(lab).tolist() == ([1] * 8 + [2] * 6) * 2
+    assert Path("work/summary.txt").read_text().count("8 of 28 frames are unscored") == 1
+
+
+def test_error_maps_of_any_scale_get_pixel_metrics(lab):
+    masks = np.zeros((14, 72, 96), np.uint8)
+    masks[7:, :36, :48] = 1
+    Path("videos/labels/test").mkdir(parents=True)
+    for video in Path("videos/test").iterdir():
+        np.save(f"videos/labels/test/{video.stem}.npy", masks)
+    write("""
+class Model(Base):
+    def __init__(self, row, scale):
+        self.row, self.scale = row, scale
+    def score(self, state, video):
+        maps = np.zeros((video.frames, 1, 2, 2))
+        maps[:2], maps[7:, 0, self.row, 0] = np.nan, self.scale
+        return maps
+""")
+    right, wrong = {"label": "right", "row": 0, "scale": 1e-9}, {"label": "wrong", "row": 1, "scale": 1e9}
+    keys = CONFIG | {"models": [{"name": "idea.py:Model", **each} for each in (right, wrong)]}
+    lab.run(**keys, report="table")
+    places = features.open("store").read_named("videos", "evaluation").meta["statistics"]["result"]["places"]
+    aucs = {each["system"]: each["metrics"]["pixel_auc"]["value"] for each in places if each["role"] == "model"}
+    assert aucs == {"right": 1, "wrong": 0.5}
+    read = features.Scores(stored(lab, "scores", "wrong", **keys))
+    maps = read.maps(list(read.sources)[1])
+    assert maps.limits == (0, 1e9) and maps.scores[-1].tolist() == [[0, 0], [1e9, 0]]
