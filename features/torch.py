@@ -17,7 +17,7 @@ from bisect import bisect_right
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import accumulate
 from pathlib import Path
-from typing import Any, Literal
+from typing import TYPE_CHECKING, Any, Literal
 
 import numpy as np
 import torch
@@ -27,6 +27,7 @@ from torch.utils.data import Dataset, Sampler, default_collate
 from features.datasets.people import NO_TRACK_ID
 from features.errors import ConfigError, PackageMissing, StoreError
 from features.extract._array_cache import ArrayCache
+from features.extract._model_videos import model_videos
 from features.extract.clips.segments import average_segments
 from features.extract.clips.table import read_clips
 from features.extract.poses.table import JOINTS
@@ -36,6 +37,9 @@ from features.store.library import Library
 from features.store.linked import StorePaths
 from features.store.video_metadata import VideoMetadata
 from features.utils._local_paths import require_local
+
+if TYPE_CHECKING:
+    from features.models.base import Features
 
 # `Streamed` reads runs of `PART` consecutive windows and interleaves `MIXED` runs at a time.
 PART, MIXED = 128, 16
@@ -48,6 +52,9 @@ class Windows(Dataset[Window]):
 
     Videos shorter than `length` contribute no windows. The dataset is safe to use in `DataLoader` workers: each process
     opens the files itself.
+
+    In a model's `fit` or `score`, pass its videos in place of `store` and `dataset`: `Windows(videos, ["flow"])`. The
+    features and labels are then those that the model gets.
 
     If `frames` are requested but not stored, each window is decoded from its video, starting at the nearest keyframe.
     The pixels are those that the features were computed from. A damaged video is decoded from its start every time.
@@ -82,15 +89,16 @@ class Windows(Dataset[Window]):
         StoreError: A video lacks one of the features, or cannot be found for decoding.
     """
 
+    videos: list[VideoMetadata]
     # For datasets that were pickled by releases without these attributes.
     raw = False
     _sources: Sequence[Any] = ()
 
     def __init__(
         self,
-        store: StorePaths | Library,
-        dataset: str,
-        kinds: Sequence[str],
+        store: "StorePaths | Library | Features | Sequence[Features]",
+        dataset: str | Sequence[str] | None = None,
+        kinds: Sequence[str] | None = None,
         *,
         length: int = 16,
         stride: int | None = None,
@@ -103,11 +111,27 @@ class Windows(Dataset[Window]):
     ) -> None:
         require_local("unpacked", unpacked)
         require_local("root", root)
-        library = store if isinstance(store, Library) else Library(store)
-        self.videos = _videos_of_split(library, dataset, split)
-        self.kinds, self.length, self.stride = tuple(kinds), length, stride or length
+        self.length, self.stride = length, stride or length
         self.unpacked, self.raw = None if unpacked is None else Path(unpacked).absolute(), raw
-        chosen, names = recipes or {}, [video.id for video in self.videos]
+        given = model_videos(store, split=split, recipes=recipes, root=root)
+        if given is not None and (dataset is None) != (kinds is None):
+            kinds = kinds or dataset or ()
+            self.videos, self.kinds = [*given], (kinds,) if isinstance(kinds, str) else tuple(kinds)
+            self._files = [{kind: video.locations(kind) for kind in self.kinds} for video in given]
+        elif given is None and isinstance(dataset, str) and kinds is not None:
+            library = _open_library(store)
+            self.videos, self.kinds = _videos_of_split(library, dataset, split), tuple(kinds)
+            self._locate(library, dataset, recipes or {}, root, reader)
+        else:
+            raise TypeError("expected Windows(store, dataset, kinds), or Windows(videos, kinds) in a model")
+        counts = [max(0, (video.frames - length) // self.stride + 1) for video in self.videos]
+        self.ends = list(accumulate(counts))
+
+    def _locate(
+        self, library: Library, dataset: str, chosen: Mapping[str, Any], root: Path | str | None, reader: str
+    ) -> None:
+        """Find each video's artifacts in a store, and its source if frames must be decoded."""
+        names = [video.id for video in self.videos]
         if "frames" in self.kinds and "frames" not in chosen and "frames" not in library.kinds(dataset):
             self._sources = _open_sources(library, dataset, names, root, reader, self.unpacked)
         self._files = [
@@ -118,8 +142,6 @@ class Windows(Dataset[Window]):
             }
             for video in self.videos
         ]
-        counts = [max(0, (video.frames - length) // self.stride + 1) for video in self.videos]
-        self.ends = list(accumulate(counts))
 
     def __len__(self) -> int:
         return self.ends[-1] if self.ends else 0
@@ -172,6 +194,8 @@ class Bags(Dataset[dict[str, Any]]):
     - `label`: 1 if the video has an anomaly, 0 if it is normal, -1 if that is unknown.
     - `video`: the video ID.
 
+    In a model's `fit` or `score`, pass its videos in place of `store` and `dataset`: `Bags(videos, "clips", 32)`.
+
     A video's segments are computed once. They are kept in a temporary file, which loader workers share and which
     vanishes with the dataset.
 
@@ -193,30 +217,40 @@ class Bags(Dataset[dict[str, Any]]):
         StoreError: A video lacks the feature.
     """
 
+    videos: list[VideoMetadata]
     # For datasets that were pickled by releases without this attribute.
     _pooled: ArrayCache | None = None
 
     def __init__(
         self,
-        store: StorePaths | Library,
-        dataset: str,
-        kind: str = "clips",
+        store: "StorePaths | Library | Features | Sequence[Features]",
+        dataset: str | None = None,
+        kind: str | int | None = "clips",
         segments: int | None = 32,
         *,
         split: str | None = None,
         recipe: Any = None,
         unpacked: Path | str | None = None,
     ) -> None:
+        given = model_videos(store, split=split, recipe=recipe)
+        if given is not None and dataset is not None:  # without a dataset, the positional arguments come one earlier
+            kind, segments = dataset, segments if isinstance(kind, str) else kind
         if segments is not None and (not isinstance(segments, int) or segments < 1):
             raise ConfigError(f"'segments' is {segments!r}; expected a positive integer, or None for all rows")
         require_local("unpacked", unpacked)
-        library = store if isinstance(store, Library) else Library(store)
-        self.videos, self.kind, self.segments = _videos_of_split(library, dataset, split), kind, segments
+        if given is not None and isinstance(kind, str):
+            self.videos, self._files = [*given], [video.locations(kind) for video in given]
+        elif isinstance(dataset, str) and isinstance(kind, str):
+            library = _open_library(store)
+            self.videos = _videos_of_split(library, dataset, split)
+            self._files = [
+                artifact_locations(library, library.read(dataset, each.id, kind, recipe)) for each in self.videos
+            ]
+        else:
+            raise TypeError("expected Bags(store, dataset, kind, segments), or Bags(videos, kind, segments) in a model")
+        self.kind, self.segments = kind, segments
         self.labels = torch.tensor([_video_label(video) for video in self.videos], dtype=torch.int64)
         self.unpacked = None if unpacked is None else Path(unpacked).absolute()
-        self._files = [
-            artifact_locations(library, library.read(dataset, each.id, kind, recipe)) for each in self.videos
-        ]
         self._pooled = None if segments is None else ArrayCache(len(self.videos), self.unpacked)
 
     def __len__(self) -> int:
@@ -246,6 +280,10 @@ class Bags(Dataset[dict[str, Any]]):
         if isinstance(rows, dict):
             raise StoreError(f"{self.kind} is not one array with a row per clip or frame; read it with Windows")
         return np.array(rows, np.float32)
+
+
+def _open_library(store: Any) -> Library:
+    return store if isinstance(store, Library) else Library(store)
 
 
 def _video_label(video: VideoMetadata) -> int:
