@@ -3,7 +3,7 @@
 import logging
 import time
 from array import array
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -17,9 +17,11 @@ from features.config.schema import Config, load_config
 from features.datasets.base import Video
 from features.errors import FeaturesError, NotStored, SourceError, StoreError
 from features.pipeline.run_loader import open_dataset
+from features.report.footage import Footage
 from features.store._links import writable_path
 from features.store.library import Library
 from features.store.manifest import Manifest
+from features.store.naming import ALL_PROJECTS
 from features.store.store import Store
 from features.store.video_metadata import VideoMetadata
 from features.video.checksums import checksum_file, frame_checksums
@@ -95,6 +97,35 @@ def open_source_windows(
     return opened
 
 
+def find_footage(
+    library: Library, manifest: Manifest, dataset: str, root: Path | None = None
+) -> Callable[[str], Footage] | None:
+    """Return a function that opens a video as a manifest's run saw it; None if the dataset has only features.
+
+    The function raises StoreError for a video that is missing or has changed. `root` overrides the dataset's folder.
+    """
+    # Only a generated config knows a `root` from the command line, so the project's other configs are asked too.
+    others = [each for each in Library(library.store, ALL_PROJECTS).roots if each.project == manifest.project]
+    sources, videos = manifest.datasets[dataset], dict[str, Video]()
+    for each in (manifest, *(each for each in others if each.datasets.get(dataset) == sources)):
+        for config in _configs(each):
+            with suppress(FeaturesError):
+                videos = videos if videos.keys() >= set(sources) else _list_videos(config, each, root) | videos
+    if videos and all(video.recording for video in videos.values()):
+        return None
+    scans = open_scan_cache(library.store) if isinstance(library.store, Store) else None
+
+    def open_footage(name: str) -> Footage:
+        if name not in videos or videos[name].recording:
+            raise NotStored(f"cannot find the frames of {name}")
+        index = scans.index(videos[name].path) if scans else None
+        if not index or index.digest != sources.get(name):
+            index = _matching_index(scans, videos[name], sources.get(name))
+        return Footage(videos[name].path, index, _sampling(manifest), source_detail=True)
+
+    return open_footage
+
+
 def _checksum_folder(library: Library, chosen: Path | None) -> Path:
     """Return the folder for frame checksums: in the folder that the user has chosen, or else in the store."""
     if chosen:
@@ -138,14 +169,18 @@ def _find_videos(manifest: Manifest, dataset: str, names: Sequence[str], root: P
     for config in _configs(manifest):
         folder = root or (config.root and Path(manifest.path, config.root))
         try:
-            located = for_listing_videos(config, manifest).model_copy(update={"root": folder})
-            listed = {video.id: video for video in open_dataset(located).videos()}
+            listed = _list_videos(config, manifest, root)
             return [replace(listed[name], path=listed[name].path.absolute()) for name in names]
         except (FeaturesError, KeyError) as error:
             reason = f"no video {error} in {folder}" if isinstance(error, KeyError) else str(error).partition("; ")[0]
     raise NotStored(
         f"the frames of {dataset} are not stored, and its videos cannot be found ({reason}); pass root=FOLDER"
     )
+
+
+def _list_videos(config: Config, manifest: Manifest, root: Path | None) -> dict[str, Video]:
+    located = for_listing_videos(config, manifest).model_copy(update={"root": root} if root else {})
+    return {video.id: video for video in open_dataset(located).videos()}
 
 
 def _configs(manifest: Manifest) -> Iterator[Config]:
