@@ -33,12 +33,14 @@ class Recording:
     frames          number of frames
     height, width   frame size in pixels
     fps             frames per second
+    estimated       whether `frames` is inferred from the features, so that no baseline may use it
     """
 
     frames: int
     height: int
     width: int
     fps: float
+    estimated: bool = field(default=False, compare=False)
 
 
 @dataclass(frozen=True)

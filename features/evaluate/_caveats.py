@@ -1,5 +1,6 @@
 """The short caveats that accompany a result in every output. Their words are stored in evaluations."""
 
+import re
 from collections.abc import Iterable, Sequence
 
 RESULTS_ROLE = "results"  # an evaluation has caveats if its key has an input with this role
@@ -36,6 +37,16 @@ def validation_videos(caveats: Iterable[str]) -> str:
 def part_of_split(used: int, expected: int, split: str) -> list[str]:
     """Return the caveat on a result that lacks videos of the `test` or `training` split."""
     return [f"{used:,} of {expected:,} {split} videos"] if used < expected else []
+
+
+def is_part_of_training(caveat: str) -> bool:
+    """Return whether this is the caveat of `part_of_split` on the training videos."""
+    return re.fullmatch(r"[\d,]+ of [\d,]+ training videos", caveat) is not None
+
+
+def part_of_frames(sampled: int, total: int) -> list[str]:
+    """Return the caveat on a result for which the videos' frames were sampled."""
+    return [f"{sampled:,} of {total:,} frames"] if sampled < total else []
 
 
 def untrained_weights(features: Sequence[str]) -> list[str]:

@@ -34,6 +34,7 @@ class Baseline:
     objects      maps (feature -> artifact) to float64 (n, 6): frame, x1, y1, x2, y2, score; None if it scores only
                  frames
     annotated    whether it is used only for datasets with video-level labels
+    uses_length  whether its scores grow or shrink with the number of frames, which must then be exact
     """
 
     name: str
@@ -43,6 +44,7 @@ class Baseline:
     compute: Callable[[Artifacts, int], np.ndarray]
     objects: Callable[[Artifacts], np.ndarray] | None = None
     annotated: bool = False
+    uses_length: bool = False
 
 
 def widest_box(artifacts: Artifacts, frames: int) -> np.ndarray:
@@ -244,10 +246,16 @@ BASELINES: dict[str, Baseline] = {
             relative_window_speed,
         ),
         Baseline(CONSTANT_BASELINE, 1, (), "the same score for all frames", constant_score),
-        Baseline("frame number", 1, (), "index of the frame in its video", frame_number),
-        Baseline("video length", 1, (), "number of frames in the video", video_length),
+        Baseline("frame number", 1, (), "index of the frame in its video", frame_number, uses_length=True),
+        Baseline("video length", 1, (), "number of frames in the video", video_length, uses_length=True),
         Baseline(
-            "minus video length", 1, (), "minus the number of frames in the video", minus_video_length, annotated=True
+            "minus video length",
+            1,
+            (),
+            "minus the number of frames in the video",
+            minus_video_length,
+            annotated=True,
+            uses_length=True,
         ),
         Baseline(
             "middle of the video",

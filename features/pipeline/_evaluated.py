@@ -6,6 +6,7 @@ from features.config.schema import Config
 from features.config.stages import ModelStage, Stages
 from features.datasets.base import Video
 from features.errors import ConfigError
+from features.evaluate.baselines import BASELINES, middle_of_video
 from features.evaluate.protocols import find_protocols
 from features.evaluate.recipe import EvaluationRecipe, build_evaluation_recipe
 from features.extract.frames.recipe import FramesRecipe
@@ -28,7 +29,26 @@ def resolve_evaluation(config: Config, stages: Stages, videos: Sequence[Video]) 
     for stage in stages.models:
         if stage.label in recipe.beside:
             raise ConfigError(f"model {stage.label!r} has the same name as a baseline; give it another 'label'")
-    return recipe
+    return _without_length_baselines(recipe, videos) if has_estimated_lengths(videos) else recipe
+
+
+def has_estimated_lengths(videos: Sequence[Video]) -> bool:
+    """Return whether the length of any test video is inferred from its features."""
+    return any(video.recording.estimated for video in videos if video.recording and video.split in EVALUATED_SPLITS)
+
+
+def _without_length_baselines(recipe: EvaluationRecipe, videos: Sequence[Video]) -> EvaluationRecipe:
+    """Drop the baselines that would measure how the lengths were estimated.
+
+    A frame's relative position needs no true length. But it ranks whole videos by whether their length is even.
+    """
+    by_frame = any(video.annotation and video.annotation.runs for video in videos if video.split in EVALUATED_SPLITS)
+    kept = {
+        name: version
+        for name, version in recipe.baselines.items()
+        if not BASELINES[name].uses_length and (by_frame or BASELINES[name].compute is not middle_of_video)
+    }
+    return recipe.model_copy(update={"baselines": kept})
 
 
 def all_test_videos_annotated(videos: Sequence[Video]) -> bool:

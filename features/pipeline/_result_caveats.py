@@ -77,7 +77,9 @@ def _other_differences(run: Run) -> list[str]:
 
 def _missing_training(run: Run, stage: ModelStage) -> list[str]:
     """Return a caveat if videos of the training split are absent or failed, and the model would train on them."""
-    if stage.learned or "train" not in stage.recipe.trains_on:
+    if stage.learned:
+        return list(stage.training_caveats)
+    if "train" not in stage.recipe.trains_on:
         return []
     failed = sum(run.videos.listed[row].split == "train" for row in run.trained_on(stage).failed)
     return _caveats.part_of_split(_listed_videos(run, "train") - failed, _expected_videos(run, "train"), "training")

@@ -47,7 +47,7 @@ _FIELD_TYPES = {
 _ENTRY_FIELDS = ("facts_digest", "origin", "config_digest")
 _FROZEN_FIELD_TYPES = {
     **dict.fromkeys(("features", "names"), list),
-    **dict.fromkeys(("models", "learned", "variants", "of_models", "grids"), dict),
+    **dict.fromkeys(("models", "learned", "variants", "of_models", "grids", "training_caveats"), dict),
 }
 
 

@@ -208,6 +208,10 @@ class Aihub(PoseDataset):
             )
         return BlockLabels(path, fields[1])
 
+    def _has_exact_length(self, clip: PoseClip) -> bool:
+        """Only an XML header states the length. Other labels may end before the video does."""
+        return super()._has_exact_length(clip) and isinstance(clip.labels, EventLabels)
+
     def recorded_frames(self, clip: PoseClip) -> int:
         """Return the number of labels, extended to the last frame with a pose if that is later."""
         return max(super().recorded_frames(clip), self.posed_frames(clip))

@@ -144,9 +144,13 @@ class PoseDataset(Dataset):
             if clip.pictures is not None:
                 listed[name] = Video(name, clip.pictures, clip.split, files, annotation=clip.annotation, camera=camera)
             elif clip.poses is not None and (frames := self.recorded_frames(clip)):
-                recording = Recording(frames, *self.picture_size(name), self.fps)
+                recording = Recording(frames, *self.picture_size(name), self.fps, not self._has_exact_length(clip))
                 listed[name] = Video(name, clip.poses, clip.split, files, recording, clip.annotation, camera=camera)
         return listed
+
+    def _has_exact_length(self, clip: PoseClip) -> bool:
+        """Return whether a recording's labels give its length. Its last pose may come before its end."""
+        return clip.labels is not None and self.options.labels != "none"
 
     def recorded_frames(self, clip: PoseClip) -> int:
         """Return a recording's length: its number of labels, or else up to the last frame with a pose."""

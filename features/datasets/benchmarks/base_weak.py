@@ -218,7 +218,7 @@ class WeakDataset(Dataset):
         frames = entry.frames
         if frames is None:
             frames = CLIP_FRAMES * self._clips_in(feature_files, entry.name)
-        recording = Recording(frames, *self.size, self.fps)
+        recording = Recording(frames, *self.size, self.fps, estimated=entry.frames is None)
         return Video(entry.id, feature_files[0], entry.split, files, recording, entry.annotation, camera=camera)
 
     def _clips_in(self, paths: Sequence[Path], video: str) -> int:

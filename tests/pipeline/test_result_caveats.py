@@ -1,0 +1,48 @@
+"""Results on estimated lengths, and of a model from an incomplete training set."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from features.config.schema import read_config
+from features.pipeline.planner import make_plan
+from tests.pipeline.test_publishable_results import runs, table
+from tests.support.lab import Lab, do_all
+from tests.support.segment_dataset import CHANNEL, CLIPS, write_segments
+
+pytestmark = pytest.mark.integration
+CONFIG = {"dataset": "shanghaitech-weak", "features": CLIPS, "models": ["idea.py:Channel"], "report": "table"}
+CONSTANT, MIDDLE = "everything abnormal", "middle of the video"
+
+
+@pytest.fixture
+def lab(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    write_segments(tmp_path / "videos")
+    Path("idea.py").write_text(CHANNEL)
+    return Lab(tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("estimated", "scored", "baselines"),
+    [
+        ("train", "validation", {CONSTANT}),
+        ("test", "test", {CONSTANT, MIDDLE}),
+        ("train", "test", {CONSTANT, MIDDLE, "frame number", "video length", "minus video length"}),
+    ],
+)
+def test_no_baseline_uses_an_estimated_length(lab, capsys, estimated, scored, baselines):
+    lists = json.loads((file := lab.videos / "weak_split.json").read_text())
+    file.write_text(json.dumps(lists | {estimated: [{"name": video["name"]} for video in lists[estimated]]}))
+    lab.run(**CONFIG | {"dataset": {"name": "shanghaitech-weak", "scored": scored}})
+    assert {name for name, row in table(capsys).items() if row["role"] == "baseline"} == baselines
+
+
+def test_a_model_keeps_its_missing_training_videos_on_another_dataset(lab, capsys):
+    Path("config.yaml").write_text(json.dumps(CONFIG))
+    lab.run(**CONFIG)
+    write_segments(lab.folder / "other", videos=6, seed=1)
+    other = {"dataset": {"name": "shanghaitech-weak", "as": "other"}, "root": lab.folder / "other", "report": "table"}
+    do_all(make_plan(read_config({**other, "learned": "config.yaml"}), cores=1, named="other.yaml"))
+    assert "8 of 238 training videos" in runs(capsys, "other", "--csv")
