@@ -1,4 +1,4 @@
-"""How often the 95 % intervals hold the true value, how often equal methods differ, and what the intervals cost.
+"""The coverage, width and power of the 95 % intervals, how often equal methods differ, and what the intervals cost.
 
     python -m bench.intervals
 
@@ -16,10 +16,10 @@ from unittest import mock
 import numpy as np
 from sklearn.metrics import average_precision_score, roc_auc_score
 
-from bench._test_sets import ShanghaiTech, Videos, simulate
+from bench._test_sets import ShanghaiTech, Videos, minus_length, simulate, simulate_misses, ucf_crime_regression
 from bench.machine import save, shared
 from features.datasets.base import NORMAL
-from features.evaluate._intervals import Bounds, ProtocolIntervals
+from features.evaluate._intervals import CONFIDENCE, Bounds, ProtocolIntervals
 from features.evaluate.baselines import available_baselines
 from features.evaluate.evaluation import System, evaluate
 from features.evaluate.metrics import LabelledFrames, pool_frames
@@ -27,19 +27,26 @@ from features.evaluate.protocols import find_protocols
 
 SEEDS, CLIP_FRAMES = 5, 16
 TRIALS, TRAINED_SEEDS, SEED_COUNTS = 1000, 18, (1, 2, 3, 5)
+SIZES = 6, 12, 48, 199
+GRID_SIZES, GRID_VIDEOS, GRID_FRAMES, GRID_ROUNDS = (20, 200), 12, 160, 3
 Size = int | tuple[int, int]  # of a test set: videos of any kind, or abnormal and normal ones
 
 
 def main() -> None:
     """Run the benchmark, then print and save the results."""
     data = ShanghaiTech()
-    seeds, baseline = data.arnet(TRAINED_SEEDS), data.minus_length()
+    seeds, ucf = data.arnet(TRAINED_SEEDS), ucf_crime_regression(ucf_crime()[0])
+    baseline = minus_length(seeds[0])
     pools: dict[str, tuple[Videos, Videos, Sequence[Size]]] = {
         "logistic regression": (data.logistic_regression(), baseline, [18, 36, 72]),
         "AR-Net": (seeds[0], baseline, [(4, 60), (8, 60), (8, 28), (12, 0), (20, 60), (44, 155)]),
+        "UCF-Crime": (ucf, minus_length(ucf), [12, 48, 199]),
         "simulated": (*simulate(1.8, 0), [(4, 4), (4, 60), (8, 60)]),
         "simulated, uneven lengths": (*simulate(1.8, 1.1), [(8, 60), (18, 18)]),
-        "simulated, rare errors": (*simulate(3.3, 0.3), [(12, 0)]),
+        "simulated, rare errors": (*simulate(3.3, 0.3), [(size, 0) for size in SIZES]),
+        "simulated, one in ten missed": (*simulate_misses(3.3, 0.1), SIZES),
+        "simulated, alike": (*simulate_misses(2, 0), [6, 48]),
+        "simulated, weaker rival": (simulate(1.8, 0)[0], simulate(1.3, 0)[1], [(size, 0) for size in SIZES]),
     }
     result = {
         "coverage": {
@@ -48,6 +55,7 @@ def main() -> None:
         },
         "false_verdicts": {"AR-Net": false_verdicts(seeds), "simulated": false_verdicts(simulated_seeds())},
         "added_time": added_time(),
+        "grid_time": {f"{count} seeds": grid_time(count) for count in (1, SEEDS)},
     }
     print(json.dumps(result, indent=1))
     save("intervals", result)
@@ -78,11 +86,32 @@ def added_time() -> float:
         return call
 
     with ExitStack() as stack:
-        for name in ("add", "of"):
+        for name in ("jackknife", "include", "of"):
             stack.enter_context(mock.patch.object(ProtocolIntervals, name, timed(getattr(ProtocolIntervals, name))))
         start = time.process_time()
         evaluate(systems, labels, find_protocols(["raw"]), classes=classes)
         return sum(spent) / (time.process_time() - start - sum(spent))
+
+
+def grid_time(seeds: int) -> dict[str, float]:
+    """Return the median CPU seconds that a small and a large grid take to evaluate, and their ratio.
+
+    Every model gets a lead over every other. The test set is as small as Ped2's, so that these pairs weigh most.
+    """
+    rng, row = np.random.default_rng(0), (np.arange(GRID_FRAMES) < GRID_FRAMES // 2).astype(np.int8)
+    labels = dict.fromkeys(map(str, range(GRID_VIDEOS)), row)
+    systems = [
+        System(str(number), "model", {video: rng.normal(row) for video in labels}, family=str(number // seeds))
+        for number in range(max(GRID_SIZES))
+    ]
+
+    def cpu_seconds(models: int) -> float:
+        start = time.process_time()
+        evaluate(systems[:models], labels, find_protocols(["raw"]))
+        return time.process_time() - start
+
+    small, large = np.median([list(map(cpu_seconds, GRID_SIZES)) for _ in range(GRID_ROUNDS)], axis=0).tolist()
+    return {"small": small, "large": large, "ratio": large / small}
 
 
 def ucf_crime() -> tuple[dict[str, np.ndarray], dict[str, str]]:
@@ -102,7 +131,13 @@ def clip_scores(rng: np.random.Generator, labels: np.ndarray) -> np.ndarray:
 
 
 def coverage(model: Videos, rival: Videos, size: Size) -> dict[str, float]:
-    """Return the fraction of the intervals of the AUC, its lead and the AP that hold the true value."""
+    """Draw test sets, and describe their intervals.
+
+    auc, lead, ap   the fraction of these intervals that hold the true value
+    width           the mean for the AUC, next to its median and 95th percentile
+    interval_score  the mean of the AUC's width plus 40 times its distance from the true value; lower is better
+    power           the fraction of the leads that are significant
+    """
     rng, abnormal = np.random.default_rng(0), np.array([video.labels.any() for video in model])
     counts = size if isinstance(size, tuple) else (size,)
     groups = [np.flatnonzero(each) for each in ((abnormal, ~abnormal) if len(counts) > 1 else (abnormal | True,))]
@@ -119,7 +154,17 @@ def coverage(model: Videos, rival: Videos, size: Size) -> dict[str, float]:
             found.append([result.interval, result.leads["rival"], by_ap.of(["model"]).interval])
     (low, high), truths = np.array(found, np.float64).transpose(2, 0, 1), np.array([auc, lead, ap])
     covered = dict(zip(("auc", "lead", "ap"), ((low <= truths) & (truths <= high)).mean(axis=0).tolist(), strict=True))
-    return {"true_auc": auc, "width": float((high - low)[:, 0].mean()), **covered}
+    widths, misses = (high - low)[:, 0], np.abs(auc - np.clip(auc, low[:, 0], high[:, 0]))
+    return {
+        "true_auc": auc,
+        "width": float(widths.mean()),
+        **covered,
+        "median_width": float(np.median(widths)),
+        "p95_width": float(np.quantile(widths, 0.95)),
+        "interval_score": float(np.mean(widths + 2 / (1 - CONFIDENCE) * misses)),
+        "true_lead": lead,
+        "power": float(np.mean((low[:, 1] > 0) | (high[:, 1] < 0))),
+    }
 
 
 def pooled(metric: Callable[..., float], videos: Videos, weights: np.ndarray) -> float:
