@@ -101,9 +101,11 @@ def _fill_margins(rows: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
     return rows[nearest] if missing.any() else rows, missing
 
 
-def scored_values(scores: UserScores) -> np.ndarray:
+def scored_values(scores: UserScores | np.ndarray) -> np.ndarray:
     """Return the score of each frame or object."""
-    return scores.rows[:, 5] if isinstance(scores, ScoredObjects) else scores.frames
+    if isinstance(scores, FrameScores):
+        return scores.frames
+    return scores.rows[:, 5] if isinstance(scores, ScoredObjects) else scores
 
 
 class UserScoresWriter:
@@ -112,7 +114,8 @@ class UserScoresWriter:
     def __init__(self, out: ArtifactWriter, where: str) -> None:
         self._out, self._where = out, where
         self._videos: list[Features] = []
-        self._results: list[UserScores] = []
+        self._results: list[np.ndarray | ScoredObjects] = []
+        self._filled = 0
         self._map_ends: list[float] = []
 
     def add(self, video: Features, result: UserScores) -> None:
@@ -125,12 +128,12 @@ class UserScoresWriter:
             )
         if isinstance(result, FrameScores):
             self._reject(video, np.isnan(result.frames))
-            result = replace(result, maps=None)
+            self._filled += result.filled
         if maps is not None:
             self._reject(video, ~np.isfinite(maps).all((1, 2)))
             self._write_maps(maps)
         self._videos.append(video)
-        self._results.append(result)
+        self._results.append(result.frames if isinstance(result, FrameScores) else result)
 
     def _reject(self, video: Features, invalid: np.ndarray) -> None:
         if invalid.any():
@@ -152,14 +155,16 @@ class UserScoresWriter:
         write_scores(self._out, self._videos, self._results)
         if self._map_ends:
             self._out.note(**{CELL_RANGE: [min(self._map_ends), max(self._map_ends)]})
-        if filled := sum(each.filled for each in self._results if isinstance(each, FrameScores)):
-            counts = f"{filled:,} of {sum(video.frames for video in self._videos):,} frames"
+        if self._filled:
+            counts = f"{self._filled:,} of {sum(video.frames for video in self._videos):,} frames"
             self._out.note(
                 remarks=[f"{counts} are unscored (NaN) at a video's start or end, and take the nearest score"]
             )
 
 
-def write_scores(out: ArtifactWriter, videos: Sequence[Features], results: Sequence[UserScores]) -> None:
+def write_scores(
+    out: ArtifactWriter, videos: Sequence[Features], results: Sequence[np.ndarray | ScoredObjects]
+) -> None:
     """Write the scores of these videos. A frame without objects gets 0, or the lowest score of all if that is less."""
     values = np.concatenate([np.empty(0), *map(scored_values, results)])
     objects = [each for each in results if isinstance(each, ScoredObjects)]
@@ -178,8 +183,8 @@ def write_scores(out: ArtifactWriter, videos: Sequence[Features], results: Seque
                 located = np.isfinite(result.rows).all(axis=1)  # a pose without any keypoint has no box to draw
                 writer.video(video.source, frames.astype(dtype), result.rows[located].astype(dtype), ids[located])
             else:
-                rounded = result.frames.astype(np.float32)
-                writer.video(video.source, np.where(np.isfinite(rounded), result.frames, rounded).astype(dtype))
+                rounded = result.astype(np.float32)
+                writer.video(video.source, np.where(np.isfinite(rounded), result, rounded).astype(dtype))
     writer.close()
     if objects:
         out.note(**{_EMPTY_FRAME_SCORE: lowest})
@@ -187,7 +192,7 @@ def write_scores(out: ArtifactWriter, videos: Sequence[Features], results: Seque
             folds._mark_empty(np.concatenate([*map(_empty_frames, videos, results)]))
 
 
-def _empty_frames(video: Features, result: UserScores) -> np.ndarray:
+def _empty_frames(video: Features, result: np.ndarray | ScoredObjects) -> np.ndarray:
     if isinstance(result, ScoredObjects):
         return np.isneginf(result.frame_scores(video.frames))
     return np.zeros(video.frames, bool)
