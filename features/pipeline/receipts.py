@@ -19,12 +19,13 @@ class Receipt:
     failed      video ID -> why it has no artifact, or was left out of a dataset-wide step
     repaired    damaged artifacts that were recomputed, such as `flow of test/01`
     frames, seconds, bytes      totals of what was computed
-    device      where it was computed
+    device      where it was computed; a GPU has the number that selects it in the run's config
     busy        GPU utilisation, from 0 to 1; 0 if unknown
     threads     the job's threads, if they fed a GPU or computed in parallel
     errors      model label -> why its training or scoring failed; for a feature, video ID -> the error in user code
     frame_cost  seconds per frame that the cost model predicted; later plans compare it with `seconds`
     planned_device  the job's GPU, if its networks fell back to the CPU
+    gpu         the UUID of the GPU that the job chose among several, or else its entry in CUDA_VISIBLE_DEVICES
     """
 
     rule: str
@@ -43,6 +44,7 @@ class Receipt:
     errors: dict[str, str] = field(default_factory=dict)
     frame_cost: float = 0.0
     planned_device: str = ""
+    gpu: str = ""
 
 
 def write_receipt(plan: Plan, receipt: Receipt) -> None:

@@ -1,5 +1,6 @@
 """Networks, models and a whole run on two mock CUDA devices, which compute real values and reject mixed devices."""
 
+import fcntl
 import json
 import os
 import shutil
@@ -100,11 +101,11 @@ def test_networks(environment, selected, tmp_path):
     assert "skipped" not in run_python(PROJECT, environment, "-m", "pytest", tests, *options)
 
 
-def run_project(folder, environment, **config):
+def run_project(folder, environment, cores=4, **config):
     """Run a config on a lab's videos. Return the receipts, and what was counted apart from each job's self-test."""
     Lab(folder).film()
     (folder / "config.yaml").write_text(yaml.safe_dump({"dataset": "folder", "root": "videos", **config}))
-    command = ["-c", "import sys; from features.cli import main; sys.exit(main())", "run", "--cores", "4"]
+    command = ["-c", "import sys; from features.cli import main; sys.exit(main())", "run", "--cores", str(cores)]
     run_python(folder, environment | {"MOCK_CUDA_LOG": str(folder / "log")}, *command, "--config-file", "config.yaml")
     counts = Counter()
     for line in (folder / "log").read_text().splitlines():
@@ -137,3 +138,27 @@ def test_own_code_stays_on_the_chosen_device(environment, tmp_path):
     clips, model = {"backend": "idea.py:embed", "length": 4}, {"name": "idea.py:OnGpu", "title": "a"}
     _, counts = run_project(tmp_path, environment, device="cuda:1", features={"clips": clips}, models=[model])
     assert counts["cuda:1"] and counts["float32"] and not counts["cuda:0"] and not counts["tf32"]
+
+
+PUBLISHED = """
+import torch
+
+
+def embed(clips):
+    colours, net = torch.tensor(clips).float().mean((1, 2, 3)).to("cuda:0"), torch.nn.Linear(3, 2)
+    assert [torch.cuda.get_device_properties(number).uuid for number in (0, 1)] == ["0-1", "0-0"]
+    result = torch.nn.DataParallel(net).cuda()(colours)
+    assert torch.allclose(result, net(colours))
+    return result.detach()
+"""
+
+
+def test_a_jobs_second_gpu_is_cuda_0_and_the_other_stays_visible(environment, tmp_path):
+    (tmp_path / "idea.py").write_text(PUBLISHED)
+    (devices := Path(environment["MOCK_CUDA_FOLDER"], "devices")).mkdir(exist_ok=True)
+    clips = {"backend": "idea.py:embed", "length": 4}
+    with (devices / "nvidia0").open("w") as held:
+        fcntl.flock(held, fcntl.LOCK_EX)
+        receipts, _ = run_project(tmp_path, environment, cores=1, features={"clips": clips}, models=[], report="table")
+    assert {(each.device, each.gpu) for each in receipts if each.rule == "clips"} == {("cuda:1", "1")}
+    assert features.open(tmp_path / "store").read("videos", "test/läufer", "clips").meta["device"] == "cuda:1"

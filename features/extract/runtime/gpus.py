@@ -12,6 +12,7 @@ from itertools import takewhile
 from pathlib import Path
 from shutil import which
 
+from features.extract.runtime._gpu_order import Gpu, first_gpu, list_gpus, put_first
 from features.utils.system import NVIDIA_GPUS
 
 
@@ -23,26 +24,38 @@ def acquire_gpu(count: int, files: Sequence[Path] | None = None) -> int:
     """
     if count == 1:
         return 0
-    candidates = list(enumerate((gpu_files() if files is None else files)[:count]))
-    for number, path in sorted(candidates, key=lambda candidate: -_free_memory(f"cuda:{candidate[0]}")):
+    if first := first_gpu():  # it is elsewhere only if a start-up script had already started CUDA
+        return next((number for number in range(count) if first.uuid and _uuid(number) == first.uuid), 0)
+    visible = [Gpu(number, _nvidia_smi_id(f"cuda:{number}"), _uuid(number)) for number in range(count)]
+    return _lock_free_gpu(visible, gpu_files() if files is None else files).number
+
+
+def acquire_gpu_as_first() -> None:
+    """Lock a GPU like `acquire_gpu`, and put it first in CUDA_VISIBLE_DEVICES. Call this before CUDA starts."""
+    if len(files := gpu_files()) > 1 and len(visible := list_gpus(len(files))) > 1:
+        put_first(_lock_free_gpu(visible, files), visible)
+
+
+def _lock_free_gpu(visible: Sequence[Gpu], files: Sequence[Path]) -> Gpu:
+    for gpu, path in sorted(zip(visible, files, strict=False), key=lambda pair: -_free_memory(pair[0])):
         with suppress(OSError):
-            handle = os.open(_file_of_uuid(_uuid(number), path.parent) or path, os.O_RDONLY)
+            handle = os.open(_file_of_uuid(gpu.uuid, path.parent) or path, os.O_RDONLY)
             try:
                 fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
             except OSError:
                 os.close(handle)
                 continue
-            return number
-    return os.getpid() % count
+            return gpu
+    return visible[os.getpid() % len(visible)]
 
 
-def _free_memory(device: str) -> int:
+def _free_memory(gpu: Gpu) -> int:
     """Return a GPU's free memory in MiB from `nvidia-smi`, which also sees other programs; 0 on failure."""
     command = [
         "nvidia-smi",
         "--query-gpu=memory.free",
         "--format=csv,noheader,nounits",
-        f"--id={_nvidia_smi_id(device)}",
+        f"--id={gpu.uuid or gpu.entry}",
     ]
     try:
         output = subprocess.run(command, capture_output=True, text=True, timeout=30, check=False).stdout.strip()

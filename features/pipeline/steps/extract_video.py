@@ -15,6 +15,7 @@ from features.extract.checked_writer import CheckedWriter
 from features.extract.feature import Extractor, VideoInput
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.runtime._fallbacks import collect_fallbacks
+from features.extract.runtime._gpu_order import device_of_run
 from features.extract.runtime._own_code import plugins_on
 from features.extract.runtime.devices import configure_machine
 from features.pipeline._frame_differences import DifferencedVideo
@@ -145,7 +146,7 @@ class Extraction:
             recipe=self.recipe,
             inputs=video.inputs,
             names=video.source.names,
-            device=self.device,
+            device=device_of_run(self.device),
             threads=self.threads,
         ) as out:
             yield out
