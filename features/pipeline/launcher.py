@@ -19,6 +19,7 @@ from features.pipeline.job import PROGRESS_FOLDER
 from features.pipeline.job_logging import logged_errors
 from features.pipeline.plan import PLAN_VARIABLE, Batch, Plan, load_plan, receipt_path
 from features.pipeline.receipts import failed_videos, read_batch_receipts
+from features.utils._environment import writable_folders
 from features.utils._watchdog import supervised
 from features.utils.formatting import printable
 from features.utils.startup import _RARE_THRESHOLD
@@ -68,7 +69,7 @@ def run_workflow(config: Path, folder: Path, cores: int) -> Iterator[Sequence[Ru
     with (folder / LOG_NAME).open("wb") as log, tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as sources:
         # Snakemake sets the permissions of its copies of the rules, which a home folder on a share may reject.
         command += ["--runtime-source-cache-path", sources]
-        environment = {**os.environ, PLAN_VARIABLE: str(folder.absolute())}
+        environment = {**os.environ, **writable_folders(Path(sources, "cache")), PLAN_VARIABLE: str(folder.absolute())}
         process = subprocess.Popen(
             command, stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT, env=environment
         )  # nobody would see a prompt

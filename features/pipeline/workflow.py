@@ -35,6 +35,7 @@ from features.pipeline.snakemake_config import reparse_config
 from features.registry import find, names
 from features.store.layout import kind_of
 from features.store.naming import config_name
+from features.utils._environment import ensure_user_name
 from features.utils._optional_modes import rejects_chmod
 from features.utils.formatting import format_count
 from features.utils.startup import skip_collection_at_exit
@@ -312,6 +313,7 @@ def load_workflow(
     User errors exit with one line and no traceback. Jobs use huge pages unless the environment sets GLIBC_TUNABLES.
     """
     skip_collection_at_exit()
+    ensure_user_name()
     os.environ.setdefault(*HUGE_PAGES_ENV)
     os.environ.setdefault(*PIP_NO_DEPS_ENV)
     planned = Path(os.environ[PLAN_VARIABLE]) if PLAN_VARIABLE in os.environ else None

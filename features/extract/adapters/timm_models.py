@@ -23,6 +23,7 @@ from features.extract.pretrained.hub_cache import find_cached_model
 from features.extract.pretrained.weights import missing_allowed, weights_get_command
 from features.recipe import Context, Weights
 from features.registry import nearest
+from features.utils._environment import user_folder
 from features.utils.atomic import write_text
 from features.utils.safe_read import reading
 
@@ -147,7 +148,7 @@ def _query_config(name: str) -> dict[str, Any]:
 
     Importing timm takes seconds, so the result is cached in the user's cache directory.
     """
-    caches = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
+    caches = user_folder() or Path(os.devnull)  # without a home, nothing is cached
     cache_file = caches / "vad-features" / f"timm-{timm_version()}" / f"{quote(name, safe='')}.json"
     with suppress(OSError, ValueError):
         return dict(json.loads(cache_file.read_text(encoding="utf-8")))

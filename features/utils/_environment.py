@@ -1,0 +1,52 @@
+"""Settings for a process without a user name or a writable home, as under `docker run --user`."""
+
+import getpass
+import os
+import tempfile
+from pathlib import Path
+
+# Variable -> the subfolder of the user's cache that holds downloaded models.
+MODEL_CACHES = {"HF_HOME": "huggingface", "TORCH_HOME": "torch"}
+
+
+def ensure_user_name() -> None:
+    """Name the user by ID if the system has no name for them, since Snakemake requires one."""
+    try:
+        getpass.getuser()
+    except (KeyError, OSError):  # OSError since Python 3.13
+        os.environ["USER"] = f"uid{os.getuid()}"
+
+
+def user_folder(variable: str = "XDG_CACHE_HOME", name: str = ".cache") -> Path | None:
+    """Return the folder that a variable names, or else `~/NAME`; None without a home."""
+    try:
+        return Path(os.environ.get(variable) or Path.home() / name)
+    except RuntimeError:
+        return None
+
+
+def writable_folders(scratch: Path) -> dict[str, str]:
+    """Return the variables that move unwritable folders of Snakemake and the jobs' libraries to `scratch`.
+
+    Models that are already in the user's cache are still read from there.
+    """
+    cache, settings = user_folder(), user_folder("XDG_CONFIG_HOME", ".config")
+    variables = {}
+    if cache is None or not _can_write(cache / "snakemake"):
+        variables["XDG_CACHE_HOME"] = str(scratch)
+        for variable, name in MODEL_CACHES.items():
+            if cache and not os.environ.get(variable) and os.access(cache / name, os.R_OK):
+                variables[variable] = str(cache / name)
+    if not os.environ.get("MPLCONFIGDIR") and variables and not (settings and _can_write(settings / "matplotlib")):
+        variables["MPLCONFIGDIR"] = str(scratch / "matplotlib")
+    return variables
+
+
+def _can_write(folder: Path) -> bool:
+    """Create a folder and a file in it. Permissions alone do not show a full quota or a server's refusal."""
+    try:
+        folder.mkdir(parents=True, exist_ok=True)
+        with tempfile.TemporaryFile(dir=folder):
+            return True
+    except OSError:
+        return False
