@@ -14,6 +14,7 @@ from typing import Any
 from features import installation
 from features.errors import ConfigError, MissingWeights, WeightsError
 from features.extract.pretrained._failed_downloads import holds_weights
+from features.extract.pretrained._on_demand import fetch_on_demand, promised_weights
 from features.extract.pretrained.catalog import HUB_WEIGHTS, find_catalog_entry, load_catalog, suggest_weights
 from features.extract.pretrained.checkpoints import find_state_dicts, strip_wrappers
 from features.extract.pretrained.export_advice import export_command
@@ -68,9 +69,12 @@ def is_placeholder(weights: Weights) -> bool:
 
 
 def is_present(weights: Weights) -> bool:
-    """Return whether the file or Hub model folder exists on this machine, without reading it."""
+    """Return whether the file or Hub model folder exists on this machine, without hashing it."""
     return weights.path is not None and (
-        weights.path.exists() or (installation.SHARED_WEIGHTS_DIR / weights.name).exists()
+        any(
+            path.is_dir() or holds_weights(path)
+            for path in (weights.path, installation.SHARED_WEIGHTS_DIR / weights.name)
+        )
     )
 
 
@@ -101,6 +105,8 @@ def find_weights(name: str, folders: Sequence[Path]) -> Weights:
             # Recipes are shared with their artifacts, so they must not contain local directories.
             recorded = path.name if Path(spelling).is_absolute() else spelling
             return Weights(name=recorded, sha256=_digest(path), path=path.absolute())
+    if promised := promised_weights(name, folders, missing_allowed()):
+        return promised
     if missing_allowed():
         # In any other subfolder, a file with a catalog name may be a fine-tuned version.
         published = load_catalog().get(canonical_name(name))
@@ -165,6 +171,8 @@ def weights_path(weights: Weights) -> Path:
     for path in (weights.path, installation.SHARED_WEIGHTS_DIR / weights.name):
         if path.is_file() and _digest(path) == weights.sha256:
             return path
+    if fetch_on_demand([weights]):
+        return installation.SHARED_WEIGHTS_DIR / weights.name
     advice = f", or run features weights get {weights.name} --everywhere" if entry else ""
     raise WeightsError(f"weights {weights.path} have changed since the plan was made; start the run again{advice}")
 

@@ -9,6 +9,7 @@ from features.config.event_labeler import resolve_labeler
 from features.config.schema import Config
 from features.config.stages import Stages
 from features.errors import WeightsUnavailable
+from features.extract.pretrained._on_demand import fetch_on_demand, is_fetched_on_demand
 from features.extract.pretrained.missing import (
     can_download,
     download_command,
@@ -61,7 +62,9 @@ def _must_compute(run: Run, missing: np.ndarray, weights: Sequence[Weights]) -> 
 def describe_missing_weights(missing: Sequence[Weights], config: Config) -> str:
     """Format a table of the missing weight files, with instructions for getting them."""
     lines = ["these weight files are missing:", weights_table(missing)]
-    if command := download_command(missing, config.weights):
+    if is_fetched_on_demand(missing):
+        lines.append("A run downloads it without asking.")
+    elif command := download_command(missing, config.weights):
         lines += ["Download them with:", f"  {command}", "Without network access, it prints which files to put where."]
     if unpublished := [weights for weights in missing if not can_download(weights)]:
         lines.append(offline_instructions(unpublished, config.weights))
@@ -69,6 +72,6 @@ def describe_missing_weights(missing: Sequence[Weights], config: Config) -> str:
 
 
 def require_weights(run: Run) -> None:
-    """Raise WeightsUnavailable if the run needs weight files that are missing. Jobs never download."""
-    if missing := required_weights(run):
+    """Raise WeightsUnavailable if the run needs weight files that are missing and not fetched on demand."""
+    if (missing := required_weights(run)) and not fetch_on_demand(missing, run.config.weights):
         raise WeightsUnavailable(describe_missing_weights(missing, run.config), missing[0].name)

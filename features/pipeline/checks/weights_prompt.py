@@ -3,6 +3,7 @@
 import sys
 
 from features.errors import WeightsUnavailable
+from features.extract.pretrained._on_demand import fetch_on_demand
 from features.extract.pretrained.missing import can_download, download_all, weights_table
 from features.pipeline.checks.required_weights import describe_missing_weights, required_weights
 from features.pipeline.run import Run
@@ -16,6 +17,8 @@ def get_missing_weights(run: Run, agreed: bool) -> bool:
     missing = required_weights(run, if_unindexed=agreed)
     if not missing:
         return False
+    if fetch_on_demand(missing, run.config.weights):
+        return True
     interactive = sys.stdin.isatty() and sys.stderr.isatty()
     if not (agreed or interactive) or not any(map(can_download, missing)):
         flag = "\nOr add --get-weights to this command." if all(map(can_download, missing)) else ""
