@@ -6,6 +6,7 @@ This module, `features.torch`, `features.errors` and `features.plugin` are the p
 from typing import TYPE_CHECKING, Any
 
 from features._compat import install
+from features.utils import _torchvision_hook
 
 if TYPE_CHECKING:
     from os import PathLike
@@ -32,6 +33,7 @@ _LAZY_EXPORTS = {
 }
 
 install()
+_torchvision_hook.install()
 
 
 def _load_export(name: str) -> Any:

@@ -6,7 +6,7 @@ from importlib.metadata import distributions
 from pathlib import Path
 
 PACKAGE_DIR = Path(__file__).parent
-# Every run searches this folder in addition to its config's. `make setup` puts one weight file there.
+# Every run searches this folder in addition to its config's.
 SHARED_WEIGHTS_DIR = Path(sys.prefix, "share", "vad-features", "weights")
 DEFAULT_CONFIG_FILE = Path("config.yaml")
 

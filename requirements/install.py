@@ -1,11 +1,12 @@
 """install.py auto|cpu|cuda|cuda12|cuda13: install the locked dependencies and this project, showing progress.
 
 `auto` and `cuda` choose the CUDA version that the machine's GPUs and driver support. Without a driver, `auto` installs
-the CPU build.
+the CPU build. `auto` keeps an installed CUDA build.
 """
 
 import os
 import re
+import shutil
 import subprocess
 import sys
 import sysconfig
@@ -24,16 +25,15 @@ PYTORCH_INDEX = "https://download.pytorch.org/whl"
 # The oldest driver for each CUDA version, and the compute capabilities that its build of torch supports.
 CUDA13_DRIVER, CUDA13_OLDEST_GPU = 580, 7.5
 CUDA12_DRIVER, CUDA12_OLDEST_GPU, CUDA12_NEWEST_GPU = 525, 5.0, 9.0
-# Packages that differ between builds. The last two provide the same module.
-BUILT = ("torch", "torchvision", "onnxruntime", "onnxruntime-gpu")
+ONNXRUNTIMES = ("onnxruntime", "onnxruntime-gpu")  # both provide the same module
+BUILT = ("torch", "torchvision", *ONNXRUNTIMES)  # packages that differ between builds
 FILE = re.compile(
     r" *(?:Downloading|Using cached|Processing) (?:\S*/)?([^/ ]+?)-\d\S*\.(?:whl|gz)(?: \((?:from .*|(\S+) (\w+))\))?$"
 )
 # Thousands of modules that are never imported, or only one at a time.
 NOT_PRECOMPILED = r"site-packages/(.*/tests?|transformers/models)/"
 MAX_COMPILERS = 8
-# The default backbone of the features `objects` and `maps`. The demo runs without it.
-NETWORK = "mobilenet_v2_imagenet.pt"
+TORCHVISION_HOOK = "_vad_features_torchvision"
 MEGABYTES = {None: 0.0, "kB": 0.001, "MB": 1.0, "GB": 1000.0}
 
 
@@ -42,7 +42,8 @@ def main(build: str) -> int:
     if build not in BUILDS:
         print(f"unknown build TORCH={build}; use one of {', '.join(BUILDS)}", file=sys.stderr)
         return 2
-    print("setting up .venv (first run only): 600 MB to download, 2.3 GB on disk, a few minutes", flush=True)
+    first = "setting up .venv (first run only): 600 MB to download, 2.3 GB on disk, a few minutes"
+    print("updating .venv" if is_installed("vad-features") else first, flush=True)
     error = (
         install_lock("base")
         or install_torch(build)
@@ -53,9 +54,8 @@ def main(build: str) -> int:
     if error:
         print(error, file=sys.stderr)
         return 1
+    install_torchvision_hook()
     compile_modules()
-    if warning := install_network():
-        print(warning, file=sys.stderr)
     return 0
 
 
@@ -77,7 +77,11 @@ def choose_build(build: str) -> str:
     """Resolve `auto` and `cuda` to cpu, cuda12 or cuda13, based on this machine's GPUs and driver."""
     if build not in ("auto", "cuda"):
         return build
-    if not any(Path(driver).exists() for driver in DRIVERS):
+    has_driver = any(Path(driver).exists() for driver in DRIVERS)
+    # A login node knows nothing of the GPUs of the jobs that share this environment.
+    if installed_build().startswith("cuda") and (build == "auto" or not has_driver):
+        return installed_build()
+    if not has_driver:
         return "cpu" if build == "auto" else "cuda13"
     # Older drivers cannot report the compute capability, so query the two fields separately.
     driver = min(query_gpus("driver_version"), default=CUDA13_DRIVER)
@@ -112,7 +116,9 @@ def install_build(build: str) -> str:
     present = [*filter(is_installed, BUILT)]
     if present and installed_build() != build:
         subprocess.run([*PIP, "uninstall", "--quiet", "--yes", *present, *cuda_libraries()], check=True)
-    if build != "cpu":
+    elif {*ONNXRUNTIMES} <= {*present}:  # one has overwritten the other
+        subprocess.run([*PIP, "uninstall", "--quiet", "--yes", *ONNXRUNTIMES], check=True)
+    if build not in ("cpu", installed_build()):
         print("  torch with CUDA needs another 4 GB", flush=True)
     if build == "cuda13":
         return install_lock("torch-cuda")
@@ -198,18 +204,11 @@ def compile_modules() -> None:
     subprocess.run([sys.executable, "-m", "compileall", *options, *folders], capture_output=True, check=False)
 
 
-def install_network() -> str:
-    """Download the default backbone for all projects. Return a warning, or "" on success."""
-    arguments = ["weights", "get", NETWORK, "--everywhere"]
-    program = Path(sys.executable).parent / "features"
-    process = subprocess.run([str(program), *arguments], capture_output=True, text=True, check=False)
-    if process.returncode:
-        return (
-            f"{process.stderr}warning: {NETWORK} was not downloaded. The demo runs without it; "
-            f"if a run asks for it, run: features {' '.join(arguments)}"
-        )
-    show(f"  pretrained weights: {NETWORK}\n")
-    return ""
+def install_torchvision_hook() -> None:
+    """Let every program of this environment import torchvision, although torch-cpu.lock has its CUDA build."""
+    packages = Path(sysconfig.get_path("purelib"))
+    shutil.copyfile(HERE.parent / "features/utils/_torchvision_hook.py", packages / f"{TORCHVISION_HOOK}.py")
+    (packages / f"{TORCHVISION_HOOK}.pth").write_text(f"import {TORCHVISION_HOOK}; {TORCHVISION_HOOK}.install()\n")
 
 
 def show(text: str) -> None:

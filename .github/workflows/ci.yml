@@ -54,3 +54,20 @@ jobs:
           cache: pip
           cache-dependency-path: requirements/*.lock
       - run: make test-full CORES=4
+
+  # What pip users get: the newest versions that pyproject.toml admits, not those of the lock files.
+  wheel:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-latest
+    timeout-minutes: 40
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11"
+      - run: pip wheel --no-deps --wheel-dir dist .
+      - run: pip install torch torchvision --index-url https://download.pytorch.org/whl/cpu
+      - run: pip install "$(ls dist/*.whl)[pipeline]"
+      - run: pip check
+      - run: features doctor && features run --cores 4
+        working-directory: ${{ runner.temp }}

@@ -3,6 +3,7 @@
 import importlib.util
 import os
 import re
+import subprocess
 import sys
 import tomllib
 from pathlib import Path
@@ -144,17 +145,43 @@ def test_switching_builds_uninstalls_the_previous_one(install: Any, version: str
     assert removed == [["torch", "onnxruntime", "nvidia-cudnn-cu13"]]
 
 
-def test_failed_download_of_the_backbone_is_a_warning(install: Any, tmp_path: Path, capsys: Any) -> None:
-    (tmp_path / "features").write_text("#!/bin/sh\necho 'features: no connection' >&2; exit 2\n")
-    (tmp_path / "features").chmod(0o755)
-    install.sys.executable, install.sys.stderr = str(tmp_path / "python"), sys.stderr
-    install.compile_modules = lambda: None
+@pytest.mark.parametrize("build", ["auto", "cuda"])
+@pytest.mark.parametrize(("version", "calls"), [("2.13.0+cu126", CUDA12), ("2.13.0", ["torch-cuda"])])
+def test_an_update_on_a_login_node_keeps_the_cuda_build(install: Any, build: str, version: str, calls: Any) -> None:
+    removed, present = [], ["torch", "onnxruntime-gpu"]
+    install.subprocess = SimpleNamespace(run=lambda words, check: removed.append(words[words.index("--yes") + 1 :]))
+    install.is_installed, install.distribution = present.__contains__, lambda name: SimpleNamespace(version=version)
+    assert install.install_torch(build) == ""
+    assert (install.calls, removed) == (calls, [])
+    present.append("onnxruntime")  # which has overwritten the GPU build
+    install.install_torch(build)
+    assert removed == [["onnxruntime", "onnxruntime-gpu"]]
+
+
+def test_setup_downloads_no_weights(install: Any, tmp_path: Path) -> None:
+    install.subprocess = None  # nothing is run but the mock of pip
+    install.sys.stderr, install.compile_modules = sys.stderr, lambda: None
+    install.sysconfig = SimpleNamespace(get_path=lambda name: str(tmp_path))
     assert install.main("cpu") == 0
-    reason, warning = capsys.readouterr().err.splitlines()
-    assert reason == "features: no connection"
-    assert warning.startswith("warning: ") and warning.endswith(f"features weights get {install.NETWORK} --everywhere")
+    assert sorted(path.suffix for path in tmp_path.iterdir()) == [".pth", ".py"]
     install.failing = [len(install.calls) + 1]
-    assert install.main("cpu") == 1, "a missing package is still an error"
+    assert install.main("cpu") == 1, "a missing package is an error"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("start", ["site.addsitedir('.')", "import features"], ids=["make setup", "own code"])
+def test_torchvision_and_timm_can_be_imported(install: Any, tmp_path: Path, start: str) -> None:
+    install.sysconfig = SimpleNamespace(get_path=lambda name: str(tmp_path))
+    install.install_torchvision_hook()
+    code = f"import site, sys; sys.path += {[str(PROJECT), *sys.path]}; {start}; import timm, torchvision"
+    subprocess.run([sys.executable, "-S", "-c", code], cwd=tmp_path, check=True)
+
+
+def test_a_weekly_job_runs_the_demo_from_a_freely_resolved_wheel() -> None:
+    job = yaml.safe_load((PROJECT / ".github/workflows/ci.yml").read_text(encoding="utf-8"))["jobs"]["wheel"]
+    commands = "\n".join(step.get("run", "") for step in job["steps"])
+    assert "schedule" in job["if"] and ".lock" not in commands
+    assert re.search(r"pip install .*whl.*pipeline.*pip check.*features run", commands, flags=re.DOTALL)
 
 
 def test_packages_and_the_project_are_compiled_without_their_tests(install: Any, tmp_path: Path) -> None:

@@ -1,10 +1,4 @@
-"""A workaround for importing torchvision when its C++ extension cannot be loaded.
-
-torchvision's default Linux wheel is a CUDA build. With a CPU build of torch its extension does not load, and `import
-torchvision` fails with "operator torchvision::nms does not exist", because it registers meta kernels for two operators
-that only the extension defines. Declaring their schemas first is enough: models and transforms need no compiled
-operator. If the extension loads, nothing is declared, since the declarations would conflict.
-"""
+"""Importing torchvision, whose C++ extension may not load. `features.utils._torchvision_hook` allows for that."""
 
 import importlib
 import importlib.util
@@ -29,8 +23,6 @@ def import_torchvision(module: str = "torchvision") -> ModuleType:
     spec = importlib.util.find_spec("torchvision")
     if spec is None or spec.origin is None:
         raise PackageMissing(f"torchvision is not installed; {pipeline_install_command()}")
-    if not extension_loads(Path(spec.origin).parent):
-        _declare_operators()
     return importlib.import_module(module)
 
 
@@ -47,16 +39,3 @@ def extension_loads(folder: Path) -> bool:
     except OSError:
         return False
     return bool(libraries)
-
-
-@cache
-def _declare_operators() -> torch.library.Library:
-    """Declare the operators that torchvision 0.28 expects in its _meta_registrations.py, once.
-
-    The declarations last as long as the returned library object.
-    """
-    library = torch.library.Library("torchvision", "FRAGMENT")  # type: ignore[no-untyped-call]
-    for name in ("nms", "qnms"):
-        schema = f"{name}(Tensor dets, Tensor scores, float iou_threshold) -> Tensor"
-        library.define(schema)  # type: ignore[no-untyped-call]
-    return library
