@@ -17,6 +17,13 @@ sys.path[:] = [
     if not os.path.isfile(os.path.join(folder, "features.py"))
 ]
 
+from features.utils._packages import opencv_problem
+
+# The workflow's modules import OpenCV.
+OPENCV_PROBLEM = opencv_problem()
+if OPENCV_PROBLEM:
+    sys.exit(f"features: {OPENCV_PROBLEM}")
+
 from features.pipeline.workflow import default_config_file, load_workflow
 
 # Load the default config only if no other is given, on the command line or by a workflow that uses this one as a

@@ -22,6 +22,7 @@ from typing import NoReturn
 
 from features.errors import FeaturesError, PackageMissing
 from features.installation import pipeline_install_command
+from features.utils._packages import OPENCV, installed_version, opencv_problem
 from features.utils.paths import expand_option
 from features.utils.startup import skip_collection_at_exit
 from features.utils.telemetry import disable_telemetry
@@ -110,11 +111,18 @@ def _run_command(name: str, arguments: Sequence[str]) -> int:
     """Run a command and return its exit status. A missing dependency is reported with the install command."""
     try:
         return _parse_and_run(name, arguments)
-    except ModuleNotFoundError as error:
-        package = (error.name or "").partition(".")[0]
-        if package in ("", "features") or "--debug" in arguments:
+    except (ImportError, AttributeError) as error:
+        if "--debug" in arguments or not (problem := _package_problem(error)):
             raise
-        return _report_error(name, PackageMissing(f"{package} is not installed; {pipeline_install_command()}"))
+        return _report_error(name, PackageMissing(problem))
+
+
+def _package_problem(error: ImportError | AttributeError) -> str:
+    """Explain an error that comes from a missing package or a damaged OpenCV; "" for any other."""
+    if "cv2" in f"{error.name} {error}" and installed_version(OPENCV):
+        return opencv_problem()
+    package = (error.name or "").partition(".")[0] if isinstance(error, ModuleNotFoundError) else ""
+    return "" if package in ("", "features") else f"{package} is not installed; {pipeline_install_command()}"
 
 
 def _parse_and_run(name: str, arguments: Sequence[str]) -> int:

@@ -18,8 +18,15 @@ from importlib.metadata import PackageNotFoundError, version
 from pathlib import Path
 
 from features.cli.shared import arguments, output, stores
-from features.errors import ConfigError, FeaturesError
+from features.errors import ConfigError, FeaturesError, PackageMissing
 from features.installation import workflow_folder
+from features.utils._packages import (
+    TVL1,
+    installed_version,
+    onnxruntime_has_cuda,
+    onnxruntime_remedy,
+    opencv_problem,
+)
 from features.utils.formatting import format_count, format_size
 from features.utils.system import usable_cores
 
@@ -81,6 +88,7 @@ def run_checks(store: Path) -> Iterator[DoctorCheck]:
     for name, purpose in OPTIONAL_PACKAGES.items():
         yield check_package(name, purpose)
     yield from check_openmmlab()
+    yield _check_opencv()
     yield run_guarded("av", check_decoding)
     yield run_guarded("torch", check_devices)
     yield run_guarded("onnxruntime", check_onnxruntime)
@@ -157,6 +165,14 @@ def check_openmmlab() -> Iterator[DoctorCheck]:
             yield DoctorCheck(module, "ok", versions[0] if versions else "installed")
 
 
+def _check_opencv() -> DoctorCheck:
+    """Check that OpenCV loads with its contrib modules, which only two optional features need."""
+    if problem := opencv_problem():
+        return DoctorCheck("opencv at work", "broken", problem)
+    problem = opencv_problem("computing cells or TV-L1 flow", TVL1)
+    return DoctorCheck("opencv at work", "note" if problem else "ok", problem or "contrib modules loaded")
+
+
 def check_decoding() -> DoctorCheck:
     """Check that the decoder subprocess returns a frame."""
     from features.video.self_test import decode_test_video
@@ -174,6 +190,8 @@ def run_guarded(name: str, look: Callable[[], DoctorCheck]) -> DoctorCheck:
         return DoctorCheck(f"{name} at work", "note", f"{name} is not installed")
     try:
         return look()
+    except PackageMissing as error:
+        return DoctorCheck(f"{name} at work", "broken", str(error))
     except (ImportError, OSError, RuntimeError) as error:
         return DoctorCheck(f"{name} at work", "broken", f"fails to load: {' '.join(str(error).split())[:200]}")
 
@@ -207,6 +225,7 @@ def check_onnxruntime() -> DoctorCheck:
     from features.extract.runtime.devices import gpu_count
     from features.extract.runtime.onnx_session import open_session, run_session
 
+    has_cuda = onnxruntime_has_cuda("the pipeline")
     example, name = importlib.import_module("onnxruntime.datasets").get_example("mul_1.onnx"), "ONNX networks"
     gpus = gpu_count() if importlib.util.find_spec("torch") else 0
     targets = [f"cuda:{number}" for number in range(gpus)] or ["cpu"]
@@ -215,6 +234,8 @@ def check_onnxruntime() -> DoctorCheck:
             run_session(open_session(example, name, Machine(device)), name, {"X": np.ones((3, 2), np.float32)})
     except FeaturesError as error:
         return DoctorCheck("onnxruntime at work", "broken", str(error))
+    if installed_version("onnxruntime-gpu") and not has_cuda:  # a login node has no GPU to fail on
+        return DoctorCheck("onnxruntime at work", "note", f"it has overwritten onnxruntime-gpu; {onnxruntime_remedy()}")
     return DoctorCheck("onnxruntime at work", "ok", f"a test model ran on {', '.join(targets)}")
 
 
@@ -225,7 +246,11 @@ def check_torchvision() -> DoctorCheck:
     module = import_torchvision()
     if extension_loads(Path(str(module.__file__)).parent):
         return DoctorCheck("torchvision at work", "ok", "compiled operators loaded")
-    return DoctorCheck("torchvision at work", "note", "compiled operators are for another torch build; not needed")
+    build, release = version("torch").partition("+")[2], version("torchvision").partition("+")[0]
+    index = f" --index-url https://download.pytorch.org/whl/{build}" if build else ""
+    remedy = f"pip install --force-reinstall --no-deps torchvision=={release}{index}"
+    problem = "compiled operators are for another torch build; if your code needs torchvision.ops"
+    return DoctorCheck("torchvision at work", "note", f"{problem}, run {remedy}")
 
 
 def check_disk(store: Path) -> Iterator[DoctorCheck]:

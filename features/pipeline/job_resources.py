@@ -5,8 +5,13 @@ from collections.abc import Callable, Mapping
 from functools import cached_property
 from typing import Any
 
+from features._user_code.references import split_reference
 from features.cluster.resources import VIDEO_MEMORY_MB, Resources
 from features.config.schema import OFF
+from features.errors import ConfigError
+from features.extract._user_code import UserCodeRecipe, read_source
+from features.extract.feature import FeatureRecipe
+from features.pipeline.checks._packages import overwritten_gpu_build_note, package_problem
 from features.pipeline.checks.preflight import (
     MAX_GPU_MEMORY_MB,
     gres_problem,
@@ -19,6 +24,8 @@ from features.pipeline.plan import Batch, Plan
 Wildcards = Any
 # The fraction of a host's cores that GPU jobs leave to the plan's CPU jobs.
 _FREE_FRACTION = 0.25
+# Prefixes of the modules that do not work in the conda environment `core`.
+_NETWORK_MODULES = ("torch", "timm", "open_clip", "transformers", "onnxruntime", "mmcv", "mmdet", "mmengine", "mmpose")
 
 
 class JobResources:
@@ -147,7 +154,11 @@ class JobResources:
         """Return notices about the resources of the planned jobs that could use a GPU."""
         models = ("train", "score") if any(stage.recipe.uses_gpu for stage in self.plan.stages.models) else ()
         rules = [rule for rule in (*self.plan.gpus, *models) if rule in self.plan.batches]
-        return sorted({self._resources(rule).note for rule in rules} - {""})
+        overwritten = overwritten_gpu_build_note(self._pending_features(), self.plan.config.device)
+        return sorted({overwritten, *(self._resources(rule).note for rule in rules)} - {""})
+
+    def _pending_features(self) -> dict[str, FeatureRecipe]:
+        return {name: recipe for name, recipe in self.plan.stages.features.items() if name in self.plan.batches}
 
     def _gpu_rules(self) -> list[str]:
         """Return the planned rules that have a job with a GPU."""
@@ -164,10 +175,11 @@ class JobResources:
             resources = self._resources(rule)
             host = (resources.memory or math.inf) if resources.overhead else local_memory()
             problems.append(memory_problem(self.plan, rule, MAX_GPU_MEMORY_MB if self.gpus(rule) else host))
-        for rule in self._gpu_rules():
-            # With conda or a container, jobs get an environment that matches their device.
-            if self.plan.device(rule).startswith("cuda") and not self._run.deployment_settings.deployment_method:
-                problems.append(software_problem(self.plan, rule))
+        # With conda or a container, jobs get an environment that matches their device.
+        if not self._run.deployment_settings.deployment_method:
+            problems.append(package_problem(self._pending_features()))
+            on_gpu = (rule for rule in self._gpu_rules() if self.plan.device(rule).startswith("cuda"))
+            problems += [software_problem(self.plan, rule) for rule in on_gpu]
         for resources in (settings.default_resources, *(settings.overwrite_resources or {}).values()):
             problems.append(gres_problem(resources) if self._gpu_rules() else "")
         return next(filter(None, problems), "")
@@ -188,10 +200,23 @@ class JobResources:
     def environment(self, rule: str) -> str:
         """Return the conda environment of one feature or step, which may run in its own partition."""
         if rule not in ("train", "score") and not self.uses_gpu(rule):
-            return "core"
+            return "torch" if _own_code_imports_torch(self.plan.stages.features.get(rule)) else "core"
         return "cuda" if self._resources(rule).gpus or self.plan.device(rule).startswith("cuda") else "torch"
 
     @property
     def page(self) -> str:
         """The conda environment of the report job. It needs torch if a detector labels the events."""
         return self.network if self.plan.config.names not in ("", OFF) else "core"
+
+
+def _own_code_imports_torch(recipe: FeatureRecipe | None) -> bool:
+    """Return whether a feature runs a function of the user's that needs a library for networks."""
+    for backend in (recipe, *recipe.backends) if recipe else ():
+        if isinstance(backend, UserCodeRecipe) and backend.file:
+            try:
+                source = read_source(f"{backend.file}:{split_reference(backend.backend)[1]}", backend.options)
+            except ConfigError:  # edited since planning, which the job reports
+                return False
+            if any(name.startswith(_NETWORK_MODULES) for name in source.program.foreign):
+                return True
+    return False

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 from features.cli.shared import configs
 from features.cli.shared.progress import show_progress
 from features.errors import ConfigError, FeaturesError, Unwritable
+from features.utils._packages import require_opencv
 from features.utils.formatting import printable
 
 if TYPE_CHECKING:
@@ -44,6 +45,7 @@ def _finished_run(
     from features.pipeline.checks.weights_prompt import get_missing_weights
     from features.pipeline.inspection import inspect_run
 
+    require_opencv()
     config = check_config(read_config_keys(file)) if values is None else check_config(values, typed=False)
     planned = inspect_run(config)  # before the lock, so that an invalid config creates no folder
     if values is not None:
@@ -99,6 +101,7 @@ def _run_locked(file: Path, planned: "Run", cores: int, get_weights: bool) -> in
         update_summary(planned)
         _print_results(planned)
         return 0
+    _warn_of_overwritten_gpu_build(planned)
     _calibrate(planned)
     folder = new_plan_folder(config.work)
     try:
@@ -141,6 +144,15 @@ def _follow(updates: "Iterator[Sequence[RuleProgress]]", folder: Path) -> str:
         print(printed, end="", flush=True)
         show_progress([each for each in rules if each.rule == "report"] for rules in updates)
     return printed
+
+
+def _warn_of_overwritten_gpu_build(run: "Run") -> None:
+    """Print the workflow's notice here, because Snakemake's output only goes to the log."""
+    from features.pipeline.checks._packages import overwritten_gpu_build_note
+
+    pending = {name: recipe for name, recipe in run.stages.features.items() if run.missing(name).any()}
+    if note := overwritten_gpu_build_note(pending, run.config.device):
+        print(note, file=sys.stderr, flush=True)
 
 
 def _calibrate(run: "Run") -> None:

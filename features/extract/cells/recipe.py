@@ -7,7 +7,7 @@ import cv2
 import numpy as np
 from pydantic import Field
 
-from features.errors import ConfigError, PackageMissing
+from features.errors import ConfigError
 from features.extract.cells.grid import grid_shape, pool_to_cells
 from features.extract.feature import Extractor, PlainRecipe, Progress, VideoInput, frames_per_block
 from features.extract.flow.backend import frame_flows
@@ -17,6 +17,7 @@ from features.extract.parameters import validate_options
 from features.recipe import Context
 from features.store.arrays import ArraySpec
 from features.store.artifact import ArtifactWriter
+from features.utils._packages import BACKGROUND_SUBTRACTOR, require_opencv
 from features.validation import require_known
 
 DIRECTIONS = 8
@@ -104,8 +105,5 @@ def cell_statistics(flow: np.ndarray, foreground: np.ndarray, size: int, still: 
 
 
 def _background_subtractor() -> Any:
-    if not hasattr(cv2, "bgsegm"):
-        raise PackageMissing(
-            "the feature 'cells' needs OpenCV's contrib modules; install opencv-contrib-python-headless"
-        )
+    require_opencv("the feature 'cells'", BACKGROUND_SUBTRACTOR)
     return cv2.bgsegm.createBackgroundSubtractorMOG()

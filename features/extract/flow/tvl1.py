@@ -10,12 +10,12 @@ from typing import Any, ClassVar, Self
 
 import cv2
 
-from features.errors import PackageMissing
 from features.extract.flow.backend import GrayBackend
 from features.extract.flow.recipe import FlowRecipe
 from features.recipe import Context
+from features.utils._packages import OPENCV, TVL1, require_opencv
 
-PACKAGE = "opencv-contrib-python-headless"
+PACKAGE = OPENCV
 
 
 class Tvl1Recipe(FlowRecipe):
@@ -33,8 +33,7 @@ class Tvl1Recipe(FlowRecipe):
         Raises PackageMissing if OpenCV was installed without its contrib modules.
         """
         recipe = super().configured(parameters, context)
-        if not hasattr(cv2, "optflow"):
-            raise PackageMissing(f"flow backend 'tvl1' needs OpenCV's contrib modules; pip install {PACKAGE}")
+        require_opencv("flow backend 'tvl1'", TVL1)
         return recipe
 
     @property

@@ -8,7 +8,7 @@ from weakref import WeakKeyDictionary
 
 import numpy as np
 
-from features.errors import ConfigError, PackageMissing, WeightsError
+from features.errors import ConfigError, WeightsError
 from features.extract.feature import BackendRecipe, Machine
 from features.extract.pretrained.catalog import load_catalog
 from features.extract.pretrained.export_advice import reject_checkpoint
@@ -17,15 +17,15 @@ from features.extract.runtime._precision import Float32Precision
 from features.extract.runtime.devices import INFERENCE_TIMER, fall_back_to_cpu
 from features.extract.runtime.onnx_header import OnnxHeader, read_onnx_header
 from features.recipe import Context, Weights
+from features.utils._packages import REPLACE_ONNXRUNTIME, import_onnxruntime, onnxruntime_remedy
 from features.utils.safe_read import reading
 from features.utils.system import usable_cores
-from features.utils.telemetry import disable_telemetry
 
 Size = tuple[int, int]
 # Disable TF32 and benchmark-based algorithm selection, so that equal keys imply equal results.
 DETERMINISTIC_CUDA_OPTIONS = {"use_tf32": 0, "cudnn_conv_algo_search": "HEURISTIC"}
 FLOAT_INPUTS = {"tensor(float)": np.float32, "tensor(float16)": np.float16}
-INSTALL_GPU_BUILD = "install onnxruntime-gpu instead (make setup TORCH=cuda does this)"
+INSTALL_GPU_BUILD = f"{REPLACE_ONNXRUNTIME} onnxruntime-gpu"
 # Sessions on a GPU, with their machine. A session opens even on a card that the build has no kernels for.
 _GPU_SESSIONS: WeakKeyDictionary[Any, Machine] = WeakKeyDictionary()
 
@@ -89,7 +89,7 @@ def open_session(path: str, name: str, machine: Machine, precision: str = "float
     Raises WeightsError if the file cannot be loaded, PackageMissing if onnxruntime is not installed, and ConfigError if
     it cannot use an explicitly requested GPU.
     """
-    onnxruntime = _import_onnxruntime(name)
+    onnxruntime = import_onnxruntime(name)
     options = onnxruntime.SessionOptions()
     options.intra_op_num_threads = session_threads()
     options.log_severity_level = 3
@@ -115,7 +115,7 @@ def run_session(session: Any, name: str, inputs: dict[str, Any]) -> list[Any]:
     Raises WeightsError if the model rejects the inputs, and ConfigError if a requested GPU is unsupported.
     """
     # onnxruntime's exceptions have no common base class.
-    state = _import_onnxruntime(name).capi.onnxruntime_pybind11_state
+    state = import_onnxruntime(name).capi.onnxruntime_pybind11_state
     names = (
         "Fail",
         "EPFail",
@@ -170,22 +170,13 @@ def session_threads() -> int:
     return (int(outermost) if outermost.isdecimal() else 0) or usable_cores()
 
 
-def _import_onnxruntime(name: str) -> Any:
-    disable_telemetry()
-    try:
-        import onnxruntime
-    except ImportError:
-        raise PackageMissing(f"{name} needs onnxruntime; run pip install onnxruntime") from None
-    return onnxruntime
-
-
 def _providers(onnxruntime: Any, name: str, machine: Machine, precision: str) -> list[Any]:
     """Return the execution providers in order of preference: CUDA for a GPU device, then the CPU."""
     kind, _, number = machine.device.partition(":")
     if kind != "cuda":
         return ["CPUExecutionProvider"]
     if "CUDAExecutionProvider" not in onnxruntime.get_available_providers():
-        fall_back_to_cpu(machine, f"onnxruntime has no CUDA support for {name}", INSTALL_GPU_BUILD)
+        fall_back_to_cpu(machine, f"onnxruntime has no CUDA support for {name}", onnxruntime_remedy(gpu=True))
         return ["CPUExecutionProvider"]
     options = {"device_id": int(number or 0), **DETERMINISTIC_CUDA_OPTIONS, "use_tf32": int(precision == "tf32")}
     return [("CUDAExecutionProvider", options), "CPUExecutionProvider"]

@@ -1,13 +1,13 @@
 """Preflight checks for jobs that would otherwise fail only after queueing or a long startup."""
 
 import math
-from importlib.metadata import packages_distributions
 from typing import Any
 
 from features.extract.runtime.gpus import torch_has_cuda
-from features.extract.runtime.onnx_session import OnnxFileRecipe
+from features.pipeline.checks._packages import package_problem, uses_onnx
 from features.pipeline.out_of_memory import memory_setting_advice
 from features.pipeline.plan import Plan
+from features.utils._packages import onnxruntime_has_cuda, onnxruntime_remedy
 from features.utils.formatting import format_size
 from features.utils.system import inherited_memory_limit
 
@@ -37,14 +37,13 @@ def memory_problem(plan: Plan, rule: str, limit: float) -> str:
 def software_problem(plan: Plan, rule: str) -> str:
     """Explain why this environment cannot run a rule's jobs on a GPU; "" if it can."""
     recipe = plan.stages.features.get(rule)
-    networks = [backend for backend in (recipe.backends or [recipe] if recipe else []) if backend.uses_gpu]
-    if any(isinstance(backend, OnnxFileRecipe) for backend in networks):
-        if "onnxruntime-gpu" in packages_distributions().get("onnxruntime", ()):
-            return ""
-        return (
-            f"{rule} would get a GPU, but onnxruntime here is built for CPUs; run make setup TORCH=cuda (with pip: "
-            "replace onnxruntime with onnxruntime-gpu), or set device: cpu"
-        )
+    if recipe and uses_onnx(recipe):
+        if (problem := package_problem({rule: recipe})) or onnxruntime_has_cuda(rule):
+            return problem
+        remedy = onnxruntime_remedy(gpu=True)
+        if not torch_has_cuda():
+            remedy = f"run make setup TORCH=cuda (with pip: install torch for CUDA, then {remedy})"
+        return f"{rule} would get a GPU, but onnxruntime here is built for CPUs; {remedy}, or set device: cpu"
     if torch_has_cuda():
         return ""
     return f"{rule} would get a GPU, but torch here is built for CPUs; run make setup TORCH=cuda, or set device: cpu"

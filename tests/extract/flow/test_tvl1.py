@@ -1,6 +1,5 @@
 """TV-L1 requires OpenCV's contrib modules."""
 
-import cv2
 import pytest
 
 from features.errors import PackageMissing
@@ -11,7 +10,8 @@ from features.recipe import Context
 CONTEXT = Context("folder", (), {"frames": FramesRecipe()})
 
 
-def test_missing_contrib_modules_give_an_install_hint(monkeypatch):
-    monkeypatch.delattr(cv2, "optflow", raising=False)
-    with pytest.raises(PackageMissing, match=r"needs OpenCV's contrib modules; pip install opencv-contrib-python-"):
+@pytest.mark.parametrize("name", ["cv2.optflow", "cv2.optflow.DualTVL1OpticalFlow"])
+def test_missing_contrib_modules_give_an_install_hint(monkeypatch, name):
+    monkeypatch.delattr(name)
+    with pytest.raises(PackageMissing, match=r"needs OpenCV's contrib modules; run pip install --force-reinstall "):
         FlowRecipe.resolve("tvl1", CONTEXT)

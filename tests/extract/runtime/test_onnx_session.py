@@ -12,7 +12,7 @@ from tests.extract.poses.nets import heatmap_net
 CUDA, CPU = "CUDAExecutionProvider", "CPUExecutionProvider"
 # Available providers -> the reason the session runs only on the CPU.
 WITHOUT_GPU = {
-    (CPU,): "onnxruntime has no CUDA support for net.onnx; install onnxruntime-gpu instead",
+    (CPU,): "onnxruntime has no CUDA support for net.onnx; run pip uninstall -y onnxruntime onnxruntime-gpu && ",
     (
         CUDA,
         CPU,

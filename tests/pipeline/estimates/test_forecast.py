@@ -111,11 +111,19 @@ def test_raft_on_4k_frames_is_rejected_and_on_1080p_gets_its_memory(plan_for) ->
 
 def test_cpu_builds_are_detected_before_a_gpu_job_is_queued(plan_for, monkeypatch: pytest.MonkeyPatch) -> None:
     plan = plan_for([VideoHeader(250, 240, 320, 25.0, "h264")], features={"flow": "raft", "boxes": "yolo"}).plan
-    for installed, torch_cuda in (("onnxruntime", False), ("onnxruntime-gpu", True)):
-        monkeypatch.setattr(preflight, "packages_distributions", lambda name=installed: {"onnxruntime": [name]})
+    for provider, torch_cuda in (("CPUExecutionProvider", False), ("CUDAExecutionProvider", True)):
+        monkeypatch.setattr("onnxruntime.get_available_providers", lambda name=provider: [name])
         monkeypatch.setattr(preflight, "torch_has_cuda", lambda has_cuda=torch_cuda: has_cuda)
         assert ("onnxruntime here is built for CPUs" in preflight.software_problem(plan, "boxes")) != torch_cuda
         assert ("torch here is built for CPUs" in preflight.software_problem(plan, "flow")) != torch_cuda
+
+
+@pytest.mark.parametrize(("module", "environment"), [("numpy", "core"), ("torchvision.models", "torch")])
+def test_an_own_function_gets_the_conda_environment_of_its_imports(plan_for, tmp_path, module, environment) -> None:
+    (tmp_path / "idea.py").write_text(f"def embed(clips):\n    import {module}\n")
+    clips = {"backend": f"{tmp_path}/idea.py:embed"}
+    plan = plan_for([VideoHeader(250, 240, 320, 25.0, "h264")], features={"clips": clips}, models=[]).plan
+    assert Workflow(plan, Resources("cpu", 8, 4, 0)).environment("clips") == environment
 
 
 def test_gpu_type_in_gres_suggests_gpu_model() -> None:

@@ -1,0 +1,83 @@
+"""Checks and remedies for OpenCV and onnxruntime.
+
+Each has several distributions that write the same files. pip lets the last one win, and uninstalling any of them
+deletes the files of all, so their metadata does not show what works.
+"""
+
+import sys
+from importlib import import_module
+from importlib.metadata import PackageNotFoundError, version
+from typing import Any
+
+from features.errors import PackageMissing
+from features.utils.telemetry import disable_telemetry
+
+OPENCV = "opencv-contrib-python-headless"
+# A submodule of cv2 stays importable, but empty, after a build without it has replaced the library.
+TVL1, BACKGROUND_SUBTRACTOR = "optflow.DualTVL1OpticalFlow", "bgsegm.createBackgroundSubtractorMOG"
+REPLACE_ONNXRUNTIME = "run pip uninstall -y onnxruntime onnxruntime-gpu && pip install"
+LAST_ONNXRUNTIME_FOR_CUDA12 = "1.26.0"
+
+
+def installed_version(package: str) -> str:
+    """Return the version in a distribution's metadata, or "" if there is none."""
+    try:
+        return version(package)
+    except PackageNotFoundError:
+        return ""
+
+
+def opencv_problem(user: str = "", contrib: str = "") -> str:
+    """Explain why OpenCV does not work, or lacks the function `contrib` that `user` needs; "" if all is well."""
+    vars(sys).pop("OpenCV_LOADER", None)  # left by a failed import; the next one would report a recursion instead
+    try:
+        cv2 = import_module("cv2")
+    except (ImportError, AttributeError) as error:  # its own Python files fail if they are of another build
+        return f"OpenCV does not load ({' '.join(str(error).split())}); {_opencv_remedy()}"
+    if not hasattr(cv2, "resize"):
+        return f"OpenCV's files are missing; {_opencv_remedy()}"
+    module, _, function = contrib.partition(".")
+    if contrib and not hasattr(getattr(cv2, module, None), function):
+        return f"{user} needs OpenCV's contrib modules; {_opencv_remedy()}"
+    return ""
+
+
+def require_opencv(user: str = "", contrib: str = "") -> None:
+    """Raise PackageMissing with the `opencv_problem`, if there is one."""
+    if problem := opencv_problem(user, contrib):
+        raise PackageMissing(problem)
+
+
+def _opencv_remedy() -> str:
+    return f"run pip install --force-reinstall --no-deps {_pinned(OPENCV)}"
+
+
+def import_onnxruntime(user: str) -> Any:
+    """Import onnxruntime for the file or feature `user`. Raises PackageMissing if it is absent or damaged."""
+    disable_telemetry()
+    try:
+        import onnxruntime
+    except ImportError as error:
+        reason = "is not installed" if error.name == "onnxruntime" else f"does not load ({error})"
+        raise PackageMissing(f"{user} needs onnxruntime, which {reason}; {onnxruntime_remedy()}") from None
+    if not hasattr(onnxruntime, "get_available_providers"):
+        raise PackageMissing(f"{user} needs onnxruntime, whose files are missing; {onnxruntime_remedy()}")
+    return onnxruntime
+
+
+def onnxruntime_has_cuda(user: str) -> bool:
+    """Return whether the files of onnxruntime are those of the GPU build. It needs no GPU or driver."""
+    return "CUDAExecutionProvider" in import_onnxruntime(user).get_available_providers()
+
+
+def onnxruntime_remedy(gpu: bool = False) -> str:
+    """Return the advice that leaves one onnxruntime: the GPU build if `gpu` is set or the user has installed it."""
+    package = _pinned("onnxruntime-gpu" if gpu or installed_version("onnxruntime-gpu") else "onnxruntime")
+    if package == "onnxruntime-gpu" and "+cu12" in installed_version("torch"):
+        package += f"=={LAST_ONNXRUNTIME_FOR_CUDA12}"
+    return f"{REPLACE_ONNXRUNTIME} {package}"
+
+
+def _pinned(package: str) -> str:
+    """Return a requirement for the installed version, so that a repair upgrades nothing."""
+    return f"{package}=={installed_version(package)}".removesuffix("==")
