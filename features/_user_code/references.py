@@ -56,6 +56,11 @@ def map_backends(kind: str, choice: Any, change: Callable[[Any], Any]) -> Any:
     if not isinstance(choice, Mapping):
         return change(choice)
     key = "backend" if "backend" in choice else _NESTED_BACKENDS.get(kind)
+    if key != "backend" and isinstance(grid := choice.get("grid"), Mapping):
+        varied = {
+            name: map_backends("", grid[name], change) for name in ("backend", key, f"{key}.backend") if name in grid
+        }
+        choice = {**choice, "grid": {**grid, **varied}}
     return {**choice, key: map_backends("", choice[key], change)} if key in choice else choice
 
 

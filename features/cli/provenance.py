@@ -55,7 +55,10 @@ def _tree(
     for role, entry in artifact["inputs"].items():
         first, *others = input_digests(entry) or [""]
         note = f", the first of {len(others) + 1:,}" if others else ""
-        if first in artifacts:
+        if "members" in artifact["inputs"] and role == "scores":  # of a fusion
+            for member in filter(artifacts.__contains__, [first, *others]):
+                yield from _tree(artifacts, member, f"{indent}  ", printed)
+        elif first in artifacts:
             yield from _tree(artifacts, first, f"{indent}  ", printed, note)
         elif first:
             yield f"{indent}  {role} {first[:12]}{note}"

@@ -1,36 +1,42 @@
-"""The key `grid` of a model's config entry, which expands to one entry per combination of option values."""
+"""The key `grid` of a model or a feature, which expands to one config entry per combination of option values."""
 
 import ast
 import json
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import product
 from math import prod
+from pathlib import Path
 from typing import Any
 
-from features._user_code.references import is_reference
+from features._user_code.references import is_reference, split_reference
 from features.errors import ConfigError
 from features.extract._user_code import _as_json, read_source
-from features.models.base import ModelRecipe, entry_parameters
-from features.registry import find
+from features.models.base import entry_parameters
+from features.recipe import Recipe
+from features.registry import find, names
+from features.utils.paths import map_paths
 
 Entry = Mapping[str, Any]
-Resolver = Callable[[Entry], ModelRecipe]
+Resolver = Callable[[Entry], Recipe]
 
 GRID = "grid"
 EXAMPLE = "grid: {lr: [0.001, 0.01]}"
 MAX_COMBINATIONS = 1000
 MAX_VALUE_LENGTH = 40  # characters of a value in a label
-_NOT_OPTIONS = ("name", "label", "seed", "seeds", GRID)
+_NOT_OPTIONS = ("label", GRID)
+_NOT_MODEL_OPTIONS = ("name", "seed", "seeds")
 
 
-def has_grid(entry: Entry, resolve: Resolver) -> bool:
-    """Return whether an entry's `grid` lists values to try. It does not if the model has an option of that name."""
+def has_grid(entry: Entry, resolve: Resolver, kind: str = "model") -> bool:
+    """Return whether an entry's `grid` lists values to try. It does not if its code has an option of that name."""
     if GRID not in entry:
         return False
-    grid, name = entry[GRID], entry["name"]
-    lists_values = isinstance(grid, Mapping) and bool(grid) and all(map(_is_list, grid.values()))
-    declared = _code_takes_grid(entry) if is_reference(name) else GRID in find("model", name).model_fields
+    name, lists_values = str(entry.get("name" if kind == "model" else "backend")), looks_like_grid(entry[GRID])
+    if is_reference(name):
+        declared = _code_takes_grid(name, entry_parameters(entry, *([] if kind == "model" else ["backend"])))
+    else:
+        declared = name in names(kind) and GRID in find(kind, name).model_fields
     if not lists_values:
         return not declared and not _digest(entry, resolve)
     if is_reference(name) and not declared:  # `**options` accepts anything
@@ -39,20 +45,63 @@ def has_grid(entry: Entry, resolve: Resolver) -> bool:
     return not as_option or (not declared and as_option == _digest(_without_grid(entry), resolve))
 
 
+def looks_like_grid(value: Any) -> bool:
+    """Return whether a value maps names to lists."""
+    return isinstance(value, Mapping) and bool(value) and all(map(_is_list, value.values()))
+
+
 def expand_grid(entry: Entry) -> list[Entry]:
     """Return one entry per combination, as a user would write it out. Raises ConfigError for an invalid grid.
 
     >>> expand_grid({"name": "gru", "label": "gru", "grid": {"lr": ["1e-4", 0.1]}})
     [{'name': 'gru', 'label': 'gru,lr=0.0001', 'lr': '1e-4'}, {'name': 'gru', 'label': 'gru,lr=0.1', 'lr': 0.1}]
     """
-    grid, rest = entry[GRID], _without_grid(entry)
-    _check_grid(f"model {entry['label']}", grid, rest)
-    axes = [zip(_value_labels(option, values), values, strict=True) for option, values in grid.items()]
+    what, seeds = f"model {entry['label']}", entry.get("seeds", [0])
+    points = list(grid_points(what, entry))
+    check_model_count(what, len(points) * len(seeds))
     return [
-        {**rest, "label": ",".join([entry["label"], *labels]), **dict(zip(grid, values, strict=True))}
-        for point in product(*axes)
-        for labels, values in [zip(*point, strict=True)]
+        {**_without_grid(entry), "label": ",".join([entry["label"], *labels]), **values} for labels, values in points
     ]
+
+
+def grid_points(what: str, entry: Entry, of_model: bool = True) -> Iterator[tuple[tuple[str, ...], Entry]]:
+    """Yield the labels and the values of each combination. Raises ConfigError for an invalid grid."""
+    grid = entry[GRID]
+    _check_grid(what, grid, _without_grid(entry), of_model)
+    named = grid if of_model else {option: map_paths(values, _file_name) for option, values in grid.items()}
+    axes = [zip(_value_labels(option, named[option]), values, strict=True) for option, values in grid.items()]
+    for point in product(*axes):
+        labels, values = zip(*point, strict=True)
+        yield labels, dict(zip(grid, values, strict=True))
+
+
+def _file_name(text: str) -> str:
+    return Path(text).name if Path(text).is_absolute() else text
+
+
+def with_options(what: str, entry: Entry, values: Entry) -> dict[str, Any]:
+    """Return an entry with these values in place of its grid. A dot selects an option of a nested mapping.
+
+    >>> with_options("", {"of": {"a": 1}, "grid": {}}, {"of.b": 2})
+    {'of': {'a': 1, 'b': 2}}
+    """
+    changed = dict(_without_grid(entry))
+    for option, value in values.items():
+        outer, _, inner = option.partition(".")
+        nested = changed.get(outer, {})
+        if inner and (not isinstance(nested, Mapping) or inner in nested):
+            raise ConfigError(f"{what}: {option!r} is in 'grid', so set {outer!r} to a mapping without {inner!r}")
+        changed[outer] = {**nested, inner: value} if inner else value
+    return changed
+
+
+def check_model_count(what: str, count: int) -> None:
+    """Raise ConfigError if grids give one config entry too many models."""
+    if count > MAX_COMBINATIONS:
+        raise ConfigError(
+            f"{what}: its grids and seeds give {count:,} models or more; list values for at most {MAX_COMBINATIONS:,}, "
+            "or split the entry"
+        )
 
 
 def _without_grid(entry: Entry) -> Entry:
@@ -71,27 +120,29 @@ def _digest(entry: Entry, resolve: Resolver) -> str:
         return ""
 
 
-def _code_takes_grid(entry: Entry) -> bool:
-    """Return whether a user's class may read an option `grid`: as a parameter, a field, or a key of `**options`."""
-    statements = read_source(entry["name"], entry_parameters(entry)).dependencies.statements
-    return any(_names_grid(node) for statement in statements for node in ast.walk(statement.node))
+def _code_takes_grid(reference: str, options: Entry) -> bool:
+    """Return whether the user's code may read an option `grid`: as a parameter, a field, or a key of `**options`."""
+    statements = read_source(reference, options).dependencies.statements
+    nodes = [node for statement in statements for node in ast.walk(statement.node)]
+    called = {node.func for node in nodes if isinstance(node, ast.Call)}  # as in `plt.grid()`; no option is callable
+    return any(_names_grid(node, split_reference(reference)[1]) for node in nodes if node not in called)
 
 
-def _names_grid(node: ast.AST) -> bool:
+def _names_grid(node: ast.AST, function: str) -> bool:
     match node:
-        case ast.FunctionDef(name="__init__", args=parameters):
+        case ast.FunctionDef(name=name, args=parameters) if name in ("__init__", function):
             return any(parameter.arg == GRID for parameter in (*parameters.args, *parameters.kwonlyargs))
         case ast.Constant(value="grid") | ast.AnnAssign(target=ast.Name(id="grid")) | ast.Attribute(attr="grid"):
             return True
     return False
 
 
-def _check_grid(what: str, grid: Any, rest: Entry) -> None:
+def _check_grid(what: str, grid: Any, rest: Entry, of_model: bool) -> None:
     if not isinstance(grid, Mapping) or not grid:
         raise ConfigError(f"{what}: 'grid' is {grid!r}, expected a list of values for each option, e.g. {EXAMPLE}")
     for option, values in grid.items():
-        if option in _NOT_OPTIONS or not isinstance(option, str):
-            advice = "set seeds: [0, 1, 2] beside it" if option in ("seed", "seeds") else "list the model's options"
+        if option in _NOT_OPTIONS or (of_model and option in _NOT_MODEL_OPTIONS) or not isinstance(option, str):
+            advice = "set seeds: [0, 1, 2] beside it" if option in ("seed", "seeds") else "list its options"
             raise ConfigError(f"{what}: {option!r} cannot be in 'grid'; {advice}")
         if option in rest:
             raise ConfigError(f"{what}: {option!r} is set both in 'grid' and beside it; remove one")

@@ -8,6 +8,7 @@ from features.datasets.annotations.folder_annotations import _ONE_CLASS_NOTE
 from features.datasets.base import Split
 from features.datasets.benchmarks._official import official_videos
 from features.evaluate import _caveats
+from features.models._fusion import STANDARDISED_CAVEAT, FusionRecipe
 from features.models.folds import SAME_VIDEOS, FoldsRecipe
 from features.pipeline.run import Run
 
@@ -37,6 +38,9 @@ def seed_family(stage: ModelStage) -> str:
 
 def model_caveats(run: Run, stage: ModelStage, evaluated: Sequence[int]) -> tuple[str, ...]:
     """Return the caveats of a model that is evaluated on the videos in these rows."""
+    if isinstance(stage.recipe, FusionRecipe):
+        inherited = (each for member in run.stages.members(stage) for each in model_caveats(run, member, evaluated))
+        return (*dict.fromkeys(inherited), *([STANDARDISED_CAVEAT] if stage.recipe.standardise else []))
     inputs = input_caveats(run, stage.reads.values())
     return (*_test_leak(run, stage, evaluated), *inputs, *_schedule(run, stage), *_missing_training(run, stage))
 

@@ -36,7 +36,7 @@ SIGNAL_GRACE_SECONDS = 2.0
 
 
 def share_jobs(plan: Plan, serial: bool) -> Plan:
-    """Assign the cheap models of the user's own classes to shared jobs. Those of one job read the same features.
+    """Assign fusions and the user's cheap models to shared jobs. Those of one job read the same features.
 
     A model that was never timed may be slow. It is shared only if `serial`: if its job would run alone anyway.
     """
@@ -64,7 +64,8 @@ def _cheap_models(plan: Plan, serial: bool) -> Iterator[list[str]]:
         is_cheap = max(seconds[stage.label]) <= MAX_CHEAP_SECONDS and (serial or all(seconds[stage.label]))
         if is_own and is_cheap and not stage.recipe.uses_gpu:
             by_features[frozenset(stage.reads.values())].append(stage.label)
-    for labels in by_features.values():
+    fusions = [stage.label for stage in plan.stages.models if stage.members and stage.label in seconds]
+    for labels in (*by_features.values(), fusions):
         sets = (labels[start : start + MAX_MODELS_PER_JOB] for start in range(0, len(labels), MAX_MODELS_PER_JOB))
         yield from (each for each in sets if len(each) > 1)
 

@@ -46,9 +46,12 @@ class Dependencies:
             return [*self._batch_jobs("score"), *self._features(self._evaluated_features(), batch.input_groups)]
         if rule not in ("train", "score"):
             return self._features(self._plan.reads[rule], batch._groups)
-        features = self._features(self._plan.stages.model(batch.name).reads.values(), batch.input_groups)
-        training = self._by_name("train").get(batch.name) if rule == "score" else None
-        return [*features, *([("train", training.id)] if training else [])]
+        stage = self._plan.stages.model(batch.name)
+        features = self._features(self._plan.stages.model_features(stage), batch.input_groups)
+        steps = (
+            [("train", stage.label), *(("score", label) for label in stage.members.values())] if rule == "score" else []
+        )
+        return [*features, *((step, job.id) for step, label in steps if (job := self._by_name(step).get(label)))]
 
     def _evaluated_features(self) -> list[str]:
         """Return the inputs of the baselines and of models with stored scores. They decide which videos count."""

@@ -13,5 +13,8 @@ def run_without_failed_models(job: Job) -> Run:
     run, failed = open_job_run(job), failed_models(job.plan.folder)
     if not failed:
         return run
+    for stage in run.stages.models:  # a fusion may be stored although a member has to be computed again
+        if member := next((label for label in stage.members.values() if label in failed), None):
+            failed.setdefault(stage.label, f"its member {member} failed")
     models = tuple(stage for stage in run.stages.models if stage.label not in failed)
     return replace(run, stages=replace(run.stages, models=models, failed=failed))

@@ -7,12 +7,13 @@ covers a job that was killed, for example for lack of memory, and so could recor
 
 from collections.abc import Collection
 
+from features.errors import FeaturesError
 from features.pipeline._job_warnings import forwarding_warnings
 from features.pipeline.dependencies import JobId
 from features.pipeline.job import PROGRESS_FOLDER, Job
 from features.pipeline.job_logging import logged_errors, logging_to
 from features.pipeline.plan import Batch, Plan, batch_id
-from features.pipeline.receipts import Receipt, write_receipt
+from features.pipeline.receipts import Receipt, failed_models, write_receipt
 
 
 def only_models_failed(plan: Plan, failed: Collection[JobId]) -> bool:
@@ -20,6 +21,7 @@ def only_models_failed(plan: Plan, failed: Collection[JobId]) -> bool:
     if not failed or any(rule not in ("train", "score") for rule, _ in failed):
         return False
     labels = {batch.name for _, batch in _unfinished(plan, failed)}
+    labels |= {stage.label for stage in plan.stages.models if stage.members}  # see `_score_fusions`
     return all(
         plan.receipt(rule, batch.id).exists() or (rule in ("train", "score") and batch.name in labels)
         for rule, batches in plan.batches.items()
@@ -47,8 +49,28 @@ def write_partial_report(plan: Plan, threads: int) -> None:
     from features.pipeline.steps.evaluate import evaluate_scores
     from features.pipeline.steps.report import write_report
 
+    _score_fusions(plan, threads)
     steps = (("evaluate", batch_id("evaluate", [plan.dataset]), evaluate_scores), ("report", "report", write_report))
     for rule, batch, step in steps:
         log = plan._log(rule, batch)
         with logging_to(log, rule), forwarding_warnings(plan.folder / PROGRESS_FOLDER):
             write_receipt(plan, step(Job(plan, rule, batch, threads)))
+
+
+def _score_fusions(plan: Plan, threads: int) -> None:
+    """Score the fusions that Snakemake skipped, or record why they fail. A failed job may hold other models too."""
+    from features.pipeline.steps.train import score_model, train_model
+
+    failed = failed_models(plan.folder)
+    for rule, step in (("train", train_model), ("score", score_model)):
+        for batch in plan.batches.get(rule, ()):
+            members = plan.stages.model(batch.name).members.values()
+            if not members or batch.name in failed or plan.receipt(rule, batch.id).exists():
+                continue
+            try:
+                if missing := next((label for label in members if label in failed), None):
+                    raise FeaturesError(f"its member {missing} failed")
+                with logging_to(plan._log(rule, batch.id), rule):
+                    write_receipt(plan, step(Job(plan, rule, batch.id, threads)))
+            except FeaturesError as error:
+                write_receipt(plan, Receipt(rule, batch.id, errors={batch.name: str(error)}))

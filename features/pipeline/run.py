@@ -173,6 +173,8 @@ class Run:
 
     def training_note(self, stage: ModelStage) -> str:
         """Return a caveat if a model was trained on the videos that it is evaluated on; else ""."""
+        if stage.members:
+            return next(filter(None, map(self.training_note, self.stages.members(stage))), "")
         if self.trains_on_labelled_test(stage) and stage.recipe.one_class:
             return "trained on the normal ones among the videos it is evaluated on"
         return stage.recipe.on_test if "test" in self.trained_splits(stage) else ""
@@ -194,7 +196,7 @@ class Run:
 
     def scored(self, stage: ModelStage) -> VideoSelection:
         """Select the videos that a model scores."""
-        return self.select(stage.reads.values(), stage.recipe.scores_on)
+        return self.select(self.stages.model_features(stage), stage.recipe.scores_on)
 
     # Supervision and model keys
 
@@ -215,8 +217,17 @@ class Run:
             model, rows = self.model_key(stage), self.scored(stage).used
             metadata = [*self.cameras_digest(stage, rows), *self.began_digest(stage, rows)]
             inputs = [model, *self._input_keys(stage, rows), *metadata]
+            inputs += [key for keys in self.member_inputs(stage).values() for key in keys]
             self._model_keys["scores", stage.label] = artifact_key(stage.scores.digest, inputs)
         return self._model_keys["scores", stage.label]
+
+    def member_inputs(self, stage: ModelStage) -> dict[str, list[str]]:
+        """Return role -> inputs of a fusion's scores; {} for other models. Keys sort inputs, so a digest names them."""
+        if not stage.members:
+            return {}
+        sources = sorted(self.videos.digests[row] for row in self.scored(stage).used)  # members may score more
+        keys = {name: self.scores_key(self.stages.model(label)) for name, label in stage.members.items()}
+        return {"scores": sorted(keys.values()), "members": [digest("members", [keys, sources])]}
 
     def _input_keys(self, stage: ModelStage, rows: Sequence[int]) -> list[str]:
         keys = [self.keys[name] for name in stage.reads.values()]

@@ -26,6 +26,7 @@ class ModelInfo:
     differences   how that rule differs from the others
     ground_truth  input features that are a synthetic dataset's ground truth
     can_alarm     whether the model sets an alarm threshold, given enough normal footage
+    feature_options  its values of the options that the config varies in its features
     """
 
     name: str
@@ -35,6 +36,7 @@ class ModelInfo:
     differences: tuple[str, ...] = ()
     ground_truth: tuple[str, ...] = ()
     can_alarm: bool = True
+    feature_options: Mapping[str, Any] = field(default_factory=dict, hash=False)
 
 
 def family_id(unseeded: str, variants: Mapping[str, str]) -> str:

@@ -47,7 +47,9 @@ _FIELD_TYPES = {
 _ENTRY_FIELDS = ("facts_digest", "origin", "config_digest")
 _FROZEN_FIELD_TYPES = {
     **dict.fromkeys(("features", "names"), list),
-    **dict.fromkeys(("models", "learned", "variants", "of_models", "grids", "training_caveats"), dict),
+    **dict.fromkeys(
+        ("models", "learned", "variants", "of_models", "grids", "feature_options", "members", "training_caveats"), dict
+    ),
 }
 
 

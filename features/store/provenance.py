@@ -21,6 +21,7 @@ def trace_provenance(store: Store, kind: str, key: str, everything: bool = True)
     """Return key -> provenance record for an artifact and, transitively, all its inputs.
 
     Unless `everything` is set, only the first input of each role is followed, since a model may have thousands.
+    All members of a fusion are followed.
     """
     records: dict[str, dict[str, Any]] = {}
     stack = [(kind, key)]
@@ -30,7 +31,7 @@ def trace_provenance(store: Store, kind: str, key: str, everything: bool = True)
             meta = read_metadata(store, kind, key)
             records[key] = {name: meta[name] for name in PROVENANCE_FIELDS}
             records[key] |= {"user_code": meta["user_code"]} if "user_code" in meta else {}
-            stack += _stored_inputs(store, meta["inputs"], everything)
+            stack += _stored_inputs(store, meta["inputs"], everything or "members" in meta["inputs"])
     return records
 
 

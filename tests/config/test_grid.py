@@ -1,4 +1,4 @@
-"""`grid` in a model's entry: its expansion, its errors, and models that have an option of that name."""
+"""`grid` in a model or a feature: its expansion, its errors, and code that has an option of that name."""
 
 from typing import ClassVar
 
@@ -6,7 +6,7 @@ import pytest
 
 from features import registry
 from features.config.resolve import resolve
-from features.config.schema import read_config
+from features.config.schema import load_config, read_config
 from features.config.stages import Stages
 from features.config.yaml_loader import parse_yaml
 from features.errors import ConfigError
@@ -52,6 +52,7 @@ def test_a_plan_keeps_the_grid():
     [
         "class Idea:\n    def __init__(self, lr, sizes): pass",
         "class Idea:\n    def __init__(self, **options): grid = None",
+        "import matplotlib.pyplot as plt\nclass Idea:\n    def __init__(self, **options): plt.grid(True)",
         "@dataclass\nclass Idea:\n    lr: float\n    sizes: list",
     ],
 )
@@ -121,9 +122,72 @@ def test_labels_are_distinct_and_safe_as_file_names(tmp_path):
         ({"grid": {"sample_sise": [1, 2]}}, "sample_sise.*sample_size"),
         ({"grid": {"sample_size": [1, 0]}}, "sample_size"),
         ({"grid": {"sample_size": list(range(40)), "snapshots": list(range(40))}}, "1,600 combinations"),
+        ({"grid": {"sample_size": list(range(1, 41))}, "seeds": list(range(40))}, "1,600 models"),
     ],
 )
 def test_an_invalid_grid_gets_one_line(entry, message):
     with pytest.raises(ConfigError, match=message) as raised:
         stages_of({"name": "arnet", **entry})
+    assert "\n" not in str(raised.value)
+
+
+def cube_stages(*models, **features):
+    return stages_of(*models, features={"flow": "dis", "boxes": "motion", "cubes": "lbrspr", **CLIPS, **features})
+
+
+def test_a_feature_grid_equals_its_list_and_names_only_the_models_that_depend_on_it():
+    models = {"name": "lbrspr", "seeds": [0, 1]}, "arnet"
+    grid = cube_stages(*models, cubes={"preset": "lbrspr", "grid": {"border": ["hard", "elastic"]}})
+    listed = cube_stages(
+        *models, cubes=["lbrspr", {"preset": "lbrspr", "border": "elastic", "label": "border_elastic"}]
+    )
+    assert grid.recipes == listed.recipes and Stages.unfrozen(grid.frozen()).models == grid.models
+    assert [(stage.label, stage.grid) for stage in grid.models[::2]] == [
+        ("lbrspr,cubes.border=hard 0", "lbrspr"),
+        ("lbrspr,cubes.border=elastic 0", "lbrspr"),
+        ("arnet", ""),
+    ]
+    assert [stage.label for stage in listed.models[::2]] == ["lbrspr 0", "lbrspr-border_elastic 0", "arnet"]
+    for stages in (grid, listed):
+        assert [stage.feature_options for stage in stages.models[::2]] == [
+            {"cubes.border": "hard"},
+            {"cubes.border": "elastic"},
+            {},
+        ]
+
+
+def test_grids_and_lists_multiply_through_the_inputs():
+    stages = cube_stages(
+        {"name": "lbrspr", "grid": {"epochs": [1]}},
+        flow=["dis", {"backend": "dis", "label": "quick", "grid": {"quality": ["fast", "ultrafast"]}}],
+        boxes={"preset": "motion", "grid": {"motion.threshold": [10, 20]}},
+    )
+    assert len({stage.reads["cubes"] for stage in stages.models}) == len(stages.models) == 6
+    assert stages.models[-1].label == "lbrspr-quick,flow.quality=ultrafast,boxes.motion.threshold=20,epochs=1"
+    assert stages.models[0].feature_options == {"flow.quality": "medium", "boxes.motion.threshold": 10}
+
+
+def test_own_functions_can_be_varied_and_keep_an_option_named_grid(tmp_path):
+    (tmp_path / "idea.py").write_text("def a(clips, **options): pass\ndef b(clips, grid=None): pass")
+    (tmp_path / "idea.yaml").write_text("features: {clips: {grid: {backend: [idea.py:a, idea.py:b]}}}\nmodels: arnet")
+    last = resolve(load_config(tmp_path / "idea.yaml"), "plaza").models[1]
+    assert (last.label, last.feature_options) == ("arnet,clips.backend=idea.py_b", {"clips.backend": "idea.py:b"})
+    for name, grid, variants in (("a", {"k": [1, 2]}, 2), ("a", 4, 1), ("b", {"k": [1, 2]}, 1)):
+        clips = {"backend": f"{tmp_path}/idea.py:{name}", "grid": grid}
+        assert len(stages_of("arnet", features={"clips": clips}).models) == variants
+
+
+@pytest.mark.parametrize(
+    ("features", "message"),
+    [
+        ({"cubes": {"grid": {"patch": 8}}}, "feature cubes: 'patch' in 'grid' is 8"),
+        ({"cubes": {"grid": {"pach": [8, 16]}}}, "pach.*patch"),
+        ({"frames": {"grid": {"every": [1, 2]}}}, "'frames' cannot have variants"),
+        ({"boxes": {"detector": "yolo", "grid": {"detector.size": [1]}}}, "set 'detector' to a mapping"),
+        ({"cubes": {"grid": {"border": ["hard", "elastic"]}}}, "1,002 models"),
+    ],
+)
+def test_an_invalid_feature_grid_gets_one_line(features, message):
+    with pytest.raises(ConfigError, match=message) as raised:
+        cube_stages({"name": "lbrspr", "seeds": list(range(501 if "models" in message else 1))}, **features)
     assert "\n" not in str(raised.value)

@@ -22,7 +22,7 @@ from tests.support.mock_gpu import GPU, gpu
 pytestmark = pytest.mark.integration
 
 # These models use NumPy and scikit-learn.
-LEFT_OUT = {"attributes", "cells", "unusual"}
+LEFT_OUT = {"attributes", "cells", "fusion", "unusual"}
 FEATURES: dict[str, Any] = {
     **{"flow": "dis", "boxes": "motion", "cubes": "lbrspr", "poses": "import", "tracks": "import"},
     **{"clips": {"preset": "vadclip", "weights": "random"}, "maps": {"weights": "random"}},

@@ -34,11 +34,13 @@ def with_trainable_models(run: Run) -> Run:
     settings require more videos than there are.
     """
     skip = run.config.missing_labels == "skip"
-    models, skipped, errors = [], {}, []
+    models, skipped, errors = [], dict[str, str](), []
     for stage in run.stages.models:
         rows = run.training_rows(stage)
         training = [run.videos[row] for row in rows]
         reason = _missing_input(run, stage, training) or _short_videos_reason(run, stage, rows)
+        if skip and (member := next((label for label in stage.members.values() if label in skipped), None)):
+            reason = f"needs the scores of {member}, which is skipped"
         if reason := reason or (_missing_test_videos(run, stage) if skip else ""):
             skipped[stage.label] = reason
         elif reason := _impossible_setting(stage, training):

@@ -145,7 +145,7 @@ def model_info(run: Run, stage: ModelStage) -> ModelInfo:
     with run.store.open("model", run.model_key(stage)) as model:
         statistics = model.meta["statistics"]
     rule, differences = str(statistics.get("rule", "")), tuple(map(str, statistics.get("differences", ())))
-    reads = stage.reads.values()
+    reads = run.stages.model_features(stage)
     with run.store.open("scores", run.scores_key(stage)) as scores:
         has_threshold = Scores(scores).threshold is not None
     return ModelInfo(
@@ -156,6 +156,7 @@ def model_info(run: Run, stage: ModelStage) -> ModelInfo:
         differences,
         ground_truth_inputs(run, reads),
         can_alarm=has_threshold or hasattr(stage.recipe, "false_alarms"),
+        feature_options=stage.feature_options,
     )
 
 

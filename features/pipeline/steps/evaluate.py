@@ -217,6 +217,9 @@ def _model(
     sources = {video: run.videos.digests[row] for video, row in rows.items()}
     scores = Scores(stack.enter_context(run.store.open("scores", run.scores_key(stage))))
     snapshots = any(protocol.picks for protocol in find_protocols(run.config.protocols))
+    baselines = (
+        name for each in run.stages.members(stage) for name in comparable_baselines(list(recipe.baselines), each)
+    )
     return System(
         stage.label,
         "model",
@@ -226,7 +229,7 @@ def _model(
         snapshots=scores.snapshots_by_video(sources) if snapshots else {},
         objects=_object_score_reader(scores, sources) if scores.objects_in_all else None,
         maps=_score_map_reader(scores, sources) if scores.has_cells else None,
-        baselines=comparable_baselines(list(recipe.baselines), stage) if recipe.smoothings else (),
+        baselines=tuple(dict.fromkeys(baselines)) if recipe.smoothings else (),
         timelines=group_timelines(scores, sources),
         caveats=model_caveats(run, stage, test),
         family=seed_family(stage),

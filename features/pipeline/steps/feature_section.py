@@ -67,7 +67,7 @@ def _feature_origin(run: Run, name: str, has_weights: bool) -> Origin:
 
 def model_node(run: Run, stage: ModelStage, trained: bool) -> FeatureNode:
     """Build the graph node of a model. It counts as untrained if one of its inputs is."""
-    inputs, weights = tuple(stage.reads.values()), tuple(weight_files(stage.recipe))
+    inputs, weights = tuple(run.stages.model_features(stage)), tuple(weight_files(stage.recipe))
     origin: Origin = "untrained" if untrained_features(run, inputs) else "pretrained" if weights else "model"
     status = "reused" if not trained else "loaded" if weights else "trained"
     return FeatureNode(stage.label, stage.recipe.backend, origin, status, inputs, weights, is_model=True)

@@ -3,6 +3,7 @@
 import shutil
 import time
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -10,8 +11,10 @@ import numpy as np
 
 from features.config.stages import ModelStage
 from features.errors import StoreError, UserCodeError
+from features.evaluate.scores import Scores
 from features.extract.runtime._own_code import plugins_on
 from features.extract.runtime.devices import configure_machine
+from features.models._fusion import Fusion
 from features.models._user_model.fit_state import job_folder
 from features.models.base import Features, Model
 from features.models.scores import SCORES
@@ -86,7 +89,13 @@ def score_model(job: Job) -> Receipt:
 
     def score(model: Model[Any], videos: Sequence[Features], out: ArtifactWriter) -> None:
         nonlocal reused
-        with run.store.open("model", model_key) as trained:
+        with run.store.open("model", model_key) as trained, ExitStack() as stack:
+            if isinstance(model, Fusion):
+                keys = {name: run.scores_key(run.stages.model(label)) for name, label in stage.members.items()}
+                model.members = {
+                    name: Scores(stack.enter_context(run.store.open("scores", key))).frames
+                    for name, key in keys.items()
+                }
             model.cache = cache = StoredScoreCache(run, stage, trained, parts)
             model.score(trained, videos, out, LOGGER.info)
         if count := out.statistics(SCORES).non_finite:
@@ -95,6 +104,7 @@ def score_model(job: Job) -> Receipt:
         reused = cache.reused
 
     more: dict[str, str | list[str]] = {"model": model_key, **_metadata_inputs(run, stage, selection)}
+    more |= run.member_inputs(stage)
     output = StepOutput("scores", run.scores_key(stage), stage.scores, selection, more)
     receipt = _compute_output(job, run, stage, output, score)
     receipt.repaired += parts.repaired
