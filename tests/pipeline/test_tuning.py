@@ -148,7 +148,7 @@ def test_runs_keeps_validation_results_apart(runs):
     assert "Video-level AUC" in on_validation and f"3 runs on {VALIDATION}, in percent" in on_validation
     rows = list(csv.DictReader(io.StringIO(runs("--csv")[1])))
     assert [row["scored"] for row in rows] == sorted(row["scored"] for row in rows)
-    assert list(rows[0])[-2:] == ["scored", "options"] and json.loads(rows[0]["options"])["channel"] == 1
+    assert list(rows[0])[-3:-1] == ["scored", "options"] and json.loads(rows[0]["options"])["channel"] == 1
     assert r"shanghaitech-weak, validation videos (40 \% held out, seed 0), protocol raw" in runs("--latex")[1]
     assert "& shanghaitech-weak & shanghaitech-weak, validation videos" in runs("--latex", "--wide")[1]
     first, *_, last = json.loads(runs("--json")[1])

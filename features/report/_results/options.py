@@ -1,10 +1,11 @@
-"""The options of a model, as exports list them beside its results."""
+"""The options of a model and of its features, as exports list them beside its results."""
 
+import json
 from collections.abc import Mapping
 from typing import Any
 
 from features._user_code.references import is_reference
-from features.registry import BUILTIN, find
+from features.registry import find, names
 from features.store.manifest import Manifest
 
 
@@ -15,6 +16,24 @@ def model_options(manifest: Manifest, label: str) -> dict[str, Any] | None:
     """
     recipe = manifest.frozen.get("models", {}).get(label)
     return None if recipe is None else dict(sorted(_options(recipe).items()))
+
+
+def feature_options(manifest: Manifest, label: str) -> dict[str, Any] | None:
+    """Return a model's values of the options that the config varies in its features; None if it has no recipe."""
+    options = manifest.frozen.get("feature_options", {}).get(label, {})
+    return dict(options) if label in manifest.frozen.get("models", {}) and isinstance(options, dict) else None
+
+
+def format_feature_options(label: str, options: Mapping[str, Any] | None) -> str:
+    """Format the options that a model's label does not already show.
+
+    >>> format_feature_options("knn,cubes.patch=8", {"cubes.patch": 8, "flow.backend": "dis"})
+    'flow.backend=dis'
+    """
+    texts = (
+        f"{name}={value if isinstance(value, str) else json.dumps(value)}" for name, value in (options or {}).items()
+    )
+    return ", ".join(text for text in texts if text not in label.replace(" ", ",").split(","))
 
 
 def _options(recipe: Mapping[str, Any]) -> dict[str, Any]:
@@ -30,7 +49,7 @@ def _options(recipe: Mapping[str, Any]) -> dict[str, Any]:
 
 def _defaults(backend: str) -> dict[str, Any]:
     """Return the plain defaults that a built-in recipe leaves out of its key. Reading a store imports no plug-in."""
-    fields = find("model", backend).model_fields if backend in BUILTIN["model"] else {}
+    fields = find("model", backend).model_fields if names("model").get(backend, "").startswith("features.") else {}
     plain = (str, int, float, type(None))
     optional = {name: each for name, each in fields.items() if isinstance(each.default, plain)}
     return {name: each.default for name, each in optional.items() if each.exclude_if and each.exclude_if(each.default)}

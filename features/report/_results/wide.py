@@ -1,12 +1,11 @@
 """Result rows as one LaTeX table across datasets: a row per model, a column per dataset and protocol."""
 
-from collections import Counter
 from collections.abc import Mapping, Sequence
 from string import ascii_lowercase
 
 from features.evaluate._caveats import saw_test_labels
-from features.report._results.latex import escape, format_line, format_value
-from features.report._results.rows import Row, group_of
+from features.report._results.latex import escape, format_line, format_value, varied_features
+from features.report._results.rows import FRAME_METRICS, Row, group_of
 from features.report.columns import MetricColumn
 
 Column = tuple[str, str, str]  # see `group_of`
@@ -57,18 +56,49 @@ def format_wide(rows: Sequence[Row], metrics: Mapping[Column, MetricColumn]) -> 
 
 
 def _model_cells(rows: Sequence[Row]) -> dict[str, Cells]:
-    """Return row name -> column -> result. A label that occurs twice in a column is followed by its config."""
-    models = [row for row in rows if row["role"] == "model"]
-    counts = Counter((row["model"], group_of(row)) for row in models)
+    """Return row name -> column -> result. If a label stands for several models, each is followed by its configs."""
+    by_label: dict[str, dict[Column, list[Row]]] = {}
+    for row in (row for row in rows if row["role"] == "model"):
+        column = by_label.setdefault(row["model"], {}).setdefault(group_of(row), [])
+        # Two configs may share a model. Their baselines, and so its lead, may differ.
+        shown = ("recipe", "options", "feature_options", "seeds", "caveat", "videos", *FRAME_METRICS)
+        if not any(all(row.get(name) == other.get(name) for name in shown) for other in column):
+            column.append(row)
     table: dict[str, Cells] = {}
-    for row in models:
-        name = stem = row["model"] + (f" ({row['config']})" if counts[row["model"], group_of(row)] > 1 else "")
-        version = 1
-        while group_of(row) in table.get(name, ()):  # versions of one config, or configs of several projects
-            version += 1
-            name = f"{stem} #{version}"
-        table.setdefault(name, {})[group_of(row)] = row
+    for label, columns in by_label.items():
+        lines = _align(columns)
+        for cells in lines:
+            configs = ", ".join(dict.fromkeys(row["config"] for row in cells.values()))
+            name = stem = label + (f" ({configs})" if len(lines) > 1 else "")
+            version = 1
+            while name in table:  # versions of one config, or configs of several projects
+                version += 1
+                name = f"{stem} #{version}"
+            table[name] = cells
     return table
+
+
+def _align(columns: Mapping[Column, Sequence[Row]]) -> list[Cells]:
+    """Arrange the results of one label in lines. A result joins a line if each is the other's only best match."""
+    if all(len(rows) == 1 for rows in columns.values()):
+        return [{column: row for column, (row,) in columns.items()}]
+    lines: list[Cells] = []
+    for column, rows in sorted(columns.items(), key=lambda pair: -len(pair[1])):
+        matches = [[max(_similarity(row, other) for other in line.values()) for line in lines] for row in rows]
+        for row, of_row in zip(rows, matches, strict=True):
+            best = max(of_row, default=0)
+            if best and of_row.count(best) == 1 and sum(each[of_row.index(best)] >= best for each in matches) == 1:
+                lines[of_row.index(best)][column] = row
+            else:
+                lines.append({column: row})
+    return lines
+
+
+def _similarity(first: Row, second: Row) -> int:
+    """Rank how surely two results are of one method: 0 unless they share their options or their config."""
+    weights = {"options": 16, "recipe": 8, "feature_options": 4, "features": 2, "config": 1}  # see `entry_rows`
+    equal = [name for name in weights if first.get(name) == second.get(name)]
+    return sum(weights[name] for name in equal) if {"options", "config"}.intersection(equal) else 0
 
 
 def _best_baselines(rows: Sequence[Row], metrics: Mapping[Column, MetricColumn]) -> Cells:
@@ -88,7 +118,10 @@ def _best(rows: Sequence[Row], metric: MetricColumn) -> Row | None:
 def _notes(row: Row) -> list[str]:
     """Return a result's footnotes: what it is, and its caveats."""
     seeds = f"mean ± standard deviation of {row['seeds']} seeds" if row["seeds"] > 1 else "one trained model"
-    return [seeds if row["role"] == "model" else row["model"], *filter(None, row["caveat"].split("; "))]
+    return [
+        seeds if row["role"] == "model" else row["model"],
+        *filter(None, [varied_features(row), *row["caveat"].split("; ")]),
+    ]
 
 
 def _letter(index: int) -> str:
