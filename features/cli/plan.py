@@ -9,6 +9,7 @@ import numpy as np
 
 from features.cli.shared import arguments, configs, output, stores
 from features.pipeline._code_changes import code_notices
+from features.pipeline._validation_videos import without_unused_notes
 from features.pipeline.checks.config_errors import check_config
 from features.pipeline.checks.required_weights import describe_missing_weights, required_weights
 from features.pipeline.estimates._advice import cheaper_choices, feature_notes, is_long_run, unread_work
@@ -157,7 +158,7 @@ def _untimed(steps: StepsEstimate) -> str:
 def _collect_warnings(run: Run) -> list[str]:
     lines = [f"skipping model {label}: {reason}" for label, reason in run.stages.skipped.items()]
     lines += map(printable, code_notices(run))
-    lines += map(printable, getattr(run.dataset, "input_warnings", list)())
+    lines += map(printable, without_unused_notes(run, getattr(run.dataset, "input_warnings", list)()))
     if missing := required_weights(run):
         lines.append(f"before a run, {describe_missing_weights(missing, run.config)}")
     return lines

@@ -4,6 +4,7 @@ Validation videos are never trained on. They are the test videos if there are no
 validation`, and are skipped otherwise.
 """
 
+import re
 from collections.abc import Collection, Mapping
 
 from features.datasets.annotations._split_table import data_rows
@@ -17,6 +18,15 @@ VALIDATION = "validation"
 VALIDATION_NAMES = ("val", "valid", VALIDATION)
 # What a table or a folder may call a part of the dataset -> `train`, `test` or `validation`.
 PARTS: Mapping[str, str] = {**SPLIT_FOLDERS, **dict.fromkeys(VALIDATION_NAMES, VALIDATION)}
+
+
+class NoValidationVideos(DatasetError):
+    """A folder's validation videos are asked for, but it has none."""
+
+
+def says_validation_is_unused(note: str) -> bool:
+    """Return whether a dataset's note is the one on its skipped validation videos or its unused hold-out."""
+    return bool(re.search(r"validation videos?, since there is a test split|held out, .* are not used$", note))
 
 
 def parts_from_folders(videos: Collection[str], scored: str = "test") -> dict[str, str]:

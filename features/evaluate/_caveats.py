@@ -7,6 +7,7 @@ RESULTS_ROLE = "results"  # an evaluation has caveats if its key has an input wi
 
 TRAINED_ON_TEST_LABELS = "trained on test labels"
 TRAINED_ON_TEST_VIDEOS = "trained on test videos"
+SEEN_IN_TRAINING = "training saw the test videos and their labels"  # as the validation videos of `fit`
 SNAPSHOT_FROM_TEST_LABELS = "snapshot chosen on test labels"
 OPTIONS_FROM_TEST_LABELS = "best of a grid, chosen on test labels"
 ON_VALIDATION_VIDEOS = "scored on validation videos"

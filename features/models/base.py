@@ -37,7 +37,7 @@ class Features:
         frames: Number of frames under the `frames` recipe.
         height: Frame height in pixels under that recipe.
         width: Frame width in pixels under that recipe.
-        split: "train" or "test".
+        split: "train" or "test"; "validation" for the validation videos of your own `fit`, which have all labels.
         open: Opens the artifact of one feature, as in `open("cubes")`. Arrays are read lazily.
         annotation: Video-level annotation. Set only in training, and only for models that use labels.
         truth: Frame labels and masks. Set only in training, and only for models with pixel-level supervision.
@@ -206,6 +206,11 @@ class ModelRecipe(Recipe):
     def _dataset_defaults(cls, dataset: str) -> Mapping[str, Any]:
         """Return the published settings for a dataset, where they differ from the defaults."""
         return {}
+
+    @property
+    def _validation(self) -> Literal["", "optional", "required"]:
+        """Whether `Model.train` also gets the validation videos, with the split `validation` and all their labels."""
+        return ""
 
     def _for_training(self) -> "ModelRecipe":
         """Return the recipe that the model's key covers and its artifact records: without what only scoring uses."""

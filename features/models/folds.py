@@ -55,6 +55,10 @@ class FoldsRecipe(ModelRecipe):
         return type(self)(model=self.model._for_training(), folds=self.folds)
 
     @property
+    def _validation(self) -> Literal["", "optional", "required"]:
+        return self.model._validation
+
+    @property
     def reads(self) -> tuple[str, ...]:
         """The features that the wrapped model reads."""
         return self.model.reads

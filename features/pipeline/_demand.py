@@ -58,9 +58,9 @@ def _add_direct_reads(run: "Run", needed: dict[str, np.ndarray]) -> None:
 
 
 def _rows_of_model(run: "Run", stage: ModelStage) -> np.ndarray:
-    """Return bool (videos,): the videos that a model trains on or scores."""
+    """Return bool (videos,): the videos that a model trains on, validates on or scores."""
     rows = _in_splits(run, stage.recipe.scores_on)
-    rows[run.training_rows(stage)] = True
+    rows[run._rows_in_key(stage)] = True
     return rows
 
 

@@ -20,7 +20,7 @@ def metadata_digest(run: "Run") -> str:
         videos, videos.digests, videos.problems, videos.frames.tolist(), strict=True
     ):
         if source and not problem:
-            labels = _label_bytes(run.dataset, video.id, frames)
+            labels = _label_bytes(run._dataset_of(video), video.id, frames)
             row = (video.id, source, video.split, video.annotation, video.recording, len(labels))
             hasher.update(json.dumps(row, default=vars).encode() + labels)
     return hasher.hexdigest()

@@ -10,6 +10,7 @@ from features.datasets.benchmarks._official import official_videos
 from features.evaluate import _caveats
 from features.models._fusion import STANDARDISED_CAVEAT, FusionRecipe
 from features.models.folds import SAME_VIDEOS, FoldsRecipe
+from features.pipeline._validation_videos import validation_caveats, without_unused_notes
 from features.pipeline.run import Run
 
 # The words with which a dataset's note says that it is not the whole benchmark.
@@ -42,13 +43,23 @@ def model_caveats(run: Run, stage: ModelStage, evaluated: Sequence[int]) -> tupl
         inherited = (each for member in run.stages.members(stage) for each in model_caveats(run, member, evaluated))
         return (*dict.fromkeys(inherited), *([STANDARDISED_CAVEAT] if stage.recipe.standardise else []))
     inputs = input_caveats(run, stage.reads.values())
-    return (*_test_leak(run, stage, evaluated), *inputs, *_schedule(run, stage), *_missing_training(run, stage))
+    return (
+        *_test_leak(run, stage, evaluated),
+        *validation_caveats(run, stage, evaluated),
+        *inputs,
+        *_schedule(run, stage),
+        *_missing_training(run, stage),
+    )
 
 
 def dataset_notes(run: Run) -> list[str]:
     """Return the dataset's notes, without the one on one-class models if the run trains none."""
     trains_one = any(stage.recipe.one_class and run.trained_splits(stage) for stage in run.stages.models)
-    return [note for note in run.dataset.notes() if trains_one or not note.startswith(_ONE_CLASS_NOTE)]
+    return [
+        note
+        for note in without_unused_notes(run, run.dataset.notes())
+        if trains_one or not note.startswith(_ONE_CLASS_NOTE)
+    ]
 
 
 def dataset_caveats(run: Run, evaluated: int) -> tuple[str, ...]:

@@ -11,12 +11,14 @@ import numpy as np
 from features._user_code.references import is_reference
 from features.config._own_configs import for_listing_videos
 from features.config.stages import ModelStage, Stages, unfreeze_recipe
+from features.datasets._splits import VALIDATION
 from features.datasets.base import Annotation, Video
 from features.errors import ConfigError, FeaturesError, NotStored, StoreError
 from features.models._user_model.model import open_listed
 from features.models._user_model.recipe import UserClassRecipe
 from features.models.bags import sort_by_digest
-from features.models.base import Features, Supervision
+from features.models.base import Features, FrameTruth, Supervision
+from features.pipeline._validation_videos import as_validation_video
 from features.pipeline.model_inputs import _anchored, _open_feature, open_features
 from features.pipeline.run import Run, _is_training_example, _suits_supervision
 from features.pipeline.run_loader import build_run, open_dataset
@@ -43,13 +45,15 @@ def stored_inputs(
     library: Library, dataset: str, split: str, model: str | None, supervision: str | None
 ) -> list[Features]:
     """See `Library.inputs`."""
-    require_known("inputs", [split], ("train", "test"), "split")
+    require_known("inputs", [split], ("train", VALIDATION, "test"), "split")
     require_known("inputs", filter(None, [supervision]), filter(None, get_args(Supervision)), "supervision")
     dataset = library.called(dataset)
     reader = _reader(library, dataset, model, supervision, labelled=split == "train")
     manifest = reader.manifest
     metadata = Library(library.store, manifest.project, manifest.config).dataset(dataset)
     videos = _training_videos(metadata.videos, reader) if split == "train" else metadata.split("test")
+    if split == VALIDATION:
+        videos = _validation_videos(metadata.split(VALIDATION), videos, manifest, dataset)
     names = reader.reads or {name: name for name in manifest.features[dataset] if name == kind_of(name)}
     store = _anchored(library.store, Path.cwd()) if isinstance(library.store, Store) else library.store
     inputs = []
@@ -63,7 +67,27 @@ def stored_inputs(
         inputs = [replace(video, annotation=_annotation(metadata[video.id])) for video in inputs]
     elif split == "train" and reader.supervision:
         inputs = _with_frame_labels(inputs, reader, library)
+    elif split == VALIDATION:
+        inputs = [_with_stored_labels(video, metadata[video.id]) for video in inputs]
     return sort_by_digest(inputs)
+
+
+def _validation_videos(
+    added: list[VideoMetadata], scored: list[VideoMetadata], manifest: Manifest, dataset: str
+) -> list[VideoMetadata]:
+    """Select the labelled videos that a run has `added`, or else the `scored` ones, if it took them."""
+    entry, models = manifest.asked.get("dataset"), filter(_is_class, manifest.frozen.get("models", {}).values())
+    is_scored = isinstance(entry, Mapping) and entry.get("scored") == VALIDATION
+    if not (added or is_scored or any(unfreeze_recipe(each)._validation == "required" for each in models)):
+        raise NotStored(
+            f"no validation videos of {dataset} are stored; add the parameter 'validation' to fit, and run the config"
+        )
+    return [video for video in added or scored if video.category or video.labels is not None]
+
+
+def _with_stored_labels(video: Features, stored: VideoMetadata) -> Features:
+    labels = Annotation(stored.category).labels(video.frames) if stored.labels is None else stored.labels.copy()
+    return as_validation_video(video, stored.category, FrameTruth(labels))
 
 
 def _reader(library: Library, dataset: str, model: str | None, supervision: Any, labelled: bool) -> _Reader:

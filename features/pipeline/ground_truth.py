@@ -6,6 +6,7 @@ from typing import Any
 
 import numpy as np
 
+from features.datasets.base import Video
 from features.errors import StoreError
 from features.extract.frames.alignment import transform_for_image
 from features.models.base import FrameTruth
@@ -18,13 +19,13 @@ from features.video.sampling import frame_size, sampled_frames
 
 def frame_labels(run: Run, row: int) -> np.ndarray | None:
     """Return int8 (frames,) labels: 1 abnormal, 0 normal, -1 unknown. None if the video has no labels."""
-    labels = _native_labels(run, run.videos[row].id, run.index(row))
+    labels = _native_labels(run, run.videos[row], run.index(row))
     return None if labels is None else labels[run.frame_numbers(row)]
 
 
-def _native_labels(run: Run, video: str, index: VideoIndex) -> np.ndarray | None:
+def _native_labels(run: Run, video: Video, index: VideoIndex) -> np.ndarray | None:
     """Return int8 (frames,) labels for all decodable frames, before sampling."""
-    labels = run.dataset.labels_for(video, int(index.whole[-1]) + 1)
+    labels = run._dataset_of(video).labels_for(video.id, int(index.whole[-1]) + 1)
     positions = None if labels is None else index.places(len(labels))
     return labels if labels is None or positions is None else labels[positions]
 
@@ -32,20 +33,21 @@ def _native_labels(run: Run, video: str, index: VideoIndex) -> np.ndarray | None
 def frame_masks(run: Run, row: int) -> Callable[[], Iterator[np.ndarray]] | None:
     """Return a function that yields a bool (height, width) mask per frame. None if the video has no masks."""
     video, numbers = run.videos[row].id, run.frame_numbers(row)
-    labelled = run.dataset.label_frames(video)
+    dataset = run._dataset_of(run.videos[row])
+    labelled = dataset.label_frames(video)
     positions = None if labelled is None else run.index(row).places(labelled)
     numbers = numbers if positions is None else positions[numbers]
 
     def masks() -> Iterator[np.ndarray]:
         from features.evaluate.localisation import select_masks  # lazy: the survey does not need it
 
-        all_masks = run.dataset.masks(video)
+        all_masks = dataset.masks(video)
         assert all_masks is not None
         index = run.index(row)
         chosen = select_masks(all_masks, numbers, video)
         return (transform_for_image(mask.shape[0], mask.shape[1], index).orient(mask) for mask in chosen)
 
-    return None if run.dataset.masks(video) is None else masks
+    return None if dataset.masks(video) is None else masks
 
 
 def load_ground_truth(run: Run, row: int) -> FrameTruth:
@@ -54,7 +56,9 @@ def load_ground_truth(run: Run, row: int) -> FrameTruth:
     Raises StoreError if they changed after the model's key was computed.
     """
     labels, video = frame_labels(run, row), run.videos[row]
-    if labels is None or run.dataset.truth_digest(video.id) != video.truth:
+    if labels is None and not video.truth and video.annotation:  # a validation video with a video-level label
+        labels = video.annotation.labels(run.index(row).frames)[run.frame_numbers(row)]
+    if labels is None or run._dataset_of(video).truth_digest(video.id) != video.truth:
         raise StoreError(f"the labels of {video.id} changed since the run was planned; run snakemake again")
     return FrameTruth(labels, frame_masks(run, row))
 
@@ -78,7 +82,7 @@ def _metadata_row(run: Run, row: int) -> list[Any]:
     else:
         base = index.time_base
         ticks = np.rint(np.take(index.seconds, numbers) * base[1] / base[0]).astype(np.int64)
-    labels = _native_labels(run, video.id, index)
+    labels = _native_labels(run, video, index)
     return [
         video.split,
         video.annotation.category if video.annotation else "",

@@ -11,6 +11,7 @@ import numpy as np
 
 from features.config.stages import ModelStage
 from features.models.base import Features, FrameTruth
+from features.pipeline._validation_videos import as_validation_video
 from features.pipeline.ground_truth import load_ground_truth
 from features.pipeline.run import Run
 from features.store.artifact import Artifact
@@ -37,6 +38,12 @@ def open_features(run: Run, row: int, stage: ModelStage, taught: bool = False) -
         clock=_Lazy(partial(run.seconds, row)),
         began=run.began(stage, row),
     )
+
+
+def _open_validation_video(run: Run, row: int, stage: ModelStage) -> Features:
+    """Open a validation video's features, with all its labels, whatever the model's supervision."""
+    category = annotation.category if (annotation := run.videos[row].annotation) else ""
+    return as_validation_video(open_features(run, row, stage), category, _portable(load_ground_truth(run, row)))
 
 
 def _open_feature(store: Store, keys: Mapping[str, str], kind: str) -> Artifact:

@@ -28,6 +28,7 @@ from features.extract.runtime.gpus import resolves_to_gpu
 from features.pipeline import _gpu_batches
 from features.pipeline._evaluated import merges_training
 from features.pipeline._report_outputs import outputs_digest
+from features.pipeline._validation_videos import wants_validation
 from features.pipeline.checks.required_weights import require_weights
 from features.pipeline.estimates._models import declared_seconds
 from features.pipeline.estimates.forecast import Forecast
@@ -183,6 +184,8 @@ def _with_input_groups(run: Run, rule: str, step: Batch, groups: Mapping[str, se
     if rule in ("train", "score"):
         stage = run.stages.model(step.name)
         splits = run.trained_splits(stage) if rule == "train" else stage.recipe.scores_on
+        if rule == "train" and wants_validation(stage):
+            splits = (*splits, *{run.videos[row].split for row in run._validation_rows})
     elif rule == "evaluate":  # a baseline on `motion` learns from the training videos, and a protocol may add them
         splits = (*EVALUATED_SPLITS, *(("train",) if "motion" in run.keys or merges_training(run.config) else ()))
     else:
@@ -346,7 +349,7 @@ def step_batches(
     for stage in run.stages.models:
         scored = settled and run.store.has("scores", run.scores_key(stage))
         # A new test video does not change a model, unless precomputed files make it displace a training video.
-        keyed = settled or (not run.videos.files and run.videos.known[run.training_rows(stage)].all())
+        keyed = settled or (not run.videos.files and run.videos.known[run._rows_in_key(stage)].all())
         trained = keyed and run.store.has("model", run.model_key(stage))  # the report reads it, too
         if not stage.learned and (everything or not trained):
             steps["train"].append(

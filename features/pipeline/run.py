@@ -9,12 +9,14 @@ import numpy as np
 
 from features.config.schema import Config
 from features.config.stages import ModelStage, Stages
+from features.datasets._splits import VALIDATION
 from features.datasets.annotations.folder_annotations import abnormal_runs
 from features.datasets.base import Annotation, Dataset, Video
 from features.models.base import Supervision
 from features.pipeline._demand import needed_videos
 from features.pipeline._metadata_digest import metadata_digest
 from features.pipeline._recordings import build_index
+from features.pipeline._validation_videos import find_validation_rows, validation_digest, wants_validation
 from features.pipeline.sources import index_video, scan_cache_for
 from features.pipeline.videos import RunVideos, complete_rows
 from features.store.digest import artifact_key, digest
@@ -68,6 +70,8 @@ class Run:
     failed: Mapping[str, Mapping[int, Failure]]
     asked: float = field(default_factory=time.monotonic)
     origin: str = ""
+    # The dataset as with `scored: validation`, if a model takes validation videos.
+    _validation_dataset: Dataset | None = field(default=None, repr=False, kw_only=True)
     # Cache of (kind, label) -> key of a model or its scores. These keys hash all videos, and planning needs them often.
     _model_keys: dict[tuple[str, str], str] = field(default_factory=dict, init=False, repr=False)
     # Row -> final index. A step asks for each video's index many times, and parsing it costs more than using it.
@@ -131,6 +135,24 @@ class Run:
     def trained_on(self, stage: ModelStage) -> VideoSelection:
         """Select a model's training videos: the usable and the failed ones among `training_rows`."""
         return self._select_usable_videos(stage.reads.values(), self.training_rows(stage))
+
+    @cached_property
+    def _validation_rows(self) -> list[int]:
+        return find_validation_rows(self)
+
+    def _validated_on(self, stage: ModelStage) -> VideoSelection:
+        """Select a model's validation videos. Most models take none."""
+        if not wants_validation(stage):
+            return VideoSelection([], {})
+        return self._select_usable_videos(stage.reads.values(), self._validation_rows)
+
+    def _rows_in_key(self, stage: ModelStage) -> list[int]:
+        """Return the rows of the videos that a model's key depends on: those for training and for validation."""
+        return self.training_rows(stage) + (self._validation_rows if wants_validation(stage) else [])
+
+    def _dataset_of(self, video: Video) -> Dataset:
+        """Return the dataset that has a video's labels."""
+        return self._validation_dataset if self._validation_dataset and video.split == VALIDATION else self.dataset
 
     def training_rows(self, stage: ModelStage) -> list[int]:
         """Return the rows of a model's training videos, whether or not they are indexed.
@@ -208,6 +230,7 @@ class Run:
             rows = self.trained_on(stage).used
             metadata = [*self.annotations_digest(stage, rows), *self.cameras_digest(stage, rows)]
             inputs = [*self._input_keys(stage, rows), *metadata, *self.began_digest(stage, rows)]
+            inputs += validation_digest(self, stage)
             self._model_keys["model", stage.label] = artifact_key(stage.recipe._for_training().digest, inputs)
         return self._model_keys["model", stage.label]
 

@@ -12,11 +12,18 @@ from features.config.event_labeler import resolve_labeler
 from features.config.schema import Config, open_store
 from features.config.stages import ModelStage, Stages
 from features.datasets._holdout import HoldOut, create_dataset, whole_dataset
+from features.datasets._splits import VALIDATION
 from features.datasets.base import Dataset, Video
 from features.datasets.precomputed.boxes import BOXES_ROLE, in_shared_file, input_digests, with_frame_offsets
 from features.datasets.precomputed.matching import attach_precomputed, require_precomputed
 from features.errors import ConfigError
 from features.extract.clips._crop_axis import configured_crop_axis
+from features.pipeline._validation_videos import (
+    labelled_validation_videos,
+    open_validation,
+    wants_validation,
+    with_validation_videos,
+)
 from features.pipeline.checks.trainable import missing_video_labels, with_trainable_models
 from features.pipeline.job import Job
 from features.pipeline.plan import Plan
@@ -143,7 +150,8 @@ def build_run(
         failed[name] = _failures(
             recipe.kind, {**unrecorded, **persistent}, keys[name], present[name], problems, upstream
         )
-    return Run(config, named, dataset, stages, store, videos, keys, present, failed)
+    validation = open_validation(config, dataset) if any(map(wants_validation, stages.models)) else None
+    return Run(config, named, dataset, stages, store, videos, keys, present, failed, _validation_dataset=validation)
 
 
 def _keys(stages: Stages, videos: RunVideos) -> dict[str, list[str]]:
@@ -215,18 +223,28 @@ def _videos_for(config: Config, dataset: Dataset, stages: Stages) -> list[Video]
             read = ", ".join(stages.roles) or "none"
             hint = nearest(role, stages.roles)
             raise ConfigError(f"config key 'published': no configured feature reads {role!r}{hint}; available: {read}")
-    if isinstance(dataset, HoldOut) and BOXES_ROLE in config.published:
+    validation = open_validation(config, dataset) if any(map(wants_validation, stages.models)) else None
+    extra = labelled_validation_videos(validation)
+    if BOXES_ROLE in config.published and (isinstance(dataset, HoldOut) or (extra and validation is not dataset)):
         raise ConfigError(
             f"config key 'published': a file of {BOXES_ROLE} covers a whole split, so no videos can be held out of it; "
             "import them with boxes: {backend: import, files: FOLDER}, or run a detector"
         )
-    videos = keep_roles(attach_precomputed(dataset.videos(), config.published), stages.roles)
+    videos = keep_roles(
+        attach_precomputed(with_validation_videos(dataset.videos(), extra), config.published), stages.roles
+    )
     # An imported feature requires the files of the role with its name. Files of other roles are optional.
     require_precomputed(videos, [recipe.kind for recipe in stages.features.values() if recipe.kind in recipe.roles])
     if any(stage.recipe.taught in ("videos", "frames") and "test" in stage.recipe.trains_on for stage in stages.models):
-        videos = [replace(video, annotation=dataset.annotation(video)) for video in videos]
+        videos = [
+            video if video.split == VALIDATION else replace(video, annotation=dataset.annotation(video))
+            for video in videos
+        ]
     if any(stage.recipe.taught == "pixels" for stage in stages.models):
-        videos = [replace(video, truth=dataset.truth_digest(video.id)) for video in videos]
+        videos = [
+            video if video.split == VALIDATION else replace(video, truth=dataset.truth_digest(video.id))
+            for video in videos
+        ]
     if any(stage.recipe.by_hour for stage in stages.models):
         videos = [replace(video, began=dataset.began(video)) for video in videos]
     if videos and all(video.recording for video in videos):

@@ -16,6 +16,7 @@ from features.config.resolve import resolve
 from features.config.schema import Config, load_config
 from features.datasets.base import Video
 from features.errors import FeaturesError, NotStored, SourceError, StoreError
+from features.pipeline._validation_videos import listed_with_validation
 from features.pipeline.run_loader import open_dataset
 from features.report.footage import Footage
 from features.store._links import writable_path
@@ -180,7 +181,7 @@ def _find_videos(manifest: Manifest, dataset: str, names: Sequence[str], root: P
 
 def _list_videos(config: Config, manifest: Manifest, root: Path | None) -> dict[str, Video]:
     located = for_listing_videos(config, manifest).model_copy(update={"root": root} if root else {})
-    return {video.id: video for video in open_dataset(located).videos()}
+    return {video.id: video for video in listed_with_validation(located, open_dataset(located))}
 
 
 def _configs(manifest: Manifest) -> Iterator[Config]:

@@ -168,7 +168,8 @@ class Library(Catalogue):
 
         Args:
             dataset: Dataset name.
-            split: "train" for the argument of `fit`, or "test" for the videos that `score` gets.
+            split: "train" or "validation" for the arguments of `fit`, or "test" for the videos that `score` gets.
+                Validation videos come without their pixel masks, which no store has.
             model: Label of a model. It is needed if the config's classes differ in supervision or feature variants.
             supervision: "videos", "frames", "pixels" or "", in place of the model's, as for a class that is in no
                 config yet.

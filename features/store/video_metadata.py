@@ -25,7 +25,7 @@ class VideoMetadata:
 
     Attributes:
         id: Video ID.
-        split: "train" or "test".
+        split: "train" or "test"; "validation" if only the `fit` of your own model reads it, to validate on.
         category: "normal" or the name of the anomaly; "" if the dataset provides none.
         frames: Number of frames.
         height: Frame height in pixels.

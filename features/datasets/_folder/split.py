@@ -5,7 +5,14 @@ from functools import cached_property
 from pathlib import Path
 
 from features.datasets._folder.files import FolderFiles, ids_by_name, with_spellings
-from features.datasets._splits import PARTS, VALIDATION, parts_from_folders, parts_from_table, splits_of
+from features.datasets._splits import (
+    PARTS,
+    VALIDATION,
+    NoValidationVideos,
+    parts_from_folders,
+    parts_from_table,
+    splits_of,
+)
 from features.datasets.annotations.video_labels import (
     SPLIT_FOLDERS,
     VideoLabel,
@@ -117,7 +124,7 @@ class FolderSplit:
             name: part for name, part in parts.items() if part == "train" or (part != "test" and name not in linked)
         }
         if VALIDATION not in kept.values():
-            raise DatasetError(
+            raise NoValidationVideos(
                 f"dataset 'folder': {self.files.folder} has no validation videos that are not test videos; put some "
                 "into val/, list them as val in split.csv, or hold out training videos with holdout: 0.2"
             )

@@ -12,6 +12,7 @@ from features.datasets.people import People
 from features.errors import ConfigError, NotStored
 from features.evaluate.scores import Scores
 from features.extract.poses.table import IDS, read_people
+from features.pipeline._validation_videos import listed_with_validation
 from features.pipeline.run_loader import open_dataset
 from features.pipeline.sources import cached_index, recording_index
 from features.report.footage import Footage
@@ -32,7 +33,7 @@ def find_listed_video(config: Config, dataset: str, video: str) -> Video | None:
     # Earlier releases named every folder dataset `folder`.
     if dataset not in (config.called(listing.name), config.given_name or listing.name):
         return None
-    return next((entry for entry in listing.videos() if entry.id == video), None)
+    return next((entry for entry in listed_with_validation(config, listing) if entry.id == video), None)
 
 
 def find_video_index(library: Library, video: Video) -> VideoIndex | None:

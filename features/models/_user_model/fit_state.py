@@ -24,11 +24,6 @@ RETURNED = "fit_returned"  # a statistic, if `fit` returned None or its instance
 TENSORS = "state_tensors"  # a statistic: the top-level values of the state that were tensors
 
 
-def job_folder(checkpoints: Path) -> Path:
-    """Return the folder for what the job itself keeps between attempts. `fit` has `checkpoints` to itself."""
-    return checkpoints.with_name(f"{checkpoints.name}.job")
-
-
 def split_state(result: Any) -> tuple[dict[str, np.ndarray], Any]:
     """Split what `fit` returned into the top-level values that convert to arrays, and the rest; None if there is none.
 

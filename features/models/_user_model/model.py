@@ -16,6 +16,7 @@ import numpy as np
 from features._user_code.object_graph import is_tensor
 from features._user_code.opened_files import OPENED_STORE
 from features._user_code.training_code import score_disabled
+from features.datasets._splits import VALIDATION
 from features.errors import UserCodeError
 from features.extract._user_code import (
     UserCode,
@@ -79,6 +80,8 @@ class UserClassModel(Model[UserClassRecipe]):
         self, videos: list[Features], checkpoints: Checkpoints, files: FitFiles, progress: ProgressCallback
     ) -> tuple[FitOutcome, Callable[[], FitCheck]]:
         """Return the outcome of `fit`, and the function that checks it."""
+        validation = [video for video in videos if video.split == VALIDATION]
+        videos = [video for video in videos if video.split != VALIDATION]
         log = TrainingLog(progress, checkpoints.history)
         with (
             files.recording(),
@@ -86,7 +89,7 @@ class UserClassModel(Model[UserClassRecipe]):
             score_disabled(cls) if self.recipe.fit_code else nullcontext(),
         ):
             fitted = Instance(self._code, self._construct(self._code, cls))
-            result = self._code.call(_supply(fitted.value.fit, log, checkpoints.folder), list(videos))
+            result = self._code.call(_supply(fitted.value.fit, log, checkpoints.folder, validation), list(videos))
             returned = "none" if result is None else "self" if result is fitted.value else ""
             arrays, rest = split_state(None if returned else result)
         statistics = files.statistics() | FitCheck().statistics()
@@ -192,9 +195,11 @@ def _advice(error: UserCodeError, tensors: Sequence[str], checked: bool) -> str:
     return ""
 
 
-def _supply(fit: Callable[..., Any], log: TrainingLog, checkpoints: Path) -> Callable[..., Any]:
-    """Bind the parameters `log` and `checkpoints`, unless a default such as `log=False` shows another meaning."""
-    supplied: dict[str, Any] = {}
+def _supply(
+    fit: Callable[..., Any], log: TrainingLog, checkpoints: Path, validation: list[Features]
+) -> Callable[..., Any]:
+    """Bind `log`, `checkpoints` and `validation`, unless a default such as `log=False` shows another meaning."""
+    supplied: dict[str, Any] = {"validation": validation} if validation else {}
     for name, parameter in inspect.signature(fit).parameters.items():
         unset = parameter.default is parameter.empty or parameter.default is None
         if name == "log" and (unset or callable(parameter.default)):

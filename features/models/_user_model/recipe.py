@@ -2,7 +2,7 @@
 
 import ast
 from collections.abc import Mapping
-from typing import Any, ClassVar, Self, get_args
+from typing import Any, ClassVar, Literal, Self, get_args
 
 from pydantic import Field
 
@@ -29,6 +29,7 @@ class UserClassRecipe(UserCodeRecipe, ModelRecipe):
     """A class with `fit(videos)` and `score(state, video)`. `inputs` and `supervision` are its class attributes.
 
     fit_code  like `code`, without `score` and what only that uses. Empty if `fit` may call `score`
+    validation  whether `fit` has a parameter for validation videos. It follows from `code`
     """
 
     version: ClassVar[int] = 2
@@ -37,6 +38,7 @@ class UserClassRecipe(UserCodeRecipe, ModelRecipe):
     inputs: tuple[str, ...]
     supervision: Supervision = ""
     fit_code: dict[str, str] = Field(default_factory=dict, exclude=True, exclude_if=lambda code: not code)
+    validation: Literal["", "optional", "required"] = Field("", exclude=True, exclude_if=lambda wanted: not wanted)
 
     @classmethod
     def resolve(cls, choice: Mapping[str, Any], context: Context) -> Self:
@@ -48,7 +50,12 @@ class UserClassRecipe(UserCodeRecipe, ModelRecipe):
         check_options(what, options, parameters, ("device", "seed"))
         attributes = {"inputs": _reads(what, source, declared), "supervision": _supervision(what, source, declared)}
         fields = {**source.fields(), **attributes, **option_fields(what, options, context, source, parameters)}
+        fields["validation"] = _validation_parameter(source, declared)
         return validate_options(cls, what, {**fields, "fit_code": fit_code(source, cls.reference)})
+
+    @property
+    def _validation(self) -> Literal["", "optional", "required"]:
+        return self.validation
 
     def _for_training(self) -> Self:
         fields = {name: getattr(self, name) for name in type(self).model_fields}
@@ -114,6 +121,22 @@ def _constructor_parameters(source: Source, declared: Declaration) -> dict[str, 
     own = member(source.program, declared, "__init__")
     plain = all(isinstance(node, ast.ClassDef) and not node.decorator_list for node in classes)
     return parameters_of(own, 1) if own or not plain else {}
+
+
+def _validation_parameter(source: Source, declared: Declaration) -> str:
+    """Return the field `validation`. A default other than None, such as `validation=0.1`, shows another meaning."""
+    fit = member(source.program, declared, "fit")
+    if fit is None or not isinstance(fit.node, ast.FunctionDef):
+        return ""
+    signature = fit.node.args
+    positional = [*signature.posonlyargs, *signature.args]
+    defaults = [None] * (len(positional) - len(signature.defaults)) + signature.defaults
+    for parameter, default in zip(
+        positional[2:] + signature.kwonlyargs, defaults[2:] + signature.kw_defaults, strict=True
+    ):
+        if parameter.arg == "validation":
+            return "required" if default is None else "optional" if ast.unparse(default) == "None" else ""
+    return ""
 
 
 def _reads(what: str, source: Source, declared: Declaration) -> tuple[str, ...]:

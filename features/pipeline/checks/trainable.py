@@ -9,6 +9,7 @@ from features.datasets.base import Dataset, Video, _annotation_digest
 from features.errors import ConfigError
 from features.models.base import BagModelRecipe, ModelRecipe
 from features.models.folds import FoldsRecipe
+from features.pipeline._validation_videos import missing_validation
 from features.pipeline.estimates.footage import MAX_HEADERS
 from features.pipeline.estimates.sizes import expected_frames, with_header_estimates
 from features.pipeline.run import Run
@@ -39,6 +40,7 @@ def with_trainable_models(run: Run) -> Run:
         rows = run.training_rows(stage)
         training = [run.videos[row] for row in rows]
         reason = _missing_input(run, stage, training) or _short_videos_reason(run, stage, rows)
+        reason = reason or missing_validation(run, stage)
         if skip and (member := next((label for label in stage.members.values() if label in skipped), None)):
             reason = f"needs the scores of {member}, which is skipped"
         if reason := reason or (_missing_test_videos(run, stage) if skip else ""):

@@ -62,7 +62,9 @@ def _pending_steps(run: Run, stage: ModelStage) -> dict[str, list[int]]:
     """Return `train` and `score`, if they have to run, with the rows of the videos that they process."""
     known, training = run.videos.known, run.training_rows(stage)
     scored = [row for row, video in enumerate(run.videos) if video.split in stage.recipe.scores_on]
-    if not stage.learned and not (known[training].all() and run.store.has("model", run.model_key(stage))):
+    if not stage.learned and not (
+        known[run._rows_in_key(stage)].all() and run.store.has("model", run.model_key(stage))
+    ):
         return {"train": training, "score": scored}
     if known[scored].all() and run.store.has("scores", run.scores_key(stage)):
         return {}

@@ -1,5 +1,6 @@
 """The steps before feature extraction: `prepare` renders synthetic videos, and `survey` validates the dataset."""
 
+from features.datasets._splits import VALIDATION
 from features.datasets.precomputed.boxes import check_boxes
 from features.errors import SourceError
 from features.pipeline._result_caveats import dataset_notes
@@ -51,7 +52,14 @@ def validate_videos(job: Job) -> tuple[Run, Receipt]:
         if frames and not problem
     }
     rows = {video.id: row for row, video in enumerate(run.videos)}
-    run.dataset.check_frames(counted, lambda video, labels: run.index(rows[video]).places(labels) is not None)
+    for validates, dataset in ((False, run.dataset), (True, run._validation_dataset)):
+        if dataset is not None:
+            own = {
+                video: frames
+                for video, frames in counted.items()
+                if (run.videos[rows[video]].split == VALIDATION) == validates
+            }
+            dataset.check_frames(own, lambda video, labels: run.index(rows[video]).places(labels) is not None)
     check_boxes(run.videos.listed, run.videos.frames.tolist(), run.videos.problems)
     sweep_store(run.store)
     check_disk_space(run)

@@ -15,15 +15,16 @@ from features.evaluate.scores import Scores
 from features.extract.runtime._own_code import plugins_on
 from features.extract.runtime.devices import configure_machine
 from features.models._fusion import Fusion
-from features.models._user_model.fit_state import job_folder
+from features.models._user_model.checkpoints import Checkpoints
 from features.models.base import Features, Model
 from features.models.scores import SCORES
 from features.pipeline._coverage.missed_people import warn_of_missed_people
+from features.pipeline._validation_videos import validation_digest
 from features.pipeline.artifact_wait import artifact_lock, require_artifacts
 from features.pipeline.estimates._models import declared_seconds
 from features.pipeline.job import Job
 from features.pipeline.job_logging import LOGGER
-from features.pipeline.model_inputs import open_features
+from features.pipeline.model_inputs import _open_validation_video, open_features
 from features.pipeline.part_store import PartStore
 from features.pipeline.receipts import Receipt, read_batch_receipts
 from features.pipeline.run import Run, VideoSelection
@@ -64,15 +65,20 @@ def train_model(job: Job) -> Receipt:
     def train(model: Model[Any], videos: Sequence[Features], out: ArtifactWriter) -> None:
         warn_of_missed_people(run)
         make_folder(resume)
-        model.train(videos, out, resume, LOGGER.info)
+        validation = [_open_validation_video(run, row, stage) for row in validated.used]
+        model.train([*videos, *validation], out, resume, LOGGER.info)
 
-    selection = run.trained_on(stage)
+    selection, validated = run.trained_on(stage), run._validated_on(stage)
     _require_any(selection, run.trained_splits(stage), stage.recipe.taught == "pixels")
     labels = {"annotations": run.annotations_digest(stage, selection.used)} if stage.recipe.taught else {}
     metadata = {**labels, **_metadata_inputs(run, stage, selection)}
+    if validated.total:
+        _require_working_features(job, run, stage, validated)
+        require_artifacts(run, validated, stage.reads.values())
+        metadata["validation"] = validation_digest(run, stage)
     output = StepOutput("model", key, stage.recipe, selection, metadata, taught=bool(labels))
     receipt = _compute_output(job, run, stage, output, train)
-    for folder in (resume, job_folder(resume)):
+    for folder in (resume, Checkpoints(resume).job_folder):
         shutil.rmtree(folder, ignore_errors=True)
     return receipt
 
