@@ -4,7 +4,8 @@
 
 Uses six test clips, each from a static camera and from a drone. The input boxes are the ground truth (`true`),
 simulated detections (`fair`: the noise model of tests/extract/tracks/scenes.py, three seeds) and, with --detector, a
-network's detections. Writes bench/results/tracks.json.
+network's detections. The simulated ones are also tracked at 10 frames per second.
+Writes bench/results/tracks.json.
 """
 
 import argparse
@@ -17,12 +18,14 @@ import cv2
 import numpy as np
 
 from bench.machine import save
+from features.config.schema import read_config_keys
 from features.evaluate.tracking import TrackingCounts, Trajectories, count_tracking_errors
 from features.extract.boxes.backend import blocks_with_neighbours
 from features.extract.boxes.onnx import OnnxDetector, OnnxDetectorRecipe
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.tracks.backend import Detections
+from features.installation import find_config_file
 from features.plaza import Plaza
 from features.recipe import Context
 from tests.extract.tracks.scenes import FAIR, Noise, Pictured, detected, filmed, table, tracker
@@ -36,6 +39,8 @@ TRACKERS: dict[str, dict[str, Any]] = {
     "botsort still": {"backend": "botsort", "camera": "still"},
     "botsort flow": {"backend": "botsort", "camera": "flow"},
     "botsort orb": {"backend": "botsort", "camera": "orb"},
+    "bytetrack buffered": {"backend": "bytetrack", "iou_buffer": 0.5},
+    "wide-view": read_config_keys(find_config_file("wide-view"))["features"]["tracks"],
 }
 
 
@@ -71,11 +76,8 @@ def detections_by_source(
     """Return the detections of all clips, by source."""
     by_source = {
         "true": [(people, video, detected(people, video.frames, Noise(), 0)) for people, video in clips],
-        "fair": [
-            (people, video, detected(people, video.frames, FAIR, 1000 * seed + number))
-            for seed in range(SEEDS)
-            for number, (people, video) in enumerate(clips, 1)
-        ],
+        "fair": simulate_detector(clips),
+        "fair, 10 fps": simulate_detector([resample(*clip, fps=10) for clip in clips]),
     }
     if arguments.detector:
         context = Context("plaza", (arguments.weights,), {"frames": FramesRecipe()})
@@ -84,6 +86,23 @@ def detections_by_source(
             (people, video, table(list(detect_people(network, video)))) for people, video in clips
         ]
     return by_source
+
+
+def simulate_detector(clips: list[tuple[Trajectories, Pictured]]) -> TrackerInputs:
+    """Return noisy detections of each clip, once for each seed."""
+    return [
+        (people, video, detected(people, video.frames, FAIR, 1000 * seed + number))
+        for seed in range(SEEDS)
+        for number, (people, video) in enumerate(clips, 1)
+    ]
+
+
+def resample(people: Trajectories, video: Pictured, fps: float) -> tuple[Trajectories, Pictured]:
+    """Return a clip at a lower frame rate."""
+    frames = np.arange(0, video.frames, video.fps / fps).astype(int)
+    rows = np.isin(people.frames, frames)
+    kept = Trajectories(np.searchsorted(frames, people.frames[rows]), people.ids[rows], people.boxes[rows])
+    return kept, Pictured(video.pixels[frames], fps)
 
 
 def detect_people(network: OnnxDetector, video: Pictured) -> Iterator[list[list[float]]]:
@@ -97,9 +116,9 @@ def evaluate_tracker(name: str, inputs: TrackerInputs) -> dict[str, Any]:
     """Evaluate one tracker on a list of clips."""
     backend, total, seconds = tracker(TRACKERS[name]), TrackingCounts(), 0.0
     for people, video, rows in inputs:
-        start = time.perf_counter()
+        start = time.process_time()
         tracked = backend.track(video, rows, lambda frames: None)
-        seconds += time.perf_counter() - start
+        seconds += time.process_time() - start
         total += count_tracking_errors(people, Trajectories(rows.frames, tracked.ids, rows.boxes))
     frames = sum(video.frames for _, video, _ in inputs)
     return {

@@ -48,9 +48,9 @@ class UndecodableVideo:
 class Pictured(UndecodableVideo):
     """An in-memory video backed by an array."""
 
-    def __init__(self, pixels: np.ndarray) -> None:
+    def __init__(self, pixels: np.ndarray, fps: float = 25.0) -> None:
         self.pixels = pixels
-        super().__init__(len(pixels), height=pixels.shape[1], width=pixels.shape[2])
+        super().__init__(len(pixels), fps, height=pixels.shape[1], width=pixels.shape[2])
 
     def blocks(self, rows: int) -> Iterator[np.ndarray]:
         for first in range(0, self.frames, rows):
