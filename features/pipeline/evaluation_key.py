@@ -72,6 +72,7 @@ def _results_input(run: Run, videos: Sequence[Video], sources: Sequence[str]) ->
     content += [
         [video.id, video.annotation.filed_as] for video in videos if video.annotation and video.annotation.filed_as
     ]
+    content += [] if run.stages.sampling.policy == "native" else [run.stages.recipes["frames"].digest]
     return {RESULTS_ROLE: [digest("results", content)]}
 
 

@@ -13,7 +13,7 @@ from features.datasets._holdout import scored_split
 from features.datasets.base import Video
 from features.datasets.benchmarks._official import ranks_by_ap
 from features.errors import StoreError
-from features.evaluate._caveats import TRAINING_FRAMES_AS_NORMAL
+from features.evaluate._caveats import TRAINING_FRAMES_AS_NORMAL, part_of_frames
 from features.evaluate._classification import Classification
 from features.evaluate._tuning import on_validation_videos, with_grid_caveats
 from features.evaluate.cells import ScoreMaps
@@ -27,7 +27,7 @@ from features.evaluate.recipe import EvaluationRecipe
 from features.evaluate.scores import Scores
 from features.evaluate.timelines import group_timelines
 from features.pipeline._coverage.unscored import unscored_caveats
-from features.pipeline._evaluated import merged_features, merged_stages
+from features.pipeline._evaluated import has_estimated_lengths, merged_features, merged_stages
 from features.pipeline._result_caveats import dataset_caveats, dataset_notes, model_caveats, seed_family
 from features.pipeline.artifact_wait import artifact_lock, require_artifacts
 from features.pipeline.evaluation_key import (
@@ -109,6 +109,7 @@ def _write_evaluation(
     notes = [*dataset_notes(run), *_failure_notes(run, videos.failed), *_untrained_notes(run)]
     listed = [run.videos[row] for row in videos.used]
     by_video = _video_labels(listed, labelled)
+    notes += _length_notes(run) if labelled or by_video else []
 
     with ExitStack() as stack:
         systems = [
@@ -116,7 +117,8 @@ def _write_evaluation(
             *_baselines(run, recipe, rows, [video for video in rows if video in labelled or video in by_video], parts),
             *(_oracle(name, frames, labels, by_video) for name in recipe.oracles),
         ]
-        caveats = dataset_caveats(run, _count_evaluated(labelled, by_video))
+        counted = [rows[video] for video in _headline_videos(labelled, by_video)]
+        caveats = (*dataset_caveats(run, len(counted)), *_sampling_caveats(run, counted))
         systems = [replace(system, caveats=(*system.caveats, *caveats)) for system in systems]
         notes += [*_variant_notes(run), *_remarks(run)]
         by_class = video_classes(listed) if all_test_videos_annotated(run.videos.listed) else None
@@ -152,11 +154,19 @@ def _cache(run: Run) -> Path:
     return run.config.work / "metrics"
 
 
-def _count_evaluated(labels: Mapping[str, np.ndarray], abnormal: Mapping[str, bool]) -> int:
-    """Count the videos in the headline metric: those with frame labels, unless only whole videos are abnormal."""
+def _headline_videos(labels: Mapping[str, np.ndarray], abnormal: Mapping[str, bool]) -> set[str]:
+    """Return the videos in the headline metric: those with frame labels, unless only whole videos are abnormal."""
     framed = {video for video, values in labels.items() if (values != UNKNOWN_LABEL).any()}
     by_video = any(abnormal.values()) and not any((values == 1).any() for values in labels.values())
-    return len(framed.union(abnormal) if by_video else framed)
+    return framed.union(abnormal) if by_video else framed
+
+
+def _sampling_caveats(run: Run, rows: Sequence[int]) -> list[str]:
+    """Return a caveat if `every` or `fps` leaves out frames of these videos."""
+    if run.stages.sampling.policy == "native":
+        return []
+    counts = [(len(np.unique(run.frame_numbers(row))), run.index(row).frames) for row in rows]
+    return part_of_frames(sum(sampled for sampled, _ in counts), sum(total for _, total in counts))
 
 
 def _evaluate_with_training(
@@ -289,6 +299,13 @@ def _failure_notes(run: Run, failed: Collection[int]) -> list[str]:
     ids = [run.videos[row].id for row in failed]
     videos = format_count(len(ids), f"{scored_split(run.dataset)} video")
     return [f"{videos} failed and could not be evaluated: {', '.join(ids[:5])}"] if ids else []
+
+
+def _length_notes(run: Run) -> list[str]:
+    """Return a note on why the baselines on video length are missing."""
+    videos = f"{scored_split(run.dataset)} videos"
+    note = f"no baseline uses the video length, since that of some {videos} is only estimated from their features"
+    return [note] if has_estimated_lengths(run.videos.listed) else []
 
 
 def _variant_notes(run: Run) -> list[str]:
