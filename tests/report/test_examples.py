@@ -28,3 +28,13 @@ def test_plotted_curves_have_their_own_colours_on_the_page_and_in_files():
     styles = curve_styles(choose_curves(data.evaluation, data.models))
     assert len({style.colour for style in styles.values()}) == len(styles) == 7
     assert styles.items() <= _line_styles(data).items()
+
+
+def test_only_a_real_error_is_called_a_miss_or_a_false_positive():
+    def titles(weakest):
+        labels, normal = np.repeat([0, 1], [100, 10]), np.arange(100.0)
+        videos = {name: (labels, np.append(normal, [score] * 10)) for name, score in (("a", 200), ("b", weakest))}
+        return {each.title for each in find_examples(videos)}
+
+    assert titles(98.5) == {"Hit", "Weaker hit", "Hardest normal frames"}
+    assert titles(20) == {"Hit", "Miss", "False positive"}

@@ -11,6 +11,8 @@ EXAMPLES_PER_KIND = 3
 # So close to the start or end of an anomaly, a frame often shows the opposite of its label.
 BOUNDARY_FRAMES = 15
 HIT, MISS, FALSE_POSITIVE = "Hit", "Miss", "False positive"
+# A good model's worst videos are no errors. They are called so only from this fraction of wrongly ordered frame pairs.
+MIN_ERROR = 0.25
 
 
 @dataclass(frozen=True)
@@ -28,6 +30,13 @@ class Example:
     rank: float
     frame: int
     at_boundary: bool = False
+
+    @property
+    def title(self) -> str:
+        """The kind, or a milder word for a video that is mostly scored right."""
+        if self.kind == MISS and 1 - self.rank < MIN_ERROR:
+            return "Weaker hit"
+        return "Hardest normal frames" if self.kind == FALSE_POSITIVE and self.rank < MIN_ERROR else self.kind
 
     @property
     def description(self) -> str:

@@ -10,6 +10,7 @@ from features.report.data import ModelInfo, ReportData
 
 # Caveats on the input. It is enough that all models share them, since baselines without input never have them.
 OF_INPUT = re.compile(r"ground-truth .*|.* training videos")
+GROUND_TRUTH_NOTICE = "Ground truth:"  # starts the run's own explanation, which replaces that shared caveat
 
 
 def shared_caveats(rows: Sequence[ResultRow]) -> list[str]:
@@ -26,6 +27,11 @@ def state_once(data: ReportData, of_input: bool = True) -> tuple[ReportData, lis
     of_models = [caveat for caveat in of_models if OF_INPUT.fullmatch(caveat) and caveat not in of_all]
     shared = {*of_all, *of_models}
     has_baselines = any(row.role != "model" and set(row.caveats).intersection(of_models) for row in rows)
+    notices = list(data.caveats)
+    for index, notice in enumerate(notices):
+        if notice.startswith(GROUND_TRUTH_NOTICE) and (exact := [c for c in of_models if c.startswith("ground-truth")]):
+            notices[index] += " Baselines read them too." * has_baselines
+            of_models, has_baselines = [caveat for caveat in of_models if caveat not in exact], False
     subjects = {"all results": of_all, "all models" + ", and baselines with the same input" * has_baselines: of_models}
 
     def without(info: ModelInfo) -> ModelInfo:
@@ -36,6 +42,7 @@ def state_once(data: ReportData, of_input: bool = True) -> tuple[ReportData, lis
     kept = tuple(replace(row, caveats=tuple(each for each in row.caveats if each not in shared)) for row in rows)
     data = replace(
         data,
+        caveats=notices,
         evaluation=replace(data.evaluation, rows=kept),
         models=list(map(without, data.models)),
         baselines=list(map(without, data.baselines)),
