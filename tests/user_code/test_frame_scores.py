@@ -62,7 +62,7 @@ def test_unscored_clips_are_noted_in_the_summary(lab):
     write("class Model(Base):\n    def score(self, state, video): return [[np.nan, 1, 2]]")
     lab.run(**CONFIG, report="table")
     assert scores(lab).tolist() == ([1] * 8 + [2] * 6) * 2
-    assert Path("work/summary.txt").read_text().count("8 of 28 frames are unscored") == 1
+    assert Path("work/summary.txt").read_text().count("unscored margins (NaN, up to 4 frames per video)") == 1
 
 
 def test_error_maps_of_any_scale_get_pixel_metrics(lab):

@@ -25,6 +25,7 @@ from features.models.scores import (
 )
 from features.store.arrays import ArraySpec
 from features.store.artifact import ArtifactWriter
+from features.utils.formatting import format_count
 
 CELL_RANGE = "cell_range"  # a statistic: the lowest and the highest value of the maps, which are no probabilities
 
@@ -115,7 +116,7 @@ class UserScoresWriter:
         self._out, self._where = out, where
         self._videos: list[Features] = []
         self._results: list[np.ndarray | ScoredObjects] = []
-        self._filled = 0
+        self._filled = 0  # the most of any video; a sum would cover only one fold
         self._map_ends: list[float] = []
 
     def add(self, video: Features, result: UserScores) -> None:
@@ -128,7 +129,7 @@ class UserScoresWriter:
             )
         if isinstance(result, FrameScores):
             self._reject(video, np.isnan(result.frames))
-            self._filled += result.filled
+            self._filled = max(self._filled, result.filled)
         if maps is not None:
             self._reject(video, ~np.isfinite(maps).all((1, 2)))
             self._write_maps(maps)
@@ -156,10 +157,8 @@ class UserScoresWriter:
         if self._map_ends:
             self._out.note(**{CELL_RANGE: [min(self._map_ends), max(self._map_ends)]})
         if self._filled:
-            counts = f"{self._filled:,} of {sum(video.frames for video in self._videos):,} frames"
-            self._out.note(
-                remarks=[f"{counts} are unscored (NaN) at a video's start or end, and take the nearest score"]
-            )
+            most = format_count(self._filled, "frame")
+            self._out.note(remarks=[f"unscored margins (NaN, up to {most} per video) take the nearest score"])
 
 
 def write_scores(
