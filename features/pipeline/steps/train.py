@@ -12,6 +12,7 @@ import numpy as np
 from features.config.stages import ModelStage
 from features.errors import StoreError, UserCodeError
 from features.evaluate.scores import Scores
+from features.extract.runtime._gpu_order import device_of_run
 from features.extract.runtime._own_code import plugins_on
 from features.extract.runtime.devices import configure_machine
 from features.models._fusion import Fusion
@@ -166,7 +167,7 @@ def _compute_output(job: Job, run: Run, stage: ModelStage, output: StepOutput, w
                     recipe=stage.recipe._for_training() if output.kind == "model" else output.recipe,
                     inputs={**output.more, **_input_keys(run, stage, output.videos.used)},
                     names=[run.videos[row].id for row in output.videos.used],
-                    device=machine.device,
+                    device=device_of_run(machine.device),
                 ) as out,
                 plugins_on(machine.device, stage.recipe),
             ):
