@@ -191,6 +191,11 @@ class ModelRecipe(Recipe):
         labels = "with labels" if self.taught else "without labels"
         return f"trained {labels} on the same videos that it is evaluated on"
 
+    @property
+    def _pretraining_caveats(self) -> tuple[str, ...]:
+        """The caveats on how the model's pretrained weights were trained."""
+        return ()
+
     @classmethod
     def _shortened_schedule(cls, options: Mapping[str, Any], dataset: str) -> list[str]:
         """Describe where these options train for less than the published schedule, as in `2 of 30 epochs`."""

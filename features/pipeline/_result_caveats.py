@@ -45,6 +45,7 @@ def model_caveats(run: Run, stage: ModelStage, evaluated: Sequence[int]) -> tupl
     inputs = input_caveats(run, stage.reads.values())
     return (
         *_test_leak(run, stage, evaluated),
+        *stage.recipe._pretraining_caveats,
         *validation_caveats(run, stage, evaluated),
         *inputs,
         *_schedule(run, stage),

@@ -34,6 +34,8 @@ from features.extract.pretrained.weights import find_weights, load_state_dict, w
 from features.extract.runtime.onnx_session import open_session, read_custom_header
 from features.forensics.audit_files import read_listed_videos, read_values
 from features.forensics.clip_files import read_frame_counts
+from features.models.lbrspr._pretrained.errors import read_training_errors
+from features.models.lbrspr._pretrained.networks import read_state_dicts
 from features.models.stgnf.weights import read_checkpoint
 from features.recipe import Context, Weights
 from features.registry import find, names
@@ -397,6 +399,8 @@ OTHERS: dict[str, Reader] = {
     ),
     "weights/stgnf.tar": _network("n.tar", _checkpoint, read_checkpoint),
     "weights/stgnf.npz": _network("n.npz", _checkpoint, read_checkpoint),
+    "weights/lbrspr": _network("n.npy", lambda path: torch.save([[[{"a": torch.ones(2)}]]], path), read_state_dicts),
+    "weights/lbrspr-scores": _network("n.npy", lambda path: torch.save([[np.ones(2)]], path), read_training_errors),
     "weights/hub": Reader(_hub, _read_hub),
     "video/mp4": _file("v.mp4", lambda path: write_video(path, 3), make_index),
     "video/mkv": _file("v.mkv", lambda path: write_video(path, 3), make_index),

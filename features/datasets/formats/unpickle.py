@@ -12,6 +12,7 @@ import math
 import pickle
 import pickletools
 import re
+import zipfile
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
@@ -46,7 +47,26 @@ def read_plain_pickle(path: Path, start: int = 0) -> Any:
 
 def _unpickle_file(path: Path, start: int) -> Any:
     """Load the pickle at byte offset `start` with the restricted unpickler, which allows only plain data."""
-    data = path.read_bytes()[start:]
+    return _unpickle(path, path.read_bytes()[start:])
+
+
+def read_torch_pickle(path: Path) -> Any:
+    """Like `read_plain_pickle`, for plain data that `torch.save` wrote. It needs no torch, and rejects tensors."""
+    with reading(path, "torch file of plain data"):
+        return read_in_subprocess(_unpickle_torch_file, path)
+
+
+def _unpickle_torch_file(path: Path) -> Any:
+    if zipfile.is_zipfile(path):
+        with zipfile.ZipFile(path) as archive:
+            return _unpickle(path, archive.read(f"{archive.namelist()[0].partition('/')[0]}/data.pkl"))
+    with path.open("rb") as file:
+        for _ in range(3):  # before torch 1.6, a magic number, the protocol and type sizes come first
+            list(pickletools.genops(file))
+        return _unpickle(path, file.read())
+
+
+def _unpickle(path: Path, data: bytes) -> Any:
     if not data:
         raise SourceError(f"{path} is empty; download it again")
     try:

@@ -16,6 +16,7 @@ from features.models._history import loss_history
 from features.models._progress import training_part
 from features.models.bags import sort_by_digest
 from features.models.base import Features, Model, ProgressCallback
+from features.models.lbrspr._pretrained.networks import pretrained_blocks
 from features.models.lbrspr.network import AutoEncoderRunner, AutoEncoders
 from features.models.lbrspr.recipe import LbrsprRecipe
 from features.models.lbrspr.samples import CubeSamples, iter_samples, load_samples
@@ -132,11 +133,15 @@ class Lbrspr(Model[LbrsprRecipe]):
     """The LBR-SPR model. Unsupervised: it trains on the test cubes (mode `test`) or on all cubes (`merge`)."""
 
     def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: ProgressCallback) -> None:
-        """Train one network per block, with a checkpoint in `resume` after each epoch.
+        """Train one network per block, with a checkpoint in `resume` after each epoch, or load pretrained ones.
 
         Raises DatasetError if there are no cubes.
         """
         recipe = self.recipe
+        if recipe.weights:
+            entries = [_write_block(out, block, loaded) for block, loaded in pretrained_blocks(recipe)]
+            out.note(trained=False, weights=recipe.weights.name, mode=recipe.mode, blocks=entries)
+            return
         ordered = sort_by_digest(videos)
         samples = load_samples(ordered, recipe, resume)
         if len(samples) == 0:

@@ -8,7 +8,8 @@ from pydantic import Field
 from features.errors import ConfigError
 from features.extract.parameters import validate_options
 from features.models.base import ModelRecipe, Workload, entry_parameters, preset_settings
-from features.recipe import Context, Recipe
+from features.models.lbrspr._pretrained.options import with_pretrained_files
+from features.recipe import Context, Recipe, Weights
 
 # From yuguangnudt/LBR_SPR @420d334, configs/*.cfg. Keys are prefixes of dataset names.
 PRESETS: dict[str, dict[str, Any]] = {
@@ -22,7 +23,7 @@ _CUBES_PER_FRAME, _SECONDS_PER_CUBE = 6, 0.02
 
 
 class LbrsprRecipe(ModelRecipe):
-    """Hyperparameters of LBR-SPR. Defaults are the reference settings for UCSD Ped2.
+    """Hyperparameters of LBR-SPR. Defaults are the reference settings for UCSD Ped2, except for `use_flow`.
 
     mode           `test` trains on the test videos, without labels; `merge` adds the training videos that are not
                    labelled anomalous
@@ -42,6 +43,9 @@ class LbrsprRecipe(ModelRecipe):
     precision      `float32`; `tf32` (NVIDIA GPUs) and `bfloat16` autocast are for hardware that supports them, and
                    change the results
     seed           random seed for initialisation and shuffling
+    weights        a model file of the reference code, to use instead of training
+    raw_training_scores, of_training_scores  its files of frame and flow errors, if they are not beside it under their
+                   usual names
     """
 
     backend: ClassVar[str] = "lbrspr"
@@ -65,6 +69,9 @@ class LbrsprRecipe(ModelRecipe):
     big_number: float = Field(20.0, gt=0)
     precision: Literal["float32", "tf32", "bfloat16"] = "float32"
     seed: int = Field(0, ge=0)
+    weights: Weights | None = Field(None, exclude_if=lambda file: file is None)
+    raw_training_scores: Weights | None = Field(None, exclude_if=lambda file: file is None)
+    of_training_scores: Weights | None = Field(None, exclude_if=lambda file: file is None)
 
     @classmethod
     def resolve(cls, choice: Mapping[str, Any], context: Context) -> Self:
@@ -72,9 +79,9 @@ class LbrsprRecipe(ModelRecipe):
 
         By default, flow is used if the cubes have it. Datasets without a preset get the UCSD Ped2 settings.
 
-        Raises ConfigError for an unknown or invalid parameter.
+        Raises ConfigError for an unknown or invalid parameter, and WeightsError for a missing pretrained file.
         """
-        entry, cubes = entry_parameters(choice), context.recipes.get("cubes")
+        entry, cubes = with_pretrained_files(entry_parameters(choice), context), context.recipes.get("cubes")
         has_flow = getattr(cubes, "flow", None) is not None
         if entry.get("use_flow") and not has_flow:
             raise ConfigError("lbrspr: use_flow is true, but the cubes have no flow; add 'flow' under 'features'")
@@ -84,8 +91,17 @@ class LbrsprRecipe(ModelRecipe):
 
     @property
     def trains_on(self) -> tuple[str, ...]:
-        """The test split, without labels, plus the training split in mode `merge`."""
+        """The splits that it scores, without labels, or none with pretrained weights."""
+        return () if self.weights else self._splits
+
+    @property
+    def _splits(self) -> tuple[str, ...]:
         return ("test",) if self.mode == "test" else ("train", "test")
+
+    @property
+    def _pretraining_caveats(self) -> tuple[str, ...]:
+        """The reference code has no mode that leaves out the test videos."""
+        return ("pretrained on a benchmark's test videos",) if self.weights else ()
 
     def _scratch_bytes(self, frames: int, features: Mapping[str, Any]) -> int:
         """Estimate the temporary file for this many training frames: 36 kB per cube with flow, if above 4 GiB."""
@@ -94,8 +110,8 @@ class LbrsprRecipe(ModelRecipe):
 
     @property
     def scores_on(self) -> tuple[str, ...]:
-        """The same splits that it trains on."""
-        return self.trains_on
+        """The test split, plus the training split in mode `merge`."""
+        return self._splits if self.weights else self.trains_on
 
     def estimated_training_seconds(self, workload: Workload) -> float:
         """Estimate the CPU seconds of the epochs and of the final pass that measures the errors."""
@@ -108,7 +124,11 @@ class LbrsprRecipe(ModelRecipe):
     def shorter_schedule(self, fraction: float) -> str:
         """Name fewer epochs, with a warm-up in the same proportion."""
         epochs = max(1, int(self.epochs * fraction))
-        return f"epochs: {epochs}, warmup: {self.warmup * epochs // self.epochs}" if self.epochs > 1 else ""
+        return (
+            f"epochs: {epochs}, warmup: {self.warmup * epochs // self.epochs}"
+            if self.epochs > 1 and not self.weights
+            else ""
+        )
 
 
 def _check_cube_shape(cubes: Recipe | None) -> None:
