@@ -30,9 +30,11 @@ def installed_version(package: str) -> str:
 def opencv_problem(user: str = "", contrib: str = "") -> str:
     """Explain why OpenCV does not work, or lacks the function `contrib` that `user` needs; "" if all is well."""
     vars(sys).pop("OpenCV_LOADER", None)  # left by a failed import; the next one would report a recursion instead
+    path = [*sys.path]
     try:
         cv2 = import_module("cv2")
     except (ImportError, AttributeError) as error:  # its own Python files fail if they are of another build
+        sys.path = path  # its loader leaves its folder there, which hides the module `typing` from subprocesses
         return f"OpenCV does not load ({' '.join(str(error).split())}); {_opencv_remedy()}"
     if not hasattr(cv2, "resize"):
         return f"OpenCV's files are missing; {_opencv_remedy()}"
