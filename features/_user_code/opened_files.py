@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Any
 
 from features._user_code.modules import is_installed
+from features.utils._hashing import file_sha256
 
 # The statistic of an artifact: path -> digest of the files that its code read, but that its key does not cover.
 OPENED_FILES = "opened_files"
@@ -63,8 +64,7 @@ def content_digest(path: Path) -> str:
 
 @lru_cache(maxsize=1024)
 def _file_digest(path: Path, signature: object) -> str:
-    with path.open("rb") as file:
-        return hashlib.file_digest(file, "sha256").hexdigest()
+    return file_sha256(path)
 
 
 def locate_recorded(name: str, code_folder: Path) -> Path:

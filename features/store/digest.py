@@ -8,6 +8,8 @@ from typing import Any
 
 import rfc8785
 
+from features.utils._hashing import file_sha256
+
 
 def canonical_json(value: Any) -> bytes:
     """Serialise a value as canonical JSON (RFC 8785). Unlike the RFC, first normalise strings to NFC."""
@@ -42,5 +44,4 @@ def artifact_key(recipe_digest: str, inputs: Iterable[str]) -> str:
 
 def file_digest(path: Path) -> str:
     """Return the SHA-256 (64 hex digits) of a file."""
-    with path.open("rb") as file:
-        return hashlib.file_digest(file, "sha256").hexdigest()
+    return file_sha256(path)

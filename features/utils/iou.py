@@ -2,13 +2,12 @@
 
 import numpy as np
 
+from features.utils._boxes import corner_areas, intersection_areas
+
 
 def box_iou(boxes: np.ndarray, others: np.ndarray) -> np.ndarray:
     """Compute the pairwise IoU (n, m) of `boxes` (n, 4 or more) and `others` (m, 4 or more), with width x2 - x1."""
-    low = np.maximum(boxes[:, None, :2], others[None, :, :2])
-    high = np.minimum(boxes[:, None, 2:4], others[None, :, 2:4])
-    intersection = np.maximum(0, high - low).prod(axis=2)
-    area, other_area = ((each[:, 2:4] - each[:, :2]).prod(axis=1) for each in (boxes, others))
+    intersection, area, other_area = intersection_areas(boxes, others), corner_areas(boxes), corner_areas(others)
     return np.asarray(intersection / np.maximum(area[:, None] + other_area - intersection, np.finfo(np.float32).tiny))
 
 

@@ -11,14 +11,15 @@ from features.errors import ConfigError, WeightsError
 from features.extract.adapters.openmmlab import OpenMMLabRecipe, config_path, model_type
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.feature import Machine, VideoInput, frames_per_block
-from features.extract.poses.backend import FramePoses, PoseBackend, PoseBackendRecipe, pose_rows
-from features.extract.poses.top_down import CROPS_PER_FRAME, Origins, estimate_in_boxes, require_boxes, require_origins
+from features.extract.poses._box_input import OptionalBoxesRecipe
+from features.extract.poses.backend import FramePoses, PoseBackend, pose_rows
+from features.extract.poses.top_down import CROPS_PER_FRAME, Origins, estimate_in_boxes
 from features.recipe import Context
 
 TOP_DOWN, ONE_STAGE = "TopdownPoseEstimator", "BottomupPoseEstimator"
 
 
-class MmposeRecipe(OpenMMLabRecipe, PoseBackendRecipe):
+class MmposeRecipe(OpenMMLabRecipe, OptionalBoxesRecipe):
     """An mmpose network. Its config determines how keypoints are decoded.
 
     A top-down network runs on `boxes`, and a one-stage network on whole frames.
@@ -43,14 +44,7 @@ class MmposeRecipe(OpenMMLabRecipe, PoseBackendRecipe):
             return recipe
         if kind != TOP_DOWN:
             raise ConfigError(f"config {recipe.config.name} defines a {kind}; use a {TOP_DOWN} or {ONE_STAGE}")
-        boxes = require_boxes(context)
-        require_origins(recipe.origins, boxes, cls.backend)
-        return recipe.model_copy(update={"boxes": boxes})
-
-    @property
-    def reads(self) -> tuple[str, ...]:
-        """The upstream features: boxes, for a top-down network."""
-        return () if self.boxes is None else ("boxes",)
+        return recipe._with_boxes(context)
 
     def load(self, machine: Machine) -> PoseBackend:
         """Load the MMPose network: top-down if person boxes are configured, otherwise one-stage."""

@@ -10,6 +10,7 @@ from features.datasets.keypoints import COCO17
 from features.errors import WeightsError
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.feature import Machine, VideoInput
+from features.extract.poses._box_input import OptionalBoxesRecipe
 from features.extract.poses.backend import FramePoses, PoseBackend
 from features.extract.poses.decode import decode_dark, decode_msra, decode_simcc
 from features.extract.poses.network import Channels, PoseNetwork, PoseNetworkRecipe
@@ -19,8 +20,6 @@ from features.extract.poses.top_down import (
     crop_regions,
     crop_to_frame,
     estimate_in_boxes,
-    require_boxes,
-    require_origins,
     warp_crop,
 )
 from features.extract.poses.yolo import DEFAULTS, YoloPose, is_yolo_pose
@@ -31,7 +30,7 @@ from features.recipe import Context
 DEFAULT_INPUT_SIZE = (256, 192)
 
 
-class OnnxPoseRecipe(PoseNetworkRecipe):
+class OnnxPoseRecipe(PoseNetworkRecipe, OptionalBoxesRecipe):
     """A top-down pose network that runs on boxes, or a YOLO pose model that runs on whole frames.
 
     The default mean and std are ImageNet's, as used by mmpose and GluonCV.
@@ -80,14 +79,7 @@ class OnnxPoseRecipe(PoseNetworkRecipe):
             return super().configured({**DEFAULTS, **parameters, "boxes": None}, context)
         if is_placeholder(recipe.weights) and "yolo" in recipe.weights.name.lower():
             return recipe  # so that the run reports the missing file, not missing boxes
-        boxes = require_boxes(context)
-        require_origins(recipe.origins, boxes, cls.backend)
-        return recipe.model_copy(update={"boxes": boxes})
-
-    @property
-    def reads(self) -> tuple[str, ...]:
-        """The upstream features: boxes, for a top-down network."""
-        return () if self.boxes is None else ("boxes",)
+        return recipe._with_boxes(context)
 
     def load(self, machine: Machine) -> PoseBackend:
         """Load the ONNX network: top-down if person boxes are configured, otherwise one-stage."""

@@ -10,6 +10,7 @@ import numpy as np
 
 from features.extract.boxes.backend import DETECTOR, BoxBackend, BoxBackendRecipe, FrameBlock
 from features.extract.boxes.decode import non_max_suppression
+from features.utils._boxes import corner_areas, intersection_areas
 
 MIN_TILE = 32  # pixels
 # Below this score, most boxes that only a tile finds are bins, posts and shadows.
@@ -88,13 +89,17 @@ class Tiling:
         intact, joined = (boxes[_longer_sides(boxes) < MAX_BOX_SIDE * self.side] for boxes in (intact, joined))
         intact = _suppress(intact)
         shared = _shared_areas(whole, intact)
-        inside = shared > INSIDE * _areas(intact)
+        inside = shared > INSIDE * corner_areas(intact)
         # An object that fits into the overlap is intact in some tile, so the tiles' boxes are the better ones.
         small = _longer_sides(whole) <= OVERLAP * self.side
-        redundant = np.where(small, shared.sum(axis=1) > 0, (shared * inside).sum(axis=1) >= COVERED * _areas(whole))
+        redundant = np.where(
+            small, shared.sum(axis=1) > 0, (shared * inside).sum(axis=1) >= COVERED * corner_areas(whole)
+        )
         redundant |= (whole[:, 4] < WEAK_SCORE) & (inside & (intact[:, 4] > whole[:, 4:5])).any(axis=1)
         merged = _suppress(np.concatenate([intact, whole[~redundant]]))
-        return np.concatenate([merged, joined[_shared_areas(joined, merged).sum(axis=1) < COVERED * _areas(joined)]])
+        return np.concatenate(
+            [merged, joined[_shared_areas(joined, merged).sum(axis=1) < COVERED * corner_areas(joined)]]
+        )
 
 
 def _join_fragments(fragments: np.ndarray) -> np.ndarray:
@@ -106,7 +111,7 @@ def _join_fragments(fragments: np.ndarray) -> np.ndarray:
         return fragments[:0]
     from scipy.sparse.csgraph import connected_components
 
-    areas = _areas(fragments)
+    areas = corner_areas(fragments)
     count, groups = connected_components(_shared_areas(fragments, fragments) > np.minimum.outer(areas, areas) / 3)
     members = (fragments[groups == group] for group in range(count))
     joined = [(*each[:, :2].min(axis=0), *each[:, 2:].max(axis=0)) for each in members if len(each) > 1]
@@ -121,11 +126,6 @@ def _longer_sides(boxes: np.ndarray) -> np.ndarray:
     return np.asarray((boxes[:, 2:4] - boxes[:, :2]).max(axis=1))
 
 
-def _areas(boxes: np.ndarray) -> np.ndarray:
-    return np.asarray((boxes[:, 2:4] - boxes[:, :2]).prod(axis=1))
-
-
 def _shared_areas(boxes: np.ndarray, others: np.ndarray) -> np.ndarray:
     """Return the intersection areas (n, m) of boxes (n, 6) and others (m, 6); 0 for different classes."""
-    sides = np.minimum(boxes[:, None, 2:4], others[:, 2:4]) - np.maximum(boxes[:, None, :2], others[:, :2])
-    return np.asarray(np.maximum(sides, 0).prod(axis=2) * (boxes[:, None, 5] == others[:, 5]))
+    return np.asarray(intersection_areas(boxes, others) * (boxes[:, None, 5] == others[:, 5]))
