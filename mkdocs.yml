@@ -97,6 +97,7 @@ nav:
           - models/localisation.md
       - Zero-shot:
           - models/sentences.md
+      - models/fusion.md
   - Reference:
       - reference/cli.md
       - reference/config.md

@@ -29,7 +29,7 @@ def fusion_rows(number: int, entry: Entry, others: Sequence[ModelRow], ablation:
             weights = dict(zip(labels, recipe.of.values(), strict=True))
             seeds = {
                 seed: ModelStage(
-                    "", FusionRecipe(of=weights, standardise=recipe.standardise, seed=seed), members=members
+                    "", FusionRecipe(of=weights, standardise=recipe.standardise, seed=seed or None), members=members
                 )
                 for seed, members in _pair_seeds(what, {label: list(rows[label].seeds) for label in labels}).items()
             }

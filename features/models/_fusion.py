@@ -32,7 +32,7 @@ class FusionRecipe(ModelRecipe):
 
     of: dict[str, FiniteFloat]
     standardise: bool = True
-    seed: str = ""
+    seed: str | None = None
 
     @classmethod
     def from_entry(cls, what: str, entry: Mapping[str, Any]) -> Self:

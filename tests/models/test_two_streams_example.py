@@ -1,0 +1,21 @@
+"""The example `examples/two_streams` gives its table and its figure on the synthetic plaza."""
+
+import pytest
+
+from features.config.schema import read_config_keys
+from tests.support.commands import commands
+from tests.support.lab import Lab
+from tests.support.paths import PROJECT
+
+
+@pytest.mark.slow
+def test_each_stream_and_their_fusion_have_a_row_per_size(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    keys = read_config_keys(PROJECT / "examples/two_streams/ucsdped2.yaml")
+    plaza = {"name": "plaza", "clips": 1, "frames": 60, "size": "160x120"}
+    Lab(tmp_path).run(dataset=plaza, root=None, report="table", features=keys["features"], models=keys["models"])
+    capsys.readouterr()
+    status, table, _ = commands(capsys)("runs", "--latex", "--wide", "--figures", "figures")
+    assert status == 0 and (tmp_path / "figures/qualitative.pdf").is_file()
+    for model in ("appearance", "motion", "fusion"):
+        assert f"{model},cubes.patch=8 &" in table and f"{model},cubes.patch=16 &" in table
