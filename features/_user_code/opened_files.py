@@ -173,9 +173,8 @@ class FileWatch:
     def is_data(self, file: str) -> bool:
         """Return whether a path is outside the key, and belongs to no library, store or ignored folder."""
         path = Path(file)
-        ignored = "__pycache__" in path.parts or any(
-            map(path.is_relative_to, (*_SYSTEM_FOLDERS, *self.ignored_folders))
-        )
+        folders: list[Path | str] = [*_SYSTEM_FOLDERS, *self.ignored_folders]
+        ignored = "__pycache__" in path.parts or any(map(path.is_relative_to, folders))
         return not (ignored or is_installed(path) or _is_metadata(path) or _is_in_store(path) or self.is_keyed(file))
 
     def name(self, path: str, absolute: bool) -> str:
