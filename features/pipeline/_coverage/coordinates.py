@@ -17,6 +17,7 @@ from features.utils.formatting import format_count
 MAX_SUSPECT = 0.1  # fraction of a video's rows
 MAX_FRACTION = 1.5  # fractions exceed 1 where a person crosses the border
 MAX_NAMED_VIDEOS = 5
+SAMPLED_POSES = 1000  # per video, since every report repeats the check
 # In the order of the tests: fractions may be reversed too, and reversed corners may be outside.
 CAUSES = (
     "They look like fractions of the frame; convert them to pixels, and boxes to x1, y1, x2, y2",
@@ -69,5 +70,6 @@ def _read_corners(run: Run, name: str, row: int) -> list[np.ndarray]:
     scale = np.tile(np.divide(run.index(row).unstretched_size, run.size(row))[::-1], 2)
     if kind != POSES:
         return [table.values[table.column("origin") == IMPORTED, :4] * scale]
-    joints = table.values[:, JOINTS].reshape(-1, 17, 3)
+    sample = np.random.default_rng(0).permutation(len(table))[:SAMPLED_POSES]  # a stride could always hit one person
+    joints = table.values[sample, JOINTS].reshape(-1, 17, 3)
     return [bounding_boxes(joints[..., :2], joints[..., 2] > 0) * scale, table.values[:, :4] * scale]

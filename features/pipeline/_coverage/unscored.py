@@ -24,7 +24,7 @@ TABLES = ("objects", "cubes", POSES, "boxes")
 # What is counted -> the fraction that may lack a score. The first that exceeds its limit is reported. Without labels,
 # an undetected person looks like an empty scene, so the last limit is high.
 ABNORMAL, OCCUPIED, DETECTED, UNLABELLED = "abnormal frames", "frames with people", "detected people", "frames"
-LIMITS = {ABNORMAL: 0.2, OCCUPIED: 0.1, DETECTED: 0.2, UNLABELLED: 0.5}
+LIMITS = {ABNORMAL: 0.2, OCCUPIED: 0.1, DETECTED: 0.2, UNLABELLED: 0.4}
 MIN_NAMED_FRACTION = 0.2  # of the losses, for a stage to be named
 
 
