@@ -47,7 +47,7 @@ def is_part_of_training(caveat: str) -> bool:
 
 def part_of_frames(sampled: int, total: int) -> list[str]:
     """Return the caveat on a result for which the videos' frames were sampled."""
-    return [f"{sampled:,} of {total:,} frames"] if sampled < total else []
+    return [f"{sampled:,} of {total:,} frames sampled"] if sampled < total else []
 
 
 def untrained_weights(features: Sequence[str]) -> list[str]:

@@ -10,6 +10,7 @@ from features.datasets.benchmarks._official import official_videos
 from features.evaluate import _caveats
 from features.models._fusion import STANDARDISED_CAVEAT, FusionRecipe
 from features.models.folds import SAME_VIDEOS, FoldsRecipe
+from features.pipeline._evaluated import has_estimated_lengths
 from features.pipeline._validation_videos import validation_caveats, without_unused_notes
 from features.pipeline.run import Run
 
@@ -60,7 +61,15 @@ def dataset_notes(run: Run) -> list[str]:
         note
         for note in without_unused_notes(run, run.dataset.notes())
         if trains_one or not note.startswith(_ONE_CLASS_NOTE)
-    ]
+    ] + _length_notes(run)
+
+
+def _length_notes(run: Run) -> list[str]:
+    """Return a note on why the baselines on video length are missing."""
+    videos, split = run.videos.listed, scored_split(run.dataset)
+    labelled = (video.annotation or run.dataset.label_frames(video.id) for video in videos if video.split == "test")
+    note = f"no baseline uses the video length, since it is only estimated for some {split} videos"
+    return [note] if has_estimated_lengths(videos) and any(labelled) else []
 
 
 def dataset_caveats(run: Run, evaluated: int) -> tuple[str, ...]:

@@ -37,6 +37,7 @@ def test_no_baseline_uses_an_estimated_length(lab, capsys, estimated, scored, ba
     file.write_text(json.dumps(lists | {estimated: [{"name": video["name"]} for video in lists[estimated]]}))
     lab.run(**CONFIG | {"dataset": {"name": "shanghaitech-weak", "scored": scored}})
     assert {name for name, row in table(capsys).items() if row["role"] == "baseline"} == baselines
+    assert ("no baseline uses" in Path("work/summary.txt").read_text("utf-8")) == ("video length" not in baselines)
 
 
 def test_a_model_keeps_its_missing_training_videos_on_another_dataset(lab, capsys):

@@ -27,7 +27,7 @@ from features.evaluate.recipe import EvaluationRecipe
 from features.evaluate.scores import Scores
 from features.evaluate.timelines import group_timelines
 from features.pipeline._coverage.unscored import unscored_caveats
-from features.pipeline._evaluated import has_estimated_lengths, merged_features, merged_stages
+from features.pipeline._evaluated import merged_features, merged_stages
 from features.pipeline._result_caveats import dataset_caveats, dataset_notes, model_caveats, seed_family
 from features.pipeline.artifact_wait import artifact_lock, require_artifacts
 from features.pipeline.evaluation_key import (
@@ -109,7 +109,6 @@ def _write_evaluation(
     notes = [*dataset_notes(run), *_failure_notes(run, videos.failed), *_untrained_notes(run)]
     listed = [run.videos[row] for row in videos.used]
     by_video = _video_labels(listed, labelled)
-    notes += _length_notes(run) if labelled or by_video else []
 
     with ExitStack() as stack:
         systems = [
@@ -299,13 +298,6 @@ def _failure_notes(run: Run, failed: Collection[int]) -> list[str]:
     ids = [run.videos[row].id for row in failed]
     videos = format_count(len(ids), f"{scored_split(run.dataset)} video")
     return [f"{videos} failed and could not be evaluated: {', '.join(ids[:5])}"] if ids else []
-
-
-def _length_notes(run: Run) -> list[str]:
-    """Return a note on why the baselines on video length are missing."""
-    videos = f"{scored_split(run.dataset)} videos"
-    note = f"no baseline uses the video length, since that of some {videos} is only estimated from their features"
-    return [note] if has_estimated_lengths(run.videos.listed) else []
 
 
 def _variant_notes(run: Run) -> list[str]:

@@ -27,11 +27,11 @@ def state_once(data: ReportData, of_input: bool = True) -> tuple[ReportData, lis
     of_models = [caveat for caveat in of_models if OF_INPUT.fullmatch(caveat) and caveat not in of_all]
     shared = {*of_all, *of_models}
     has_baselines = any(row.role != "model" and set(row.caveats).intersection(of_models) for row in rows)
-    notices = list(data.caveats)
-    for index, notice in enumerate(notices):
-        if notice.startswith(GROUND_TRUTH_NOTICE) and (exact := [c for c in of_models if c.startswith("ground-truth")]):
-            notices[index] += " Baselines read them too." * has_baselines
-            of_models, has_baselines = [caveat for caveat in of_models if caveat not in exact], False
+    exact = [caveat for caveat in of_models if caveat.startswith("ground-truth")]
+    notices = [notice for notice in data.caveats if exact and notice.startswith(GROUND_TRUTH_NOTICE)]
+    explained = [notice + " Baselines read them too." * has_baselines for notice in notices]
+    if explained:
+        of_models, has_baselines = [caveat for caveat in of_models if caveat not in exact], False
     subjects = {"all results": of_all, "all models" + ", and baselines with the same input" * has_baselines: of_models}
 
     def without(info: ModelInfo) -> ModelInfo:
@@ -42,9 +42,10 @@ def state_once(data: ReportData, of_input: bool = True) -> tuple[ReportData, lis
     kept = tuple(replace(row, caveats=tuple(each for each in row.caveats if each not in shared)) for row in rows)
     data = replace(
         data,
-        caveats=notices,
+        caveats=[notice for notice in data.caveats if notice not in notices],
         evaluation=replace(data.evaluation, rows=kept),
         models=list(map(without, data.models)),
         baselines=list(map(without, data.baselines)),
     )
-    return data, [f"Caveat for {subject}: {'; '.join(caveats)}." for subject, caveats in subjects.items() if caveats]
+    sentences = [f"Caveat for {subject}: {'; '.join(caveats)}." for subject, caveats in subjects.items() if caveats]
+    return data, [*explained, *sentences]
