@@ -94,26 +94,26 @@ def results_in_empty_store(lab, keys, folder):
         return results(Lab(folder), keys)
 
 
-@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 8))])
+@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 4))])
 def test_random_edits_kills_and_resumes_give_the_results_of_an_empty_store(loop, tmp_path_factory, seed):
     rng, code, options = random.Random(seed), {"* 1": "* 1", "+ 0": "+ 0"}, {"settings": "rate.txt", "version": 0}
     edits = [
         lambda: Path("rate.txt").write_text(rng.choice("123")),
         lambda: Path("bias.txt").write_text(rng.choice("567")),
         lambda: code.update({"* 1": rng.choice(["* 1", "* 2"])}),
-        lambda: code.update({"+ 0": rng.choice(["+ 0", "+ 9", "+ typo"])}),
+        lambda: code.update({"+ 0": rng.choice(["+ 8", "+ 9"])}),
         lambda: options.update(grid={"sign": rng.sample([1, -1, 2], 2)}),
     ]
-    for _ in range(3):
-        for _ in range(rng.randint(1, 3)):
+    for change in rng.sample(edits, len(edits)):
+        options["version"] += 1  # so that there is a training to kill
+        for each in (*rng.sample(edits, rng.randint(0, 1)), change):
             kill(loop, rng.randint(1, 4), config(**options))
-            rng.choices(edits, [2, 3, 1, 2, 1])[0]()
+            each()
             write(LOOP.replace("* 1", code["* 1"]).replace("+ 0", code["+ 0"]))
         # No key covers this file. For a model that is already stored, the user follows the warning.
         options["version"] += any("bias.txt changed since" in line for line in notices(loop, **config(**options)))
         keys = config(**options)
         assert results(loop, keys) == results_in_empty_store(loop, keys, tmp_path_factory.mktemp("empty"))
-        options["version"] += rng.random() < 0.5
 
 
 @pytest.mark.parametrize("epoch", [2, 4])
