@@ -45,6 +45,7 @@ SKIPPED_COMMANDS = {
     "features runs --config-file idea.yaml": "the same",
     "features run --config models=idea.py": "it needs the README's file; tests/docs/test_readme.py runs it",
     "features run --config-file examples/top_k/": "it needs more videos to hold out; it has a test on synthetic videos",
+    "features runs --config-file examples/two_streams/": "its run is only planned; it has a test on synthetic videos",
     "source ": "it is about the user's own shell",
     "mkdir store && chgrp ": "it needs a group of users",
     "chmod ": "it needs a group of users",
