@@ -288,6 +288,7 @@ SKIPPED_CONFIGS = {
     "alphapose": "it needs AlphaPose",
     "scored: validation}": "it needs more videos to hold out; tests/pipeline/test_tuning.py has them",
     "idea.py:": "it needs the page's files; tests/docs/test_own_code_guide.py runs it",
+    "streams.py:": "it needs the example's file; tests/models/test_two_streams_example.py runs it",
     "dataset: listed": "it needs the examples as a package; tests/pipeline/test_extending.py has one",
 }
 DATA = "elsewhere/data"
