@@ -103,7 +103,7 @@ def test_the_caveat_names_the_stage_that_lost_the_people(lab, people, tracks, la
 def test_seeds_share_one_caveat_which_replaces_the_question_about_inverted_labels(lab, caplog):
     write_poses([BEFORE, *BRIEF])
     write_labels()
-    run_poses(lab, models=[{**STGNF, "seeds": [0, 1]}], report="page")
+    run_poses(lab, models=[{**STGNF, "seeds": [0, 1]}, {"name": "fusion", "of": {"stgnf": 1}}], report="page")
     page = Path("work/report.html").read_text()
     assert len(lines("Unscored people")) == page.count("Unscored people") == 1
     assert "labels inverted" not in page + caplog.text

@@ -1,6 +1,6 @@
 """The one weights file that is downloaded without asking.
 
-`make setup` used to install the default of the `mobilenet` backends, so configs rely on it in a checkout. It is a third
+Released configs expect a checkout to have the default of the `mobilenet` backends. It is a third
 party's copy, so it is fetched only when a computation needs it.
 """
 

@@ -94,7 +94,8 @@ def _without_explained_warnings(run: Run, evaluation: Evaluation) -> Evaluation:
     """Do not ask whether the labels are inverted if a model is below chance because it saw nobody."""
     if not evaluation.warnings:
         return evaluation
-    explained = tuple(f"{stage.label}: " for stages in unscored_caveats(run).values() for stage in stages)
+    blind = {stage.label for stages in unscored_caveats(run).values() for stage in stages}
+    explained = tuple(f"{each.label}: " for each in run.stages.models if blind & {each.label, *each.members.values()})
     return replace(evaluation, warnings=tuple(each for each in evaluation.warnings if not each.startswith(explained)))
 
 
