@@ -105,6 +105,7 @@ class HoldOut(Dataset):
         self.whole, self.holdout = whole, holdout
         self.fraction = holdout.holdout or DEFAULT_FRACTION
         self._is_scored = holdout.scored == VALIDATION
+        self.needs_auc = self._is_scored  # a `fit` can stop early by its loss on normal videos alone
         # `Dataset` has defaults for these, so `__getattr__` would not be asked.
         vars(self).update({name: getattr(whole, name) for name in ("title", "offers", "own", "classes", "open_ended")})
         if self._is_scored:
@@ -125,7 +126,7 @@ class HoldOut(Dataset):
         known = {video.id: annotation for video in training if (annotation := self._training_annotation(video))}
         categories = {video: annotation.category for video, annotation in known.items()}
         chosen = choose_held_out(categories, self.fraction, self.holdout.holdout_seed)
-        if len({known[video].abnormal for video in chosen}) < 2:
+        if len({known[video].abnormal for video in chosen}) < (2 if self.needs_auc else 1):
             abnormal = sum(annotation.abnormal for annotation in known.values())
             advice = (
                 "put labelled videos into train/normal/ and train/abnormal/, or into val/ without 'holdout'"
@@ -162,7 +163,7 @@ class HoldOut(Dataset):
         """
         abnormal = [video for video, annotation in self.held_out.items() if annotation.abnormal]
         unframed = {video for video in abnormal if not self._has_abnormal_frames(video)}
-        return set(self.held_out) if len(unframed) == len(abnormal) else unframed
+        return set(self.held_out) if abnormal and len(unframed) == len(abnormal) else unframed
 
     def _has_abnormal_frames(self, video_id: str) -> bool:
         labels = self.whole.labels(video_id)

@@ -44,6 +44,8 @@ def open_validation(config: Config, dataset: Dataset) -> Dataset | None:
         return None
     whole, options = whole_dataset(dataset), {**config.dataset_options, "scored": VALIDATION}
     validation = create_dataset(type(whole), config.root, config.work / "datasets", options)
+    if isinstance(validation, HoldOut):
+        validation.needs_auc = False
     if hasattr(whole, "crop_axis"):  # as `open_dataset` has set it
         vars(whole_dataset(validation))["crop_axis"] = whole.crop_axis
     return validation
@@ -119,10 +121,7 @@ def missing_validation(run: "Run", stage: ModelStage) -> str:
     if not wants_validation(stage) or stage.recipe._validation == "optional" or run._validation_rows:
         return ""
     folders = "put some into val/normal/ and val/abnormal/, or " if run.dataset.own else ""
-    return (
-        f"needs labelled validation videos for fit, but there are none; {folders}set the dataset's holdout: 0.2, "
-        "which needs abnormal training videos"
-    )
+    return f"needs labelled validation videos for fit, but there are none; {folders}set the dataset's holdout: 0.2"
 
 
 def without_unused_notes(run: "Run", notes: Iterable[str]) -> list[str]:

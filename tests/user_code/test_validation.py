@@ -92,6 +92,18 @@ def test_held_out_videos_validate_and_are_not_trained_on(idea):
     assert "are not used" not in summary() and steps(idea, **CONFIG, dataset=dataset | TUNING) == {"score"}
 
 
+def test_a_one_class_dataset_validates_on_normal_videos(idea):
+    dataset = {"name": "folder", "holdout": 0.5}
+    Path("videos/train/normal").mkdir()
+    for video in Path("videos/train").glob("*.mp4"):
+        video.rename(video.parent / "normal" / video.name)
+    idea.run(**CONFIG, dataset=dataset, report="table")
+    training, validation = received(idea, dataset=dataset)
+    assert training == 1 and [each[1:] for each in validation] == [(0, 0)] and validation == from_store()
+    with pytest.raises(DatasetError, match="give an AUC only if"):
+        idea.plan(**CONFIG, dataset=dataset | TUNING)
+
+
 def test_without_validation_videos_only_a_required_parameter_stops_planning(idea):
     with pytest.raises(ConfigError, match=r"needs labelled validation videos for fit.*val/.*holdout: 0.2"):
         idea.plan(**CONFIG)
