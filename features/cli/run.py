@@ -82,9 +82,9 @@ def run(args: argparse.Namespace) -> int:
         if args.json:
             _require_events(file, values)
         origin = "" if uses_defaults(args) else config_name([args.config_file], changes)
-        with _finished_run(file, values, args.cores, args.get_weights, origin) as status:
+        with _finished_run(file, values, args.cores, args.get_weights, origin, brief=True) as status:
             events = read_events(file) if args.json else None
-        if uses_defaults(args) and values and "features" not in changes:
+        if uses_defaults(args) and values and "features" not in changes and not status:  # failures come last
             print(end=_weights_tip(args.weights) if "motion" in values["features"] else "")
     if args.json:
         print(json.dumps(events, indent=1))
@@ -109,6 +109,9 @@ def _check_store_variable(file: Path, values: Mapping[str, Any] | None) -> None:
 def _weights_tip(weights: Sequence[Path]) -> str:
     """Return a line on the analyses that lack pretrained weights and how to get them, or "" if none do."""
     from features.config.defaults import missing_optional_weights, weights_download_command
+    from features.report._screen.layout import wrap
 
     missing = missing_optional_weights(weights)
-    return f"To also check {', '.join(missing)}, run: {weights_download_command(missing)}\n" if missing else ""
+    if not missing:
+        return ""
+    return wrap([f"To also check {', '.join(missing)}, run: {weights_download_command(missing)}"]) + "\n"

@@ -50,11 +50,16 @@ class WarningPrinter:
         self._file, self._offset = folder / FILE_NAME, 0
         self._seen: set[str] = set()
         self._deferred: list[str] = []
+        self._expected: tuple[str, ...] = ()
+
+    def expect_random_weights(self) -> None:
+        """Leave out the warning on random weights. The demo has them on purpose, and its last screen says so."""
+        self._expected = ("clips: the network has random weights",)
 
     def print_new(self) -> None:
         """Print the warnings that have arrived, except those that the summary may repeat."""
         for deferred, message in self._read_new():
-            if message not in self._seen:
+            if message not in self._seen and not message.startswith(self._expected):
                 self._seen.add(message)
                 (self._deferred.append if deferred else _print)(message)
 

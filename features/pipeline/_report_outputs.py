@@ -3,15 +3,18 @@
 import hashlib
 import json
 from collections.abc import Iterable
+from dataclasses import asdict
 from pathlib import Path
 
 from features.config.schema import Config
 from features.pipeline.evaluation_key import report_digest
 from features.pipeline.run import Run
+from features.report._screen.layout import Screen
 from features.store.digest import artifact_key
 from features.utils.atomic import write_text
 
 OUTPUT_LIST = ".outputs.json"  # in the work folder
+EARLY_TABLE = "table.txt"  # in the progress folder: the start of the screen, before the page is made
 
 
 def report_path(config: Config) -> Path:
@@ -26,10 +29,19 @@ def outputs_digest(run: Run) -> str:
     return artifact_key(report_digest(run), [run._metadata_digest, hashlib.sha256(shown.encode()).hexdigest()])
 
 
-def record_outputs(work: Path, digest: str, files: Iterable[Path]) -> None:
+def record_outputs(work: Path, digest: str, files: Iterable[Path], screen: Screen | None = None) -> None:
     """Record the sizes of a report's files. Call it last, so that an interrupted report does not count as written."""
     sizes = {file.relative_to(work).as_posix(): file.stat().st_size for file in files}
-    write_text(work / OUTPUT_LIST, json.dumps({"report": digest, "sizes": sizes}, indent=1))
+    record = {"report": digest, "sizes": sizes, "screen": screen and asdict(screen)}
+    write_text(work / OUTPUT_LIST, json.dumps(record, indent=1))
+
+
+def read_screen(work: Path) -> Screen | None:
+    """Return the last report's screen; None if an earlier release wrote that report."""
+    try:
+        return Screen(**json.loads((work / OUTPUT_LIST).read_bytes())["screen"])
+    except (FileNotFoundError, ValueError, LookupError, TypeError):
+        return None
 
 
 def has_outputs(work: Path, digest: str) -> bool:

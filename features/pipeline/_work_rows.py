@@ -6,10 +6,11 @@ from dataclasses import replace
 import numpy as np
 
 from features.pipeline._result_caveats import untrained_features
-from features.pipeline.evaluation_key import resolve_evaluation, select_evaluated_videos
+from features.pipeline.evaluation_key import evaluation_key, resolve_evaluation, select_evaluated_videos
 from features.pipeline.receipts import Receipt
 from features.pipeline.run import Run, VideoSelection
 from features.report.data import WorkStats
+from features.utils.atomic import write_text
 
 
 def work_rows(run: Run, done: Sequence[Receipt], evaluation: str) -> list[WorkStats]:
@@ -27,6 +28,18 @@ def work_rows(run: Run, done: Sequence[Receipt], evaluation: str) -> list[WorkSt
         rows.append(_work_row(run, done, "score", "scores", {run.scores_key(stage) for stage in models}, scored))
     evaluated = select_evaluated_videos(resolve_evaluation(run.config, run.stages, run.videos.listed), run)
     return [*rows, _work_row(run, done, "evaluate", "evaluation", [evaluation], [evaluated])]
+
+
+def record_reuse(run: Run) -> list[WorkStats]:
+    """Replace the work table in `summary.txt` with that of a run that reused everything, and return its rows."""
+    from features.report.summary import COLUMNS, work_table
+
+    file, rows = run.config.work / "summary.txt", work_rows(run, [], evaluation_key(run))
+    table = "\n".join(work_table(rows))
+    paragraphs = file.read_text(encoding="utf-8").removesuffix("\n").split("\n\n")
+    updated = [table if tuple(text.partition("\n")[0].split()) == COLUMNS else text for text in paragraphs]
+    write_text(file, "\n\n".join(updated) + "\n")
+    return rows
 
 
 def _work_row(

@@ -40,7 +40,8 @@ class RuleProgress:
     """The progress of one rule: `done` of `total` videos or step outputs. `done` includes partial videos.
 
     `detail` is the progress and remaining time of a model that is being trained, or "". `failed` is set once
-    every job of the rule has ended with nothing but errors.
+    every job of the rule has ended with nothing but errors, and `has_failures` if any video or model failed in them.
+    Neither is known while the rule is `running`, even if all its frames are done.
     """
 
     rule: str
@@ -48,6 +49,8 @@ class RuleProgress:
     total: int
     detail: str = ""
     failed: bool = False
+    has_failures: bool = False
+    running: bool = False
 
 
 def run_workflow(config: Path, folder: Path, cores: int) -> Iterator[Sequence[RuleProgress]]:
@@ -74,14 +77,17 @@ def run_workflow(config: Path, folder: Path, cores: int) -> Iterator[Sequence[Ru
             command, stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT, env=environment
         )  # nobody would see a prompt
         plan: Plan | None = None
+        ended: dict[str, RuleProgress] = {}
         warnings = WarningPrinter(folder / PROGRESS_FOLDER)
         with supervised(process):
             while process.poll() is None:
                 time.sleep(POLL_SECONDS)
-                warnings.print_new()
                 plan = plan or _plan_in(folder)
+                if plan and plan.dataset == "plaza":
+                    warnings.expect_random_weights()
+                warnings.print_new()
                 if plan:
-                    yield rule_progress(plan)
+                    yield _poll_progress(plan, ended)
     _print_remaining_warnings(warnings, folder)
     # With failed videos or models, Snakemake exits with 1 after the report. The caller names them.
     if process.returncode and not receipt_path(folder, "report", "report").exists():
@@ -107,18 +113,14 @@ def _plan_in(folder: Path) -> Plan | None:
 
 def rule_progress(plan: Plan) -> list[RuleProgress]:
     """Return the progress of each rule of a plan, in execution order."""
+    return _poll_progress(plan, {})
+
+
+def _poll_progress(plan: Plan, ended: dict[str, RuleProgress]) -> list[RuleProgress]:
+    """Like `rule_progress`, but remember the rules that have `ended`, so that their receipts are read once."""
     order = ["prepare", "index", "survey", *plan.stages.features, "train", "score", "evaluate"]
-    progress = [
-        RuleProgress(
-            rule,
-            _rule_done(plan, rule),
-            sum(max(1, batch.videos) for batch in batches if not batch.part),
-            _training_detail(plan) if rule == "train" else "",
-            all(_has_only_errors(plan, rule, batch) for batch in batches),
-        )
-        for rule in order
-        if (batches := plan.batches.get(rule, ()))
-    ]
+    progress = [ended.get(rule) or _progress_of(plan, rule) for rule in order if plan.batches.get(rule)]
+    ended.update({each.rule: each for each in progress if not each.running})
     report_done = plan.receipt("report", "report").exists()
     report_started = (
         report_done or (plan.folder / PROGRESS_FOLDER / "report-report").exists()
@@ -126,9 +128,19 @@ def rule_progress(plan: Plan) -> list[RuleProgress]:
     return [*progress, RuleProgress("report", int(report_done), 1)] if report_started else progress
 
 
-def _has_only_errors(plan: Plan, rule: str, batch: Batch) -> bool:
-    receipt = next(read_batch_receipts(plan, rule, [batch]), None)
-    return bool(receipt and receipt.errors and not receipt.computed and not receipt.reused)
+def _progress_of(plan: Plan, rule: str) -> RuleProgress:
+    batches = plan.batches[rule]
+    running = not all(plan.receipt(rule, batch.id).exists() for batch in batches)
+    receipts = [] if running else list(read_batch_receipts(plan, rule, batches))
+    return RuleProgress(
+        rule,
+        _rule_done(plan, rule),
+        sum(max(1, batch.videos) for batch in batches if not batch.part),
+        _training_detail(plan) if rule == "train" else "",
+        bool(receipts) and all(each.errors and not each.computed and not each.reused for each in receipts),
+        any(each.errors or each.failed for each in receipts),
+        running,
+    )
 
 
 def _training_detail(plan: Plan) -> str:

@@ -1,18 +1,16 @@
 """The plain-text summary of a run, for the terminal and `summary.txt`."""
 
-import re
 from collections.abc import Mapping, Sequence
 
-from features.datasets.annotations.folder_annotations import format_first_few
 from features.evaluate.events import DescribedEvent
 from features.evaluate.scores import AlarmThreshold
 from features.report import alarm_status
+from features.report._results.failures import failure_lines, model_lines
 from features.report.cards import highlighted_events
 from features.report.data import ReportData, VideoFailure, WorkStats
 from features.report.event_table import EventTable, Span, event_span
 from features.utils.formatting import (
     _align_columns,
-    format_count,
     format_duration,
     format_size,
     format_timestamp,
@@ -49,9 +47,9 @@ def format_summary(
     events = ["Most unusual events:", *(f"  {printable(moment)}" for moment in moments)] if moments else []
     gap = closing.index("") if "" in closing else len(closing)
     metrics = [*filter(None, [figure]), *closing[:gap]]
-    failed = [*_failure_lines(failures), *_model_lines("failed", failed_models or {})]
+    failed = [*failure_lines(failures), *model_lines("failed", failed_models or {})]
     failed = failed or ([] if unchecked else ["Nothing failed."])
-    outcome = [*_model_lines("skipped", skipped_models or {}), *failed]
+    outcome = [*model_lines("skipped", skipped_models or {}), *failed]
     paragraphs = [[title], results, status, events, metrics, [*outcome, *notes], work_table(work), closing[gap + 1 :]]
     return "\n\n".join("\n".join(map(printable, lines)) for lines in paragraphs if lines) + "\n"
 
@@ -60,12 +58,6 @@ def work_table(work: Sequence[WorkStats]) -> list[str]:
     """Format the lines of a table of what each feature and step computed and reused."""
     totals = [total_work(work)] if len(work) > 1 else []
     return _align_columns([COLUMNS, *map(_format_stats_row, (*work, *totals))], right=range(1, len(COLUMNS)))
-
-
-def _model_lines(outcome: str, reasons: Mapping[str, str]) -> list[str]:
-    """Format a heading such as "2 models skipped:" and each model's reason, or nothing without models."""
-    lines = [f"  {printable(label)}: {printable(reason)}" for label, reason in reasons.items()]
-    return [f"{format_count(len(lines), 'model')} {outcome}:", *lines] if lines else []
 
 
 def describe_top_events(data: ReportData, most: int = 3) -> list[str]:
@@ -163,15 +155,3 @@ def _format_stats_row(row: WorkStats) -> tuple[str, ...]:
     counts = (f"{number:,}" for number in (row.computed, row.reused, row.failed))
     videos = f"{row.used:,} of {row.total:,}" if row.total else ""
     return (row.feature, videos, *counts, format_duration(row.seconds), format_size(row.bytes))
-
-
-def _failure_lines(failures: Sequence[VideoFailure]) -> list[str]:
-    if not failures:
-        return []
-    head = f"{format_count(len(failures), 'failure')} (set retry=failed to retry unreadable or invalid videos):"
-    groups: dict[tuple[str, str, str], list[str]] = {}
-    for each in failures:  # an error in the user's code is one fault, however many videos it fails
-        shared = re.search(r"\.py, line \d+\)$|\(log: .*\)$", each.reason)
-        groups.setdefault((each.feature, each.reason, "" if shared else each.video), []).append(each.video)
-    lines = (f"  {feature}  {format_first_few(videos)}: {reason}" for (feature, reason, _), videos in groups.items())
-    return [head, *map(printable, lines)]

@@ -80,7 +80,7 @@ def test_second_project_needs_no_weights_for_reused_artifacts(features: Run, sha
     stores = ("--config", "store=[store, ../store]")
     status, output, errors = features("run", "copies", "--config-file", "../boxes.yaml", *stores)
     assert status == 0, errors
-    assert ["boxes", "1", "of", "1", "0", "1"] in [line.split()[:6] for line in output.splitlines()]
+    assert "1 feature for 1 video: 0 computed, 1 reused" in output
     with package.open("store").read("copies", "a", "boxes") as boxes:
         assert "boxes" in boxes.names
 
@@ -123,10 +123,14 @@ def test_all_config_errors_are_reported_at_once(features: Run) -> None:
 
 def test_a_second_run_reports_what_it_reused(features: Run) -> None:
     totals = []
-    for _ in range(2):
+    for work in (": 1 computed in ", ": 0 computed, 1 reused"):
         status, output, _ = features("run", "vids", "--cores", 1)
-        totals += [line.split()[1:3] for line in output.splitlines() if line.startswith("total")]
-        assert status == 0 and "Nothing failed." in output
+        totals += [
+            line.split()[1:3]
+            for line in Path("work/vids/summary.txt").read_text().splitlines()
+            if line.startswith("total")
+        ]
+        assert status == 0 and "Nothing failed." in output and work in output
     assert totals == [["4", "0"], ["0", "4"]]
 
 

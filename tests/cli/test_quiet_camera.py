@@ -28,7 +28,7 @@ def _project(tmp_path, monkeypatch):
 def run(features, *options):
     status, output, errors = features("run", "new", "--cores", 1, *options)
     assert status == 0, errors
-    return output, json.loads(Path("work/new/events.json").read_text())
+    return " ".join(output.split()), json.loads(Path("work/new/events.json").read_text())
 
 
 def assert_waits_for_traffic(output, found):

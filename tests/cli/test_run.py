@@ -67,6 +67,7 @@ def test_run_a_folder_then_score_a_new_file(lab: Lab, features: Run, monkeypatch
     status, output, progress = features("score", "{b}.mp4", "--cores", 2)
     assert status == 0, progress
     assert "training" not in progress
+    assert output.startswith((lab.folder / "work/(b).mp4/summary.txt").read_text())  # only `run` shortens it
     assert (lab.folder / "work" / "(b).mp4" / "report.html").is_file()
     assert (lab.folder / "work" / "(b).mp4" / "clip.mp4").is_file()
 
@@ -179,7 +180,7 @@ def test_skipped_person_checks_are_reported_with_the_download_command(
     monkeypatch.setattr(installation, "SHARED_WEIGHTS_DIR", Path("nowhere"))
     monkeypatch.setattr(launcher, "run_workflow", in_this_process)
     status, output, _ = features("run", "lobby", "--cores", 1)
-    assert status == 0 and output.splitlines()[-1] == (
+    assert status == 0 and output.replace("\n  ", " ").splitlines()[-1] == (
         "To also check how persons move and stand, run: features weights get --everywhere yolox_nano.onnx "
         "ultralight_simplepose_256x192.onnx"
     )

@@ -78,7 +78,7 @@ def test_failures_stay_local_under_snakemake(capsys):
     models = ["idea.py:Distance", "idea.py:Broken", "idea.py:Wild"]
     result = features.run("idea.yaml", cores=1, dataset=SMALL, models=models, features={"clips": variants})
     assert [row["model"] for row in result.rows if row["role"] == "model"] == ["distance"]
-    summary, line = capsys.readouterr().out, len(IDEA.splitlines()) + 4
+    summary, line = capsys.readouterr().out.replace("\n    ", " "), len(IDEA.splitlines()) + 4
     assert f"broken: ValueError: shapes do not match (idea.py, line {line})" in summary
     assert "wild: 40 of 40 scores are not finite" in summary and "internal error" not in summary
     assert "return 1 / 0" in Path(re.search(r"clips-blind  .*\(log: (.*)\)", summary)[1]).read_text()

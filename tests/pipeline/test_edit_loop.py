@@ -102,12 +102,13 @@ def test_table_replaces_the_page_and_a_later_page_is_written(idea, capsys):
     capsys.readouterr()
     assert run(20, 30, report="table") == 0
     printed, table = capsys.readouterr().out, Path("work/summary.txt").read_text()
-    assert printed == f"{table}\nSummary: work/summary.txt\n" and re.search(r"^m0 +\d", table, re.MULTILINE)
+    assert printed.endswith("\nSummary: work/summary.txt\nNothing failed.\n")
+    assert re.search(r"\nm0 +([\d.]+)", printed)[1] == re.search(r"\nm0 +([\d.]+)", table)[1]
     assert not any(Path("work", name).exists() for name in PAGE_FILES) and set(Path("work/films").iterdir()) == films
     assert main(["runs"]) == 0 and "m0" in capsys.readouterr().out
     plans = set(Path("work/plans").iterdir())
     result = features.run("config.yaml", cores=1)
-    assert set(Path("work/plans").iterdir()) == plans
+    assert set(Path("work/plans").iterdir()) == plans and capsys.readouterr().out == printed
     assert result.report == Path("work/summary.txt").absolute() and {"m0", "m1"} <= {
         row["model"] for row in result.rows
     }
@@ -117,6 +118,14 @@ def test_table_replaces_the_page_and_a_later_page_is_written(idea, capsys):
     assert table_of(Path("work/summary.txt").read_text()) == table_of(table)
     run(20, 30, report="table")  # the page shows these results
     assert Path("work/report.html").exists()
+
+
+def test_a_stage_with_a_failed_video_is_not_done_and_the_failure_comes_last(idea, capsys):
+    (idea.videos / "test/broken.mp4").write_bytes(b"no video")
+    assert run(70, report="table") == 1
+    printed = capsys.readouterr()
+    assert "indexing videos: partly failed" in printed.err and "indexing videos: done" not in printed.err
+    assert re.match(r"1 failure .*\n  index  test/broken", printed.out.split("\n\n")[-1])
 
 
 def test_table_says_what_it_cannot_give(idea, capsys):
@@ -147,9 +156,10 @@ def test_the_table_is_printed_before_the_page_is_made_and_only_once(idea, monkey
 
     monkeypatch.setattr(launcher, "run_workflow", workflow)
     assert run(70, 30) == 0
-    summary = Path("work/summary.txt").read_text()
-    assert early == [f"{table_of(summary)}\n\n"]
-    assert early[0] + capsys.readouterr().out == f"{summary}\nEvents: work/events.csv\nReport: work/report.html\n"
+    screen = early[0] + capsys.readouterr().out
+    assert early == [f"{table_of(screen)}\n\n"] and "\nm0  " in early[0] and screen.count("Micro AUC") == 1
+    assert screen.endswith("\nEvents: work/events.csv\nReport: work/report.html\nNothing failed.\n")
+    assert len(screen.splitlines()) <= 25 and max(map(len, screen.splitlines())) <= 100
 
 
 @pytest.mark.integration
@@ -159,15 +169,18 @@ def test_a_real_run_with_table_counts_its_work(idea, monkeypatch, capsys):
     capsys.readouterr()
     assert run(60, report="table") == 0
     printed = capsys.readouterr()
-    assert re.search(r"^score +2 of 2 +1 +0 +0 ", printed.out, re.MULTILINE) and "report: done" in printed.err
+    assert re.search(r"^score +2 of 2 +1 +0 +0 ", Path("work/summary.txt").read_text(), re.MULTILINE)
+    assert "scoring: done" in printed.err and "report: done" in printed.err
 
 
 @pytest.mark.slow
 @pytest.mark.integration
-def test_a_table_names_the_model_that_failed(idea, monkeypatch):
+def test_a_table_names_the_model_that_failed(idea, monkeypatch, capsys):
     monkeypatch.setattr(launcher, "run_workflow", run_workflow)
     result = features.run(root="videos", cores=1, **config(70, "text", 30, report="table"))
     assert list(result.failed) == ["m1"] and {"m0", "m2"} <= {row["model"] for row in result.rows}
+    printed = capsys.readouterr()
+    assert "scoring: partly failed" in printed.err and printed.out.split("\n\n")[-1].startswith("1 model failed:")
     assert "1 model failed" in result.report.read_text() and not Path("work/report.html").exists()
 
 

@@ -80,7 +80,7 @@ def test_wheel_and_sdist_include_the_workflow(built: Path, project: Path, tmp_pa
 def test_it_runs_from_any_folder(bash: Bash, tmp_path: Path) -> None:
     write_video(tmp_path / "videos" / "walk.mp4", frames=25)
     output = bash("features run videos --cores 2 --config 'features={flow: dis}' 'models=[]'", tmp_path)
-    assert re.search(r"^flow +1 of 1 +1 ", output, flags=re.MULTILINE)
+    assert re.search(r"^1 feature for 1 video: 1 computed ", output, flags=re.MULTILINE)
     assert (tmp_path / "work" / "videos" / "report.html").is_file()
 
 

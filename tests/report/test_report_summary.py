@@ -10,6 +10,7 @@ from features.evaluate.events import DescribedEvent
 from features.evaluate.scores import AlarmThreshold
 from features.models.events import AnomalyEvent
 from features.report import summary
+from features.report._results.failures import failure_lines
 from features.report.data import ReportData, ReportVideo, VideoFailure, WorkStats
 from features.utils import formatting
 from tests.report.sample import WORK
@@ -139,5 +140,5 @@ def test_examples_in_docstrings():
 def test_one_error_in_own_code_is_listed_once():
     error = "ZeroDivisionError: division by zero (idea.py, line 3)"
     failures = [VideoFailure(feature="clips", video=f"v{number}", reason=error) for number in range(40)]
-    head, line = summary._failure_lines(failures)
+    head, line = failure_lines(failures)
     assert head.startswith("40 failures") and line.startswith("  clips  v0, v1") and line.endswith(f" more: {error}")

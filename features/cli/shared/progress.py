@@ -63,7 +63,8 @@ def show_progress(stands: Iterable[Sequence["RuleProgress"]]) -> None:
             if state.detail and not console.is_interactive and time.monotonic() >= next_detail:
                 next_detail = time.monotonic() + _DETAIL_SECONDS
                 print(f"{title}: {state.detail}", file=sys.stderr, flush=True)
-            if state.done >= state.total and state.rule not in finished:
+            if state.done >= state.total and not state.running and state.rule not in finished:
                 finished.add(state.rule)
                 if not console.is_interactive:
-                    print(f"{title}: {'failed' if state.failed else 'done'}", file=sys.stderr, flush=True)
+                    outcome = "failed" if state.failed else "partly failed" if state.has_failures else "done"
+                    print(f"{title}: {outcome}", file=sys.stderr, flush=True)

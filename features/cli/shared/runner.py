@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 from features.cli.shared import configs
 from features.cli.shared.progress import show_progress
 from features.errors import ConfigError, FeaturesError, Unwritable
+from features.report._screen.layout import wrap
 from features.utils._packages import require_opencv
 from features.utils.formatting import printable
 
@@ -33,11 +34,17 @@ def run_config(file: Path, values: Mapping[str, Any] | None, cores: int, get_wei
 
 @contextmanager
 def _finished_run(
-    file: Path, values: Mapping[str, Any] | None, cores: int, get_weights: bool, origin: str | None = None
+    file: Path,
+    values: Mapping[str, Any] | None,
+    cores: int,
+    get_weights: bool,
+    origin: str | None = None,
+    brief: bool = False,
 ) -> Iterator[int]:
     """Run like `run_config` and yield the status. No other run can replace the results until the block ends.
 
-    `origin` names the config and overrides that `values` come from; None keeps the origin of `file`.
+    `origin` names the config and overrides that `values` come from; None keeps the origin of `file`. If `brief`,
+    the run ends with one screen instead of the whole summary.
     """
     from features.config.schema import read_config_keys
     from features.config.writer import write_config
@@ -57,7 +64,7 @@ def _finished_run(
             write_config(file, values, origin)
         elif waited:  # the other run may have generated this file again
             config = check_config(read_config_keys(file))
-        yield _run_locked(file, inspect_run(config) if downloaded or waited else planned, cores, get_weights)
+        yield _run_locked(file, inspect_run(config) if downloaded or waited else planned, cores, get_weights, brief)
 
 
 @contextmanager
@@ -82,7 +89,7 @@ def _lock_work_folder(work: Path) -> Iterator[bool]:
         yield waited
 
 
-def _run_locked(file: Path, planned: "Run", cores: int, get_weights: bool) -> int:
+def _run_locked(file: Path, planned: "Run", cores: int, get_weights: bool, brief: bool) -> int:
     """Run the config in `file`, whose work folder is locked, and print its results."""
     from features.cli.plan import brief_plan
     from features.config.writer import _origin_of
@@ -92,20 +99,19 @@ def _run_locked(file: Path, planned: "Run", cores: int, get_weights: bool) -> in
     from features.pipeline.launcher import run_workflow
     from features.pipeline.plan import new_plan_folder, receipt_path
     from features.pipeline.receipts import failed_models, failed_videos
-    from features.pipeline.reuse_summary import update_summary
     from features.store.naming import config_name
 
     config, named = planned.config, config_name([file], {})
-    print(brief_plan(planned), file=sys.stderr, flush=True)
+    plan = brief_plan(planned)
+    print(wrap(plan.split("\n")) if brief else plan, file=sys.stderr, flush=True)
     if is_up_to_date(replace(planned, named=named, origin=_origin_of(named, config.work))):
-        update_summary(planned)
-        _print_results(planned)
+        _print_results(planned, brief, idle=True)
         return 0
     _warn_of_overwritten_gpu_build(planned)
     _calibrate(planned)
     folder = new_plan_folder(config.work)
     try:
-        printed = _follow(run_workflow(file, folder, cores), folder)
+        printed = _follow(run_workflow(file, folder, cores), folder, brief)
     except KeyboardInterrupt:
         print("interrupted; finished work is saved, so run the same command to resume", file=sys.stderr)
         raise
@@ -113,21 +119,20 @@ def _run_locked(file: Path, planned: "Run", cores: int, get_weights: bool) -> in
         # Only indexing reveals that a video is not a copy of a stored one. The survey then fails if weights are
         # missing.
         if _must_replan(folder) or get_missing_weights(inspect_run(config), get_weights):
-            return _run_locked(file, inspect_run(config), cores, get_weights)
+            return _run_locked(file, inspect_run(config), cores, get_weights, brief)
         raise
     if _must_replan(folder):
-        return _run_locked(file, inspect_run(config), cores, get_weights)
-    if not receipt_path(folder, "report", "report").exists():
-        update_summary(planned)
-    _print_results(planned, printed)
+        return _run_locked(file, inspect_run(config), cores, get_weights, brief)
+    _print_results(planned, brief, not receipt_path(folder, "report", "report").exists(), printed)
     return int(bool(failed_videos(folder) or failed_models(folder)))
 
 
-def _follow(updates: "Iterator[Sequence[RuleProgress]]", folder: Path) -> str:
+def _follow(updates: "Iterator[Sequence[RuleProgress]]", folder: Path, brief: bool) -> str:
     """Show the progress of a run, and print its table as soon as there is one. Returns the printed text."""
+    from features.pipeline._report_outputs import EARLY_TABLE
     from features.pipeline.job import _EARLY_RESULTS, PROGRESS_FOLDER
 
-    results = folder / PROGRESS_FOLDER / _EARLY_RESULTS
+    results = folder / PROGRESS_FOLDER / (EARLY_TABLE if brief else _EARLY_RESULTS)
     printed = ""
 
     def until_results() -> "Iterator[Sequence[RuleProgress]]":
@@ -164,20 +169,31 @@ def _calibrate(run: "Run") -> None:
         print("measured: " + brief_plan(run).partition("\n")[0], file=sys.stderr, flush=True)
 
 
-def _print_results(run: "Run", printed: str = "") -> None:
-    """Print the summary without its start, if that has been `printed`, and the paths of the results."""
-    work = run.config.work
-    next_step = "".join(f"\n{line}" for line in getattr(run.dataset, "next_step", ()))  # the demo ends with it
+def _print_results(run: "Run", brief: bool, idle: bool, printed: str = "") -> None:
+    """Print the screen or the whole summary, without a start that has been `printed`. An `idle` run wrote neither."""
+    from features.pipeline._report_outputs import read_screen
+    from features.pipeline._work_rows import record_reuse
+
+    work, next_step = run.config.work, getattr(run.dataset, "next_step", ())  # the demo ends with it
+    reused = record_reuse(run) if idle else None
+    summary_path, page_paths = f"Summary: {work / 'summary.txt'}", _page_paths(run)
+    if brief and (screen := read_screen(work)):
+        if reused is not None:
+            from features.report._screen.content import work_line
+
+            screen = replace(screen, work=work_line(reused))
+        print(screen.format([summary_path, *page_paths], next_step).removeprefix(printed))
+        return
+    ending = "".join(f"\n{line}" for line in next_step)
     summary = (work / "summary.txt").read_text(encoding="utf-8").removeprefix(printed)
-    print(summary.removesuffix(f"{next_step}\n" if next_step else ""))
-    if run.config.report == "table":
-        print(f"Summary: {work / 'summary.txt'}")
-    else:
-        if run.stages.models:
-            print(f"Events: {work / 'events.csv'}")
-        print(f"Report: {work / 'report.html'}")
-    if next_step:
-        print(next_step)
+    print(summary.removesuffix(f"{ending}\n" if ending else ""))
+    print(*(page_paths or [summary_path]), *filter(None, [ending]), sep="\n")
+
+
+def _page_paths(run: "Run") -> list[str]:
+    """Return the lines that name the events and the page, which `report: table` leaves out."""
+    events = [f"Events: {run.config.work / 'events.csv'}"] if run.stages.models else []
+    return [] if run.config.report == "table" else [*events, f"Report: {run.config.work / 'report.html'}"]
 
 
 def text_output(as_json: bool) -> AbstractContextManager[object]:

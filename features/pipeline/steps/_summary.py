@@ -12,7 +12,7 @@ from features.errors import StoreError
 from features.evaluate.evaluation import Evaluation
 from features.evaluate.scores import Scores
 from features.pipeline._code_changes import own_model_notes
-from features.pipeline._report_outputs import outputs_digest, record_outputs
+from features.pipeline._report_outputs import EARLY_TABLE, outputs_digest, record_outputs
 from features.pipeline._result_caveats import dataset_notes, seed_family
 from features.pipeline._work_rows import work_rows
 from features.pipeline.evaluation_key import evaluation_key
@@ -27,6 +27,9 @@ from features.pipeline.steps.repair import repairs_damaged
 from features.pipeline.steps.start_times import start_time_notes
 from features.report._results.figures import FIGURE_FOLDER, remove_other_figures
 from features.report._results.text import results_lines
+from features.report._screen.content import build_screen
+from features.report._screen.layout import wrap
+from features.report._screen.table import table_lines
 from features.report.data import ModelInfo, ReportData, VideoFailure
 from features.report.event_files import EVENTS_CSV, EVENTS_JSON, OUTAGES_CSV, _copy_clips
 from features.report.summary import format_summary
@@ -48,20 +51,31 @@ def write_table(job: Job) -> Receipt:
     receipts, folder = list(read_receipts(job.plan.folder)), job.plan.config.work
     remarks, has_outages = _first_model_remarks(run)
     notes = run_notes(run, receipts)
-    summary = format_summary(
-        title(job),
-        work_rows(run, receipts, key),
-        with_logs(recorded_failures(run), job, receipts),
-        [*notes, *(remark for remark in remarks if not any(note.endswith(remark) for note in notes))],
+    notes += [remark for remark in remarks if not any(note.endswith(remark) for note in notes)]
+    data = replace(
+        data,
+        work=work_rows(run, receipts, key),
+        failures=with_logs(recorded_failures(run), job, receipts),
         skipped_models=run.stages.skipped,
         failed_models=run.stages.failed,
-        closing=collect_caveats(run),
+        caveats=collect_caveats(run),
+    )
+    summary = format_summary(
+        title(job),
+        data.work,
+        data.failures,
+        notes,
+        skipped_models=data.skipped_models,
+        failed_models=data.failed_models,
+        closing=data.caveats,
         unchecked=has_outages,
         results=results_lines(data) or [NO_TABLE],
     )
     _remove_page(folder)
     write_text(folder / "summary.txt", summary)
-    record_outputs(folder, "" if run.stages.failed else outputs_digest(run), [])
+    opening = table_lines(data, title(job)) or [title(job), NO_TABLE]
+    screen = build_screen(data, [opening], screen_notes(run, notes, remarks), has_outages)
+    record_outputs(folder, "" if run.stages.failed else outputs_digest(run), [], screen)
     LOGGER.info("\n%s", summary)
     return report_receipt(job, run)
 
@@ -114,14 +128,15 @@ def title(job: Job) -> str:
     return f"dataset {job.plan.called}"
 
 
-def announce_results(job: Job, results: Sequence[str]) -> str:
-    """Log and return the summary up to the `results`, and pass that to the command that follows the run."""
+def announce_results(job: Job, results: Sequence[str], table: Sequence[str]) -> str:
+    """Log and return the summary up to the `results`, and pass it and the screen's `table` to the command."""
     if not results:
         return ""
     text = "\n".join(map(printable, [title(job), "", *results, "", ""]))
     LOGGER.info("\n%s", text.rstrip())
     if job.progress:
         write_text(job.progress.with_name(_EARLY_RESULTS), text)
+        write_text(job.progress.with_name(EARLY_TABLE), wrap(table) + "\n\n")
     return text
 
 
@@ -132,6 +147,12 @@ def run_notes(run: Run, receipts: Sequence[Receipt]) -> list[str]:
     repairs = [f"{name} was damaged in the store and has been recomputed" for name in repaired]
     skipped = skipped_image_notes(video.path for video in run.videos)
     return [*dataset_notes(run), *skipped, *gaps, *repairs, *start_time_notes(run), *own_model_notes(run)]
+
+
+def screen_notes(run: Run, notes: Sequence[str], remarks: Sequence[str]) -> list[str]:
+    """Put the notes on own code and the model's `remarks` first, because the screen has room for only a few."""
+    urgent = {*own_model_notes(run), *remarks}
+    return sorted(notes, key=lambda note: note not in urgent)
 
 
 def report_receipt(job: Job, run: Run) -> Receipt:

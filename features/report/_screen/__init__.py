@@ -1,0 +1,1 @@
+"""The screen that ends `features run`: a short form of `summary.txt`."""

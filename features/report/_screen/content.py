@@ -1,0 +1,67 @@
+"""What the screen keeps of a run's alarms, warnings, notes, work and failures."""
+
+from collections.abc import Sequence
+
+from features.report import alarm_status
+from features.report._results.failures import failure_lines, model_lines
+from features.report._results.shared_caveats import GROUND_TRUTH_NOTICE
+from features.report._screen.layout import Screen
+from features.report.data import ReportData, WorkStats
+from features.report.event_table import EventTable
+from features.report.summary import describe_top_events, total_work
+from features.utils.formatting import format_count, format_duration, format_size
+
+MAX_LISTED = 5  # notes, or failed videos
+MARKED_NOTICES = (GROUND_TRUTH_NOTICE, "Untrained:")  # a table has them as marks
+STEPS = ("train", "score", "evaluate")
+
+
+def build_screen(data: ReportData, opening: Sequence[Sequence[str]], notes: Sequence[str], unchecked: bool) -> Screen:
+    """Continue the `opening` paragraphs with all warnings and failed models, and the first notes and failed videos."""
+    warnings = [each for each in data.caveats if not (data.evaluation.rows and each.startswith(MARKED_NOTICES))]
+    if data.evaluation.rows and data.to_name:  # advice on labelling events, of which a table leaves only one
+        notes = [note for note in notes if not note.endswith(data.to_name)]
+    remarks = [*warnings, *model_lines("skipped", data.skipped_models), *_first_lines(list(dict.fromkeys(notes)))]
+    videos = failure_lines(data.failures)
+    failures = [*videos[:1], *_first_lines(videos[1:]), *model_lines("failed", data.failed_models)]
+    return Screen([*opening, remarks], work_line(data.work), failures, unchecked)
+
+
+def _first_lines(lines: Sequence[str]) -> Sequence[str]:
+    more = len(lines) - MAX_LISTED
+    return [*lines[:MAX_LISTED], f"  and {more:,} more in summary.txt"] if more > 1 else lines
+
+
+def event_paragraphs(data: ReportData, table: EventTable, status: Sequence[str]) -> list[list[str]]:
+    """Shorten the summary's `status` of the alarms, and add the top events. Under a table, only headlines remain."""
+    events = [f"  {event}" for event in describe_top_events(data)]
+    if data.evaluation.rows:
+        return [[*(_alarm_headlines(table) if status else []), *(["Most unusual event:", events[0]] if events else [])]]
+    # One headline names all reasons that need more footage. The sentences on each come after it.
+    named = tuple(f"Alarms for '{reason}'" for reason in table.uncalibrated)
+    repeats = [line for line in status if line.startswith(named)][1:] if table.status != "off" else []
+    return [[line for line in status if line not in repeats], ["Most unusual events:", *events] if events else []]
+
+
+def _alarm_headlines(table: EventTable) -> list[str]:
+    limit = "Some kinds of alarm need more normal footage." if table.uncalibrated and table.status != "off" else ""
+    alarms = f"{alarm_status.describe_alarms(table)} {limit}".strip()
+    return list(filter(None, [alarms, alarm_status.describe_outages(table)]))
+
+
+def work_line(work: Sequence[WorkStats]) -> str:
+    """Sum up the features in one line, with one result for each feature and video."""
+    features = [row for row in work if row.feature not in STEPS]
+    if not features:
+        return "No features."
+    total = total_work(features)
+    untrained = [row.feature.removesuffix(", untrained") for row in features if row.feature.endswith(", untrained")]
+    used, listed = min((row.used for row in features if row.failed), default=0), max(row.total for row in features)
+    videos = (f"{used:,} of " if total.failed else "") + format_count(listed, "video")
+    parts = [
+        f"{total.computed:,} computed" + (f" in {format_duration(total.seconds)}" if total.computed else ""),
+        f"{total.reused:,} reused",
+        *([f"{total.failed:,} failed"] if total.failed else []),
+        format_size(total.bytes) + (f"; random weights for {', '.join(untrained)}" if untrained else ""),
+    ]
+    return f"{format_count(len(features), 'feature')} for {videos}: {', '.join(parts)}"
