@@ -20,8 +20,7 @@ endif
 SLURM := munge slurmctld slurmd slurm-client slurm-wlm-basic-plugins slurmdbd slurm-wlm-mysql-plugin mariadb-server \
 	bindfs fuse3
 
-# All but training_reads are helper modules; it needs arguments and extra packages.
-BENCHMARKS := $(filter-out $(addprefix bench/,_%.py machine.py feeding_busy.py lbrspr.py long_floor.py long_footage.py long_segments.py scale_chain.py scale_clips.py scale_runs.py unusual_videos.py training_reads.py),$(wildcard bench/*.py))
+BENCHMARKS := $(wildcard bench/*.py)
 
 .PHONY: help setup demo test-fast test test-full test-gpu test-slurm check format docs site lock bench clean
 

@@ -24,7 +24,7 @@ import numpy as np
 import yaml
 
 import features
-from bench.machine import save, shared
+from bench._support.machine import save, shared
 from features.config.schema import load_config
 from features.evaluate._pixel_baseline import FRAME_DIFFERENCE
 from features.pipeline.part_store import PartStore

@@ -17,7 +17,7 @@ from pathlib import Path
 
 import numpy as np
 
-from bench.machine import ped2_folder, save
+from bench._support.machine import ped2_folder, save
 from bench.unusual import run
 from features.config.writer import write_config
 from features.evaluate.metrics import LabelledFrames, auc, average_precision, pool_frames

@@ -17,7 +17,7 @@ import numpy as np
 import torch
 from torch import Tensor, nn
 
-from bench.machine import restart_with_huge_pages, save
+from bench._support.machine import restart_with_huge_pages, save
 from features.extract.clips.inception import InceptionI3d
 from features.extract.clips.network import NetworkBackend, NetworkRecipe
 from features.extract.clips.recipe import ClipsRecipe

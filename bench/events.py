@@ -21,7 +21,7 @@ from typing import Any
 import numpy as np
 from sklearn.metrics import roc_auc_score
 
-from bench.machine import save, shared
+from bench._support.machine import save, shared
 from bench.unusual import cpu_seconds, run
 from features.config.defaults import default_features, with_appearance
 from features.config.schema import read_config_keys

@@ -23,8 +23,8 @@ from typing import Any
 import numpy as np
 from sklearn.metrics import roc_auc_score
 
-from bench import unusual_videos
-from bench.machine import save, shared
+from bench._support import unusual_videos
+from bench._support.machine import save, shared
 from bench.unusual import ALL, SKELETONS, run
 from features.config.writer import write_config
 from features.datasets.benchmarks.shanghaitech import camera_of

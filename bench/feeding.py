@@ -37,8 +37,8 @@ import numpy as np
 import psutil
 import torch
 
-from bench.feeding_busy import measure_busy
-from bench.machine import restart_with_huge_pages, save, shared
+from bench._support.feeding_busy import measure_busy
+from bench._support.machine import restart_with_huge_pages, save, shared
 from features.datasets.base import Video
 from features.extract.clips.network import NetworkBackend, NetworkRecipe
 from features.extract.clips.recipe import ClipsRecipe

@@ -18,7 +18,7 @@ from typing import Any
 import av
 import numpy as np
 
-from bench.machine import save, shared
+from bench._support.machine import save, shared
 from features.extract.feature import Machine
 from features.extract.flow.backend import flow_array_spec, flow_geometry
 from features.extract.flow.recipe import FlowRecipe

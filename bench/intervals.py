@@ -16,8 +16,8 @@ from unittest import mock
 import numpy as np
 from sklearn.metrics import average_precision_score, roc_auc_score
 
-from bench._test_sets import ShanghaiTech, Videos, minus_length, simulate, simulate_misses, ucf_crime_regression
-from bench.machine import save, shared
+from bench._support.machine import save, shared
+from bench._support.test_sets import ShanghaiTech, Videos, minus_length, simulate, simulate_misses, ucf_crime_regression
 from features.datasets.base import NORMAL
 from features.evaluate._intervals import CONFIDENCE, Bounds, ProtocolIntervals
 from features.evaluate.baselines import available_baselines

@@ -13,7 +13,7 @@ from collections.abc import Mapping
 import numpy as np
 from sklearn.tree import DecisionTreeClassifier
 
-from bench.machine import save, shared
+from bench._support.machine import save, shared
 from features.evaluate.metrics import LabelledFrames, auc, average_precision, best_f1, cross_validated_f1, pool_frames
 from features.models.cells import CellsModelRecipe, cell_features, fit_trees, predict_cells
 

@@ -17,7 +17,7 @@ from multiprocessing import get_context
 from pathlib import Path
 from typing import Any
 
-from bench.machine import save
+from bench._support.machine import save
 from features.pipeline.plan import load_plan
 from features.report import charts
 from features.store.digest import digest

@@ -22,8 +22,8 @@ from pathlib import Path
 import av
 import numpy as np
 
+from bench._support.machine import save, shared
 from bench.false_alarms import THRESHOLD, find_alarms
-from bench.machine import save, shared
 from bench.unusual import MOTION_CUES, run
 from features.config.defaults import default_features
 from features.config.writer import write_config

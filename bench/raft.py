@@ -19,7 +19,7 @@ import cv2
 import numpy as np
 import torch
 
-from bench.machine import restart_with_huge_pages, save
+from bench._support.machine import restart_with_huge_pages, save
 from features.extract.feature import Machine
 from features.extract.flow.raft_network import Raft, RaftBackend
 from features.extract.flow.recipe import FlowRecipe

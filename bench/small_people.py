@@ -24,10 +24,10 @@ import cv2
 import numpy as np
 
 import features
-from bench import _reference_people as people
-from bench._anomalous_people import measure_anomalous_people
-from bench._reference_people import match
-from bench.machine import save, shared
+from bench._support import reference_people as people
+from bench._support.anomalous_people import measure_anomalous_people
+from bench._support.machine import save, shared
+from bench._support.reference_people import match
 from features.config.schema import read_config_keys
 from features.extract.boxes.recipe import BoxExtractor
 from features.extract.poses.table import read_people

@@ -16,7 +16,7 @@ import numpy as np
 import torch
 from torch import Tensor, nn
 
-from bench.machine import save
+from bench._support.machine import save
 from features.models.stgnf.network import EPSILON, JOINTS, FlowStep, NormalisingFlow, bits_per_dim
 from features.models.stgnf.train import FlatAdamax
 

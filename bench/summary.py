@@ -3,8 +3,8 @@
     python -m bench.summary --folder /tmp/kept   # everything; resumes if it is interrupted
     python -m bench.summary events plaza         # measure only these again, and print the whole table
 
-The default detector runs without networks. LBR-SPR takes hours unless `--epochs` shortens it. Needs external data
-(docs/development/testing.md). Updates bench/results/summary.json.
+The default detector runs without networks. Each LBR-SPR part takes hours; `--epochs` shortens only `lbrspr`.
+Needs external data (docs/development/testing.md). Updates bench/results/summary.json.
 """
 
 import argparse
@@ -18,9 +18,10 @@ from pathlib import Path
 import numpy as np
 from scipy import stats
 
-from bench import _published, events, lbrspr, unusual
-from bench._comparison import compare, compare_with_window_speed, format_interval, read_evaluation
-from bench.machine import RESULTS, save, shared
+from bench import events, unusual
+from bench._support import lbrspr, published
+from bench._support.comparison import compare, compare_with_window_speed, format_interval, read_evaluation
+from bench._support.machine import RESULTS, save, shared
 from features.evaluate.scores import Scores
 from features.models.unusual.smoothing import smooth_measurements
 
@@ -31,11 +32,13 @@ DATASETS = {
     "avenue": "HR-Avenue skeletons, 10 of 21 videos",
     "plaza": "plaza (the demo), from pixels",
 }
-PARTS = ("events", *DATASETS, *_published.EXPERIMENTS)
+PARTS = ("events", *DATASETS, *published.EXPERIMENTS)
+VARIANTS = {"lbrspr-no-flow": "mode test without flow", "lbrspr-merge": "mode merge without flow"}
 # Only where the test set and the metric are the same. The manual gives the sources.
 PUBLISHED = {
     "ped2": "99.3 (HF2-VAD)",
     "lbrspr": "97.2 (mode unknown)",
+    "lbrspr-no-flow": "about 93 (estimated by bench.lbrspr_released)",
     "attributes, published": "99.1",
     "arnet": "91.2",
 }
@@ -133,17 +136,17 @@ def dataset_rows(name: str, folder: Path, cores: int) -> Iterator[Row]:
 
 def published_rows(name: str, folder: Path, args: argparse.Namespace) -> Iterator[Row]:
     """Yield the micro AUC of a published system's variants under its protocol, beside that of the best baseline."""
-    experiment, title = _published.EXPERIMENTS[name], ""
+    experiment, title = published.EXPERIMENTS[name], ""
     if name == "lbrspr":
         schedule = {"epochs": args.epochs, "warmup": args.warmup, "precision": args.precision}
         experiment = replace(experiment, models=[{**model, **schedule} for model in experiment.models])
         title = f"LBR-SPR, {args.epochs} of {lbrspr.EPOCHS} epochs"
         title += "" if args.precision == "float32" else f" in {args.precision}"
-    for found in _published.measure(experiment, folder, args.cores):
+    for found in published.measure(experiment, folder, args.cores):
         seeds = ", ".join(f"{auc:.1f}" for auc in found.aucs) if len(found.aucs) > 1 else ""
-        published = PUBLISHED.get(found.model, "")
-        model = f"{found.model}, mode merge without flow" if name == "lbrspr-merge" else title or found.model
-        yield Row(experiment.data, model, published=published, seeds=seeds, **found.cells())
+        reference = PUBLISHED.get(name if name == "lbrspr-no-flow" else found.model, "")
+        model = f"{found.model}, {VARIANTS[name]}" if name in VARIANTS else title or found.model
+        yield Row(experiment.data, model, published=reference, seeds=seeds, **found.cells())
 
 
 if __name__ == "__main__":

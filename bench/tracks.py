@@ -17,7 +17,7 @@ from typing import Any
 import cv2
 import numpy as np
 
-from bench.machine import save
+from bench._support.machine import save
 from features.config.schema import read_config_keys
 from features.evaluate.tracking import TrackingCounts, Trajectories, count_tracking_errors
 from features.extract.boxes.backend import blocks_with_neighbours

@@ -22,9 +22,9 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from bench import unusual_videos
-from bench._comparison import read_evaluation
-from bench.machine import save, shared
+from bench._support import unusual_videos
+from bench._support.comparison import read_evaluation
+from bench._support.machine import save, shared
 from features.config.defaults import default_features
 from features.config.writer import write_config
 from features.evaluate.alarms import find_alarms
@@ -57,7 +57,7 @@ DEPENDENCIES = {"boxes": ["flow"], "poses": ["boxes"], "tracks": ["poses"], "obj
 class Case:
     """One benchmark case.
 
-    videos    name of a function in `bench.unusual_videos`
+    videos    name of a function in `bench._support.unusual_videos`
     normal    seconds of normal footage for the main table
     growing   other amounts of normal footage, tried with `unusual` only
     held_out  amounts of normal footage after which false alarms are counted, on the videos of `VIDEOS_held_out`
@@ -174,7 +174,7 @@ def show(title: str, table: Sequence[SystemRow]) -> None:
 
 
 def run_videos(name: str, seconds: float, folder: Path, cores: int, run_config: RunConfig) -> tuple[Library, Path]:
-    """Run a config on the videos of a function in `bench.unusual_videos`. Return its library and its work folder."""
+    """Run a config on the videos of a function in `unusual_videos`. Return its library and its work folder."""
     videos = folder / f"{name}_{seconds:g}"
     work = videos.with_name(f"{videos.name}_{'attributes' if 'attributes' in run_config.models else 'unusual'}")
     weights = [] if name in SKELETON_DATASETS else [str(shared("weights"))]

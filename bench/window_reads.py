@@ -21,8 +21,8 @@ import numpy as np
 import zarr
 from zarr.storage import ZipStore
 
+from bench._support.machine import save, shared
 from bench.flow_bytes import write
-from bench.machine import save, shared
 from features.store.artifact import read_artifact
 
 PAIRS, WINDOW, WINDOWS = 100, 5, 200

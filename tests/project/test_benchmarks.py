@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from bench.machine import shared
+from bench._support.machine import shared
 
 COMMANDS = [
     *("acceptance", "intervals", "events", "scale", "summary", "summary lbrspr", "unusual avenue"),
-    *("cells_clips", "commands", "flow_bytes", "long_video", "ped1_cells", "ped2", "poses", "r2plus1d", "window_reads"),
+    *("cells_clips", "commands", "flow_bytes", "long_video", "ped1_cells", "ped2", "poses", "window_reads"),
     *(
         "summary attributes",
         "summary aivad",
@@ -20,6 +20,7 @@ COMMANDS = [
         "detectors",
         "small_people",
     ),
+    *("lbrspr_released", "summary lbrspr-no-flow"),
     *("false_alarms shanghaitech", "false_alarms avenue", "quiet_cameras"),
     *("unusual ped2", "unusual shanghaitech", "unusual skeletons", "unusual plaza", "unusual plaza --no-networks"),
 ]

@@ -5,7 +5,7 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from bench._reference_people import wide_view
+from bench._support.reference_people import wide_view
 from features import compute, registry
 from features.errors import ConfigError
 from features.extract.boxes import onnx

@@ -6,9 +6,9 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from bench import lbrspr, unusual_videos
-from bench._comparison import Comparison, compare, compare_with_window_speed, read_evaluation
-from bench.machine import ped2_folder, shared
+from bench._support import lbrspr, unusual_videos
+from bench._support.comparison import Comparison, compare, compare_with_window_speed, read_evaluation
+from bench._support.machine import ped2_folder, shared
 from bench.unusual import ALL, PROJECT, run
 from examples.segments_from_npz import shanghaitech_weak
 from features.config.defaults import DEFAULT_MOTION
@@ -61,6 +61,16 @@ EXPERIMENTS = {
         (DETECTOR,),
         "lbrspr-published",
         [{"name": "lbrspr", "mode": "test"}],
+        {"motion": DEFAULT_MOTION},
+    ),
+    # The setting of the authors' released model. It is fixed before its first run, and ignores the script's options.
+    "lbrspr-no-flow": Experiment(
+        "UCSD Ped2, all clips",
+        "ucsdped2",
+        lbrspr.write_dataset,
+        (DETECTOR,),
+        "lbrspr-published",
+        [{"name": "lbrspr", "mode": "test", "use_flow": False, "epochs": 30, "precision": "float32", "seed": 0}],
         {"motion": DEFAULT_MOTION},
     ),
     # The flow branch is left out because FlowNet2 is missing. That was decided after its test result with DIS was seen.

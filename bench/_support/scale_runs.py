@@ -13,8 +13,8 @@ from statistics import median
 
 import numpy as np
 
+from bench._support.machine import shared
 from bench.commands import COMMAND, CPU_LOG, PROJECT, encoded, python_cpu_seconds
-from bench.machine import shared
 
 # Only the test videos' lengths are in the shared data. Training videos get the same ones, stretched to the dataset's
 # 128 hours at 30 fps (Sultani et al., 2018).

@@ -6,7 +6,7 @@ import numpy as np
 import torch
 from sklearn.linear_model import LogisticRegression
 
-from bench.machine import shared
+from bench._support.machine import shared
 from features.evaluate.metrics import LabelledFrames
 from features.models.arnet.model import compute_losses
 from features.models.arnet.network import init_random

@@ -6,8 +6,8 @@ from statistics import median
 
 import numpy as np
 
-from bench.scale_clips import cpu_seconds, write_project
-from bench.scale_runs import run_command
+from bench._support.scale_clips import cpu_seconds, write_project
+from bench._support.scale_runs import run_command
 from features.extract.clips.segments import average_segments
 
 VIDEOS, CLIPS, CHANNELS, ROUNDS = 8, 480, 2048, 7  # UCF-Crime's mean length, with ten crops

@@ -3,7 +3,7 @@
 import argparse
 from pathlib import Path
 
-from bench.unusual_videos import ped2_clips, ped2_intervals
+from bench._support.unusual_videos import ped2_clips, ped2_intervals
 
 EPOCHS, WARMUP = 30, 5  # the published schedule
 

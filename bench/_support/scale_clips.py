@@ -10,8 +10,8 @@ from statistics import median
 import numpy as np
 from numcodecs import Zstd
 
-from bench.machine import shared
-from bench.scale_runs import CLIP_FRAMES, Results, run_command
+from bench._support.machine import shared
+from bench._support.scale_runs import CLIP_FRAMES, Results, run_command
 
 VIDEOS, CLIPS = 64, 190  # 1 GB, four times the cache
 READS, ROUNDS = 1500, 5

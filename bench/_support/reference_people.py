@@ -9,7 +9,7 @@ import av
 import numpy as np
 from scipy.optimize import linear_sum_assignment
 
-from bench.machine import ped2_folder, shared
+from bench._support.machine import ped2_folder, shared
 from features.plaza import Plaza
 from features.utils.iou import box_iou
 

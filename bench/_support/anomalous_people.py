@@ -9,9 +9,9 @@ import av
 import numpy as np
 
 import features
-from bench import _reference_people as people
+from bench._support import reference_people as people
+from bench._support.machine import shared
 from bench.events import Label, read_labels
-from bench.machine import shared
 from features.config.schema import read_config_keys
 from features.extract.poses.table import read_people
 from features.installation import find_config_file

@@ -1,6 +1,6 @@
 """Helpers for all benchmarks: external data, result files and the machine description.
 
-`python -m bench.machine` prints the description.
+`python -m bench._support.machine` prints the description.
 """
 
 import json
@@ -15,7 +15,7 @@ from typing import Any
 from features.pipeline.workflow import HUGE_PAGES_ENV
 from features.utils.system import usable_cores
 
-RESULTS = Path(__file__).resolve().parent / "results"
+RESULTS = Path(__file__).resolve().parents[1] / "results"
 _PACKAGES = (
     "numpy",
     "numcodecs",
@@ -64,7 +64,7 @@ def shared(*parts: str, needs: Iterable[str] = ()) -> Path:
     Exits with status 1 and a one-line message if the path is missing or an empty folder, or if it lacks one of the
     files in `needs`. A benchmark on partial data would report numbers that cannot be compared.
     """
-    root = os.environ.get("FEATURES_SHARED", Path(__file__).resolve().parents[2] / "shared")
+    root = os.environ.get("FEATURES_SHARED", Path(__file__).resolve().parents[3] / "shared")
     path = Path(root, *parts).absolute()
     for required in (*(path / name for name in needs), path):
         if not required.exists() or (required.is_dir() and not any(required.iterdir())):

@@ -15,7 +15,7 @@ from typing import Any
 import av
 import numpy as np
 
-from bench.machine import ped2_folder, shared
+from bench._support.machine import ped2_folder, shared
 from examples.trajectories_from_npz import write_tree
 from features.datasets.benchmarks.ucsd import read_matlab_script
 

@@ -20,7 +20,7 @@ from features.pipeline.plan import PLAN_VARIABLE, load_plan
 from features.pipeline.segment_jobs import SEGMENT_FRAMES
 from features.store.artifact import read_artifact
 
-PROJECT = Path(__file__).resolve().parent.parent
+PROJECT = Path(__file__).resolve().parents[2]
 CORES = 16
 KILL_AFTER = 0.5  # fraction of the segments that are saved before a job is killed
 

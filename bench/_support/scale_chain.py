@@ -21,9 +21,9 @@ from unittest.mock import patch
 import av
 import numpy as np
 
+from bench._support.machine import shared
+from bench._support.scale_runs import Results
 from bench.commands import PROJECT, python_cpu_seconds
-from bench.machine import shared
-from bench.scale_runs import Results
 from features.config.resolve import resolve
 from features.config.schema import Config, open_store, read_config
 from features.datasets.base import Video
@@ -165,7 +165,7 @@ def extract_all(folder: Path) -> dict[str, dict[str, Any]]:
 def extract_with(code: Path, folder: Path) -> dict[str, dict[str, Any]]:
     """Run `extract_all` in a new process with a checkout's package."""
     variables = {"PYTHONPATH": f"{code}:{PROJECT}", "OMP_NUM_THREADS": "1"}
-    python_cpu_seconds(folder, None, "-m", "bench.scale_chain", str(folder), **variables)
+    python_cpu_seconds(folder, None, "-m", "bench._support.scale_chain", str(folder), **variables)
     return json.loads((folder / "result.json").read_text())
 
 
@@ -203,7 +203,7 @@ def measure_chain(folder: Path, rounds: int = 5) -> dict[str, Results]:
 if __name__ == "__main__":
     from contextlib import nullcontext
 
-    from bench.machine import restart_with_huge_pages
+    from bench._support.machine import restart_with_huge_pages
 
     restart_with_huge_pages()
     with patch("torch.autocast", lambda *_, **__: nullcontext()):  # it rejects `meta`, even when disabled

@@ -1,0 +1,1 @@
+"""Helpers and parts of the benchmarks. Each module directly in `bench` is a benchmark."""
