@@ -125,7 +125,7 @@ def test_a_stage_with_a_failed_video_is_not_done_and_the_failure_comes_last(idea
     assert run(70, report="table") == 1
     printed = capsys.readouterr()
     assert "indexing videos: partly failed" in printed.err and "indexing videos: done" not in printed.err
-    assert re.match(r"1 failure .*\n  index  test/broken", printed.out.split("\n\n")[-1])
+    assert re.match(r"1 failure .*\n  clips  test/broken", printed.out.split("\n\n")[-1])
 
 
 def test_table_says_what_it_cannot_give(idea, capsys):
