@@ -65,6 +65,9 @@ def install_torch(build: str) -> str:
         if build.startswith("cuda"):
             return "macOS has no CUDA; run make setup TORCH=cpu"
         return install_lock("torch-cuda")  # its markers select the CPU builds on macOS
+    # One has overwritten the other. Any target may run `auto`, so that removes nothing under running jobs.
+    if build != "auto" and all(map(is_installed, ONNXRUNTIMES)):
+        subprocess.run([*PIP, "uninstall", "--quiet", "--yes", *ONNXRUNTIMES], check=True)
     chosen = choose_build(build)
     error = install_build(chosen)
     if error and (build, chosen) == ("auto", "cpu"):
@@ -116,8 +119,6 @@ def install_build(build: str) -> str:
     present = [*filter(is_installed, BUILT)]
     if present and installed_build() != build:
         subprocess.run([*PIP, "uninstall", "--quiet", "--yes", *present, *cuda_libraries()], check=True)
-    elif {*ONNXRUNTIMES} <= {*present}:  # one has overwritten the other
-        subprocess.run([*PIP, "uninstall", "--quiet", "--yes", *ONNXRUNTIMES], check=True)
     if build not in ("cpu", installed_build()):
         print("  torch with CUDA needs another 4 GB", flush=True)
     if build == "cuda13":

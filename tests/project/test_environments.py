@@ -155,7 +155,7 @@ def test_an_update_on_a_login_node_keeps_the_cuda_build(install: Any, build: str
     assert (install.calls, removed) == (calls, [])
     present.append("onnxruntime")  # which has overwritten the GPU build
     install.install_torch(build)
-    assert removed == [["onnxruntime", "onnxruntime-gpu"]]
+    assert removed == ([] if build == "auto" else [["onnxruntime", "onnxruntime-gpu"]])
 
 
 def test_setup_downloads_no_weights(install: Any, tmp_path: Path) -> None:
