@@ -40,7 +40,7 @@ def table_lines(data: ReportData, title: str) -> list[str]:
     columns = {first.title: marked, **_further_columns(data, table, first, others)}
     names = [format_name(table, row).replace(") (baseline)", " baseline)") for row in table.rows]
     videos = format_count(len(data.evaluation.videos), f"{data.scored} video")
-    spread = ", as mean ± standard deviation over seeds" if table.families else ""
+    spread = " (± SD over seeds)" if table.families else ""
     return [
         f"{title}: results on {videos} under the protocol {table.protocol.name}, in per cent{spread}",
         *_fit_to_width(names, columns),
