@@ -218,7 +218,8 @@ class Run:
 
     def scored(self, stage: ModelStage) -> VideoSelection:
         """Select the videos that a model scores."""
-        return self.select(self.stages.model_features(stage), stage.recipe.scores_on)
+        names = self.stages.model_features(stage) if stage.members else stage.reads.values()
+        return self.select(names, stage.recipe.scores_on)
 
     # Supervision and model keys
 

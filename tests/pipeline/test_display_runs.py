@@ -89,7 +89,10 @@ def test_masks_of_the_stored_images_are_rotated(tmp_path: Path) -> None:
         dataset = SimpleNamespace(label_frames=lambda _: 1, masks=lambda _, mask=mask: iter([mask]))
         videos = [Video("clip", tmp_path, "test")]
         run: Any = SimpleNamespace(
-            videos=videos, dataset=dataset, index=lambda _: index, frame_numbers=lambda _: index.whole
+            videos=videos,
+            _dataset_of=lambda _, dataset=dataset: dataset,
+            index=lambda _: index,
+            frame_numbers=lambda _: index.whole,
         )
         masks = frame_masks(run, 0)
         assert masks is not None

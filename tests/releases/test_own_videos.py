@@ -35,8 +35,8 @@ def test_second_run_recomputes_only_corrected_results(
     lobby: Path, features: Run, request: pytest.FixtureRequest
 ) -> None:
     """Frames sampled at 10 of 25 fps are unevenly spaced, but 3f63f9d computed speeds from the mean interval."""
-    corrected = {"objects", "train", "score", "evaluate"} if "3f63f9d" in request.node.name else set()
-    for wrong in (corrected, set()):
+    corrected = {"objects", "train", "score"} if "3f63f9d" in request.node.name else set()
+    for wrong in (corrected | {"evaluate"}, set()):  # the intervals were corrected, which raised its version
         status, output, _ = features(*AGAIN, "--config", f"features={LOBBY_FEATURES}")
         assert status == 1 and "1 failure" in output  # the broken video
         assert computed("lobby") - {"index", "survey", "report"} == wrong
