@@ -193,8 +193,8 @@ def _check_samples(samples: PoseSamples, videos: int, recipe: StgnfRecipe) -> No
 def _rule_statistics(recipe: StgnfRecipe) -> dict[str, Any]:
     """Return the statistics that describe the window rule."""
     rule = window_rule(recipe)
-    limits = f"up to {MAX_MISSING_FRAMES} missing", f"up to {recipe.max_missing} missing"
-    return {"rule": rule.name, "differences": [text.replace(*limits) for text in rule.differences]}
+    default, chosen = f"up to {MAX_MISSING_FRAMES} missing", f"up to {recipe.max_missing} missing"
+    return {"rule": rule.name, "differences": [text.replace(default, chosen) for text in rule.differences]}
 
 
 def _training_identity(recipe: StgnfRecipe, videos: Sequence[Features]) -> str:

@@ -1,5 +1,6 @@
 """The screen's results table, in which each caveat is a mark with one note."""
 
+import re
 import textwrap
 from collections.abc import Iterator, Mapping, Sequence
 from statistics import fmean
@@ -38,7 +39,7 @@ def table_lines(data: ReportData, title: str) -> list[str]:
     numbers = {note: number for number, note in enumerate(dict.fromkeys(each for row in notes for each in row), 1)}
     marked = [format_value(table, row, first) + _mark(own, numbers) for row, own in zip(table.rows, notes, strict=True)]
     columns = {first.title: marked, **_further_columns(data, table, first, others)}
-    names = [format_name(table, row).replace(") (baseline)", " baseline)") for row in table.rows]
+    names = [re.sub(r"\) \(baseline\)$", " baseline)", format_name(table, row)) for row in table.rows]
     videos = format_count(len(data.evaluation.videos), f"{data.scored} video")
     spread = " (± SD over seeds)" if table.families else ""
     return [
