@@ -3,7 +3,8 @@
 import ast
 import json
 import re
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import product
 from math import prod
 from pathlib import Path
@@ -23,6 +24,8 @@ Resolver = Callable[[Entry], Recipe]
 GRID = "grid"
 EXAMPLE = "grid: {lr: [0.001, 0.01]}"
 MAX_COMBINATIONS = 1000
+# Released configs may exceed that limit through their seeds. They get a notice, unless they are this large.
+MAX_SEEDED_MODELS = 10_000
 MAX_VALUE_LENGTH = 40  # characters of a value in a label
 _NOT_OPTIONS = ("label", GRID)
 _NOT_MODEL_OPTIONS = ("name", "seed", "seeds")
@@ -58,7 +61,7 @@ def expand_grid(entry: Entry) -> list[Entry]:
     """
     what, seeds = f"model {entry['label']}", entry.get("seeds", [0])
     points = list(grid_points(what, entry))
-    check_model_count(what, len(points) * len(seeds))
+    check_model_count(what, len(points) * len(seeds), MAX_SEEDED_MODELS)
     return [
         {**_without_grid(entry), "label": ",".join([entry["label"], *labels]), **values} for labels, values in points
     ]
@@ -95,13 +98,23 @@ def with_options(what: str, entry: Entry, values: Entry) -> dict[str, Any]:
     return changed
 
 
-def check_model_count(what: str, count: int) -> None:
+def check_model_count(what: str, count: int, limit: int = MAX_COMBINATIONS) -> None:
     """Raise ConfigError if grids give one config entry too many models."""
-    if count > MAX_COMBINATIONS:
+    if count > limit:
         raise ConfigError(
             f"{what}: its grids and seeds give {count:,} models or more; list values for at most {MAX_COMBINATIONS:,}, "
             "or split the entry"
         )
+
+
+def large_grid_notices(grids: Iterable[str]) -> list[str]:
+    """Return a line for each grid whose seeds take it over the limit. `grids` names each model's grid, or is ""."""
+    return [
+        f"{grid}: its grid and seeds give {count:,} models, over the limit of {MAX_COMBINATIONS:,}; planning and "
+        "evaluating will be slow, so tune with one seed, and repeat only the best"
+        for grid, count in Counter(filter(None, grids)).items()
+        if count > MAX_COMBINATIONS
+    ]
 
 
 def _without_grid(entry: Entry) -> Entry:

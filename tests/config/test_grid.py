@@ -5,6 +5,7 @@ from typing import ClassVar
 import pytest
 
 from features import registry
+from features.config._grid import large_grid_notices
 from features.config.resolve import resolve
 from features.config.schema import load_config, read_config
 from features.config.stages import Stages
@@ -122,7 +123,7 @@ def test_labels_are_distinct_and_safe_as_file_names(tmp_path):
         ({"grid": {"sample_sise": [1, 2]}}, "sample_sise.*sample_size"),
         ({"grid": {"sample_size": [1, 0]}}, "sample_size"),
         ({"grid": {"sample_size": list(range(40)), "snapshots": list(range(40))}}, "1,600 combinations"),
-        ({"grid": {"sample_size": list(range(1, 41))}, "seeds": list(range(40))}, "1,600 models"),
+        ({"grid": {"sample_size": list(range(1, 1001))}, "seeds": list(range(100))}, "100,000 models"),
     ],
 )
 def test_an_invalid_grid_gets_one_line(entry, message):
@@ -191,3 +192,10 @@ def test_an_invalid_feature_grid_gets_one_line(features, message):
     with pytest.raises(ConfigError, match=message) as raised:
         cube_stages({"name": "lbrspr", "seeds": list(range(501 if "models" in message else 1))}, **features)
     assert "\n" not in str(raised.value)
+
+
+def test_a_released_grid_that_its_seeds_take_over_the_limit_still_resolves_with_a_notice():
+    models = stages_of({"name": "arnet", "grid": {"sample_size": list(range(1, 202))}, "seeds": list(range(5))}).models
+    (notice,) = large_grid_notices(model.grid for model in models)
+    assert notice.startswith("arnet: its grid and seeds give 1,005 models")
+    assert not large_grid_notices(model.grid for model in models[:1000])
