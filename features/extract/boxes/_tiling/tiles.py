@@ -58,7 +58,8 @@ class Tiling:
     def detect(self, detector: BoxBackend, block: FrameBlock, row: int, whole: np.ndarray) -> np.ndarray:
         """Detect on the tiles of one frame of a block, and merge the result with the `whole` frame's boxes (k, 6).
 
-        The detector gets all tiles in one call, so that it can batch them. Returns float32 (k, 6).
+        The detector gets all tiles in one call, so that it can batch them. Its `limit` applies to each tile.
+        Returns float32 (k, 6).
         """
         frame = block.frames[row]
         windows = self.windows(*frame.shape[:2])
