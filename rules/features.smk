@@ -1,4 +1,5 @@
 # Feature extraction. Each feature has a target rule (`snakemake flow`) and a rule that processes one batch of videos.
+# The two have different names because a rule with wildcards cannot be a target.
 # If the config lists variants, `flow` builds all of them and `flow-raft` builds one.
 #
 # What each feature reads. `PIPELINE.before` takes it from the recipe's `reads`, so it depends on the config:

@@ -1,4 +1,7 @@
-"""Each system's metrics under one protocol as a JSON file, so that an edit of one model evaluates no other again."""
+"""Each system's metrics under one protocol as a JSON file, so that an edit of one model evaluates no other again.
+
+The files are in the work folder, not in the store, where another version or another user's file could supply a result.
+"""
 
 import hashlib
 import json

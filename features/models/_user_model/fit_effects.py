@@ -1,5 +1,8 @@
 """What `fit` leaves on its instance, in the user's modules and in files, and how the scoring job gets it back.
 
+The effects are the difference between the fitted instance and one from a new import. Unlike a pickle, they name no
+library function and no path. The job keeps them in the work folder before it calls `score` as a check.
+
 The effects do not depend on `score`, which is not part of a model's key. The check calls `score`, so it records which
 code it holds for.
 """

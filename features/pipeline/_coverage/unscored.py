@@ -1,4 +1,7 @@
-"""The caveat that a model of people or boxes saw nobody. It is measured on the scores, and traced back to a stage."""
+"""The caveat that a model of people or boxes saw nobody. It is measured on the scores, and traced back to a stage.
+
+So it holds for any model, and for any stage that drops rows.
+"""
 
 from collections import Counter
 from collections.abc import Callable, Sequence

@@ -1,4 +1,8 @@
-"""The statistic `missed_people`: a few frames are searched again with finer tiles, to see whom the boxes lack."""
+"""The statistic `missed_people`: a few frames are searched again with finer tiles, to see whom the boxes lack.
+
+This probe runs after a video's boxes, so it cannot change them. Its counts are statistics of the artifact, which lets a
+run warn about reused boxes too.
+"""
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
