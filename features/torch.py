@@ -61,7 +61,8 @@ class Windows(Dataset[Window]):
 
     Each item is a dict with these keys:
 
-    - `flow`, `motion`, `maps`, `cells`, `frames` (if requested): a tensor of shape (length, ...).
+    - `flow`, `motion`, `maps`, `cells`, `frames` (if requested): a tensor of shape (length, ...). Frames are uint8
+      RGB (length, height, width, 3). The others are float32, and flow is in pixels.
     - A plug-in's feature: such a tensor if it has an array named after it, or only one array with a row per frame.
     - Any other requested kind: a dict of tensors with one row per entry, such as a box. Its `frame` column is the
       zero-based frame within the window. Clips are included if they start in the window.
@@ -80,7 +81,8 @@ class Windows(Dataset[Window]):
         recipes: Maps a kind to one of several stored variants, as in `Library.read`.
         unpacked: Cache folder for uncompressed copies of the arrays, which makes reading several times faster. Use a
             large, fast disk. Each array is unpacked on first read, and training runs can share the folder.
-        raw: Return flow, motion and cells as integers, which halves their size. See `scale`.
+        raw: Return flow, motion and cells as integers, which halves their size. See `scale`. Missing vectors are
+            -32768.
         root: The dataset's folder, if frames are decoded and the videos are not where the store's run found them.
         reader: Library that decodes the frames: "pyav" or "decord". The pixels are the same with either.
 
@@ -203,7 +205,8 @@ class Bags(Dataset[dict[str, Any]]):
         store: A store folder, URL, list of folders, or open `Library`.
         dataset: Dataset name, such as "ucf_crime".
         kind: "clips", or a feature with one row per frame, such as "motion".
-        segments: Number of segments into which each video's rows are averaged. None keeps all rows.
+        segments: Number of segments into which each video's rows are averaged. None keeps all rows, and needs a
+            batch size of 1. Only `unpacked` then avoids decompressing them in every epoch.
         split: "train", "test", or None for all videos.
         recipe: Selects one of several stored variants, as in `Library.read`.
         unpacked: Cache folder for uncompressed copies of the arrays, as in `Windows`. It also holds the temporary file.
