@@ -10,7 +10,9 @@ from features.store.store import Store
 def keep_if_superseded(store: Store | RemoteStore, former: Manifest, current: Manifest) -> None:
     """Keep a manifest that is about to be replaced, unless the same config has merely run on changed data."""
     other_recipes = former.recipes != current.recipes or former.origin not in ("", current.origin)
-    same_config = bool(former.config_digest) and former.config_digest == current.config_digest
+    # The models of `learned` are part of a config, although they change with an edit of another one.
+    same_models = former.frozen.get("learned") == current.frozen.get("learned")
+    same_config = bool(former.config_digest) and former.config_digest == current.config_digest and same_models
     if other_recipes or not (same_config or _keys(former) <= _keys(current)):
         keep_copy(store, former.earlier_name, former)
 

@@ -1,5 +1,6 @@
 """Plain `gc` keeps the results of every version of a config, and all that was pulled or pinned."""
 
+import json
 import random
 from pathlib import Path
 
@@ -67,6 +68,15 @@ def test_tuning_keeps_the_test_results_and_a_second_pin_keeps_the_first(run):
         assert not unused()
         assert main(["pin", DATASET["name"]]) == 0
     assert not unused(changed=True)
+
+
+def test_an_edit_of_the_training_config_keeps_the_results_of_those_that_use_its_model(run):
+    for dataset in (DATASET, {**DATASET, "holdout": 0.3}):
+        keys = {**FIRST, "dataset": dataset, "features": CLIPS, "report": "table"}
+        Path("config.yaml").write_text(json.dumps(keys))
+        run(dataset=dataset)
+        run(named="transfer.yaml", root="others", learned="config.yaml", models=[], features={})
+    assert not unused()
 
 
 def test_other_videos_under_an_equal_config_are_kept_if_pulled_and_released_if_replaced(run):
