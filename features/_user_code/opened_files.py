@@ -135,7 +135,10 @@ class FileWatch:
         elif event == "os.rename":
             self._note_file(os.fsdecode(arguments[1]), writes=True)
         elif not isinstance(arguments[0], int):
-            self._note_file(os.fsdecode(arguments[0]), bool(arguments[2] & (os.O_WRONLY | os.O_RDWR)))
+            file, flags = os.fsdecode(arguments[0]), arguments[2]
+            if flags & os.O_RDWR and not flags & (os.O_TRUNC | os.O_EXCL):  # as in mode "r+", which reads too
+                self._note_file(file, writes=False)
+            self._note_file(file, writes=bool(flags & (os.O_WRONLY | os.O_RDWR)))
 
     def _note_file(self, file: str, writes: bool) -> None:
         path = os.path.abspath(file)

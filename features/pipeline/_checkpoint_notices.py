@@ -15,21 +15,19 @@ from features.utils.formatting import format_count, format_size
 def checkpoint_notices(run: Run) -> Iterator[str]:
     """Yield a line for each training that resumes, and one for all checkpoints that this config will not use."""
     root = run.config.work / "checkpoints"
-    found = {
-        folder.name: each
-        for folder in root.glob("*/")
-        if folder.suffix != ".job" and (each := Checkpoints(folder)).has_work()
-    }
+    names = {folder.name.removesuffix(".job") for folder in root.glob("*/")}
+    found = {name: each for name in sorted(names) if (each := Checkpoints(root / name)).has_work()}
     if not found or not run.videos.known.all():  # a model has no key until its videos are indexed
         return
     for stage in run.stages.models:
         key = run.model_key(stage)
         if key in found and not run.store.has("model", key) and not _is_outdated(found.pop(key), stage):
             yield f"{stage.label}: resuming from {os.path.relpath(root / key)}"
-    if sizes := {name: folder_bytes(each.folder) + folder_bytes(each.job_folder) for name, each in found.items()}:
+    folders = (folder for each in found.values() for folder in (each.folder, each.job_folder) if folder.is_dir())
+    if sizes := {folder.name: folder_bytes(folder) for folder in folders}:
         yield (
             f"{os.path.relpath(root)} has {format_size(sum(sizes.values()))} from "
-            f"{format_count(len(sizes), 'abandoned training')}, most in {max(sizes, key=sizes.__getitem__)}; "
+            f"{format_count(len(found), 'abandoned training')}, most in {max(sizes, key=sizes.__getitem__)}; "
             "delete those that no other config or setting should resume"
         )
 

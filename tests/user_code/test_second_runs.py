@@ -126,6 +126,33 @@ def test_checkpoints_of_other_settings_are_set_aside(loop, caplog, epoch):
     assert "B from 1 abandoned training" in notices(loop, **CONFIG)[0]
 
 
+def test_a_finished_fit_is_counted_after_its_checkpoints_are_deleted(loop):
+    assert kill(loop, 4, CONFIG)
+    shutil.rmtree(next(Path("work/checkpoints").glob("*/last.npy")).parent)
+    assert ".job; delete those" in notices(loop, **config(sign=2))[-1]
+
+
+@pytest.mark.parametrize(
+    ("reading", "file"),
+    [
+        ("sum(map(np.loadtxt, Path().glob('new*')))", "new.txt"),
+        ("np.memmap('rate.txt', mode='r+')[0]", "rate.txt"),
+        ("(last.exists() or np.savetxt('best.txt', [1]), np.loadtxt('best.txt'))[1]", "best.txt"),
+    ],
+)
+def test_a_file_without_a_digest_that_changes_between_attempts_is_named(loop, caplog, reading, file):
+    edit("        first, w =", f"        rate += {reading}\n        first, w =")
+    assert kill(loop, 2, CONFIG)
+    Path(file).write_text("5")  # by the user, or by another model of a grid
+    assert steps(loop, **CONFIG) and f"reads {file}, which is newer than its checkpoints" in caplog.text
+
+
+def test_a_damaged_result_of_fit_is_computed_again(loop):
+    assert kill(loop, 4, CONFIG)
+    os.truncate(next(Path("work").rglob("finished.npz")), 100)
+    assert steps(loop, **CONFIG) and weight(loop, CONFIG) == 8
+
+
 def test_a_damaged_checkpoint_is_named(loop):
     assert kill(loop, 2, CONFIG)
     os.truncate(next(Path("work/checkpoints").glob("*/last.npy")), 130)
@@ -250,6 +277,25 @@ def test_code_that_opens_the_store_is_named_in_every_run(lab, caplog, before, op
     assert steps(lab, **CONFIG) and "opens a store itself" in caplog.text
     (warning,) = notices(lab, **CONFIG)
     assert "opens a store itself" in warning and ("'fusion'" in warning) == ("Model" in warning)
+
+
+@pytest.mark.parametrize("epoch", [2, 4])
+def test_a_store_that_only_an_earlier_attempt_opened_is_named(loop, caplog, epoch):
+    edit("        first, w =", "        import features; last.exists() or features.open('store')\n        first, w =")
+    assert kill(loop, epoch, CONFIG) and steps(loop, **CONFIG) and "opens a store itself" in caplog.text
+
+
+@pytest.mark.parametrize("before", ["self.mean =", "return clips"])
+def test_released_results_of_code_that_opens_the_store_are_named(lab, monkeypatch, before):
+    write("import features\nclass Model(Base): pass")
+    edit(before, f"features.open('store'); {before}")
+    with monkeypatch.context() as released:
+        released.setattr("features.store.store.__version__", "0.1.0")
+        for module in ("extract._user_code", "models._user_model.fit_files"):
+            released.setattr(f"features.{module}.OPENED_STORE", "unknown")
+        steps(lab, **CONFIG)
+    (warning,) = notices(lab, **CONFIG)
+    assert "opens a store itself" in warning
 
 
 def test_much_data_on_the_instance_is_named(lab, caplog, monkeypatch):

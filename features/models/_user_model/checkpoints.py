@@ -1,6 +1,7 @@
 """The folders in which a training keeps its work between attempts, and whether an attempt may resume from them."""
 
 import logging
+import math
 import os
 import shutil
 from collections.abc import Iterator
@@ -47,11 +48,14 @@ class Checkpoints:
         """Return whether an earlier attempt has left anything to resume from."""
         return self.finished.exists() or any(names for _, _, names in os.walk(self.folder))
 
+    def _last_saved(self) -> float:
+        return max((file.lstat().st_mtime for file in self.folder.rglob("*")), default=math.inf)
+
     def prepare(self, code: UserCode) -> FitFiles:
         """Start an attempt. The work of earlier ones is set aside if a file that they read has changed."""
         code.watch.ignored_folders += [self.folder, self.job_folder]
         if self.has_work():
-            files, shown = FitFiles(self.journal, code), os.path.relpath(self.folder)
+            files, shown = FitFiles(self.journal, code, self._last_saved()), os.path.relpath(self.folder)
             if not (changed := files.changed("input")):
                 LOGGER.info("resuming from %s", shown)
                 if unclear := files.changed("unclear"):

@@ -8,6 +8,7 @@ even if the job is killed, and the model has the digest that each output had whe
 
 import json
 import logging
+import math
 import os
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
@@ -53,10 +54,13 @@ def changed_entries(entries: dict[str, Entry], role: str) -> list[str]:
 
 
 class FitFiles:
-    """Keeps the journal of one attempt, which continues that of the earlier ones."""
+    """Keeps the journal of one attempt, which continues that of the earlier ones.
 
-    def __init__(self, journal: Path, code: UserCode) -> None:
-        self._journal, self._code, self._watch = journal, code, code.watch
+    `resumed` is the Unix time of the last checkpoint, if the attempt resumes.
+    """
+
+    def __init__(self, journal: Path, code: UserCode, resumed: float = math.inf) -> None:
+        self._journal, self._code, self._watch, self._resumed = journal, code, code.watch, resumed
         self._entries = read_journal(journal, code.folder)
         self._training = code.training_code()
         self._writes = may_write(self._training)
@@ -93,12 +97,22 @@ class FitFiles:
         elif self._watch.is_keyed(path):
             if self._is_new(path):
                 self._code.require_unchanged_files()
-        elif path not in self._opened and (known.role != "output" if known else self._inputs < MAX_RECORDED):
-            self._note_input(path, absolute)
+        elif path not in self._opened and os.path.isfile(path):
+            self._opened.add(path)
+            if not known or known.role == "output":  # the journal has no digest to compare
+                self._warn_if_newer(path)
+            if known.role != "output" if known else self._inputs < MAX_RECORDED:
+                self._note_input(path, absolute)
+
+    def _warn_if_newer(self, path: str) -> None:
+        """Warn of a file from between two attempts, such as a new setting or the `best.pt` of another seed."""
+        if self._resumed < os.path.getmtime(path) < self._watch.started and self._watch.is_data(path):
+            message = "%s: fit resumes and reads %s, which is newer than its checkpoints; %s"
+            advice = "unless this training wrote it, raise 'version'"
+            LOGGER.warning(message, self._code.where, os.path.relpath(path), advice)
 
     def _note_input(self, path: str, absolute: bool) -> None:
-        if self._watch.is_data(path) and os.path.isfile(path):
-            self._opened.add(path)
+        if self._watch.is_data(path):
             self._inputs += 1
             unclear = self._writes and (path.endswith(WEIGHTS_SUFFIXES) or self._is_new(path))
             name = self._watch.name(path, absolute)
@@ -127,7 +141,7 @@ class FitFiles:
         written = {path: self._watch.name(path, absolute=False) for path in self._unseen_outputs()} | written
         existing = islice(filter(os.path.isfile, written), MAX_RECORDED)
         outputs = {written[path]: content_digest(Path(path)) for path in existing}
-        store = {OPENED_STORE: True} if any(each.role == "store" for each in entries) else {}
+        store = {OPENED_STORE: any(each.role == "store" for each in entries)}
         return self._code.opened_files(written.values(), inputs) | store | ({OUTPUTS: outputs} if outputs else {})
 
     def _unseen_outputs(self) -> Iterator[str]:

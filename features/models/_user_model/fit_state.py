@@ -96,7 +96,7 @@ class FitOutcome:
     def load(cls, file: Path) -> "FitOutcome | None":
         """Read the file of `save`; None if it is missing or damaged."""
         try:
-            with np.load(file) as archive:
+            with file.open("rb") as stream, np.load(stream) as archive:  # NumPy leaves a damaged file open
                 head, *data = (archive[f"arr_{number}"] for number in range(len(archive.files)))
         except (OSError, ValueError, EOFError, zipfile.BadZipFile):
             return None

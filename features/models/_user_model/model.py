@@ -18,9 +18,7 @@ from features._user_code.opened_files import OPENED_STORE
 from features._user_code.training_code import score_disabled
 from features.datasets._splits import VALIDATION
 from features.errors import UserCodeError
-from features.extract._user_code import (
-    UserCode,
-)
+from features.extract._user_code import UserCode
 from features.extract.feature import Machine
 from features.models._history import HISTORY, TrainingLog
 from features.models._user_model.checkpoints import Checkpoints
@@ -65,7 +63,7 @@ class UserClassModel(Model[UserClassRecipe]):
         files, finished = checkpoints.prepare(self._code), checkpoints.finished
         if outcome := FitOutcome.load(finished):
             progress("an earlier attempt has finished fit; storing its result")
-            return outcome.write(out)
+            return self._store(outcome, out)
         inputs = [self._guarded(each) for each in sort_by_digest(videos)]
         with checkpoints.named_in_errors():
             outcome, run_check = self._fit(inputs, checkpoints, files, progress)
@@ -74,7 +72,12 @@ class UserClassModel(Model[UserClassRecipe]):
         outcome = replace(outcome, statistics={**outcome.statistics, **check.statistics()})
         if check != FitCheck(self.recipe.digest):  # without this record, the next attempt would restore it otherwise
             outcome.save(finished)
-        return outcome.write(out)
+        return self._store(outcome, out)
+
+    def _store(self, outcome: FitOutcome, out: ArtifactWriter) -> None:
+        if outcome.statistics.get(OPENED_STORE):  # perhaps only in an earlier attempt
+            self._code.warn_of_store()
+        outcome.write(out)
 
     def _fit(
         self, videos: list[Features], checkpoints: Checkpoints, files: FitFiles, progress: ProgressCallback
