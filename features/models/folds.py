@@ -107,6 +107,16 @@ class FoldsRecipe(ModelRecipe):
         return self.model.shorter_schedule(fraction)
 
     @property
+    def window(self) -> int:
+        """The wrapped model's window."""
+        return self.model.window
+
+    @property
+    def window_advice(self) -> str:
+        """The wrapped model's advice."""
+        return self.model.window_advice
+
+    @property
     def smoothing(self) -> Smoothing | None:
         """The wrapped model's smoothing."""
         return self.model.smoothing

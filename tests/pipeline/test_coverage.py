@@ -7,6 +7,11 @@ import numpy as np
 import pytest
 
 from features.cli import main
+from features.config.resolve import resolve
+from features.config.schema import read_config
+from features.models.folds import FoldsRecipe
+from features.models.stgnf.recipe import StgnfRecipe
+from features.pipeline._coverage.advice import WINDOW, describe_remedy
 from features.pipeline._coverage.coordinates import likely_cause
 from tests.support.lab import Lab, computed, write_video
 from tests.support.skeletons import skeletons
@@ -98,6 +103,30 @@ def test_the_caveat_names_the_stage_that_lost_the_people(lab, people, tracks, la
     run_poses(lab, tracks)
     (line,) = lines("Unscored people: stgnf ")
     assert finding in line and cause in line and not lines("Poses without a track")
+
+
+@pytest.mark.parametrize(
+    ("tracks", "options", "advised"),
+    [
+        ("bytetrack", {}, {"seg_len", "max_missing", "iou_buffer: 0.5"}),
+        ({"backend": "bytetrack", "iou_buffer": 0.5}, {"max_missing": 22}, {"seg_len"}),
+        ("ocsort", {"windows": "published"}, {"seg_len", "windows: sound"}),
+        ("import", {"seg_len": 4}, set()),
+    ],
+)
+def test_only_settings_that_can_be_changed_are_advised(tracks, options, advised):
+    keys = {"features": {"poses": "import", "tracks": tracks}, "models": [{"name": "stgnf", **options}]}
+    stages = resolve(read_config(keys), "plaza")
+    advice = describe_remedy(stages, stages.models[0], "poses", WINDOW)
+    assert {
+        each for each in ("seg_len", "max_missing", "windows: sound", "iou_buffer: 0.5") if each in advice
+    } == advised
+
+
+def test_folds_keep_the_window_of_their_model():
+    model = StgnfRecipe(seg_len=8)
+    folds = FoldsRecipe(model=model, folds=2)
+    assert (folds.window, folds.window_advice) == (8, model.window_advice)
 
 
 def test_seeds_share_one_caveat_which_replaces_the_question_about_inverted_labels(lab, caplog):

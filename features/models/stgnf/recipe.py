@@ -15,6 +15,7 @@ from features.models.base import ModelRecipe, Workload, entry_parameters, preset
 from features.models.stgnf.windows import MAX_MISSING_FRAMES, NUM_TRANSFORMS
 from features.recipe import Context, Weights
 
+_MIN_SEG_LEN = 4
 # orhir/STG-NF @edb5f32, README.md and args.py; mininiii/STG-NF-AIHub @38f93f3.
 PRESETS: dict[str, dict[str, Any]] = {
     "shanghaitech": {"seg_len": 24, "R": 3.0},
@@ -80,7 +81,7 @@ class StgnfRecipe(ModelRecipe):
     max_missing: int = Field(MAX_MISSING_FRAMES, ge=0, exclude_if=lambda frames: frames == MAX_MISSING_FRAMES)
     frame_order: Literal["integer", "string"] = "integer"
     min_body_size: float | None = Field(None, gt=0, exclude_if=lambda size: size is None)
-    seg_len: int = Field(24, ge=4, multiple_of=4)
+    seg_len: int = Field(24, ge=_MIN_SEG_LEN, multiple_of=4)
     seg_stride: int = Field(6, ge=1)
     num_transform: int = Field(2, ge=1, le=NUM_TRANSFORMS)
     K: int = Field(8, ge=1)
@@ -126,9 +127,14 @@ class StgnfRecipe(ModelRecipe):
     @property
     def window_advice(self) -> str:
         """The settings that give short or broken tracks a window. A checkpoint's cannot be changed."""
-        settings = "a higher max_missing" if self.windows == "sound" else "windows: sound"
-        shorter = "training with a lower seg_len" if self.weights else f"a lower seg_len, {settings}"
-        return f"that takes a track of {self.seg_len} frames, so try {shorter}, iou_buffer or a higher frame rate"
+        settings = ["a higher frame rate"]
+        if self.seg_len > _MIN_SEG_LEN:
+            settings.append("training with a lower seg_len" if self.weights else "a lower seg_len")
+        if self.windows == "published" and not self.weights:
+            settings.append("windows: sound")
+        if self.windows == "sound" and self.max_missing < self.seg_len - 2:
+            settings.append("a higher max_missing")
+        return f"that takes a track of {self.seg_len} frames, so try {', or '.join(settings)}"
 
     @classmethod
     def resolve(cls, choice: Mapping[str, Any], context: Context) -> Self:

@@ -1,5 +1,7 @@
 """The setting to try when people are lost for lack of a box, a track or a window."""
 
+from typing import Any
+
 from features.config.stages import ModelStage, Stages
 from features.extract.boxes._tiling.tiles import supports_tiles
 from features.extract.boxes.recipe import BoxesRecipe
@@ -7,13 +9,22 @@ from features.extract.tracks.recipe import TracksRecipe
 from features.pipeline._coverage.coordinates import is_imported
 
 BOX, TRACK, WINDOW = "box", "track", "window"
+IOU_BUFFER = 0.5
+BUFFER_ADVICE = f"iou_buffer: {IOU_BUFFER} for fast people"
 
 
 def describe_remedy(stages: Stages, model: ModelStage, table: str, lost_at: str) -> str:
     """Return the advice for a model that reads the rows of the feature `table`."""
     if lost_at == WINDOW:
-        return model.recipe.window_advice
+        return _window_remedy(stages, model)
     return _box_remedy(stages, table) if lost_at == BOX else _track_remedy(stages, model.reads["tracks"])
+
+
+def _window_remedy(stages: Stages, model: ModelStage) -> str:
+    name, advice = model.reads.get("tracks"), model.recipe.window_advice
+    if name and model.recipe.window > 1 and _needs_buffer(stages, name):
+        return f"{advice}; under {name}, try {BUFFER_ADVICE}"
+    return advice
 
 
 def _box_remedy(stages: Stages, table: str) -> str:
@@ -29,10 +40,19 @@ def _box_remedy(stages: Stages, table: str) -> str:
 
 
 def _track_remedy(stages: Stages, name: str) -> str:
-    recipe = stages.feature(name)
-    options = dict(recipe.tracker) if isinstance(recipe, TracksRecipe) else {}
+    options = _tracker_options(stages, name)
     thresholds = [each for each in ("track_activation_threshold", "high_conf_det_threshold") if each in options]
     if not thresholds:
         return f"try {name}: bytetrack"
-    buffer = "iou_buffer: 0.5 for fast people, or " if options.get("iou_buffer", 1) < 0.5 else ""
+    buffer = f"{BUFFER_ADVICE}, or " if _needs_buffer(stages, name) else ""
     return f"under {name}, try {buffer}a lower {' and '.join(thresholds)}"
+
+
+def _needs_buffer(stages: Stages, name: str) -> bool:
+    """Return whether the tracker has the option `iou_buffer`, with less than the advised value."""
+    return bool(_tracker_options(stages, name).get("iou_buffer", IOU_BUFFER) < IOU_BUFFER)
+
+
+def _tracker_options(stages: Stages, name: str) -> dict[str, Any]:
+    recipe = stages.feature(name)
+    return dict(recipe.tracker) if isinstance(recipe, TracksRecipe) else {}
