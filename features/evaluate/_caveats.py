@@ -50,6 +50,11 @@ def part_of_frames(sampled: int, total: int) -> list[str]:
     return [f"{sampled:,} of {total:,} frames sampled"] if sampled < total else []
 
 
+def is_part_of_frames(caveat: str) -> bool:
+    """Return whether this is the caveat of `part_of_frames`."""
+    return caveat.endswith(" frames sampled")
+
+
 def untrained_weights(features: Sequence[str]) -> list[str]:
     """Return the caveat on features from random weights, if there are any."""
     return [f"untrained weights ({', '.join(features)})"] if features else []

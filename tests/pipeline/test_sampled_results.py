@@ -11,6 +11,7 @@ import cv2
 import numpy as np
 import pytest
 import torch
+from PIL import Image
 
 import features
 from features.cli import main
@@ -71,6 +72,13 @@ def test_the_qualitative_figure_shows_the_scored_frames(capsys, tmp_path):
         images = [np.frombuffer(base64.b64decode(data), np.uint8) for data in re.findall(r'base64,([^"]+)', figure)]
         assert [cv2.imdecode(image, cv2.IMREAD_COLOR).mean() for image in images] == [0, 30, 60, 90, 120]
         assert "5 of 15 frames" in figure and "ground truth: abnormal" in figure
+    assert ">sampled frame<" in (tmp_path / "scores.svg").read_text(encoding="utf-8")
+
+
+def test_a_model_that_reads_only_frames_can_be_viewed(tmp_path):
+    assert main(["view", "videos/test/a", "--out", str(tmp_path / "a.gif")]) == 0
+    with Image.open(tmp_path / "a.gif") as preview:
+        assert preview.n_frames == 5
 
 
 def test_without_the_videos_the_other_figures_are_written(capsys, tmp_path):

@@ -147,8 +147,9 @@ def open_footage(
         raise ConfigError(
             f"{source_video.path} differs from the video stored as {dataset}/{video}; pass the original file"
         )
-    recipes = (artifact.meta["recipe"]["parameters"] for artifact in opened.values())
-    frames = next((recipe["frames"]["parameters"] for recipe in recipes if "frames" in recipe), None)
+    recipes = {kind: artifact.meta["recipe"]["parameters"] for kind, artifact in opened.items()}
+    of_inputs = (recipe["frames"]["parameters"] for recipe in recipes.values() if "frames" in recipe)
+    frames = next(of_inputs, recipes.get("frames"))  # a frame-prediction model reads no other feature
     if frames is None:
         raise NotStored(f"the store has no features for {dataset}/{video}; run the pipeline again")
     sampling = Sampling.from_parameters(frames)

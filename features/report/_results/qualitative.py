@@ -92,7 +92,7 @@ def _draw_curve(axes: Any, strip: Strip, limits: tuple[float, float], scorer: st
     numbers = strip.numbers
     edges = np.concatenate([numbers[:1] - 0.5, (numbers[1:] + numbers[:-1]) / 2, numbers[-1:] + 0.5])
     labels = np.full(len(numbers), UNKNOWN_LABEL) if strip.labels is None else strip.labels
-    legend = {f" {scorer}": axes.plot(numbers, strip.scores, color=charts.PALETTE["blue"])[0]}
+    legend = {scorer: axes.plot(numbers, strip.scores, color=charts.PALETTE["blue"])[0]}
     for label, (name, colour) in SHADES.items():
         for start, stop in labels_to_intervals((labels == label).astype(np.int8)):
             legend[name] = axes.axvspan(edges[start], edges[stop], color=colour, linewidth=0, zorder=0)
