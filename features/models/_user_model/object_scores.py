@@ -71,7 +71,7 @@ def _scored_feature(result: Mapping[Any, Any], reads: Sequence[str], where: str)
     listed = ", ".join(map(repr, usable or SCORED_FEATURES))
     raise UserCodeError(
         f"score returned a dict with {keys}; expected {{FEATURE: values}} for one feature in 'reads' that has boxes: "
-        f"{listed} ({where})"
+        f"{listed}; or {{'maps': maps, 'frames': scores}} ({where})"
     )
 
 

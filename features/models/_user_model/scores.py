@@ -49,7 +49,9 @@ UserScores = FrameScores | ScoredObjects
 
 def read_result(result: Any, video: Features, reads: Sequence[str], where: str) -> UserScores:
     """Check what `score` returned, and expand scores per clip to frames. Raises UserCodeError for another shape."""
-    if isinstance(result, Mapping) and not ("maps" in result and result.keys() <= {"frames", "maps"}):
+    if isinstance(result, Mapping) and result.keys() == {"frames"}:
+        result = result["frames"]
+    elif isinstance(result, Mapping) and not ("maps" in result and result.keys() <= {"frames", "maps"}):
         return read_scored_objects(result, video, reads, where)
     with np.errstate(over="ignore", invalid="ignore"):  # the step rejects scores that are not finite
         if not isinstance(result, Mapping):
