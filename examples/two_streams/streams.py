@@ -25,5 +25,7 @@ class Stream:
 
     def score(self, state: dict[str, np.ndarray], video: Features) -> dict[str, np.ndarray]:
         """Return one score per cube."""
-        distances, _ = NearestNeighbors(n_neighbors=self.k).fit(state["normal"]).kneighbors(self.describe(video))
+        if not len(cubes := self.describe(video)):  # nothing moves in this video
+            return {"cubes": np.empty(0)}
+        distances, _ = NearestNeighbors(n_neighbors=self.k).fit(state["normal"]).kneighbors(cubes)
         return {"cubes": distances.mean(axis=1)}

@@ -44,7 +44,8 @@ class FusionRecipe(ModelRecipe):
             raise ConfigError(
                 f"{what}: 'of' is {weights!r}, expected models' labels with weights, e.g. of: {{look: 1, speed: 0.5}}"
             )
-        recipe = validate_options(cls, what, entry_parameters(entry))
+        by_label = {str(label): weight for label, weight in weights.items()}  # YAML reads the label 2024 as a number
+        recipe = validate_options(cls, what, {**entry_parameters(entry), "of": by_label})
         if not any(recipe.of.values()):
             raise ConfigError(f"{what}: all weights in 'of' are 0; give a member another weight")
         return recipe

@@ -1,5 +1,9 @@
 """The example `examples/two_streams` gives its table and its figure on the synthetic plaza."""
 
+import runpy
+from types import SimpleNamespace
+
+import numpy as np
 import pytest
 
 from features.config.schema import read_config_keys
@@ -19,3 +23,9 @@ def test_each_stream_and_their_fusion_have_a_row_per_size(tmp_path, monkeypatch,
     assert status == 0 and (tmp_path / "figures/qualitative.pdf").is_file()
     for model in ("appearance", "motion", "fusion"):
         assert f"{model},cubes.patch=8 &" in table and f"{model},cubes.patch=16 &" in table
+
+
+def test_a_video_without_cubes_has_no_scores():
+    stream = runpy.run_path(str(PROJECT / "examples/two_streams/streams.py"))["Stream"]("pixels")
+    video = SimpleNamespace(open=lambda kind: {"cubes": np.empty((0, 1, 2, 2, 3))})
+    assert stream.score({"normal": np.ones((5, 12))}, video)["cubes"].shape == (0,)

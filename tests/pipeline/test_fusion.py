@@ -99,6 +99,10 @@ def test_it_follows_the_variants_of_its_members_unless_it_names_them():
     }
 
 
+def test_a_members_label_may_be_a_number():
+    assert fused({"name": "arnet", "label": 2024}, fusion({2024: 1})) == {"fusion": ["2024"]}
+
+
 def test_its_grid_multiplies_with_those_of_its_members():
     members = {"name": "arnet", "grid": {"k": [2, 3]}}, {"name": "rtfm", "seeds": [4, 5]}
     rows = fused(*members, fusion({"arnet": 1}, grid={"of.rtfm": [0.5, 2]}))
