@@ -106,7 +106,9 @@ def compute(
 
     Raises:
         ConfigError: An argument is invalid, or a feature needs one that was not requested.
-        WeightsError: A feature that is not stored needs missing weights. Nothing is downloaded.
+        WeightsError: A feature that is not stored needs missing weights. Nothing is downloaded, except the default
+            MobileNetV2 in a checkout.
+        PackageMissing: A package that is needed is absent, or another has overwritten it.
         SourceError: The video cannot be used. Features that were finished stay in the store.
         StoreError: The store cannot be opened or written.
         UserCodeError: Your own function failed.
@@ -116,6 +118,10 @@ def compute(
         >>> flow = clip["flow"]["flow"][:8]  # doctest: +SKIP
     """
     from os import fspath
+
+    from features.utils._packages import require_opencv
+
+    require_opencv()  # before the modules that import it
 
     from features.pipeline.compute import compute_features
 

@@ -175,6 +175,8 @@ def _check_opencv() -> DoctorCheck:
 
 def check_decoding() -> DoctorCheck:
     """Check that the decoder subprocess returns a frame."""
+    if opencv_problem():  # its own row has the remedy
+        return DoctorCheck("video decoding", "note", "not tested until OpenCV is repaired")
     from features.video.self_test import decode_test_video
 
     try:

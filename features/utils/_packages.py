@@ -28,7 +28,7 @@ def installed_version(package: str) -> str:
 
 
 def opencv_problem(user: str = "", contrib: str = "") -> str:
-    """Explain why OpenCV does not work, or lacks the function `contrib` that `user` needs; "" if all is well."""
+    """Explain why OpenCV cannot be used, or lacks the function `contrib` that `user` needs; "" if all is well."""
     vars(sys).pop("OpenCV_LOADER", None)  # left by a failed import; the next one would report a recursion instead
     path = [*sys.path]
     try:
@@ -38,6 +38,10 @@ def opencv_problem(user: str = "", contrib: str = "") -> str:
         return f"OpenCV does not load ({' '.join(str(error).split())}); {_opencv_remedy()}"
     if not hasattr(cv2, "resize"):
         return f"OpenCV's files are missing; {_opencv_remedy()}"
+    # OpenCV 4 computes other optical flow than 5, which would be stored under the same keys.
+    loaded, ours = getattr(cv2, "__version__", ""), installed_version(OPENCV)
+    if loaded and ours and loaded.partition(".")[0] != ours.partition(".")[0]:
+        return f"OpenCV {loaded} has overwritten {OPENCV} {ours}, and computes other values; {_opencv_remedy()}"
     module, _, function = contrib.partition(".")
     if contrib and not hasattr(getattr(cv2, module, None), function):
         return f"{user} needs OpenCV's contrib modules; {_opencv_remedy()}"

@@ -5,9 +5,11 @@ from types import ModuleType
 
 import pytest
 
+import features
 from features.cli import doctor, main
 from features.config.resolve import resolve
 from features.config.schema import Config
+from features.errors import PackageMissing
 from features.extract.pretrained.weights import allow_missing_weights
 from features.pipeline.checks import _packages as checks
 from features.utils import _packages
@@ -16,9 +18,9 @@ OPENCV = "run pip install --force-reinstall --no-deps opencv-contrib-python-head
 ONNXRUNTIME = "run pip uninstall -y onnxruntime onnxruntime-gpu && pip install "
 
 
-def recipes(**features):
+def recipes(**entries):
     with allow_missing_weights():
-        return resolve(Config(features=features, models=()), "folder").features
+        return resolve(Config(features=entries, models=()), "folder").features
 
 
 @pytest.fixture
@@ -46,6 +48,19 @@ def test_a_damaged_opencv_stops_a_run_with_one_line(module, tmp_path, monkeypatc
     (line,) = capsys.readouterr().err.splitlines()
     assert OPENCV in line and not (tmp_path / "store").exists()
     assert doctor._check_opencv().state == "broken"
+    assert doctor.check_decoding().state == "note", "it would give a second remedy"
+    with pytest.raises(PackageMissing, match=OPENCV):
+        features.compute("a.mp4", flow="dis")
+
+
+def test_another_major_version_of_opencv_is_rejected(installed, monkeypatch):
+    monkeypatch.setattr("cv2.__version__", "4.11.0")
+    assert _packages.opencv_problem() == "", "an OpenCV that replaced nothing is the user's choice"
+    installed[_packages.OPENCV] = "5.1.0.95"
+    assert _packages.opencv_problem().startswith("OpenCV 4.11.0 has overwritten")
+    assert _packages.opencv_problem().endswith(f"{OPENCV}==5.1.0.95")
+    monkeypatch.setattr("cv2.__version__", "5.0.0")
+    assert _packages.opencv_problem() == ""
 
 
 def test_an_emptied_onnxruntime_counts_as_missing(installed, monkeypatch):
