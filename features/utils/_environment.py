@@ -2,6 +2,7 @@
 
 import getpass
 import os
+import pwd
 import tempfile
 from pathlib import Path
 
@@ -31,7 +32,8 @@ def writable_folders(scratch: Path) -> dict[str, str]:
     Models that are already in the user's cache are still read from there.
     """
     cache, settings = user_folder(), user_folder("XDG_CONFIG_HOME", ".config")
-    variables = {}
+    # Snakemake looks for profiles in the home even if all its caches are elsewhere.
+    variables = {} if _has_home() else {"HOME": str(scratch)}
     if cache is None or not _can_write(cache / "snakemake"):
         variables["XDG_CACHE_HOME"] = str(scratch)
         for variable, name in MODEL_CACHES.items():
@@ -40,6 +42,13 @@ def writable_folders(scratch: Path) -> dict[str, str]:
     if not os.environ.get("MPLCONFIGDIR") and variables and not (settings and _can_write(settings / "matplotlib")):
         variables["MPLCONFIGDIR"] = str(scratch / "matplotlib")
     return variables
+
+
+def _has_home() -> bool:
+    try:
+        return Path(os.environ.get("HOME") or pwd.getpwuid(os.getuid()).pw_dir).is_absolute()
+    except KeyError:
+        return False
 
 
 def _can_write(folder: Path) -> bool:

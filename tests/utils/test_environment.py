@@ -5,9 +5,11 @@ import subprocess
 import sys
 from pathlib import Path
 
+import platformdirs
 import pytest
 
 from features.extract.pretrained.hub_cache import find_cached_model
+from features.utils import _environment
 from features.utils._environment import writable_folders
 from tests.datasets import layouts
 
@@ -34,11 +36,18 @@ def test_hub_models_are_still_found_in_an_unwritable_cache(tmp_path, monkeypatch
     assert os.environ["XDG_CACHE_HOME"] == str(tmp_path / "scratch") and find_cached_model("a/b") == snapshot
 
 
-def test_no_home_at_all(tmp_path, monkeypatch):
+@pytest.mark.parametrize("variable", [None, "HOME", "XDG_CACHE_HOME"], ids=["unset", "empty", "only a cache"])
+def test_snakemake_finds_its_folders_without_a_home(tmp_path, monkeypatch, variable):
     monkeypatch.delenv("HOME")
     monkeypatch.setattr("pwd.getpwuid", {}.__getitem__)
-    assert writable_folders(tmp_path).keys() == {"XDG_CACHE_HOME", "MPLCONFIGDIR"}
+    monkeypatch.setattr(_environment, "_can_write", lambda folder: folder.is_relative_to(tmp_path))
+    if variable:
+        monkeypatch.setenv(variable, "" if variable == "HOME" else str(tmp_path / "cache"))
     assert find_cached_model("a/b") is None
+    for name, value in writable_folders(tmp_path / "scratch").items():
+        monkeypatch.setenv(name, value)
+    assert platformdirs.user_config_path("snakemake").is_relative_to(tmp_path)
+    assert platformdirs.user_cache_path("snakemake").is_relative_to(tmp_path)
 
 
 @pytest.mark.slow
