@@ -127,11 +127,20 @@ def _entry_for_path(path: Path) -> CatalogEntry:
 def _sources(entry: CatalogEntry) -> dict[str, str]:
     """Return URL -> the suffix of its partial file, in the order of trial. The user's mirror of the Hub is first."""
     urls = {url: f".{number}" if number else "" for number, url in enumerate((entry.url, *entry.mirrors))}
-    endpoint = os.environ.get("HF_ENDPOINT", "").rstrip("/") + "/"
-    if endpoint in ("/", _HUB):
-        return urls
     on_hub = [url for url in urls if url.startswith(_HUB)]
+    if not on_hub or (endpoint := _hub_endpoint()) == _HUB:
+        return urls
     return {endpoint + url.removeprefix(_HUB): f"{urls[url]}.endpoint" for url in on_hub} | urls
+
+
+def _hub_endpoint() -> str:
+    """Return `HF_ENDPOINT`, or else the Hub, with a final slash. A value that is not a URL gets a warning."""
+    endpoint = os.environ.get("HF_ENDPOINT", "").strip()
+    if re.fullmatch(r"https?://[^\s/]\S*", endpoint, re.I):
+        return endpoint.rstrip("/") + "/"
+    if endpoint:  # not shown, since it may hold a password
+        LOGGER.warning("HF_ENDPOINT is ignored, because it is not a URL; set it to https://HOST")
+    return _HUB
 
 
 def _fetch_any(entry: CatalogEntry, path: Path, progress: DownloadProgress) -> Path:
@@ -209,8 +218,6 @@ def _download_url(url: str, target: Path, progress: DownloadProgress) -> None:
     for attempt in range(1, MAX_ATTEMPTS + 1):
         try:
             return _resume_download(direct_url, target, progress)
-        except (requests.exceptions.MissingSchema, requests.exceptions.InvalidSchema):
-            raise WeightsError(f"{url} is not a web URL; start HF_ENDPOINT with https://") from None
         except requests.RequestException as error:
             reason, seconds = _root_cause(error), backoff_seconds(error, attempt)
             no_response = isinstance(error, requests.ConnectionError | requests.Timeout) and not target.exists()

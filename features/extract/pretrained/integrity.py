@@ -10,9 +10,13 @@ from features.store.digest import file_digest
 from features.utils.formatting import format_size
 from features.utils.safe_read import LFS_POINTER_PREFIX
 
-_MARKUP = re.compile(rb"(\xef\xbb\xbf)?\s*<(!doctype|!--|\?xml|(html|head|body|meta|title|script|h1|p|div|a)\b)", re.I)
-# The plain-text responses of GitHub and the Hub, which `curl -o` saves like a file.
-_SERVER_MESSAGE = re.compile(rb'\d{3}: \w|(\w+ )?not found|[\w ]+\. Redirecting to |Invalid username|\{"error"', re.I)
+_MARKUP = re.compile(rb"(\xef\xbb\xbf)?\s*<(!doctype|!--|\?xml|[a-z][a-z0-9]*[\s/>])", re.I)
+# The plain-text responses of GitHub, the Hub and proxies, which `curl -o` saves like a file.
+_SERVER_MESSAGE = re.compile(
+    rb"\d{3}:? \w|HTTP/\d|(\w+ )?not found|[\w ]+\. Redirecting to |Invalid username|Forbidden|Unauthorized"
+    rb'|Access (denied|to )|Too many requests|\{\s*"(error|message)"',
+    re.I,
+)
 
 
 class Integrity(NamedTuple):
@@ -51,7 +55,7 @@ def check_file(path: Path, entry: CatalogEntry, downloaded: str = "") -> Integri
 def content_problem(path: Path, entry: CatalogEntry) -> str:
     """Run checks that need no digest (empty file, HTML, LFS pointer, size). Return the problem, or ""."""
     head = _read_head(path)
-    if not head:
+    if not head.strip():
         return "it is empty"
     if _MARKUP.match(head):
         return "it is a web page"

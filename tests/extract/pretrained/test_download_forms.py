@@ -16,7 +16,7 @@ import pytest
 import requests
 
 from features.cli import main
-from features.errors import WeightsError
+from features.errors import MissingWeights, WeightsError
 from features.extract.pretrained import downloads
 from features.extract.pretrained.catalog import CatalogEntry, load_catalog
 from features.extract.pretrained.integrity import git_blob_id
@@ -312,3 +312,31 @@ def test_a_failed_download_hides_no_network_however_small(tmp_path: Path) -> Non
         (tmp_path / folder / "rgb_imagenet.pt").write_bytes(content)
     found = find_weights("rgb_imagenet.pt", [tmp_path / "first", tmp_path / "second"])
     assert found.path == tmp_path / "second" / "rgb_imagenet.pt"
+
+
+@pytest.mark.parametrize(
+    "content",
+    [
+        *(b"\n", b"<Error><Code>AccessDenied", b"\n<center>Blocked", b'<link rel="icon">', b"HTTP/1.1 302 Found\r\n"),
+        *(b"403 Forbidden", b"Access denied\n", b"Too Many Requests", b'{\n  "message": "Not Found"}'),
+    ],
+)
+def test_any_page_or_message_counts_as_missing(tmp_path: Path, hosts: list[str], content: bytes) -> None:
+    (tmp_path / "yolox_s.onnx").write_bytes(content)
+    with pytest.raises(MissingWeights):
+        find_weights("yolox_s.onnx", [tmp_path])
+
+
+def test_the_header_length_of_a_safetensors_file_is_not_a_tag(tmp_path: Path) -> None:
+    (tmp_path / "own.safetensors").write_bytes(b"<a".ljust(8, b"\0") + b'{"weight":')
+    assert downloads.verify_weights(tmp_path / "own.safetensors").status == "unknown"
+
+
+@pytest.mark.parametrize("endpoint", ["mirror.test", "https://", "ftp://mirror.test"])
+def test_an_invalid_hf_endpoint_gets_a_warning(
+    web: Web, hosts: list[str], monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture, endpoint: str
+) -> None:
+    monkeypatch.setenv("HF_ENDPOINT", endpoint)
+    serve_hub_copies(web, "huggingface.co")
+    assert downloads.download_catalog_file("yolox_s.onnx", Path("weights")).read_bytes() == CONTENT
+    assert hosts == ["github.com", "huggingface.co"] and "HF_ENDPOINT is ignored" in caplog.text
