@@ -40,6 +40,11 @@ def part_of_split(used: int, expected: int, split: str) -> list[str]:
     return [f"{used:,} of {expected:,} {split} videos"] if used < expected else []
 
 
+def is_part_of_split(caveat: str) -> bool:
+    """Return whether this is a caveat of `part_of_split`."""
+    return bool(re.fullmatch(r"[\d,]+ of [\d,]+ \w+ videos", caveat))
+
+
 def is_part_of_training(caveat: str) -> bool:
     """Return whether this is the caveat of `part_of_split` on the training videos."""
     return re.fullmatch(r"[\d,]+ of [\d,]+ training videos", caveat) is not None

@@ -32,6 +32,15 @@ def test_each_caveat_is_a_mark_at_its_numbers_and_has_one_note(data):
     assert text.count("cheat") == 1 and "weak does not beat" in text and re.search("net is .*: significant", text)
 
 
+@pytest.mark.parametrize("caveats", [(), ("8 of 12 test videos",), ("1,600 of 1,610 training videos",)])
+def test_missing_videos_are_a_mark_or_a_note_but_not_both(data, caveats):
+    missing = "Ped2: only 8 of 12 test clips (missing: 9-12); results are not comparable with published ones"
+    labels = "Ped2: 5 frames are abnormal, so results are not comparable with published ones"
+    marked = with_rows(data, lambda row: replace(row, caveats=caveats))
+    text = build_screen(marked, [table_lines(marked, "d")], [missing, labels], unchecked=False).format([])
+    assert labels in text and (missing in text) != bool(caveats) and all(caveat in text for caveat in caveats)
+
+
 def test_empty_and_repeated_columns_are_hidden_and_rbdc_is_a_mean_over_seeds(data):
     def titles(data):
         return re.split("  +", table_lines(data, "d")[1].strip())

@@ -108,7 +108,7 @@ def _run_locked(file: Path, planned: "Run", cores: int, get_weights: bool, brief
         _print_results(planned, brief, idle=True)
         return 0
     _warn_of_overwritten_gpu_build(planned)
-    _calibrate(planned)
+    _calibrate(planned, brief)
     folder = new_plan_folder(config.work)
     try:
         printed = _follow(run_workflow(file, folder, cores), folder, brief)
@@ -160,13 +160,14 @@ def _warn_of_overwritten_gpu_build(run: "Run") -> None:
         print(note, file=sys.stderr, flush=True)
 
 
-def _calibrate(run: "Run") -> None:
+def _calibrate(run: "Run", brief: bool) -> None:
     """Measure the speeds of a long run, and print the corrected estimate."""
     from features.cli.plan import brief_plan
     from features.pipeline.estimates.calibration import measure_speeds_if_worthwhile  # imports PyAV
 
     if measure_speeds_if_worthwhile(run):
-        print("measured: " + brief_plan(run).partition("\n")[0], file=sys.stderr, flush=True)
+        estimate = "measured: " + brief_plan(run).partition("\n")[0]
+        print(wrap([estimate]) if brief else estimate, file=sys.stderr, flush=True)
 
 
 def _print_results(run: "Run", brief: bool, idle: bool, printed: str = "") -> None:

@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 
+from features.evaluate._caveats import is_part_of_split
 from features.report import alarm_status
 from features.report._results.failures import failure_lines, model_lines
 from features.report._results.shared_caveats import GROUND_TRUTH_NOTICE
@@ -13,18 +14,26 @@ from features.utils.formatting import format_count, format_duration, format_size
 
 MAX_LISTED = 5  # notes, or failed videos
 MARKED_NOTICES = (GROUND_TRUTH_NOTICE, "Untrained:")  # a table has them as marks
+INCOMPLETE_BENCHMARK = "; results are not comparable with published ones"  # ends a note on missing videos
 STEPS = ("train", "score", "evaluate")
 
 
 def build_screen(data: ReportData, opening: Sequence[Sequence[str]], notes: Sequence[str], unchecked: bool) -> Screen:
     """Continue the `opening` paragraphs with all warnings and failed models, and the first notes and failed videos."""
     warnings = [each for each in data.caveats if not (data.evaluation.rows and each.startswith(MARKED_NOTICES))]
-    if data.evaluation.rows and data.to_name:  # advice on labelling events, of which a table leaves only one
-        notes = [note for note in notes if not note.endswith(data.to_name)]
-    remarks = [*warnings, *model_lines("skipped", data.skipped_models), *_first_lines(list(dict.fromkeys(notes)))]
+    remarks = [*warnings, *model_lines("skipped", data.skipped_models), *_first_lines(_needed_notes(data, notes))]
     videos = failure_lines(data.failures)
     failures = [*videos[:1], *_first_lines(videos[1:]), *model_lines("failed", data.failed_models)]
     return Screen([*opening, remarks], work_line(data.work), failures, unchecked)
+
+
+def _needed_notes(data: ReportData, notes: Sequence[str]) -> list[str]:
+    """Return each note once, without those that the table makes redundant."""
+    if data.evaluation.rows and data.to_name:  # advice on labelling events, of which a table leaves only one
+        notes = [note for note in notes if not note.endswith(data.to_name)]
+    if any(is_part_of_split(caveat) for row in data.evaluation.rows for caveat in row.caveats):
+        notes = [note for note in notes if not note.endswith(INCOMPLETE_BENCHMARK)]
+    return list(dict.fromkeys(notes))
 
 
 def _first_lines(lines: Sequence[str]) -> Sequence[str]:
