@@ -115,6 +115,4 @@ nav:
       - development/architecture.md
       - development/plugins.md
       - development/testing.md
-      - development/decoding.md
       - development/compatibility.md
-      - development/third-party-data.md

@@ -1,1 +1,17 @@
-"""Video input: indexing, sandboxed decoding, image folders, live streams and the scan cache."""
+"""Video input: indexing, sandboxed decoding, image folders, live streams and the scan cache.
+
+Start with `reading`, whose `make_index` and `read_blocks` run the decoder in a subprocess (`worker`):
+
+    index = make_index(path)
+    for block in read_blocks(path, index, Sampling(), rows=32, start=9000, stop=9016):
+        ...  # uint8 (up to 32, height, width, 3) RGB
+
+- A container's frame count can be wrong for truncated files, edit lists and streams, so reads are checked against the
+  index. `scan` caches it, or the reason why a file cannot be decoded, unless that failure was transient.
+- `packet_index` saves the pass that indexes a video. It needs regular packets in MP4, Matroska, MPEG-TS or FLV, and the
+  reader PyAV. `confirmation` checks it before the first feature is committed.
+- `seeking` reads a range of frames exactly.
+- `legacy` gives another digest to a source that an earlier release misread; `index.correction` has the reason.
+- A job decodes with up to 8 threads, and gets identical pixels. H.265 and MPEG-TS get one, because threads can hide
+  damage there.
+"""

@@ -1,7 +1,7 @@
 """Sequential decoding of video files with PyAV. Runs only in the decoder process.
 
 Sequential decoding gave correct frames on every file tested. PyAV is also the only reader that reports where a file is
-damaged and still returns the intact frames around the damage (docs/development/decoding.md).
+damaged and still returns the intact frames around the damage.
 """
 
 from collections.abc import Iterator
