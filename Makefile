@@ -20,6 +20,13 @@ endif
 SLURM := munge slurmctld slurmd slurm-client slurm-wlm-basic-plugins slurmdbd slurm-wlm-mysql-plugin mariadb-server \
 	bindfs fuse3
 
+# Run the checks, and then the given tests. mypy is slow, so it runs beside them, in the time that they leave idle.
+checks_and = nice $(BIN)/mypy & types=$$!; \
+	$(BIN)/ruff format --check --quiet . && $(BIN)/ruff check --quiet . \
+	&& $(BIN)/snakefmt --check --compact-diff Snakefile rules workflow examples \
+	&& $(BIN)/snakemake --lint && $(BIN)/mkdocs build && $(1); \
+	others=$$?; wait $$types || { echo "make: mypy failed; its errors are above"; exit 1; }; exit $$others
+
 BENCHMARKS := $(wildcard bench/*.py)
 
 .PHONY: help setup demo test-fast test test-full test-gpu test-slurm check format docs site lock bench clean
@@ -41,11 +48,11 @@ demo: $(READY) ## run every stage on synthetic videos and write a report; needs 
 test-fast: $(READY) ## the unit tests
 	@$(PYTEST) -m "not slow and not integration"
 
-test: check ## all checks, unit tests and integration tests
-	@$(PYTEST) -m "not slow"
+test: $(READY) ## all checks, unit tests and integration tests
+	@$(call checks_and,$(PYTEST) -m "not slow")
 
-test-full: check ## the same, plus the slow tests
-	@$(PYTEST)
+test-full: $(READY) ## the same, plus the slow tests
+	@$(call checks_and,$(PYTEST))
 
 test-gpu: $(READY) ## compare each network on a GPU with its CPU result, and print throughput
 	@$(BIN)/python -m tests.compare_devices --device $(DEVICE)
@@ -54,14 +61,8 @@ test-slurm: $(READY) ## run on a local two-node SLURM cluster; needs root and De
 	@dpkg -s $(SLURM) >/dev/null 2>&1 || apt-get install -y --no-install-recommends $(SLURM)
 	@$(BIN)/python -m pytest tests/slurm
 
-# mypy takes as long as all other checks together, so it runs beside them.
 check: $(READY) ## check formatting, lint, types, import layers, the workflow and the manual
-	@$(BIN)/mypy & types=$$!; \
-	$(BIN)/ruff format --check --quiet . && $(BIN)/ruff check --quiet . \
-	&& $(BIN)/snakefmt --check --compact-diff Snakefile rules workflow examples \
-	&& $(BIN)/python -m pytest -q -p no:cacheprovider tests/project/test_layers.py \
-	&& $(BIN)/snakemake --lint && $(BIN)/mkdocs build; \
-	others=$$?; wait $$types && exit $$others
+	@$(call checks_and,$(BIN)/python -m pytest -q -p no:cacheprovider tests/project/test_layers.py)
 
 format: $(READY) ## format the code
 	@$(BIN)/ruff format --quiet . && $(BIN)/ruff check --quiet --fix . && $(BIN)/snakefmt Snakefile rules workflow examples

@@ -21,9 +21,15 @@ os.environ["HF_HUB_CACHE"] = str(Path(__file__).parent / "no-hub-cache")
 disable_telemetry()
 
 
+def pytest_collectstart() -> None:
+    """Pause garbage collection, which would take a quarter of the time of importing the tests."""
+    gc.disable()
+
+
 def pytest_collection_finish() -> None:
     """Exempt the imported modules and thousands of test items from garbage collection, which would rescan them."""
     gc.freeze()
+    gc.enable()
 
 
 @pytest.fixture(autouse=True)

@@ -28,7 +28,7 @@ from features.errors import MissingWeights, NotStored
 from features.pipeline import launcher
 from features.pipeline.receipts import write_receipt
 from tests.datasets.weak_layouts import TEST, TRAIN
-from tests.releases.samples import RELEASES, install_sample, release_samples
+from tests.releases.samples import RELEASES, distinct_programs, install_sample, release_samples
 from tests.support.hub_folders import saved
 from tests.support.in_process import in_this_process
 from tests.support.lab import Lab, computed, do, order, write_video
@@ -193,7 +193,7 @@ PLUG_INS = {
 }
 
 
-@pytest.mark.parametrize("examples", release_samples("programs/examples/extending"))
+@pytest.mark.parametrize("examples", distinct_programs("programs/examples/extending"))
 def test_plug_ins_run(examples: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     lab = Lab(tmp_path)
@@ -212,7 +212,7 @@ def test_plug_ins_run(examples: Path, tmp_path: Path, monkeypatch: pytest.Monkey
     assert {"flow", "speed", "train", "score", "evaluate"} <= set(computed(plan))
 
 
-@pytest.mark.parametrize("examples", release_samples("programs/examples/own_workflow"))
+@pytest.mark.parametrize("examples", distinct_programs("programs/examples/own_workflow"))
 def test_a_workflow_that_uses_the_pipeline_is_planned_and_reads(
     examples: Path, world: Path, project: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

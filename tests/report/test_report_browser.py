@@ -85,7 +85,7 @@ def test_page_makes_no_further_requests(chromium, tmp_path):
             pass
 
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
-        threading.Thread(target=server.serve_forever, daemon=True).start()
+        threading.Thread(target=server.serve_forever, args=[0.02], daemon=True).start()
         browse(
             chromium, tmp_path, f"http://127.0.0.1:{server.server_port}/report.html", "--dump-dom", "--no-proxy-server"
         )

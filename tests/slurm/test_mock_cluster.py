@@ -49,6 +49,7 @@ from pathlib import Path
 from features.pipeline import cluster_options, slurm_executor
 
 slurm_executor.FORGOTTEN = 0
+slurm_executor.MAX_POLL_SECONDS = 1
 
 def work(wildcards):
     cluster_options.complete(workflow, Path("logs"))

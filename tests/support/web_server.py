@@ -51,6 +51,7 @@ class Web:
 
 class Handler(SimpleHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True  # or each body waits 40 ms for the acknowledgement of its headers
 
     def __init__(self, web: Web, *more: object) -> None:
         self.web = web

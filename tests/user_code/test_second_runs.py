@@ -72,6 +72,7 @@ def weight(lab, keys):
 def loop(lab):
     write(LOOP)
     write_files(lab.folder, {"rate.txt": "1", "hidden.txt": "1", "bias.txt": "0"})
+    run(lab, **CONFIG | {"models": []})  # here, since a forked job would have to start a decoder of its own
     return lab
 
 

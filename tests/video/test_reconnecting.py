@@ -110,7 +110,7 @@ def test_video_file_at_a_url_ends(stream: bytes, tmp_path: Path) -> None:
         def log_message(self, *_: object) -> None: ...
 
     with ThreadingHTTPServer(("127.0.0.1", 0), Quiet) as server:
-        threading.Thread(target=server.serve_forever, daemon=True).start()
+        threading.Thread(target=server.serve_forever, args=[0.02], daemon=True).start()
         frames = list(reconnecting_frames(f"http://127.0.0.1:{server.server_port}/a.ts", TEN))
         server.shutdown()
     assert len(frames) == 20

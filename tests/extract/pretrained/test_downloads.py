@@ -81,7 +81,7 @@ class Server(BaseHTTPRequestHandler):
 def server(monkeypatch: pytest.MonkeyPatch) -> Iterator[type[Server]]:
     handler = type("Handler", (Server,), {"asked": []})
     httpd = ThreadingHTTPServer(("127.0.0.1", 0), handler)
-    threading.Thread(target=httpd.serve_forever, daemon=True).start()
+    threading.Thread(target=httpd.serve_forever, args=[0.02], daemon=True).start()
     monkeypatch.setattr(retry, "INITIAL_BACKOFF", 0.01)
     sha256 = hashlib.sha256(CONTENT).hexdigest()
     url = f"http://127.0.0.1:{httpd.server_port}"

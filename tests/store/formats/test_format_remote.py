@@ -61,7 +61,7 @@ def server(tmp_path: Path) -> Iterator[str]:
     pytest.importorskip("aiohttp")
     RangeHandler.requests.clear()
     with ThreadingHTTPServer(("127.0.0.1", 0), partial(RangeHandler, directory=str(tmp_path))) as served:
-        threading.Thread(target=served.serve_forever, daemon=True).start()
+        threading.Thread(target=served.serve_forever, args=[0.02], daemon=True).start()
         yield f"http://127.0.0.1:{served.server_port}"
         served.shutdown()
 
