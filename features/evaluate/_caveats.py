@@ -1,7 +1,12 @@
-"""The short caveats that accompany a result in every output. Their words are stored in evaluations."""
+"""The short caveats that accompany a result in every output. Their words are stored in evaluations.
+
+Every caveat is declared in `FAIR` or in `UNFAIR`. The ranking is decided when a result is read, so it also holds for
+the evaluations of earlier releases.
+"""
 
 import re
 from collections.abc import Iterable, Sequence
+from functools import cache
 
 RESULTS_ROLE = "results"  # an evaluation has caveats if its key has an input with this role
 
@@ -14,16 +19,61 @@ ON_VALIDATION_VIDEOS = "scored on validation videos"
 USES_TEST_LABELS = "uses test labels"
 TRAINING_FRAMES_AS_NORMAL = "training frames counted as normal"
 NOT_AS_PUBLISHED = "videos or labels differ from the published benchmark"
+PART_OF_DATASET = "part of the dataset"  # for earlier releases, which stored no counts
+
+_PART = r"[\d,]+ of [\d,]+"
+_DETAIL = r" \(.*\)"
+
+# Patterns of the caveats with which a result is ranked, and compared with its baselines.
+FAIR = (
+    TRAINED_ON_TEST_VIDEOS,  # on all of them, without labels
+    "pretrained on a benchmark's test videos",  # likewise
+    "standardised on test videos",
+    f"training saw the validation videos and their labels({_DETAIL})?",  # that is how one tunes
+    OPTIONS_FROM_TEST_LABELS,  # the second best would only take its place
+    f"{ON_VALIDATION_VIDEOS}({_DETAIL})?",
+    TRAINING_FRAMES_AS_NORMAL,
+    NOT_AS_PUBLISHED,
+    PART_OF_DATASET,
+    f"{_PART} (test|training) videos",
+    f"{_PART} frames sampled",
+    f"untrained weights{_DETAIL}",
+    f"shortened schedule{_DETAIL}",
+    "ground-truth .*",
+)
+# Patterns of the caveats on a result that depends on the evaluated labels. It gets no lead, bold type or first place.
+UNFAIR = (
+    f"{TRAINED_ON_TEST_LABELS}.*",
+    f"{TRAINED_ON_TEST_VIDEOS}{_DETAIL}",  # on some of them, which the training split thereby labels as normal
+    f"{SEEN_IN_TRAINING}.*",
+    f"{SNAPSHOT_FROM_TEST_LABELS}.*",
+    f"{USES_TEST_LABELS}.*",
+)
+
+
+@cache
+def is_fair(caveat: str) -> bool | None:
+    """Return how a caveat is declared, or None if it is not.
+
+    One that speaks of validation videos or labels counts like that on test ones, unless it is declared itself.
+    """
+    for wording in (caveat, caveat.replace("validation", "test")):
+        for fair, patterns in ((False, UNFAIR), (True, FAIR)):
+            if any(re.fullmatch(pattern, wording, re.DOTALL) for pattern in patterns):
+                return fair
+    return None
+
+
+def require_declared(caveats: Iterable[str]) -> None:
+    """Raise ValueError for a caveat whose effect on the ranking nobody has decided."""
+    for caveat in caveats:
+        if is_fair(caveat) is None:
+            raise ValueError(f"the caveat {caveat!r} is not declared; add it to FAIR or UNFAIR in {__name__}")
 
 
 def saw_test_labels(caveats: Iterable[str]) -> bool:
-    """Return whether a result depends on the test labels, and so cannot be compared with others.
-
-    Copies of some test videos in the training split count, since that split says which of them are normal.
-    The best model of a grid stays in the ranking, since the second best would only take its place.
-    """
-    leaks = TRAINED_ON_TEST_LABELS, SNAPSHOT_FROM_TEST_LABELS, USES_TEST_LABELS, f"{TRAINED_ON_TEST_VIDEOS} ("
-    return any(caveat.replace("validation", "test").startswith(leaks) for caveat in caveats)
+    """Return whether a result has an unfair caveat. A caller of `evaluate` may add its own, which are only shown."""
+    return any(is_fair(caveat) is False for caveat in caveats)
 
 
 def validation_videos(caveats: Iterable[str]) -> str:

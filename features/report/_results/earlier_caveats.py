@@ -31,7 +31,7 @@ def with_missing_videos(evaluation: Evaluation) -> Evaluation:
     """Add a caveat to each row if the notes say that videos were missing or had failed."""
     if not any(MISSING_VIDEOS.search(note) for note in evaluation.notes):
         return evaluation
-    rows = (replace(row, caveats=(*row.caveats, "part of the dataset")) for row in evaluation.rows)
+    rows = (replace(row, caveats=(*row.caveats, _caveats.PART_OF_DATASET)) for row in evaluation.rows)
     return replace(evaluation, rows=tuple(rows))
 
 
