@@ -15,7 +15,7 @@ from pydantic import Field, ValidationError
 from features.datasets._splits import VALIDATION
 from features.datasets.annotations.folder_annotations import annotation_from
 from features.datasets.annotations.labels import FrameLabels
-from features.datasets.base import ABNORMAL, NORMAL, Annotation, Dataset, DatasetOptions, Video
+from features.datasets.base import ABNORMAL, NORMAL, Annotation, Dataset, DatasetOptions, Split, Video
 from features.datasets.discovery.videos import LABELS_FOLDER
 from features.errors import ConfigError, DatasetError
 from features.store.digest import digest
@@ -107,7 +107,8 @@ class HoldOut(Dataset):
         self._is_scored = holdout.scored == VALIDATION
         self.needs_auc = self._is_scored  # a `fit` can stop early by its loss on normal videos alone
         # `Dataset` has defaults for these, so `__getattr__` would not be asked.
-        vars(self).update({name: getattr(whole, name) for name in ("title", "offers", "own", "classes", "open_ended")})
+        inherited = "title", "offers", "own", "classes", "open_ended", "headline_metric"
+        vars(self).update({name: getattr(whole, name) for name in inherited})
         if self._is_scored:
             whole._skip_test_videos()
 
@@ -143,6 +144,12 @@ class HoldOut(Dataset):
         """Return a training video's ground truth. A benchmark's are normal unless it says otherwise."""
         annotation = self.whole.annotation(video) or annotation_from(video.id, None, self.whole.labels(video.id))
         return annotation or (None if self.own else Annotation(NORMAL))
+
+    def official_videos(self) -> Mapping[Split, int]:
+        """Return the sizes of the complete splits. Held-out videos count as missing, unless they are scored."""
+        whole = self.whole.official_videos()
+        train = max(whole.get("train", 0), sum(video.split == "train" for video in self.whole.videos()))
+        return {"train": train - len(self.held_out)} if self._is_scored else {**whole, "train": train}
 
     def videos(self) -> Sequence[Video]:
         """List the remaining training videos, then the videos to score."""

@@ -138,6 +138,15 @@ class OfficialCounts:
         ]
 
 
+def _complete_splits(listed: Sequence[Split], releases: Sequence[OfficialCounts]) -> dict[Split, int]:
+    """Return the size of each split in the release that is nearest to the listed videos, or theirs if it is larger."""
+    train, test = listed.count("train"), listed.count("test")
+    closest = min(
+        releases, key=lambda totals: abs(totals.train - train) + abs(totals.test - test), default=OfficialCounts(0, 0)
+    )
+    return {"train": max(train, closest.train), "test": max(test, closest.test)}
+
+
 class DatasetOptions(BaseModel):
     """Base class for a dataset's options, which a config lists next to `name`. Every option has a default."""
 
@@ -161,6 +170,7 @@ class Dataset(ABC):
         own: Whether these are the user's own videos. If so, the dataset is named after their folder.
         classes: Anomaly class names in the official order, which determines their indices in training code.
         open_ended: Whether labels may end before the video does. The remaining frames are then unlabelled.
+        headline_metric: The metric that the benchmark's papers lead with, and that ranks results: `micro_auc` or `ap`.
         options: The validated options.
     """
 
@@ -170,6 +180,7 @@ class Dataset(ABC):
     own: ClassVar[bool] = False
     classes: Sequence[str] = ()
     open_ended: ClassVar[bool] = False
+    headline_metric: Literal["micro_auc", "ap"] = "micro_auc"
     options: DatasetOptions
     _lists_test_videos = True
 
@@ -232,6 +243,23 @@ class Dataset(ABC):
         Raises:
             DatasetError: The layout is wrong. The message should state what was expected and what was found.
         """
+
+    def official_videos(self) -> Mapping[Split, int]:
+        """Return how many videos the complete benchmark has, so that results on a partial copy get a caveat.
+
+        Returns:
+            Split -> number of videos, such as `{"train": 34, "test": 36}`. Empty by default.
+        """
+        return {}
+
+    @property
+    def _ranks_by_ap(self) -> bool:
+        """Whether the headline metric is the AP. Raises DatasetError for a metric that cannot rank results."""
+        if self.headline_metric not in ("micro_auc", "ap"):
+            raise DatasetError(
+                f"dataset {self.name!r}: headline_metric is {self.headline_metric!r}; set it to 'micro_auc' or 'ap'"
+            )
+        return self.headline_metric == "ap"
 
     def _skip_test_videos(self) -> None:
         """Allow `videos()` to leave out the test videos, so that their files and labels are not opened."""

@@ -6,7 +6,6 @@ from features.config.stages import ModelStage
 from features.datasets._holdout import HoldOut, scored_split
 from features.datasets.annotations.folder_annotations import _ONE_CLASS_NOTE
 from features.datasets.base import Split
-from features.datasets.benchmarks._official import official_videos
 from features.evaluate import _caveats
 from features.models._fusion import STANDARDISED_CAVEAT, FusionRecipe
 from features.models.folds import SAME_VIDEOS, FoldsRecipe
@@ -86,7 +85,7 @@ def _validation(run: Run) -> list[str]:
 
 def _expected_videos(run: Run, split: Split) -> int:
     """Return the size of a split: that of the published benchmark, unless more videos were found."""
-    return max(_listed_videos(run, split), official_videos(run.dataset).get(split, 0))
+    return max(_listed_videos(run, split), run.dataset.official_videos().get(split, 0))
 
 
 def _listed_videos(run: Run, split: Split) -> int:

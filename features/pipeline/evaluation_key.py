@@ -4,7 +4,6 @@ from collections.abc import Sequence
 
 from features.config.event_labeler import resolve_labeler
 from features.datasets.base import Video
-from features.datasets.benchmarks._official import ranks_by_ap
 from features.evaluate._caveats import RESULTS_ROLE
 from features.evaluate.recipe import EvaluationRecipe
 from features.pipeline._evaluated import EVALUATED_SPLITS as EVALUATED_SPLITS
@@ -68,7 +67,7 @@ def _results_input(run: Run, videos: Sequence[Video], sources: Sequence[str]) ->
         return {}
     abnormal = [video.annotation.abnormal if video.annotation else None for video in videos]
     families = [seed_family(stage) for stage in run.stages.models]
-    content = [_RESULTS_VERSION, abnormal, sources, declared_caveats(run), families, ranks_by_ap(run.dataset)]
+    content = [_RESULTS_VERSION, abnormal, sources, declared_caveats(run), families, run.dataset._ranks_by_ap]
     content += [
         [video.id, video.annotation.filed_as] for video in videos if video.annotation and video.annotation.filed_as
     ]

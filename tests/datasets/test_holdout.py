@@ -13,7 +13,6 @@ from pydantic import Field
 from features.config.schema import read_config
 from features.datasets._holdout import HoldOut, choose_held_out, create_dataset, scored_split
 from features.datasets.base import Dataset, DatasetOptions
-from features.datasets.benchmarks._official import ranks_by_ap
 from features.errors import ConfigError, DatasetError
 from features.pipeline.run_loader import open_dataset, open_run
 from tests.datasets.weak_layouts import features, lines, pickled
@@ -189,7 +188,7 @@ def test_xd_violence_validates_on_video_labels_without_its_annotation_file(tmp_p
     (tmp_path / "video_lists.json").write_text(json.dumps({"train": train, "test": ["v=3__#1_label_B4-0-0"]}))
     features(tmp_path / "features", dict.fromkeys(train, 2))
     dataset, by_class = benchmark(tmp_path, "xd_violence")
-    assert by_class == {True: None, False: None} and ranks_by_ap(dataset)
+    assert by_class == {True: None, False: None} and dataset.headline_metric == "ap"
     assert not any("missing" in note for note in dataset.notes())
 
 

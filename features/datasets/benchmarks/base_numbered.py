@@ -156,6 +156,10 @@ class NumberedBenchmark(Dataset):
                 )
         return clips
 
+    def official_videos(self) -> Mapping[Split, int]:
+        """Return the number of clips that `published` gives each split."""
+        return {"train": self.published.clips["training"], "test": self.published.clips["test"]}
+
     def videos(self) -> Sequence[Video]:
         """List training clips, then test clips, by number. Also checks for labels, so that mistakes show early."""
         _ = self.label_set

@@ -23,6 +23,7 @@ from features.datasets.base import (
     Recording,
     Split,
     Video,
+    _complete_splits,
     numbered_files,
 )
 from features.datasets.clip_formats import detect
@@ -170,6 +171,11 @@ class WeakDataset(Dataset):
     def _wanted(self) -> dict[str, WeakEntry]:
         """The entries whose files are looked for."""
         return {name: entry for name, entry in self.entries.items() if self._lists_test_videos or entry.split != "test"}
+
+    def official_videos(self) -> Mapping[Split, int]:
+        """Return the number of videos that `published` gives each split, unless the lists name more."""
+        listed = [entry.split for entry in self.entries.values()]
+        return _complete_splits(listed, [self.published] if self.published else [])
 
     def videos(self) -> Sequence[Video]:
         """List training videos, then test videos, each in list order.

@@ -44,6 +44,7 @@ class XdViolence(WeakDataset):
     expected: ClassVar[str] = f"{JSON_LISTS} or {LISTS['train'][0]} and {LISTS['test'][0]}, and {ANNOTATIONS[0]},"
     # From the lists of Roc-Ng/XDVioDet @f846d8c. Frames are counted as there: 16 per clip of the released features.
     published = OfficialCounts(3954, 800, frames=2330384, abnormal=537805)
+    headline_metric = "ap"
     size, fps = (360, 640), 24.0
 
     def listed(self, places: Sequence[Path]) -> Sequence[WeakEntry]:
