@@ -123,7 +123,7 @@ def test_every_shipped_config_can_be_planned(project: Path, shared: Path) -> Non
         with allow_missing_weights():
             stages = resolve(config, open_dataset(config).name)
         missing = missing_weights([stages.recipes, [stage.recipe for stage in stages.models]])
-        assert all(map(can_download, missing)), path
+        assert all(can_download(file) or file.name.startswith("AlphaPose/") for file in missing), path
         recipes = [getattr(stage.recipe, "model", stage.recipe) for stage in stages.models]  # within folds
         assert {recipe.backend for recipe in recipes} == {model["name"] for model in config.models}
 

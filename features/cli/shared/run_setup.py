@@ -22,7 +22,7 @@ def uses_defaults(args: argparse.Namespace) -> bool:
 def prepare_config(args: argparse.Namespace) -> tuple[Path, dict[str, Any] | None]:
     """Return (config file, None) to run an existing file, or (new file, its keys) for VIDEOS or overrides."""
     from features.config.defaults import default_model, read_marks, with_marks
-    from features.config.schema import expand_paths, read_config_keys
+    from features.config.schema import _work_folder, expand_paths, read_config_keys
 
     videos, changes = args.videos or args.test, configs._config_overrides(args)
     _check_options(args, videos)
@@ -43,7 +43,7 @@ def prepare_config(args: argparse.Namespace) -> tuple[Path, dict[str, Any] | Non
         values |= _videos_for_config(args, videos, values) if videos else {}
     values |= expand_paths(changes)
     values |= _appearance_keys(args, values)
-    file = Path(values.get("work", "work"), "config.yaml")
+    file = _work_folder(values) / "config.yaml"
     if uses_defaults(args) and "models" not in changes:
         values["models"] = [default_model(values["features"])]
         if not args.new_defaults:

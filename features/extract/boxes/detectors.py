@@ -24,6 +24,7 @@ DETECTORS: dict[str, dict[str, Any]] = {
     ),
     "mmdet-yolox-s": _mmdet_preset("yolox_s_8xb8-300e_coco", "yolox_s_8x8_300e_coco_20211121_095711-4592a793.pth"),
     "mmdet-yolox-l": _mmdet_preset("yolox_l_8xb8-300e_coco", "yolox_l_8x8_300e_coco_20211126_140236-d3bd2b23.pth"),
+    "mmdet-yolox-x": _mmdet_preset("yolox_x_8xb8-300e_coco", "yolox_x_8x8_300e_coco_20211126_140254-1ef88d67.pth"),
     "mmdet-rtmdet-tiny": _mmdet_preset(
         "rtmdet_tiny_8xb32-300e_coco", "rtmdet_tiny_8xb32-300e_coco_20220902_112414-78e30dcc.pth"
     ),

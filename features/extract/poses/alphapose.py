@@ -21,12 +21,13 @@ from features.extract.feature import Machine, VideoInput
 from features.extract.parameters import RecipePart
 from features.extract.poses.alphapose_process import run_program
 from features.extract.poses.backend import FramePoses, PoseBackend, PoseBackendRecipe, sample_people
-from features.extract.pretrained.weights import find_weights, placeholder_weights, weights_path
+from features.extract.pretrained.weights import find_weights, missing_allowed, placeholder_weights, weights_path
 from features.extract.runtime.devices import fall_back_to_cpu
 from features.recipe import Context, Weights
 from features.video.source import list_images
 
 BACKEND_LABEL = "poses backend 'alphapose'"
+_DEFAULT_CHECKOUT = "AlphaPose"
 PROGRAM = "scripts/demo_inference.py"
 RESULTS = "alphapose-results.json"
 TRACKER_CONFIG = "trackers/tracker_cfg.py"
@@ -82,6 +83,8 @@ class AlphaPoseRecipe(PoseBackendRecipe):
         (the interpreter of its environment) and `timeout` (seconds per video).
         """
         options = {name: value for name, value in parameters.items() if name not in ("python", "timeout")}
+        if missing_allowed() and not parameters.get("checkout") and (program := _missing_program(context.weights)):
+            return super().configured({**options, "cfg": program, "checkpoint": program, "own": ()}, context)
         files = _locate_checkout(parameters, context.weights)
         recipe = super().configured({**options, **files, "own": ()}, context)
         own = _implicit_files(files["checkout"].folder, recipe.detector, recipe.track)
@@ -175,9 +178,15 @@ def _source_options(video: VideoInput, links: Path) -> list[str]:
     return ["--indir", str(links)]
 
 
+def _missing_program(weights: Sequence[Path]) -> Weights | None:
+    """Return a placeholder if AlphaPose is in no weights folder, so that a run can be planned before installing it."""
+    name = f"{_DEFAULT_CHECKOUT}/{PROGRAM}"
+    return None if any(Path(folder, name).is_file() for folder in weights or [Path()]) else placeholder_weights(name)
+
+
 def _locate_checkout(options: Mapping[str, Any], weights: Sequence[Path]) -> dict[str, Any]:
     """Return the recipe's fields `checkout`, `cfg` and `checkpoint` for a config entry."""
-    folder = _find_checkout(str(options.get("checkout") or "AlphaPose"), weights)
+    folder = _find_checkout(str(options.get("checkout") or _DEFAULT_CHECKOUT), weights)
     python = _find_interpreter(str(options.get("python") or "python"))
     return {
         "checkout": Checkout(folder=folder, python=python, timeout=_parse_timeout(options.get("timeout"))),
