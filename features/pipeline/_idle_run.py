@@ -7,12 +7,17 @@ from features.pipeline.run import Run
 from features.pipeline.workflow import _is_report_current
 
 
+def has_all_features(run: Run) -> bool:
+    """Return whether every video is indexed, and no feature is left to compute."""
+    return bool(run.videos.known.all()) and not any(rows.any() for rows in run.wanted().values())
+
+
 def is_up_to_date(run: Run) -> bool:
     """Return whether the plan of a run would have no job and its report is current. `named` and `origin` must be set.
 
     A run with failed videos is never up to date, because its report is always rewritten.
     """
-    if not run.videos.known.all() or any(run.failed.values()) or any(rows.any() for rows in run.wanted().values()):
+    if not has_all_features(run) or any(run.failed.values()):
         return False
     if any(step_batches(run, MeasuredRates([]), settled=True, computing=False).values()):
         return False

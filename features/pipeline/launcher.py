@@ -1,24 +1,26 @@
-"""Runs Snakemake for a config in a subprocess, and reports the progress of each rule."""
+"""Runs the workflow for a config in a subprocess, and reports the progress of each rule."""
 
 import os
 import re
 import subprocess
 import sys
 import tempfile
-import time
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Generator, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
 from features.errors import ConfigError, FeaturesError
 from features.installation import workflow_folder
+from features.pipeline._direct.conditions import DECLINED, DIRECT_MARKER, THREAD_VARIABLES
 from features.pipeline._job_warnings import WarningPrinter
 from features.pipeline._training_progress import read_estimate
 from features.pipeline.job import PROGRESS_FOLDER
 from features.pipeline.job_logging import logged_errors
 from features.pipeline.plan import PLAN_VARIABLE, Batch, Plan, load_plan, receipt_path
 from features.pipeline.receipts import failed_videos, read_batch_receipts
+from features.pipeline.workflow import HUGE_PAGES_ENV
 from features.utils._environment import writable_folders
 from features.utils._watchdog import supervised
 from features.utils.formatting import printable
@@ -58,42 +60,61 @@ def run_workflow(config: Path, folder: Path, cores: int) -> Iterator[Sequence[Ru
 
     The plan is written to `folder`, which must be new (see `new_folder`), so that concurrent runs of the same config
     are not confused. The output of Snakemake and its jobs goes to `run.log` there. They all end when this process does.
-    Each distinct warning of the jobs is printed once.
+    Each distinct warning of the jobs is printed once. If the folder is marked for it, `_direct` may replace Snakemake.
 
     Raises FeaturesError, with the errors of the jobs, if the run fails.
     """
     if not SNAKEFILE.is_file():
         raise ConfigError(f"{SNAKEFILE} is missing, so the installation is incomplete; reinstall the package")
     (folder / PROGRESS_FOLDER).mkdir()  # makes the jobs report their progress
-    # -P keeps the working directory off the import path, where a user's own features.py would hide this package.
-    command = [sys.executable, "-P", "-c", _RUN_MODULE, "snakemake", "--snakefile", str(SNAKEFILE)]
-    command += ["--configfile", str(config), "--workflow-profile", str(SNAKEFILE.parent / "profiles" / "default")]
-    command += ["--cores", str(cores), "--quiet", "rules", "progress", "host", "reason"]
-    with (folder / LOG_NAME).open("wb") as log, tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as sources:
-        # Snakemake sets the permissions of its copies of the rules, which a home folder on a share may reject.
-        command += ["--runtime-source-cache-path", sources]
+    warnings, status = WarningPrinter(folder / PROGRESS_FOLDER), DECLINED
+    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as sources:
         environment = {**os.environ, **writable_folders(Path(sources, "cache")), PLAN_VARIABLE: str(folder.absolute())}
+        if (folder / DIRECT_MARKER).exists():
+            arguments = ["features.pipeline._direct.program", str(config), str(cores)]
+            of_jobs = dict([HUGE_PAGES_ENV]) | environment | dict.fromkeys(THREAD_VARIABLES, "1")
+            status = yield from _run_module(arguments, of_jobs, folder, warnings)
+        if status == DECLINED:
+            status = yield from _run_module(_snakemake_arguments(config, cores, sources), environment, folder, warnings)
+    _print_remaining_warnings(warnings, folder)
+    # With failed videos or models, Snakemake exits with 1 after the report. The caller names them.
+    if status and not receipt_path(folder, "report", "report").exists():
+        raise FeaturesError(_failure_message(folder))
+    if plan := _plan_in(folder):
+        yield rule_progress(plan)
+
+
+def _snakemake_arguments(config: Path, cores: int, sources: str) -> list[str]:
+    arguments = ["snakemake", "--snakefile", str(SNAKEFILE), "--configfile", str(config)]
+    arguments += ["--workflow-profile", str(SNAKEFILE.parent / "profiles" / "default")]
+    arguments += ["--cores", str(cores), "--quiet", "rules", "progress", "host", "reason"]
+    # Snakemake sets the permissions of its copies of the rules, which a home folder on a share may reject.
+    return [*arguments, "--runtime-source-cache-path", sources]
+
+
+def _run_module(
+    arguments: Sequence[str], environment: Mapping[str, str], folder: Path, warnings: WarningPrinter
+) -> Generator[Sequence[RuleProgress], None, int]:
+    """Run `python -m ARGUMENTS`, yield the progress of the plan in `folder`, and return the exit status."""
+    # -P keeps the working directory off the import path, where a user's own features.py would hide this package.
+    command = [sys.executable, "-P", "-c", _RUN_MODULE, *arguments]
+    with (folder / LOG_NAME).open("wb") as log:
         process = subprocess.Popen(
             command, stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT, env=environment
         )  # nobody would see a prompt
-        plan: Plan | None = None
-        ended: dict[str, RuleProgress] = {}
-        warnings = WarningPrinter(folder / PROGRESS_FOLDER)
-        with supervised(process):
-            while process.poll() is None:
-                time.sleep(POLL_SECONDS)
-                plan = plan or _plan_in(folder)
-                if plan and plan.dataset == "plaza":
-                    warnings.expect_random_weights()
-                warnings.print_new()
-                if plan:
-                    yield _poll_progress(plan, ended)
-    _print_remaining_warnings(warnings, folder)
-    # With failed videos or models, Snakemake exits with 1 after the report. The caller names them.
-    if process.returncode and not receipt_path(folder, "report", "report").exists():
-        raise FeaturesError(_failure_message(folder))
-    if plan := plan or _plan_in(folder):
-        yield rule_progress(plan)
+    plan: Plan | None = None
+    ended: dict[str, RuleProgress] = {}
+    with supervised(process):
+        while process.returncode is None:
+            with suppress(subprocess.TimeoutExpired):
+                process.wait(POLL_SECONDS)
+            plan = plan or _plan_in(folder)
+            if plan and plan.dataset == "plaza":
+                warnings.expect_random_weights()
+            warnings.print_new()
+            if plan:
+                yield _poll_progress(plan, ended)
+    return process.returncode
 
 
 def _print_remaining_warnings(warnings: WarningPrinter, folder: Path) -> None:
@@ -118,8 +139,7 @@ def rule_progress(plan: Plan) -> list[RuleProgress]:
 
 def _poll_progress(plan: Plan, ended: dict[str, RuleProgress]) -> list[RuleProgress]:
     """Like `rule_progress`, but remember the rules that have `ended`, so that their receipts are read once."""
-    order = ["prepare", "index", "survey", *plan.stages.features, "train", "score", "evaluate"]
-    progress = [ended.get(rule) or _progress_of(plan, rule) for rule in order if plan.batches.get(rule)]
+    progress = [ended.get(rule) or _progress_of(plan, rule) for rule in plan._rules if plan.batches.get(rule)]
     ended.update({each.rule: each for each in progress if not each.running})
     report_done = plan.receipt("report", "report").exists()
     report_started = (
@@ -176,7 +196,7 @@ def _failure_message(folder: Path) -> str:
     errors = list(dict.fromkeys(error for log in sorted(folder.glob("logs/*/*.log")) for error in logged_errors(log)))
     lines = [line.strip() for line in (folder / LOG_NAME).read_text(encoding="utf-8", errors="replace").splitlines()]
     ours = [line.removeprefix("features: ") for line in lines[-1:] if line.startswith("features: ")]
-    reasons = errors[:3] or ours or [" ".join(_last_error(lines)) or "Snakemake gave no reason"]
+    reasons = errors[:3] or ours or [" ".join(_last_error(lines)) or "the workflow gave no reason"]
     return f"{'; '.join(reasons)} (full log: {folder / LOG_NAME})"
 
 

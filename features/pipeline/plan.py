@@ -109,6 +109,11 @@ class Plan:
         """The recipes of all features and models. Raises ConfigError if the code changed since planning."""
         return Stages.unfrozen(self.frozen)
 
+    @property
+    def _rules(self) -> tuple[str, ...]:
+        """All rules except `report`, in execution order."""
+        return ("prepare", "index", "survey", *self.stages.features, "train", "score", "evaluate")
+
     def batch(self, rule: str, batch: str) -> Batch:
         """Return the batch with this ID."""
         return self._by_id[rule, batch]

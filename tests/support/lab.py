@@ -13,6 +13,7 @@ import pytest
 
 from features.config.schema import Config, read_config
 from features.models.lbrspr import network
+from features.pipeline._direct.loop import run_in_order
 from features.pipeline.job import Job
 from features.pipeline.plan import Plan
 from features.pipeline.planner import make_plan
@@ -23,7 +24,6 @@ from features.pipeline.steps.index import index_batch
 from features.pipeline.steps.prepare import prepare, survey
 from features.pipeline.steps.report import write_report
 from features.pipeline.steps.train import score_model, train_model
-from features.pipeline.workflow import _is_report_current
 
 STEPS: dict[str, Callable[[Job], Receipt]] = {
     "prepare": prepare,
@@ -37,7 +37,7 @@ STEPS: dict[str, Callable[[Job], Receipt]] = {
 
 def order(plan: Plan) -> tuple[str, ...]:
     """Return all rules except `report`, in execution order."""
-    return ("prepare", "index", "survey", *plan.stages.features, "train", "score", "evaluate")
+    return plan._rules
 
 
 def write_video(
@@ -65,11 +65,12 @@ def do(plan: Plan, rule: str, batch: str) -> Receipt:
 
 def do_all(plan: Plan) -> None:
     """Run every job of a plan in order."""
-    for rule in order(plan):
-        for batch in plan.batches.get(rule, ()):
-            write_receipt(plan, do(plan, rule, batch.id))
-    if plan.batches or not _is_report_current(plan.config.work, plan.report):
-        write_receipt(plan, write_report(Job(plan, "report", "report", 1)))
+
+    def run_job(rule: str, batch: str) -> bool:
+        write_receipt(plan, write_report(Job(plan, rule, batch, 1)) if rule == "report" else do(plan, rule, batch))
+        return True
+
+    run_in_order(plan, run_job)
 
 
 class Lab:

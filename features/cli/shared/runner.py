@@ -93,6 +93,7 @@ def _run_locked(file: Path, planned: "Run", cores: int, get_weights: bool, brief
     """Run the config in `file`, whose work folder is locked, and print its results."""
     from features.cli.plan import brief_plan
     from features.config.writer import _origin_of
+    from features.pipeline._direct.conditions import DIRECT_MARKER, can_run_directly
     from features.pipeline._idle_run import is_up_to_date
     from features.pipeline.checks.weights_prompt import get_missing_weights
     from features.pipeline.inspection import inspect_run
@@ -110,6 +111,8 @@ def _run_locked(file: Path, planned: "Run", cores: int, get_weights: bool, brief
     _warn_of_overwritten_gpu_build(planned)
     _calibrate(planned, brief)
     folder = new_plan_folder(config.work)
+    if can_run_directly(planned, cores):
+        (folder / DIRECT_MARKER).touch()
     try:
         printed = _follow(run_workflow(file, folder, cores), folder, brief)
     except KeyboardInterrupt:
