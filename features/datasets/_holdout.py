@@ -13,7 +13,6 @@ import numpy as np
 from pydantic import Field, ValidationError
 
 from features.datasets._splits import VALIDATION
-from features.datasets.annotations.folder_annotations import annotation_from
 from features.datasets.annotations.labels import FrameLabels
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, Dataset, DatasetOptions, Split, Video
 from features.datasets.discovery.videos import LABELS_FOLDER
@@ -141,9 +140,8 @@ class HoldOut(Dataset):
         return {video: annotation for video, annotation in known.items() if video in chosen}
 
     def _training_annotation(self, video: Video) -> Annotation | None:
-        """Return a training video's ground truth. A benchmark's are normal unless it says otherwise."""
-        annotation = self.whole.annotation(video) or annotation_from(video.id, None, self.whole.labels(video.id))
-        return annotation or (None if self.own else Annotation(NORMAL))
+        """Return a training video's ground truth, also where the dataset's own `annotation` derives none."""
+        return self.whole.annotation(video) or Dataset.annotation(self.whole, video)
 
     def official_videos(self) -> Mapping[Split, int]:
         """Return the sizes of the complete splits. Held-out videos count as missing, unless they are scored."""

@@ -337,8 +337,14 @@ class Dataset(ABC):
         return None if source is None else source.masks()
 
     def annotation(self, video: Video) -> Annotation | None:
-        """Return the annotation of any video. A dataset may omit those of test videos from `videos()`."""
-        return video.annotation
+        """Return the annotation of any video, from its frame labels if `videos()` omits it.
+
+        A benchmark's training videos are normal unless it says otherwise.
+        """
+        from features.datasets.annotations.folder_annotations import annotation_from  # it imports this module
+
+        annotation = video.annotation or annotation_from(video.id, None, self.labels(video.id))
+        return annotation or (Annotation(NORMAL) if video.split == "train" and not self.own else None)
 
     def trains_on_test(self) -> bool:
         """Return whether models may train on the test videos: they have video-level labels and no split."""

@@ -201,7 +201,16 @@ def open_dataset(config: Config) -> Dataset:
     dataset = create_dataset(kind, config.root, config.work / "datasets", config.dataset_options)
     if hasattr(whole := whole_dataset(dataset), "crop_axis"):  # it takes the length of a video from its feature file
         whole.crop_axis = configured_crop_axis(config.features.get("clips"))
+    if hasattr(whole, "_computes_clips"):
+        whole._computes_clips = _computes_clips(config)
     return dataset
+
+
+def _computes_clips(config: Config) -> bool:
+    """Return whether a variant of `clips` runs a network. A dataset is opened before the recipes are resolved."""
+    choices = config.features.get("clips", ())
+    entries = choices if isinstance(choices, list | tuple) else [choices]
+    return any((entry if isinstance(entry, str) else entry.get("backend")) != "import" for entry in entries)
 
 
 def list_videos(config: Config, dataset: Dataset, stages: Stages) -> list[Video]:

@@ -127,11 +127,17 @@ class NumberedBenchmark(Dataset):
 
     @cached_property
     def mask_labels(self) -> LabelSet | None:
-        """The masks next to the clips, or at the path in the option `masks`."""
+        """The masks at the path in the option `masks`, or next to the clips; with `labels: masks`, of all clips."""
         chosen = self.options.masks
         if chosen is not None and not chosen.exists():
             raise DatasetError(f"dataset {self.name!r}: {chosen} does not exist; check the option 'masks'")
-        return _first_label_set(self.masks_in, [chosen] if chosen else self.label_places())
+        places = [chosen] if chosen else self.label_places()
+        complete = _first_label_set(self._complete_masks_in, places) if self.options.labels == "masks" else None
+        return complete or _first_label_set(self.masks_in, places)
+
+    def _complete_masks_in(self, place: Path) -> LabelSet | None:
+        masks = self.masks_in(place)
+        return masks if masks and masks.clips.keys() >= self.clips.test.keys() else None
 
     @cached_property
     def clips(self) -> FoundClips:

@@ -8,7 +8,9 @@ The same layout is used for LAD2000 (Wan et al., 2021), ShanghaiTech, UCF-Crime,
 videos may have frame labels too.
 """
 
+import re
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, ClassVar, Literal, TypeVar
 
@@ -18,10 +20,13 @@ from pydantic import Field
 from features.datasets.annotations.clip_labels import labels_to_intervals
 from features.datasets.annotations.video_lists import first_file, read_lines
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, Split
+from features.datasets.benchmarks.avenue import Avenue
+from features.datasets.benchmarks.base_numbered import FoundClips, NumberedBenchmark, find_clips
 from features.datasets.benchmarks.base_weak import WeakDataset, WeakEntry, WeakOptions
 from features.datasets.benchmarks.shanghaitech import camera_of
 from features.datasets.benchmarks.ucf_crime import CLASSES as UCF_CLASSES
-from features.datasets.benchmarks.ucf_crime import category_of
+from features.datasets.benchmarks.ucf_crime import _official_folder, category_of
+from features.datasets.benchmarks.ucsd import Ucsd
 from features.datasets.formats.unpickle import read_plain_pickle
 from features.errors import DatasetError
 from features.utils.safe_read import reading
@@ -45,6 +50,8 @@ SIZE_AND_FPS: Mapping[Lad2000Subset, tuple[tuple[int, int], float]] = {
 SPLIT_FILES: Mapping[Split, str] = {"train": "train_split.txt", "test": "test_split.txt"}
 FRAME_LABELS = ("frame_label_IET.pickle", "frame_label.pickle")
 VIDEO_LABELS = ("video_label_IET.pickle", "video_label.pickle")
+# The benchmarks whose clips have other names in the lists than in their own archives.
+_RENAMED: Mapping[str, type[NumberedBenchmark]] = {"Avenue": Avenue, "UCSDPed2": Ucsd}
 
 
 class Lad2000Options(WeakOptions):
@@ -74,10 +81,11 @@ class Lad2000(WeakDataset):
     offers = Lad2000Options
     options: Lad2000Options
     expected: ClassVar[str] = f"{SPLIT_FILES['train']} and {SPLIT_FILES['test']}"
+    _computes_clips = False  # whether the config runs a network instead of importing the released features
 
     def __init__(self, root: Path | None, work: Path, **options: Any) -> None:
         super().__init__(root, work, **options)
-        part = self.options.part
+        part, self._given_root = self.options.part, root
         if root is not None and (root / part).is_dir():
             self.root = root / part
         self.name, self.title = dataset_name(part), part
@@ -89,6 +97,31 @@ class Lad2000(WeakDataset):
         extractor, modality = self.options.extractor, self.options.modality
         layer = self.options.layer if extractor.startswith("c3d") else ""
         return [root / "features_video" / extractor / layer / modality]
+
+    def folder_of(self, entry: WeakEntry) -> str:
+        """Return a UCF-Crime video's folder in the official archive, which has some names twice."""
+        return _official_folder(entry) if self.options.part == "UCF_Crime" else ""
+
+    def pictures(self, root: Path) -> Mapping[str, Path]:
+        """Return name -> video. The clips of Avenue and Ped2 may also be in their publishers' layouts."""
+        named, names = super().pictures(root), [entry.name for entry in self.entries.values()]
+        # Imported features keep their keys when the original archive is unpacked beside them.
+        if named.keys() & names or self._imports_clips or (clips := self._original_clips(root)) is None:
+            return named
+        return {name: path for name in names if (path := _original_path(name, clips))}
+
+    @property
+    def _imports_clips(self) -> bool:
+        folders = [self.options.clips] if self.options.clips else self.feature_folders(self.folder)
+        return not self._computes_clips and any(folder.is_dir() for folder in folders)
+
+    def _original_clips(self, root: Path) -> FoundClips | None:
+        """Find the unpacked archive of Avenue or Ped2, in the folder of the part or beside it."""
+        if self.options.part not in _RENAMED:
+            return None
+        original = _RENAMED[self.options.part](root, self.work)
+        folders = (root, self._given_root or root)
+        return next(filter(None, (find_clips(folder, original.bases, original.layouts) for folder in folders)), None)
 
     def listed(self, places: Sequence[Path]) -> Sequence[WeakEntry]:
         """List the training videos, then the test videos, with their labels from the pickles."""
@@ -104,7 +137,7 @@ class Lad2000(WeakDataset):
 
     def _read_labels(self, names: Sequence[str], read: Callable[[Any, Path, str], T]) -> dict[str, T]:
         """Read video -> label from the first of these pickles that exists; empty if none does."""
-        path = first_file([self.folder / "GT"], names)
+        path = first_file([folder / "GT" for folder in (self.folder, self.options.lists) if folder], names)
         return {} if path is None else {_path_name(name): read(value, path, name) for name, value in _read(path)}
 
     def _build_entry(self, split: Split, name: str, frame_labels: np.ndarray | None, label: float | None) -> WeakEntry:
@@ -131,6 +164,26 @@ class Lad2000(WeakDataset):
             len(frame_labels),
             exact=True,
         )
+
+    def _is_abnormal_throughout(self, entry: WeakEntry) -> bool:
+        """Return whether the labels only repeat the video's: UCF-Crime's training videos have 16 ones per clip."""
+        runs = entry.annotation.runs if entry.annotation else None
+        return (self.options.part, entry.split, runs) == ("UCF_Crime", "train", ((0, entry.frames),))
+
+    def _annotation_for(self, video_id: str, frames: int) -> Annotation | None:
+        """Return the annotation of a video of this length, including the frames after its last whole clip."""
+        entry = self.entry(video_id, self.entries)
+        if entry.annotation and entry.frames and self._is_abnormal_throughout(entry):
+            return replace(entry.annotation, runs=((0, max(frames, entry.frames)),))
+        return entry.annotation
+
+    def _labels(self, entry: WeakEntry, frames: int) -> np.ndarray | None:
+        return super()._labels(replace(entry, annotation=self._annotation_for(entry.id, frames)), frames)
+
+    def label_frames(self, video_id: str) -> int | None:
+        """Return the number of labels, or None if they fit any length."""
+        fits_any = self._is_abnormal_throughout(self.entry(video_id, self.entries))
+        return None if fits_any else super().label_frames(video_id)
 
     def _normal(self, name: str, label: float | None) -> Annotation:
         """Return a normal video's annotation. Raises DatasetError if its folder's class is needed, but unknown."""
@@ -159,7 +212,9 @@ class Lad2000(WeakDataset):
 
     def notes(self) -> list[str]:
         """Add notes on which features are read, and on training videos whose labels do not localise the anomaly."""
-        notes = [*super().notes(), f"features: {self.options.extractor}, {self.options.modality}"]
+        notes = super().notes()
+        if self._imports_clips:
+            notes.append(f"features: {self.options.extractor}, {self.options.modality}")
         if self.options.normal_class == "folder":
             notes.append("for class accuracy, normal videos have the anomaly class of their folder, as published")
         abnormal = [
@@ -176,6 +231,12 @@ class Lad2000(WeakDataset):
 def dataset_name(part: Lad2000Subset) -> str:
     """Return the dataset name of a subset: `lad2000`, or e.g. `lad2000-avenue`."""
     return "lad2000" if part == "LAD2000" else f"lad2000-{part.lower()}"
+
+
+def _original_path(name: str, clips: FoundClips) -> Path | None:
+    """Return the clip of a listed name: `Avenue_a_08` is test clip 8, and `Avenue_n_12` is training clip 12."""
+    match = re.search(r"_([an])_([0-9]{1,9})$", name)
+    return (clips.test if match[1] == "a" else clips.train).get(int(match[2])) if match else None
 
 
 def _path_name(name: str) -> str:

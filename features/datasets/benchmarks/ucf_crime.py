@@ -81,8 +81,7 @@ class UcfCrime(WeakDataset):
 
     def folder_of(self, entry: WeakEntry) -> str:
         """Return the folder as in `Anomaly_Test.txt`. The event recognition videos reuse test video names."""
-        normal = entry.name.startswith(NORMAL_NAME)
-        return f"{entry.split}ing_Normal_Videos_Anomaly" if normal else re.split("[0-9]", entry.name)[0]
+        return _official_folder(entry)
 
     def listed(self, places: Sequence[Path]) -> Sequence[WeakEntry]:
         """Read the training videos from a list, if there is one, and the test videos from an annotation file."""
@@ -115,6 +114,11 @@ class UcfCrime(WeakDataset):
         if self.options.counting == "official" or self.options.labels == "none":
             return super().notes()
         return [*super().notes(), f"intervals are counted as {self.options.counting!r}, not in the official way"]
+
+
+def _official_folder(entry: WeakEntry) -> str:
+    normal = entry.name.startswith(NORMAL_NAME)
+    return f"{entry.split}ing_Normal_Videos_Anomaly" if normal else re.split("[0-9]", entry.name)[0]
 
 
 def category_of(name: str, where: str) -> str:

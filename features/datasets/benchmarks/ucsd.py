@@ -123,9 +123,11 @@ class Ucsd(NumberedBenchmark):
         return f"{split.title()}/{split.title()}{number:03d}"
 
     def label_places(self) -> Sequence[Path]:
-        """Return the folder of the test clips, its parent, and the root."""
+        """Return the folder of the test clips, its parent, the root and, on request, that of Ped1's complete masks."""
         base = self.clips.base
-        return [base / self.clips.layout.test_folder, base / "Test", base, self.folder]
+        # Under `auto`, unpacking the complete masks must not change the labels.
+        completed = [self.folder / "UCSD_Ped1"] if (self.options.part, self.options.labels) == ("ped1", "masks") else []
+        return [base / self.clips.layout.test_folder, base / "Test", base, self.folder, *completed]
 
     def masks_in(self, place: Path) -> LabelSet | None:
         """Find masks in image folders `Test001_gt`, or in a file `masks*.npz` with arrays `Test001`."""

@@ -200,7 +200,9 @@ def _with_fitted_sample_size(run: Run, stage: ModelStage, rows: Sequence[int]) -
         return stage
     failed = run.trained_on(stage).failed
     usable = [run.videos[row] for row in rows if row not in failed]
-    folds = _folds(stage) if run.dataset.own else 0
+    # A benchmark with abnormal training videos has enough of them in each fold.
+    has_weak_split = not run.dataset.own and _class_sizes([video for video in usable if video.split == "train"])[0]
+    folds = 0 if has_weak_split else _folds(stage)
     held_out = -(-sum(video.split == "test" for video in usable) // folds) if folds else 0
     if _largest_sample(usable) - held_out >= recipe.sample_size:
         return stage
