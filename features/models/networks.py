@@ -8,6 +8,7 @@ import numpy as np
 import torch
 from torch import Tensor, nn
 
+from features.extract.runtime._precision import warn_of_emulated_bfloat16
 from features.models.bags import Bags
 from features.models.base import ClipModelRecipe, ProgressCallback
 from features.models.training import CheckpointPaths, NetworkT, StepLossFn, TrainingSchedule, read_state, train_steps
@@ -19,6 +20,8 @@ Precision = Literal["float32", "tf32", "bfloat16"]
 
 def autocast(precision: Precision, device: torch.device) -> torch.autocast:
     """Return an autocast context for `precision`. The caller converts the results back to float32."""
+    if precision == "bfloat16":
+        warn_of_emulated_bfloat16(device.type)
     return torch.autocast(device.type, torch.bfloat16, enabled=precision == "bfloat16")
 
 

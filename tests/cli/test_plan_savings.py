@@ -42,6 +42,11 @@ def test_a_short_run_is_not_advised_as_it_starts(tmp_path):
     assert "set on_demand: [flow, boxes, cubes]" in format_plan(run) and "set on_demand" not in brief_plan(run)
 
 
-def test_rounding_comes_before_a_shorter_schedule(tmp_path):
+@pytest.mark.parametrize("flag", ["amx_bf16", "avx512_bf16", "avx512f", None])
+def test_rounding_comes_before_a_shorter_schedule(tmp_path, monkeypatch, flag):
+    monkeypatch.setattr("features.extract.runtime._precision.CPU_INFO", tmp_path / "cpuinfo")
+    if flag:
+        (tmp_path / "cpuinfo").write_text(f"flags\t: avx2 {flag} fma\n")
     text = brief_plan(inspect_run(ucf_crime(tmp_path, (2, 1, 2048), [{"name": "arnet", "epochs": 5000}])))
-    assert text.index("set skip_padding: true and precision: bfloat16") < text.index("set epochs: ")
+    assert text.index("set skip_padding: true") < text.index("set epochs: ")
+    assert ("true and precision: bfloat16" in text) == (flag in ("amx_bf16", "avx512_bf16"))

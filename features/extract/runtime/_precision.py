@@ -1,11 +1,14 @@
-"""Saving, overriding and restoring torch's process-wide precision settings.
+"""The precisions that the CPU supports, and overrides of torch's process-wide precision settings.
 
 torch has two sets of TF32 settings: `fp32_precision` for each operation, and older flags whose getters raise if the two
 disagree. A caller may have used either, and a network may read either, so both are set.
 """
 
+import logging
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from functools import cache
+from pathlib import Path
 from typing import Annotated, Any, Literal, TypeVar
 
 from pydantic import Field
@@ -14,6 +17,25 @@ ValueT = TypeVar("ValueT")
 CUDNN_FLAGS = {"enabled": True, "benchmark": False, "deterministic": True}
 # The option of a network without autocast. Its default is in no key.
 Float32Precision = Annotated[Literal["float32", "tf32"], Field(exclude_if=lambda precision: precision == "float32")]
+CPU_INFO = Path("/proc/cpuinfo")
+
+
+def cpu_has_bfloat16() -> bool:
+    """Return whether this CPU is known to multiply bfloat16 in hardware. It does not import torch, so plans can ask."""
+    try:
+        return not {"amx_bf16", "avx512_bf16"}.isdisjoint(CPU_INFO.read_text().split())
+    except OSError:
+        return False
+
+
+@cache
+def warn_of_emulated_bfloat16(device_type: str) -> None:
+    """Warn, once per process, if bfloat16 is about to run on a CPU without hardware support."""
+    if device_type == "cpu" and not cpu_has_bfloat16():
+        logging.getLogger(__name__).warning(
+            "precision: bfloat16 can be many times slower on this CPU, which has neither AMX nor AVX-512 BF16; "
+            "set precision: float32"
+        )
 
 
 @contextmanager
