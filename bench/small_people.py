@@ -2,10 +2,11 @@
 
     python -m bench.small_people [--folder FOLDER]
     python -m bench.small_people --anomalous   # only those who fall, ride or flee; also needs DETR in ./weights
+    python -m bench.small_people --falls       # config/falls.yaml against chain-small, on falls and in a crowd
 
 Computes the features of `config/wide-view.yaml`, without flow, on one thread. With --folder, it keeps the store and an
-image of each case there. Needs external data (docs/development/testing.md). Writes small_people.json or
-anomalous_people.json to bench/results.
+image of each case there. Needs external data (docs/development/testing.md). Writes small_people.json,
+anomalous_people.json or falls.json to bench/results.
 """
 
 import argparse
@@ -26,6 +27,7 @@ import numpy as np
 import features
 from bench._support import reference_people as people
 from bench._support.anomalous_people import measure_anomalous_people
+from bench._support.falls import measure_falls
 from bench._support.machine import save, shared
 from bench._support.reference_people import match
 from features.config.schema import read_config_keys
@@ -52,21 +54,24 @@ def main() -> None:
     """Run the benchmark, then print and save the results."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--folder", type=Path, help="a new folder for the store and the images")
-    parser.add_argument("--anomalous", action="store_true", help="follow the anomalous people up to STG-NF's windows")
+    part = parser.add_mutually_exclusive_group()
+    part.add_argument("--falls", action="store_true", help="measure what config/falls.yaml gains and loses")
+    part.add_argument("--anomalous", action="store_true", help="follow the anomalous people up to STG-NF's windows")
     args, rows = parser.parse_args(), []
     weights = shared("weights", needs=WEIGHTS)
     with tempfile.TemporaryDirectory() as temporary:
         folder = args.folder or Path(temporary, "small_people")
-        folder.mkdir(parents=True, exist_ok=args.anomalous)  # otherwise it times the boxes, so none may be stored
-        measured = (
-            measure_anomalous_people(folder, [weights, Path("weights")])
-            if args.anomalous
-            else measure_all(folder, weights)
-        )
+        folder.mkdir(parents=True, exist_ok=args.anomalous or args.falls)  # timed boxes must not be stored
+        if args.falls:
+            name, measured = "falls", measure_falls(folder)
+        elif args.anomalous:
+            name, measured = "anomalous_people", measure_anomalous_people(folder, [weights, Path("weights")])
+        else:
+            name, measured = "small_people", measure_all(folder, weights)
         for row in measured:
             rows.append(row)
             print(row, flush=True)
-    save("anomalous_people" if args.anomalous else "small_people", {"rows": rows})
+    save(name, {"rows": rows})
 
 
 def measure_all(folder: Path, weights: Path) -> Iterator[dict[str, Any]]:

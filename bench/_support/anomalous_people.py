@@ -47,14 +47,33 @@ def measure_anomalous_people(folder: Path, weights: list[Path]) -> Iterator[dict
 
     cases = {name: [people.rider(*track)] for name, track in RIDERS.items()}
     cases["panic"] = [(path, _detect_reference(path, label, folder, compute)) for path, label in _events("panic")]
-    cases["falls"] = [
-        (path, {number: label.box[None] for number, _ in _abnormal_frames(path, label)})
-        for path, label in _events("fall")
-    ]
+    cases["falls"] = falls()
     for data, clips in cases.items():
         for setting, (config, changes) in SETTINGS.items():
             if data == "falls" or "boxes" not in changes:
-                yield {"data": data, "setting": setting, **_shares(clips, config, changes, MIN_IOU[data], compute)}
+                yield {"data": data, "setting": setting, **shares(clips, config, changes, MIN_IOU[data], compute)}
+
+
+def falls() -> Clips:
+    """Return the staged falls, each with one location for all its abnormal frames."""
+    return [
+        (path, {number: label.box[None] for number, _ in _abnormal_frames(path, label)})
+        for path, label in _events("fall")
+    ]
+
+
+def pose_features(config: str) -> dict[str, Any]:
+    """Return the features of a shipped config up to its tracks, with `POSE_NETWORK` at the config's threshold."""
+    entries = read_config_keys(find_config_file(config))["features"]
+    threshold = {"min_score": entries["poses"]["min_score"]} if isinstance(entries["poses"], dict) else {}
+    kept = {name: entry for name, entry in entries.items() if name in ("frames", "boxes", "tracks")}
+    return {**kept, "poses": {"backend": "onnx", "weights": POSE_NETWORK, **threshold}}
+
+
+def _stgnf_entry(config: str) -> dict[str, Any]:
+    """Return STG-NF's entry in a shipped config."""
+    models = read_config_keys(find_config_file(config))["models"]
+    return next(model for model in models if isinstance(model, dict) and model["name"] == "stgnf")
 
 
 def _events(kind: str) -> list[tuple[Path, Label]]:
@@ -81,13 +100,11 @@ def _detect_reference(path: Path, label: Label, folder: Path, compute: Compute) 
     }
 
 
-def _shares(clips: Clips, config: str, changes: dict[str, Any], iou: float, compute: Compute) -> dict[str, float]:
-    keys, counts = read_config_keys(find_config_file(config)), Counter[str]()
-    entries = {name: entry for name, entry in keys["features"].items() if name in ("frames", "boxes", "tracks")}
-    entry = next(model for model in keys["models"] if isinstance(model, dict) and model["name"] == "stgnf")
-    model = StgnfRecipe.resolve(entry, Context("folder", (), {}))
+def shares(clips: Clips, config: str, changes: dict[str, Any], iou: float, compute: Compute) -> dict[str, float]:
+    """Return the number of anomalous people in all frames, and the percentage that reaches each stage."""
+    model, counts = StgnfRecipe.resolve(_stgnf_entry(config), Context("folder", (), {})), Counter[str]()
     for path, references in clips:
-        stored = compute(path, **entries | changes, poses=POSE_NETWORK)
+        stored = compute(path, **pose_features(config) | changes)
         stages = _boxes_by_stage(stored, model)
         height, width = stored["boxes"].meta["statistics"]["people_probe"]["frame_size"]
         for frame, number in enumerate(stored["frames"]["frame_numbers"][:].tolist()):

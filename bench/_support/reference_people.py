@@ -10,6 +10,7 @@ import numpy as np
 from scipy.optimize import linear_sum_assignment
 
 from bench._support.machine import ped2_folder, shared
+from features.evaluate.tracking import Trajectories
 from features.plaza import Plaza
 from features.utils.iou import box_iou
 
@@ -48,9 +49,9 @@ def ped2(folder: Path) -> Clips:
 def shanghaitech(folder: Path) -> Clips:
     """Yield three test clips with their published skeletons."""
     for clip in (14, 15, 16):
-        with av.open(str(_clip_file(clip))) as file:
+        with av.open(str(clip_file(clip))) as file:
             skeletons = _skeletons(clip, range(file.streams.video[0].frames))
-        yield _clip_file(clip), [_from_joints(joints) for joints in skeletons]
+        yield clip_file(clip), [_from_joints(joints) for joints in skeletons]
 
 
 def wide_view(folder: Path, frames: int = 200) -> Clips:
@@ -90,10 +91,21 @@ def plaza_drone(folder: Path) -> Clips:
 
 def rider(clip: int, track: int) -> tuple[Path, dict[int, np.ndarray]]:
     """Return a ShanghaiTech clip, and frame -> the box (1, 4) of a published track, as fractions of the frame."""
-    mask = np.load(shared("data", "hr_shanghaitech_skeletons", "test_frame_mask", f"01_{clip:04}.npy"))
+    mask = frame_labels(clip)
     references = map(_from_joints, _skeletons(clip, range(len(mask)), track))
     boxes = [np.vstack([each.boxes, each.others]) / ([WIDTH, HEIGHT] * 2) for each in references]
-    return _clip_file(clip), {frame: boxes[frame] for frame in np.flatnonzero(mask).tolist()}
+    return clip_file(clip), {frame: boxes[frame] for frame in np.flatnonzero(mask).tolist()}
+
+
+def frame_labels(clip: int) -> np.ndarray:
+    """Return the published labels (frames,) of a ShanghaiTech clip."""
+    return np.load(shared("data", "hr_shanghaitech_skeletons", "test_frame_mask", f"01_{clip:04}.npy"))
+
+
+def trajectories(clip: int) -> Trajectories:
+    """Return the published tracks of a ShanghaiTech clip, as boxes around their skeletons."""
+    frames, ids, joints = _read_skeletons(clip)
+    return Trajectories(frames, ids, _boxes_around(joints))
 
 
 def match(known: np.ndarray, boxes: np.ndarray, threshold: float) -> tuple[np.ndarray, np.ndarray]:
@@ -104,31 +116,41 @@ def match(known: np.ndarray, boxes: np.ndarray, threshold: float) -> tuple[np.nd
     return rows[good], columns[good]
 
 
-def _clip_file(clip: int) -> Path:
+def clip_file(clip: int) -> Path:
+    """Return the video of a ShanghaiTech clip."""
     return shared("data", "shanghaitech_clip", f"01_{clip:04}.mp4")
 
 
 def _decode(clip: int, first: int, count: int) -> Iterator[np.ndarray]:
-    with av.open(str(_clip_file(clip))) as file:
+    with av.open(str(clip_file(clip))) as file:
         yield from (frame.to_ndarray(format="rgb24") for frame in islice(file.decode(video=0), first, first + count))
 
 
 def _skeletons(clip: int, frames: range, track: int | None = None) -> list[np.ndarray]:
     """Return the published joints (k, 17, 2) of each frame, with NaN for missing ones."""
+    numbers, ids, joints = _read_skeletons(clip)
+    return [joints[(numbers == frame) & (track is None or ids == track)] for frame in frames]
+
+
+def _read_skeletons(clip: int) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
+    """Return the frame, track ID and joints of each skeleton that has any."""
     with np.load(shared("data", "hr_shanghaitech_skeletons", "testing_01.npz")) as file:
-        rows = (file["video"] == clip) & (track is None or file["person"] == track)
-        joints, numbers = file["xy"].T.reshape(-1, 17, 2)[rows].astype(np.float64), file["frame"][rows]
-    joints[(joints <= 0).any(axis=2)] = np.nan
-    return [joints[(numbers == frame) & ~np.isnan(joints).all(axis=(1, 2))] for frame in frames]
+        joints = file["xy"].T.reshape(-1, 17, 2).astype(np.float64)
+        joints[(joints <= 0).any(axis=2)] = np.nan
+        rows = (file["video"] == clip) & ~np.isnan(joints).all(axis=(1, 2))
+        return file["frame"][rows].astype(np.int64), file["person"][rows].astype(np.int64), joints[rows]
 
 
 def _is_whole(joints: np.ndarray) -> np.ndarray:
     return (~np.isnan(joints[..., 0])).sum(axis=1) >= MIN_JOINTS
 
 
-def _from_joints(joints: np.ndarray) -> Reference:
+def _boxes_around(joints: np.ndarray) -> np.ndarray:
     """Put a box around each skeleton, with a margin for the head, hands and feet."""
     boxes = np.hstack([np.nanmin(joints, axis=1), np.nanmax(joints, axis=1)])
-    boxes += (boxes[:, 3:] - boxes[:, 1:2]) * [-0.06, -0.10, 0.06, 0.06]
-    whole = _is_whole(joints)
+    return boxes + (boxes[:, 3:] - boxes[:, 1:2]) * [-0.06, -0.10, 0.06, 0.06]
+
+
+def _from_joints(joints: np.ndarray) -> Reference:
+    boxes, whole = _boxes_around(joints), _is_whole(joints)
     return Reference(boxes[whole], joints[whole], boxes[~whole])

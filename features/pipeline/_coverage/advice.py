@@ -7,9 +7,11 @@ from features.extract.boxes._tiling.tiles import supports_tiles
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.tracks.recipe import TracksRecipe
 from features.pipeline._coverage.coordinates import is_imported
+from features.pipeline._coverage.weak_poses import keeps_weak_poses
 
 BOX, TRACK, WINDOW = "box", "track", "window"
 IOU_BUFFER = 0.5
+FALLS_SCORE = 0.02  # the threshold of boxes in config/falls.yaml
 BUFFER_ADVICE = f"iou_buffer: {IOU_BUFFER} for fast people"
 
 
@@ -17,7 +19,7 @@ def describe_remedy(stages: Stages, model: ModelStage, table: str, lost_at: str)
     """Return the advice for a model that reads the rows of the feature `table`."""
     if lost_at == WINDOW:
         return _window_remedy(stages, model)
-    return _box_remedy(stages, table) if lost_at == BOX else _track_remedy(stages, model.reads["tracks"])
+    return _box_remedy(stages, model, table) if lost_at == BOX else _track_remedy(stages, model.reads["tracks"])
 
 
 def _window_remedy(stages: Stages, model: ModelStage) -> str:
@@ -27,7 +29,7 @@ def _window_remedy(stages: Stages, model: ModelStage) -> str:
     return advice
 
 
-def _box_remedy(stages: Stages, table: str) -> str:
+def _box_remedy(stages: Stages, model: ModelStage, table: str) -> str:
     name, recipe = next(each for each in stages.needed([table]).items() if each[1].kind in ("boxes", "poses"))
     if is_imported(recipe):
         return f"check the files that {name} imports"
@@ -36,7 +38,11 @@ def _box_remedy(stages: Stages, table: str) -> str:
     if recipe.detector is None:
         return f"motion boxes miss whoever keeps still, so under {name}, add a detector"
     tiles = ", or tile for small ones" if supports_tiles(recipe.detector) else ""
-    return f"under {name}, try a larger detector for people who lie down (docs/guides/chain.md){tiles}"
+    larger = f"under {name}, try a larger detector for people who lie down (docs/guides/chain.md){tiles}"
+    follows_poses = "tracks" in model.reads and stages.feature(table).kind == "poses"
+    if not follows_poses or (keeps_weak_poses(stages, table) and recipe.keep and recipe.keep.score <= FALLS_SCORE):
+        return larger
+    return f"for a room with few people, try --config-file falls; or {larger}"
 
 
 def _track_remedy(stages: Stages, name: str) -> str:

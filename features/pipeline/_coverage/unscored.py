@@ -17,6 +17,7 @@ from features.evaluate.scores import Scores
 from features.extract.poses.table import IDS, POSES
 from features.models.scores import OBJECT_SCORES
 from features.pipeline._coverage.advice import BOX, TRACK, WINDOW, describe_remedy
+from features.pipeline._coverage.weak_poses import untracked_weak_rows
 from features.pipeline.ground_truth import frame_labels
 from features.pipeline.run import Run
 from features.store.artifact import Artifact
@@ -72,7 +73,7 @@ def unscored_caveats(run: Run) -> dict[str, list[ModelStage]]:
 
 
 def measure_coverage(run: Run) -> list[Coverage]:
-    """Count the losses of each model that scores people or boxes, in all test videos. Reads no coordinates of poses."""
+    """Count the losses of each model that scores people or boxes, in all test videos."""
     with ExitStack() as stack:
         coverages, by_row = [], dict[int, list[Coverage]]()
         for stage in (stage for stage in run.stages.models if stage.reads.keys() & TABLES):
@@ -114,6 +115,8 @@ def _count_video(
     counts, reach = np.diff(read(coverage.table, OFFSETS)), coverage.stage.recipe.window // 2
     frames = np.repeat(np.arange(len(counts)), counts)
     ids = read(coverage.tracks, IDS) if coverage.tracks else np.zeros_like(frames)
+    if coverage.tracks:
+        frames, ids = np.delete([frames, ids], untracked_weak_rows(run, coverage.tracks, row), axis=1)
     tracked = ids != NO_TRACK_ID
     scored = scores.objects(source)[:, 0].astype(np.int64) if scores else frames[tracked]
     reached = [np.isin(np.arange(len(counts)), each) for each in (scored, frames[tracked], frames)]
@@ -122,7 +125,7 @@ def _count_video(
     inner = slice(reach, -reach or None) if len(scored) else slice(None)  # no window is centred on a video's ends
     coverage.losses[ABNORMAL].add(video, lost_at[labels == 1])
     coverage.losses[UNLABELLED].add(video, lost_at[labels < 0])
-    coverage.losses[OCCUPIED].add(video, lost_at[inner][counts[inner] > 0])
+    coverage.losses[OCCUPIED].add(video, lost_at[inner][reached[-1][inner]])
     if scores and scores.identified and coverage.tracks:  # in a crowd, somebody has a score in every frame
         in_window = _is_near((ids, frames), (scores.ids(source), scored), reach)
         coverage.losses[DETECTED].add(video, np.select([in_window, tracked], ["", WINDOW], TRACK))

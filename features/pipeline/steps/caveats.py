@@ -18,6 +18,7 @@ from features.extract.tracks.recipe import TracksRecipe
 from features.pipeline._coverage.coordinates import coordinate_warnings
 from features.pipeline._coverage.missed_people import missed_people_warnings
 from features.pipeline._coverage.unscored import unscored_caveats
+from features.pipeline._coverage.weak_poses import untracked_weak_rows
 from features.pipeline._result_caveats import ground_truth_inputs as ground_truth_inputs
 from features.pipeline._result_caveats import is_ground_truth as is_ground_truth
 from features.pipeline._result_caveats import untrained_features as untrained_features
@@ -146,10 +147,11 @@ def _untracked_caveats(run: Run, explained: Collection[str]) -> list[str]:
 
 
 def _count_untracked(run: Run, name: str, rows: Iterable[int]) -> tuple[int, int]:
-    """Count the poses without a track, and all poses. Reads only metadata."""
+    """Count the poses without a track, and all poses. Both leave out weak poses without a track."""
     untracked = total = 0
     for row in rows:
+        weak = len(untracked_weak_rows(run, name, row))
         with run.store.open("tracks", run.keys[name][row]) as tracks:
-            untracked += int(tracks.meta["statistics"].get("rows_without_track", 0))
-            total += len(tracks[IDS])
+            untracked += int(tracks.meta["statistics"].get("rows_without_track", 0)) - weak
+            total += len(tracks[IDS]) - weak
     return untracked, total

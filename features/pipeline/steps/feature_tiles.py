@@ -21,6 +21,7 @@ from features.extract.clips.table import FEATURES, START
 from features.extract.frames.stored import StoredFrames
 from features.extract.poses.table import IDS, JOINTS, POSES
 from features.extract.tracks.recipe import TracksRecipe
+from features.pipeline._coverage.weak_poses import untracked_weak_rows
 from features.pipeline.job_logging import LOGGER
 from features.pipeline.run import Run
 from features.pipeline.steps.caveats import MAX_UNTRACKED_FRACTION
@@ -243,9 +244,11 @@ def _preview_poses(sample: TileSource, name: str, tracks: str = "") -> FeaturePr
 
 def _preview_tracks(sample: TileSource, name: str) -> FeaturePreview:
     tracks, table = sample.opened[name], sample.tracked(name)
-    statistics, total, rows = tracks.meta["statistics"], len(tracks[IDS]), sample.rows(tracks)
-    kind, untracked = sample.run.stages.recipes[table].kind, statistics.get("rows_without_track", 0)
+    weak = len(untracked_weak_rows(sample.run, name, sample.row))
+    statistics, total, rows = tracks.meta["statistics"], len(tracks[IDS]) - weak, sample.rows(tracks)
+    kind, untracked = sample.run.stages.recipes[table].kind, statistics.get("rows_without_track", 0) - weak
     health = f"{format_count(statistics.get('tracks', 0), 'track')}; {untracked:,} of {total:,} {kind} without a track"
+    health += f", not counting {format_count(weak, 'weak one')}" if weak else ""
     draw = (_preview_poses if kind == POSES else _boxes)(sample, table, name).draw if table in sample.opened else None
     return FeaturePreview(
         f'{{}}["{IDS}"][{rows.start}:{rows.stop}]', health, untracked >= MAX_UNTRACKED_FRACTION * total > 0, draw
