@@ -3,12 +3,13 @@
 SHELL := bash
 .DEFAULT_GOAL := help
 PYTHON ?= python3
-CORES ?= 2
+# By default, the demo uses two cores, and the tests all that the memory allows.
+CORES ?=
 DEVICE ?= cuda
 BIN := .venv/bin
 READY := .venv/ready
 # Huge pages, as in a run's jobs, make the tests of networks about a tenth faster.
-PYTEST := GLIBC_TUNABLES=glibc.malloc.hugetlb=1 $(BIN)/python -m pytest -n $(CORES) --dist worksteal
+PYTEST := GLIBC_TUNABLES=glibc.malloc.hugetlb=1 $(BIN)/python -m pytest -n $(or $(CORES),auto) --dist worksteal
 LOCKS := $(addprefix requirements/,base.lock dev.lock torch-cpu.lock torch-cuda.lock torch-cuda12.lock openmmlab.lock)
 # The build of torch: auto, cpu, cuda, cuda12 or cuda13. See docs/guides/install.md.
 TORCH ?= auto
@@ -43,7 +44,7 @@ $(READY): $(LOCKS) pyproject.toml
 	@touch $@
 
 demo: $(READY) ## run every stage on synthetic videos and write a report; needs no data or weights
-	@$(BIN)/features run --cores $(CORES)
+	@$(BIN)/features run --cores $(or $(CORES),2)
 
 test-fast: $(READY) ## the unit tests
 	@$(PYTEST) -m "not slow and not integration"

@@ -10,6 +10,7 @@ from hypothesis import HealthCheck, settings
 
 from features.utils.telemetry import disable_telemetry
 from tests.support.paths import PROJECT, SHARED
+from tests.support.workers import worker_count
 
 # No deadlines, so that property tests also pass on a busy machine.
 settings.register_profile("untimed", deadline=None, suppress_health_check=[HealthCheck.too_slow])
@@ -19,6 +20,12 @@ os.environ.setdefault("OMP_NUM_THREADS", "1")
 # Models in the developer's own Hugging Face cache would be found by tests that expect them to be missing.
 os.environ["HF_HUB_CACHE"] = str(Path(__file__).parent / "no-hub-cache")
 disable_telemetry()
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_xdist_auto_num_workers() -> int:
+    """Choose the number of workers for `-n auto`."""
+    return worker_count()
 
 
 def pytest_collectstart() -> None:

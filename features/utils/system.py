@@ -50,21 +50,25 @@ def usable_cores() -> int:
 
 def _cpu_quotas() -> Iterator[float]:
     """Yield the CPU quota, in cores, of each cgroup (version 1 or 2) that contains this process and has one."""
+    for folder, version in _cgroup_folders("cpu"):
+        files = ("cpu.max",) if version == 2 else ("cpu.cfs_quota_us", "cpu.cfs_period_us")
+        with suppress(OSError, ValueError):  # no such file, or "max"
+            quota, period = map(int, " ".join((folder / file).read_text("ascii") for file in files).split())
+            if quota > 0:
+                yield quota / period
+
+
+def _cgroup_folders(controller: str) -> Iterator[tuple[Path, int]]:
+    """Yield the folder and the version of each cgroup that contains this process and may have this controller."""
     try:
         groups = [line.split(":", 2)[1:] for line in OWN_CGROUPS.read_text(encoding="utf-8").splitlines()]
     except OSError:
         return
     for controllers, name in groups:
-        if controllers and "cpu" not in controllers.split(","):
-            continue
-        files = ("cpu.cfs_quota_us", "cpu.cfs_period_us") if controllers else ("cpu.max",)
-        group = Path(name.lstrip("/"))
-        for level in (group, *group.parents):  # a container sees its own group as the root
-            with suppress(OSError, ValueError):  # no such file, or "max"
-                folder = CGROUPS / controllers / level
-                quota, period = map(int, " ".join((folder / file).read_text("ascii") for file in files).split())
-                if quota > 0:
-                    yield quota / period
+        if not controllers or controller in controllers.split(","):
+            group = Path(name.lstrip("/"))
+            for level in (group, *group.parents):  # a container sees its own group as the root
+                yield CGROUPS / controllers / level, 1 if controllers else 2
 
 
 def single_threaded_environment() -> dict[str, str]:

@@ -1,0 +1,27 @@
+"""The number of pytest workers for `-n auto`. xdist's own choice ignores memory, CPU affinity and cgroups."""
+
+import sys
+from collections.abc import Iterator
+from contextlib import suppress
+
+import psutil
+
+from features.utils.system import _cgroup_folders, usable_cores
+
+WORKER_BYTES = 3 << 30  # with the processes that its tests start
+RESERVED_BYTES = 3 << 29  # for mypy, which `make test` runs beside them
+
+
+def worker_count() -> int:
+    """Return one worker for each usable core, as far as the memory allows."""
+    memory = psutil.virtual_memory()
+    # macOS keeps little memory available, and compresses that of idle programs on demand.
+    usable = min([memory.total if sys.platform == "darwin" else memory.available, *_memory_limits()])
+    return max(1, min(usable_cores(), (usable - RESERVED_BYTES) // WORKER_BYTES))
+
+
+def _memory_limits() -> Iterator[int]:
+    for folder, version in _cgroup_folders("memory"):
+        for name in ("memory.max", "memory.high") if version == 2 else ("memory.limit_in_bytes",):
+            with suppress(OSError, ValueError):  # no such file, or "max"
+                yield int((folder / name).read_text("ascii"))
