@@ -665,3 +665,43 @@ mobilenet_v2_imagenet.pt:
   sha256: 2f518e773d4402dde55f981ae3078a72ba95c3adccae1d55051a4be844d50197
   source: measured on the file
   note: MobileNetV2 without its classifier, with torchvision's parameter names
+ShanghaiTech_model.npy:
+  publisher: yuguangnudt (LBR-SPR)
+  url: https://raw.githubusercontent.com/yuguangnudt/LBR_SPR/256e04a06c3214b70d1a3e28c9cd622a63799147/data/ShanghaiTech_model.npy
+  git_blob: 387a35d220f374afde4b2783b11ac2240696e9b3
+  source: yuguangnudt/LBR_SPR @256e04a0; later commits delete the file
+ShanghaiTech_raw_training_scores.npy:
+  publisher: yuguangnudt (LBR-SPR)
+  url: https://raw.githubusercontent.com/yuguangnudt/LBR_SPR/256e04a06c3214b70d1a3e28c9cd622a63799147/data/ShanghaiTech_raw_training_scores.npy
+  git_blob: 0f7e1cb11919093b022ef4dfdfb3c812b283e2e9
+  source: yuguangnudt/LBR_SPR @256e04a0; later commits delete the file
+UCSDped1_model.npy:
+  publisher: yuguangnudt (LBR-SPR)
+  url: https://raw.githubusercontent.com/yuguangnudt/LBR_SPR/256e04a06c3214b70d1a3e28c9cd622a63799147/data/UCSDped1_model.npy
+  git_blob: 737704b3f2837b4349265b0ac60c9ddd1dab7ba2
+  source: yuguangnudt/LBR_SPR @256e04a0; later commits delete the file
+UCSDped1_raw_training_scores.npy:
+  publisher: yuguangnudt (LBR-SPR)
+  url: https://raw.githubusercontent.com/yuguangnudt/LBR_SPR/256e04a06c3214b70d1a3e28c9cd622a63799147/data/UCSDped1_raw_training_scores.npy
+  git_blob: 94da2e1a83c75fe593337c38f2c205abf466bf5b
+  source: yuguangnudt/LBR_SPR @256e04a0; later commits delete the file
+UCSDped2_model.npy:
+  publisher: yuguangnudt (LBR-SPR)
+  url: https://raw.githubusercontent.com/yuguangnudt/LBR_SPR/256e04a06c3214b70d1a3e28c9cd622a63799147/data/UCSDped2_model.npy
+  git_blob: 32496f7b2ae4ad65dc1e658abf02a6a98dbd19d2
+  source: yuguangnudt/LBR_SPR @256e04a0; later commits delete the file
+UCSDped2_raw_training_scores.npy:
+  publisher: yuguangnudt (LBR-SPR)
+  url: https://raw.githubusercontent.com/yuguangnudt/LBR_SPR/256e04a06c3214b70d1a3e28c9cd622a63799147/data/UCSDped2_raw_training_scores.npy
+  git_blob: 9b8fb2dafdfc1ac0852bd93ad96e2d760ed57a45
+  source: yuguangnudt/LBR_SPR @256e04a0; later commits delete the file
+avenue_model.npy:
+  publisher: yuguangnudt (LBR-SPR)
+  url: https://raw.githubusercontent.com/yuguangnudt/LBR_SPR/256e04a06c3214b70d1a3e28c9cd622a63799147/data/avenue_model.npy
+  git_blob: f2eace27fe44906ea620b7e638d0acb6e77da8bb
+  source: yuguangnudt/LBR_SPR @256e04a0; later commits delete the file
+avenue_raw_training_scores.npy:
+  publisher: yuguangnudt (LBR-SPR)
+  url: https://raw.githubusercontent.com/yuguangnudt/LBR_SPR/256e04a06c3214b70d1a3e28c9cd622a63799147/data/avenue_raw_training_scores.npy
+  git_blob: ce1ef7f9f262ef2366f66f26ef1c34a3bb4f624c
+  source: yuguangnudt/LBR_SPR @256e04a0; later commits delete the file
