@@ -25,6 +25,7 @@ class Tvl1Recipe(FlowRecipe):
     segmentable: ClassVar[bool] = True
     worker: ClassVar[str] = "features.extract.flow.tvl1:Tvl1Backend"
     threaded: ClassVar[bool] = True
+    _gpu_program: ClassVar[str] = "denseflow"  # its images can be imported
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:

@@ -6,11 +6,11 @@ from typing import NamedTuple, get_args
 
 import numpy as np
 
-from features.extract._costs import LOWER_FRAME_RATE
 from features.extract.feature import FeatureRecipe
 from features.extract.runtime.gpus import resolves_to_gpu
 from features.models.arnet.recipe import ArNetRecipe
 from features.models.folds import FoldsRecipe
+from features.pipeline.estimates._cheaper_features import cheaper_setting, flow_alternatives
 from features.pipeline.estimates.forecast import Forecast
 from features.pipeline.estimates.sizes import feature_bytes, sampled_sizes
 from features.pipeline.estimates.steps import StepsEstimate
@@ -72,7 +72,7 @@ def cheaper_choices(forecast: Forecast, steps: StepsEstimate) -> Iterator[str]:
 
     Those that change only the rounding come before those that change the method.
     """
-    if not is_long_run(forecast, steps):
+    if not is_long_run(forecast, steps) or forecast.run.config.learned:  # its recipes are those of the training run
         return
     parts = sorted(_parts(forecast, steps), reverse=True)
     slowest = [part for rank, part in enumerate(parts) if part.seconds > TRIAL_SECONDS * (2 if rank else 0.25)]
@@ -83,6 +83,7 @@ def cheaper_choices(forecast: Forecast, steps: StepsEstimate) -> Iterator[str]:
         if part.method:
             duration = format_rough_duration(part.seconds)
             yield f"{part.name} takes about {duration}; for a quicker, less accurate run, set {part.method}"
+        yield from flow_alternatives(forecast.run, part.name)
 
 
 class _Part(NamedTuple):
@@ -96,11 +97,8 @@ class _Part(NamedTuple):
 
 def _parts(forecast: Forecast, steps: StepsEstimate) -> Iterator[_Part]:
     stages = forecast.run.stages
-    # At a low frame rate, fast people lose their tracks or leave before a window is full.
-    follows_people = any("tracks" in stages.below(model) for model in stages.models)
     for name, seconds in _feature_seconds(forecast).items():
-        feature = stages.feature(name)
-        method = "" if follows_people and feature.cheaper_choice == LOWER_FRAME_RATE else feature.cheaper_choice
+        feature, method = stages.feature(name), cheaper_setting(forecast.run, name)
         yield _Part(seconds, name, " and ".join(_rounding(feature, forecast.on_gpu(name))), method)
     for label, seconds in steps.training.items():
         model, fraction = stages.model(label).recipe, min(0.5, TRIAL_SECONDS / max(seconds, 1.0))
