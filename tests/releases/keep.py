@@ -10,6 +10,7 @@ Run this once, with the code of the release, and commit `tests/golden/releases/C
     marked        the same with the default features and model, after `features normal` marked a false alarm
     labelled      a store of labelled videos: flow at its working size, `unusual`, AR-Net, per-video scores, baselines
     own           a project with two models of its own: a torch network and a scikit-learn pipeline on the instance
+    fused         a store with a grid of a feature, two models on each of its variants, and their fusion
     programs      the examples, the Python blocks of the documentation, and the config files
     surface.json  commands, options, config keys, names in configs, targets, documented imports
     names.json    every importable name without an underscore, with its signature
@@ -73,6 +74,34 @@ OWN_CONFIG: dict[str, Any] = {
     "published": {"clips": "clips"},
     "models": ["idea.py:Autoencoder", "idea.py:Mixture"],
 }
+FUSED_CONFIG: dict[str, Any] = {
+    "features": {"flow": {"backend": "dis", "stored_size": "working", "grid": {"size": [24, 36]}}},
+    "models": [
+        {"name": "speed.py:Speed", "label": "typical", "percentile": 50},
+        {"name": "speed.py:Speed", "label": "fastest", "percentile": 99},
+        {"name": "fusion", "of": {"typical": 1, "fastest": 0.5}},
+    ],
+}
+SPEED_MODEL = """\
+import numpy as np
+
+
+class Speed:
+    reads = ("flow",)
+
+    def __init__(self, percentile):
+        self.percentile = percentile
+
+    def speeds(self, video):
+        speeds = np.percentile(np.abs(video.open("flow")["flow"][:]), self.percentile, axis=(1, 2, 3))
+        return np.append(speeds, speeds[-1])
+
+    def fit(self, videos):
+        return {"mean": np.mean([self.speeds(video).mean() for video in videos])}
+
+    def score(self, state, video):
+        return self.speeds(video) - state["mean"]
+"""
 # What `fit` leaves on these instances is stored with the libraries' internal attributes, which an upgrade may change.
 OWN_MODELS = """\
 import numpy as np
@@ -206,6 +235,18 @@ def keep_own(folder: Path) -> None:
     shutil.rmtree(folder / "work")
 
 
+def keep_fused(folder: Path) -> None:
+    """Record a store with a feature grid and a fusion for each of its variants."""
+    lab = Lab(folder)
+    (folder / "speed.py").write_text(SPEED_MODEL, encoding="utf-8")
+    for seed, (video, speed) in enumerate({"train/walk": 1, "test/normal/stroll": 1, "test/abnormal/run": 4}.items()):
+        write_video(lab.videos / f"{video}.mp4", frames=12, speed=speed, seed=seed)
+    (labels := lab.videos / "labels" / "test" / "abnormal").mkdir(parents=True)
+    np.save(labels / "run.npy", np.arange(12) > 3)
+    lab.run(**FUSED_CONFIG)
+    shutil.rmtree(folder / "work")
+
+
 def keep_programs(folder: Path) -> None:
     """Record the examples, configs and Python blocks. The blocks of each page form one program."""
     shutil.copytree(PROJECT / "examples", folder / "examples", ignore=shutil.ignore_patterns("__pycache__"))
@@ -292,6 +333,7 @@ def _parameters(entry: Any) -> list[str]:
 JSON_COMMANDS = {
     "people": ("runs --project all", "pin --project all"),
     "labelled": ("runs --project all",),
+    "fused": ("runs --project all",),
     "lobby": (
         *("ls --project all", "ls lobby --project all", "du", "gc", "verify"),
         *(f"{command} lobby/run/flow --project all" for command in ("show", "why", "provenance")),
@@ -326,6 +368,7 @@ PARTS: dict[str, Callable[[Path], None]] = {
     "marked": keep_marked,
     "labelled": keep_labelled,
     "own": keep_own,
+    "fused": keep_fused,
     "programs": keep_programs,
 }
 
