@@ -57,9 +57,16 @@ def http_status(error: BaseException | None) -> int:
 
 
 def backoff_seconds(error: Exception, attempt: int) -> float:
-    """Return the seconds to wait after failed attempt 1, 2, ...: `Retry-After`, or else exponential backoff."""
+    """Return the seconds to wait after failed attempt 1, 2, ...: what the server asks for, or else a backoff."""
     headers = getattr(error, "headers", None) or getattr(getattr(error, "response", None), "headers", None)
-    return (retry_after(headers) if isinstance(headers, Mapping) else 0) or INITIAL_BACKOFF * 2 ** (attempt - 1)
+    asked = (retry_after(headers) or _rate_limit_reset(headers)) if isinstance(headers, Mapping) else 0
+    return asked or INITIAL_BACKOFF * 2 ** (attempt - 1)
+
+
+def _rate_limit_reset(headers: Mapping[str, str]) -> float:
+    """Return the seconds until the exhausted quotas in `RateLimit`, such as `"resolvers";r=0;t=100`, are renewed."""
+    quotas = [dict(re.findall(r";\s*(\w+)\s*=\s*(\d{1,9})", each)) for each in headers.get("RateLimit", "").split(",")]
+    return max((float(quota.get("t", 0)) for quota in quotas if quota.get("r") == "0"), default=0.0)
 
 
 def retry_after(headers: Mapping[str, str]) -> float:

@@ -26,6 +26,7 @@ class Web:
     times    number of requests that fail before the server recovers
     headers  headers sent with each failure
     asked    method and path of each request
+    sent     headers of each GET request
     """
 
     folder: Path
@@ -39,6 +40,7 @@ class Web:
     times: int = 1_000_000
     headers: dict[str, str] = field(default_factory=dict)
     asked: list[tuple[str, str]] = field(default_factory=list)
+    sent: list = field(default_factory=list)
 
     def failure(self, path: str) -> int | str | None:
         """Return the failure mode for this request, or None."""
@@ -67,6 +69,7 @@ class Handler(SimpleHTTPRequestHandler):
             self._send(HTTPStatus.METHOD_NOT_ALLOWED, b"")
 
     def do_GET(self) -> None:
+        self.web.sent.append(self.headers)
         self.web.asked.append((self.command, self.path))
         self._answer()
 

@@ -11,7 +11,8 @@ import tempfile
 import time
 import zipfile
 import zlib
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from http import HTTPStatus
 from pathlib import Path, PurePath
 
@@ -43,6 +44,7 @@ BLOCK_BYTES = 1 << 16
 DRIVE_LINK = re.compile(r"https://drive\.google\.com/(?:file/d/|open\?id=)([\w-]+)")
 DRIVE_DOWNLOAD = "https://drive.usercontent.google.com/download"
 _HUB = "https://huggingface.co/"
+_ENDPOINT = re.compile(r"https?://[^\s/]\S*", re.I)
 # Give up early on a host that has sent nothing, so that an offline machine fails quickly.
 CONNECTION_TRIES = 2
 
@@ -57,6 +59,13 @@ def download_weights(name: str, folder: Path) -> Path:
     """
     if name.startswith(HUB_PREFIX):
         return download_from_hub(name.removeprefix(HUB_PREFIX), folder)
+    with _terminal_progress(name) as progress:
+        return download_catalog_file(PurePath(name).name, folder / PurePath(name).parent, progress)
+
+
+@contextmanager
+def _terminal_progress(name: str) -> Iterator[DownloadProgress]:
+    """Yield a callback that shows a download's progress in one line of a terminal."""
     last_update, start = 0.0, time.monotonic()
 
     def progress(done: int, total: int) -> None:
@@ -72,7 +81,7 @@ def download_weights(name: str, folder: Path) -> Path:
             )
 
     try:
-        return download_catalog_file(PurePath(name).name, folder / PurePath(name).parent, progress)
+        yield progress
     finally:
         if last_update:
             print(file=sys.stderr)
@@ -136,11 +145,31 @@ def _sources(entry: CatalogEntry) -> dict[str, str]:
 def _hub_endpoint() -> str:
     """Return `HF_ENDPOINT`, or else the Hub, with a final slash. A value that is not a URL gets a warning."""
     endpoint = os.environ.get("HF_ENDPOINT", "").strip()
-    if re.fullmatch(r"https?://[^\s/]\S*", endpoint, re.I):
+    if _ENDPOINT.fullmatch(endpoint):
         return endpoint.rstrip("/") + "/"
     if endpoint:  # not shown, since it may hold a password
         LOGGER.warning("HF_ENDPOINT is ignored, because it is not a URL; set it to https://HOST")
     return _HUB
+
+
+def _authorization(url: str) -> dict[str, str]:
+    """Return the header with the token that the Hub's client would send, if `url` is on its endpoint."""
+    endpoint = os.environ.get("HF_ENDPOINT", "").strip() or _HUB
+    if not _ENDPOINT.fullmatch(endpoint) or not url.startswith(endpoint.rstrip("/") + "/"):
+        return {}
+    from huggingface_hub.utils import build_hf_headers
+
+    return {name: value for name, value in build_hf_headers().items() if name == "authorization"}
+
+
+def _request(url: str, headers: dict[str, str]) -> requests.Response:
+    """Start a download. requests drops the token when it is redirected to another host or port."""
+    if authorization := _authorization(url):
+        response = requests.get(url, headers=headers | authorization, stream=True, timeout=TIMEOUT)
+        if response.status_code not in (HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN):
+            return response
+        response.close()  # an expired token must not block a public file
+    return requests.get(url, headers=headers, stream=True, timeout=TIMEOUT)
 
 
 def _fetch_any(entry: CatalogEntry, path: Path, progress: DownloadProgress) -> Path:
@@ -244,7 +273,7 @@ def _root_cause(error: Exception) -> str:
 def _resume_download(url: str, target: Path, progress: DownloadProgress) -> None:
     received = target.stat().st_size if target.exists() else 0
     headers = {"Accept-Encoding": "identity", **({"Range": f"bytes={received}-"} if received else {})}
-    with requests.get(url, headers=headers, stream=True, timeout=TIMEOUT) as response:
+    with _request(url, headers) as response:
         if received and response.status_code == HTTPStatus.REQUESTED_RANGE_NOT_SATISFIABLE:
             return  # the file is complete; its digest shows whether it is correct
         if 400 <= response.status_code < 500 and response.status_code not in BUSY_STATUSES:
