@@ -12,6 +12,7 @@ from features.datasets.people import NO_TRACK_ID, People
 from features.errors import Damaged, NotStored
 from features.evaluate.cells import ScoreMaps
 from features.extract.poses.table import person_boxes
+from features.models.events import median_smooth
 from features.models.scores import (
     CELL_ATTENTION,
     CELL_GRIDS,
@@ -30,6 +31,7 @@ from features.models.scores import (
 from features.store.artifact import Artifact
 from features.utils.formatting import format_duration, format_rough_duration
 from features.utils.safe_read import from_record
+from features.video.rate import DEFAULT_FPS
 
 # Footage supports a false-alarm rate once that rate would give this many alarms in it (the rule of three).
 MIN_EXPECTED_ALARMS = 3
@@ -156,6 +158,17 @@ class Scores:
             NotStored: The video was not scored.
         """
         return self._video_rows(SCORES, self._frames, source)
+
+    @cached_property
+    def _level(self) -> float:
+        """The level of all videos: the mean of the midpoints between each one's lowest and highest smoothed score.
+
+        A median would be the anomalies' own score if they fill most of the videos.
+        """
+        curves = (median_smooth(self.frames(source), DEFAULT_FPS) for source in self.sources)
+        midpoints = [(curve.min() + curve.max()) / 2 for curve in curves if np.isfinite(curve).any()]
+        # The mean of equal values may round to just below them.
+        return float(max(np.mean(midpoints), min(midpoints))) if midpoints else np.inf
 
     @property
     def has_snapshots(self) -> bool:

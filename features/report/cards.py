@@ -126,8 +126,12 @@ def highlighted_events(
 
 
 def videos_with_cards(videos: Sequence[ReportVideo], scorer: str) -> list[ReportVideo]:
-    """Return the videos that get a card, sorted by descending top event score."""
-    return sorted(videos, key=lambda video: -_top_score(video, scorer))[:MAX_CARDS]
+    """Return the videos that get a card, by descending top event score; then those without events, by score."""
+    return sorted(videos, key=lambda video: (-_top_score(video, scorer), -_highest_score(video, scorer)))[:MAX_CARDS]
+
+
+def _highest_score(video: ReportVideo, scorer: str) -> float:
+    return float(np.fmax.reduce(np.asarray(video.curves.get(scorer, ()), float), initial=-np.inf))
 
 
 def _top_score(video: ReportVideo, scorer: str) -> float:

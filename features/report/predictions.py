@@ -9,10 +9,10 @@ from itertools import islice
 import numpy as np
 
 from features.datasets.people import NO_TRACK_ID, People
-from features.evaluate.events import DescribedEvent, describe_event
+from features.evaluate.events import DescribedEvent, _peaks_or_plateaus, describe_event
 from features.evaluate.scores import Outage, SpeedMeasures
 from features.extract.boxes.backend import COCO80
-from features.models.events import find_events, median_smooth
+from features.models.events import median_smooth
 from features.report.event_table import OUTAGE_TEXTS
 from features.report.frame_info import FrameDetection, FrameInfo, ScoreCurve
 from features.store.artifact import Artifact
@@ -66,6 +66,7 @@ class VideoPredictions:
     words: tuple[str, ...] = ()
     measures: SpeedMeasures | None = None
     outages: Sequence[Outage] = ()
+    _level: float = field(default=np.inf, kw_only=True)  # of all the scored videos
 
     @cached_property
     def curve(self) -> ScoreCurve:
@@ -76,7 +77,7 @@ class VideoPredictions:
     def moments(self) -> list[DescribedEvent]:
         """The top events, highest score first."""
         reasons = self.objects[:, 5:] if self.reasons is None else self.reasons
-        events = islice(find_events(self.curve.scores, self.fps), MAX_EVENTS_PER_VIDEO)
+        events = islice(_peaks_or_plateaus(self.curve.scores, self.fps, lambda: self._level), MAX_EVENTS_PER_VIDEO)
         return [describe_event(event, self.objects, reasons, self.words, self.fps, self.measures) for event in events]
 
     @cached_property
