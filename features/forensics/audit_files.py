@@ -4,6 +4,7 @@ A file holds either one array per video, or a single row with all videos concate
 """
 
 import logging
+import os
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
@@ -92,7 +93,7 @@ def _read_path(
         if suffix == ".npz":
             return _read_npz(path, kind)
         if suffix == ".json":
-            return _read_json_values(path, kind, column, unused[path])
+            return _read_json_values(path, kind, column, alone, unused[path])
         if suffix == ".parquet":
             return _read_parquet(path, kind, column, unused[path])
     raise DatasetError(f"{path}: unsupported format for scores or labels; expected {SUPPORTED_FORMATS}")
@@ -358,7 +359,7 @@ def _read_folder(path: Path, kind: ColumnKind, column: str, unused: dict[Path, l
     for suffixes in ((".npy",), (*TABLE_SUFFIXES, *WORKBOOK_SUFFIXES), (".parquet",), (".json",)):
         candidates = (file for file in entries if file.suffix.lower() in suffixes and file.name[0] != ".")
         files = files or {file.relative_to(path).with_suffix("").as_posix(): file for file in candidates}
-    result, numbered = ByVideo(), True
+    result, numbered, origins = ByVideo(), True, dict[str, Path]()
     for name, file in files.items():
         try:
             values = _read_path(file, kind, column, True, unused)
@@ -369,8 +370,13 @@ def _read_folder(path: Path, kind: ColumnKind, column: str, unused: dict[Path, l
             continue
         numbered = numbered and isinstance(values, FrameIndexed)
         for video, row in values.items() if isinstance(values, dict) else [("", values)]:
-            if result.setdefault(video or name, row) is not row:
-                raise DatasetError(f"{path} has two files with values for {video or name}; keep one")
+            if (other := origins.setdefault(video or name, file)) != file:
+                keyed = video and file.suffix.lower() == ".json"
+                raise DatasetError(
+                    f"{path} has two files with values for {video or name}; keep one of {os.path.relpath(other, path)} "
+                    f"and {os.path.relpath(file, path)}{', whose keys were read as videos' if keyed else ''}"
+                )
+            result[video or name] = row
     if not result:
         raise DatasetError(f"{path} contains no .npy file; expected {SUPPORTED_FORMATS}")
     return FrameIndexed(result) if numbered else result
@@ -383,7 +389,9 @@ def _read_npz(path: Path, kind: ColumnKind) -> np.ndarray | ByVideo:
         return _select_kind({name: _as_row(stored[name], name) for name in stored.files}, kind)
 
 
-def _read_json_values(path: Path, kind: ColumnKind, column: str, unused: list[str]) -> np.ndarray | ByVideo:
+def _read_json_values(
+    path: Path, kind: ColumnKind, column: str, alone: bool, unused: list[str]
+) -> np.ndarray | ByVideo:
     content = read_json(path, nan=True)
     if isinstance(content, list) and content and isinstance(content[0], dict):
         names = list(content[0])
@@ -391,6 +399,12 @@ def _read_json_values(path: Path, kind: ColumnKind, column: str, unused: list[st
         return _read_records(
             path, names, ([record.get(name, "") for name in names] for record in content), kind, column, unused
         )
+    if alone and _is_by_frame(content):
+        return _read_records(path, ("frame", kind.name), content.items(), kind, "", unused)
+    if _is_by_video_and_frame(content):
+        rows = [(video, *pair) for video, values in content.items() for pair in values.items()]
+        check_cells(path, 3 * len(rows))
+        return _read_records(path, ("video", "frame", kind.name), rows, kind, "", unused)
     if kind is LABEL:
         content = _words_as_labels(content)
     if not isinstance(content, dict):
@@ -404,6 +418,19 @@ def _read_json_values(path: Path, kind: ColumnKind, column: str, unused: list[st
     return _select_kind(
         {str(name): _as_row(_nulls_as_nan(values), str(name)) for name, values in content.items()}, kind
     )
+
+
+def _is_by_frame(content: Any) -> bool:
+    """Return whether JSON content maps frame numbers to single values."""
+    pairs = content.items() if isinstance(content, dict) else ()
+    return bool(pairs) and all(key.isdecimal() and not isinstance(value, list | dict) for key, value in pairs)
+
+
+def _is_by_video_and_frame(content: Any) -> bool:
+    """Return whether JSON content is `{video: {frame: value}}`, and not pandas' `{column: {row: value}}`."""
+    if not isinstance(content, dict) or any(name.lower() in ("frame", "score", "label") for name in content):
+        return False
+    return any(content.values()) and all(values == {} or _is_by_frame(values) for values in content.values())
 
 
 def _words_as_labels(content: Any) -> Any:

@@ -239,3 +239,33 @@ def test_frames_are_counted_in_the_videos_that_are_present(tmp_path: Path, capsy
     assert main(command) == 0
     printed = capsys.readouterr().out
     assert "85 frames" in printed and "100.0" in printed
+
+
+@pytest.mark.parametrize("one_file", [False, True])
+@pytest.mark.parametrize(("first", "step"), [(0, 16), (0, 1), (1, 1)])
+def test_mappings_from_frame_to_score_equal_a_table(tmp_path, monkeypatch, capsys, one_file, first, step):
+    monkeypatch.chdir(tmp_path)
+    labels = {name: np.arange(160) // 32 == part for name, part in (("1", 1), ("2", 3))}
+    np.savez("labels.npz", **labels)
+    scores = {name: {str(n + first): float(row[n]) for n in range(0, 160, step)} for name, row in labels.items()}
+    Path("scores").mkdir()
+    for name, content in ({"scores": scores} if one_file else {f"scores/{n}": scores[n] for n in scores}).items():
+        Path(f"{name}.json").write_text(json.dumps(content, sort_keys=True))  # "112" comes before "16"
+    rows = [f"{name},{frame},{score}" for name in scores for frame, score in scores[name].items()]
+    Path("scores.csv").write_text("\n".join(["video,frame,score", *rows]))
+    path = Path("scores.json" if one_file else "scores")
+    np.testing.assert_equal(read_values(path), read_values(Path("scores.csv")))
+    assert main(["audit", str(path), "--ground-truth", "labels.npz"]) != 2
+    assert "100.0" in capsys.readouterr().out
+
+
+def test_numbers_at_the_top_of_a_single_file_are_videos(tmp_path):
+    (tmp_path / "s.json").write_text('{"1": 0.4, "2": 0.9}')
+    np.testing.assert_equal(read_values(tmp_path / "s.json"), {"1": [0.4], "2": [0.9]})
+
+
+def test_files_with_the_same_keys_are_both_named(tmp_path):
+    for name in "ab":
+        (tmp_path / f"{name}.json").write_text('{"first": 0.4}')
+    with pytest.raises(DatasetError, match=r"a\.json and b\.json.*read as videos"):
+        read_values(tmp_path)
