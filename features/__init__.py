@@ -129,7 +129,12 @@ def compute(
 
 
 def run(
-    config: "str | PathLike[str] | None" = None, *, cores: int | None = None, get_weights: bool = False, **changes: Any
+    config: "str | PathLike[str] | None" = None,
+    *,
+    cores: int | None = None,
+    get_weights: bool = False,
+    get_data: bool = False,
+    **changes: Any,
 ) -> "RunResult":
     """Run the pipeline, as `features run --config-file CONFIG` does, from a script or a notebook.
 
@@ -140,6 +145,7 @@ def run(
             if there are none, `config.yaml` or else the demo is run.
         cores: Number of CPU cores to use. Defaults to all.
         get_weights: Whether to download missing weight files.
+        get_data: Whether to download and unpack a benchmark's missing files.
         **changes: Top-level keys that replace those of the config, such as `models=["idea.py:Distance"]`.
 
     Returns:
@@ -156,4 +162,4 @@ def run(
     """
     from features.cli.shared._run_function import run_pipeline
 
-    return run_pipeline(config, changes, cores, get_weights)
+    return run_pipeline(config, changes, cores, get_weights, get_data)

@@ -6,6 +6,7 @@ Importing this module loads no network library, so plug-ins can be imported at p
 
 from features.datasets.annotations.labels import FrameLabels, IntervalLabels
 from features.datasets.base import Dataset, Video
+from features.datasets.sources import DataSource
 from features.extract.boxes.backend import DETECTOR, BoxBackend, BoxBackendRecipe, FrameBlock, unscored_rows
 from features.extract.clips.backend import ClipBackend, ClipBackendRecipe
 from features.extract.clips.table import ClipRows
@@ -41,6 +42,7 @@ __all__ = [
     "ClipRows",
     "Context",
     "Cuts",
+    "DataSource",
     "Dataset",
     "Detections",
     "Extractor",

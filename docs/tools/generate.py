@@ -22,7 +22,8 @@ from docs.tools.options import NESTED_CLASSES, describe_options, further_options
 from features.cli import GROUPS
 from features.config.schema import Config
 from features.datasets._holdout import HoldOutOptions
-from features.registry import BUILTIN
+from features.registry import BUILTIN, find
+from features.utils.formatting import format_size
 
 PROJECT = Path(__file__).parents[2]
 CPU_WHEELS = "https://download.pytorch.org/whl/cpu"
@@ -195,6 +196,21 @@ def _registry_table() -> Iterator[str]:
         yield f"| {label} | {', '.join(f'`{name}`' for name in BUILTIN[group])} |"
 
 
+def _source_table() -> Iterator[str]:
+    yield "| dataset | file | holds | size | terms | how to get it |"
+    yield "|---|---|---|---|---|---|"
+    datasets: dict[Any, list[str]] = {}
+    for name in BUILTIN["dataset"]:
+        options = {"part": "ped1", "labels": "masks"} if name == "ucsd" else {}  # these need a second file
+        for source in find("dataset", name)(None, Path(), **options).data_sources():
+            datasets.setdefault(source, []).append(f"`{name}`")
+    for source, names in datasets.items():
+        how = "; ".join(filter(None, ("`--get-data`" if source.sha256 else "manually", source.note)))
+        size = format_size(source.size) if source.size else ""
+        cells = (", ".join(names), f"[{source.name}]({source.url})", ", ".join(source.holds), size, source.terms, how)
+        yield f"| {' | '.join(cells)} |"
+
+
 def _command_tables() -> Iterator[str]:
     """Yield one section per command group, in the order of `features --help`."""
     for group, commands in GROUPS.items():
@@ -225,6 +241,7 @@ def _import_table() -> Iterator[str]:
 TABLES: dict[str, Callable[[], Iterator[str]]] = {
     "keys": _config_key_table,
     "names": _registry_table,
+    "sources of datasets": _source_table,
     "commands": _command_tables,
     "documented imports": _import_table,
     "presets of clips": presets.settings_table,

@@ -51,7 +51,7 @@ def for_listing_videos(config: Config, manifest: Manifest) -> Config:
     generates_videos = find("dataset", config.dataset_name).ready is not Dataset.ready  # `work` is only read
     own = own_project(manifest) if own_config(manifest) else None
     work = (own or Path(manifest.path)) / config.work if own or generates_videos else _scratch_folder()
-    return config.model_copy(update={"root": config.root and Path(manifest.path, config.root), "work": work})
+    return config.model_copy(update={"root": config._find_root(Path(manifest.path)), "work": work})
 
 
 @cache

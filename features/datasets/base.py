@@ -14,7 +14,8 @@ from pydantic import BaseModel, BeforeValidator, ConfigDict, ValidationError
 from features.datasets._seconds import seconds_hint
 from features.datasets.annotations.labels import FrameLabels, IntervalLabels
 from features.datasets.files import cached_array
-from features.errors import ConfigError, DatasetError
+from features.datasets.sources import _INPUTS, DataSource, _with_sources
+from features.errors import ConfigError, DatasetError, FeaturesError
 from features.registry import nearest
 from features.store.digest import digest, file_digest
 from features.utils.formatting import format_count
@@ -183,6 +184,9 @@ class Dataset(ABC):
     headline_metric: Literal["micro_auc", "ap"] = "micro_auc"
     options: DatasetOptions
     _lists_test_videos = True
+    # Set if a config opened the dataset: which of `videos`, `poses` and `clips` it reads, and its root by default.
+    _config_inputs: frozenset[str] = frozenset()
+    _default_root: Path | None = None
 
     def __init__(self, root: Path | None, work: Path, **options: Any) -> None:
         """Validate the options. No files are read yet.
@@ -213,10 +217,34 @@ class Dataset(ABC):
     def folder(self) -> Path:
         """The root folder. Raises ConfigError if it is not set, and DatasetError if it is not a folder."""
         if self.root is None:
-            raise ConfigError(f"dataset {self.name!r} needs 'root', the folder of {self.title}; set root: FOLDER")
+            problem = f"dataset {self.name!r} needs 'root', the folder of {self.title}; set root: FOLDER"
+            raise self._missing_data(ConfigError(problem))
         if not self.root.is_dir():
-            raise DatasetError(f"dataset {self.name!r}: {self.root} is not a folder; check 'root'")
+            raise self._missing_data(f"dataset {self.name!r}: {self.root} is not a folder; check 'root'")
         return self.root
+
+    def data_sources(self) -> Sequence[DataSource]:
+        """Return where the dataset's files are published, for error messages and `--get-data`."""
+        return ()
+
+    def _missing_data(self, problem: str | FeaturesError, *lacks: str, folder: Path | None = None) -> FeaturesError:
+        """Return the error for missing files, with the sources of what the config `lacks`: by default, everything.
+
+        `folder` is where an option has them looked for instead of the root.
+        """
+        error = DatasetError(problem) if isinstance(problem, str) else problem
+        if self._default_root is None:
+            return error
+        declared = self.data_sources()
+        inputs = self._config_inputs & {content for source in declared for content in source.holds} or set(_INPUTS)
+        needed = [each for each in declared if inputs & set(each.holds) or not set(each.holds) & set(_INPUTS)]
+        where = folder or self._data_folder(self.root or self._default_root)
+        writable = folder is None and not where.is_file()
+        return _with_sources(error, needed, lacks or (*inputs, "lists", "labels"), where, writable)
+
+    def _data_folder(self, root: Path) -> Path:
+        """Return the folder in which missing files belong."""
+        return root
 
     def option_folder(self, option: str) -> Path | None:
         """Return the folder that an option names, or None. Raises DatasetError if it is not a folder."""

@@ -43,11 +43,11 @@ def open_validation(config: Config, dataset: Dataset) -> Dataset | None:
     if not isinstance(dataset, HoldOut) and getattr(getattr(dataset, "options", None), "scored", "") != "test":
         return None
     whole, options = whole_dataset(dataset), {**config.dataset_options, "scored": VALIDATION}
-    validation = create_dataset(type(whole), config.root, config.work / "datasets", options)
+    validation = create_dataset(type(whole), config._find_root(), config.work / "datasets", options)
     if isinstance(validation, HoldOut):
         validation.needs_auc = False
-    if hasattr(whole, "crop_axis"):  # as `open_dataset` has set it
-        vars(whole_dataset(validation))["crop_axis"] = whole.crop_axis
+    from_config = ("crop_axis", "_computes_clips", "_config_inputs", "_default_root")  # as `open_dataset` has set them
+    vars(whole_dataset(validation)).update({name: getattr(whole, name) for name in from_config if hasattr(whole, name)})
     return validation
 
 

@@ -16,6 +16,7 @@ from features.datasets._splits import VALIDATION
 from features.datasets.base import Dataset, Video
 from features.datasets.precomputed.boxes import BOXES_ROLE, in_shared_file, input_digests, with_frame_offsets
 from features.datasets.precomputed.matching import attach_precomputed, require_precomputed
+from features.datasets.sources import _INPUTS
 from features.errors import ConfigError
 from features.extract.clips._crop_axis import configured_crop_axis
 from features.pipeline._validation_videos import (
@@ -198,19 +199,21 @@ def _failures(
 def open_dataset(config: Config) -> Dataset:
     """Open the dataset of a config."""
     kind = find("dataset", config.dataset_name)
-    dataset = create_dataset(kind, config.root, config.work / "datasets", config.dataset_options)
+    dataset = create_dataset(kind, config._find_root(), config.work / "datasets", config.dataset_options)
     if hasattr(whole := whole_dataset(dataset), "crop_axis"):  # it takes the length of a video from its feature file
         whole.crop_axis = configured_crop_axis(config.features.get("clips"))
     if hasattr(whole, "_computes_clips"):
-        whole._computes_clips = _computes_clips(config)
+        whole._computes_clips = not all(_imports(config, "clips"))
+    imported = frozenset(kind for kind in _INPUTS if any(_imports(config, kind)) and kind not in config.published)
+    whole._config_inputs, whole._default_root = imported or frozenset({"videos"}), config._default_root
     return dataset
 
 
-def _computes_clips(config: Config) -> bool:
-    """Return whether a variant of `clips` runs a network. A dataset is opened before the recipes are resolved."""
-    choices = config.features.get("clips", ())
+def _imports(config: Config, kind: str) -> list[bool]:
+    """Return whether each variant of a feature is imported. A dataset is opened before the recipes are resolved."""
+    choices = config.features.get(kind, ())
     entries = choices if isinstance(choices, list | tuple) else [choices]
-    return any((entry if isinstance(entry, str) else entry.get("backend")) != "import" for entry in entries)
+    return [(entry if isinstance(entry, str) else entry.get("backend")) == "import" for entry in entries]
 
 
 def list_videos(config: Config, dataset: Dataset, stages: Stages) -> list[Video]:
@@ -232,6 +235,9 @@ def _videos_for(config: Config, dataset: Dataset, stages: Stages) -> list[Video]
             read = ", ".join(stages.roles) or "none"
             hint = nearest(role, stages.roles)
             raise ConfigError(f"config key 'published': no configured feature reads {role!r}{hint}; available: {read}")
+    whole = whole_dataset(dataset)
+    if any(recipe.decodes for recipe in stages.features.values()):
+        whole._config_inputs |= {"videos"}
     validation = open_validation(config, dataset) if any(map(wants_validation, stages.models)) else None
     extra = labelled_validation_videos(validation)
     if BOXES_ROLE in config.published and (isinstance(dataset, HoldOut) or (extra and validation is not dataset)):
@@ -242,8 +248,7 @@ def _videos_for(config: Config, dataset: Dataset, stages: Stages) -> list[Video]
     videos = keep_roles(
         attach_precomputed(with_validation_videos(dataset.videos(), extra), config.published), stages.roles
     )
-    # An imported feature requires the files of the role with its name. Files of other roles are optional.
-    require_precomputed(videos, [recipe.kind for recipe in stages.features.values() if recipe.kind in recipe.roles])
+    _require_inputs(whole, stages, videos)
     if any(stage.recipe.taught in ("videos", "frames") and "test" in stage.recipe.trains_on for stage in stages.models):
         videos = [
             video if video.split == VALIDATION else replace(video, annotation=dataset.annotation(video))
@@ -256,14 +261,22 @@ def _videos_for(config: Config, dataset: Dataset, stages: Stages) -> list[Video]
         ]
     if any(stage.recipe.by_hour for stage in stages.models):
         videos = [replace(video, began=dataset.began(video)) for video in videos]
+    return videos
+
+
+def _require_inputs(whole: Dataset, stages: Stages, videos: Sequence[Video]) -> None:
+    """Raise ConfigError if no video has the precomputed files or the frames that a feature reads."""
+    # An imported feature requires the files of the role with its name. Files of other roles are optional.
+    for kind in (recipe.kind for recipe in stages.features.values() if recipe.kind in recipe.roles):
+        try:
+            require_precomputed(videos, [kind])
+        except ConfigError as error:
+            raise whole._missing_data(error, kind) from None
     if videos and all(video.recording for video in videos):
         for name, recipe in stages.features.items():
             if recipe.decodes:
-                raise ConfigError(
-                    f"the feature {name!r} needs frames, but {dataset.name} provides only poses; "
-                    f"remove it from 'features', or import it"
-                )
-    return videos
+                problem = f"the feature {name!r} needs frames, but {whole.name} provides only poses"
+                raise whole._missing_data(ConfigError(f"{problem}; remove it from 'features', or import it"), "videos")
 
 
 def require_training_labels(stage: ModelStage, videos: Sequence[Video]) -> None:

@@ -168,7 +168,7 @@ def _find_videos(manifest: Manifest, dataset: str, names: Sequence[str], root: P
     """Locate the named source videos through the configs of a manifest; `root` overrides the dataset folder."""
     reason = "its config is unknown"
     for config in _configs(manifest):
-        folder = root or (config.root and Path(manifest.path, config.root))
+        folder = root or config._find_root(Path(manifest.path))
         try:
             listed = _list_videos(config, manifest, root)
             return [replace(listed[name], path=listed[name].path.absolute()) for name in names]

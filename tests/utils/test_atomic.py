@@ -28,7 +28,13 @@ from features.utils.atomic import (
 DEAD = "999999999"  # no process has this PID
 # Modules that may rename files: leases are moved aside, downloads resume, and exports are moved into place once all are
 # written.
-OTHERS = {"utils/atomic.py", "store/leases.py", "extract/pretrained/downloads.py", "exchange/export/output.py"}
+OTHERS = {
+    "utils/atomic.py",
+    "store/leases.py",
+    "extract/pretrained/downloads.py",
+    "pipeline/_get_data/fetch.py",
+    "exchange/export/output.py",
+}
 
 
 @pytest.fixture(params=[0o022, 0o077])

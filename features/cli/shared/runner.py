@@ -40,6 +40,7 @@ def _finished_run(
     get_weights: bool,
     origin: str | None = None,
     brief: bool = False,
+    get_data: bool = False,
 ) -> Iterator[int]:
     """Run like `run_config` and yield the status. No other run can replace the results until the block ends.
 
@@ -48,13 +49,14 @@ def _finished_run(
     """
     from features.config.schema import read_config_keys
     from features.config.writer import write_config
+    from features.pipeline._get_data.prompt import inspect_with_data
     from features.pipeline.checks.config_errors import check_config
     from features.pipeline.checks.weights_prompt import get_missing_weights
     from features.pipeline.inspection import inspect_run
 
     require_opencv()
     config = check_config(read_config_keys(file)) if values is None else check_config(values, typed=False)
-    planned = inspect_run(config)  # before the lock, so that an invalid config creates no folder
+    planned = inspect_with_data(config, get_data)  # before the lock, so that an invalid config creates no folder
     if values is not None:
         _check_name_unused(file, values)
     downloaded = get_missing_weights(planned, get_weights)

@@ -2,7 +2,7 @@
 
 import json
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -19,6 +19,7 @@ from features.datasets.base import Split
 from features.datasets.benchmarks.base_pose import TRACKED_PERSON_SUFFIX, PoseClip, PoseDataset, SizedOptions
 from features.datasets.discovery._links import files_once
 from features.datasets.discovery.videos import find_clip_files, normalize_nfc, videos_by_id
+from features.datasets.sources import DataSource
 from features.errors import DatasetError
 from features.utils.formatting import format_count
 from features.utils.safe_read import reading
@@ -138,6 +139,11 @@ class Aihub(PoseDataset):
     def __init__(self, root: Path | None, work: Path, **options: Any) -> None:
         super().__init__(root, work, **options)
         self._split_notes: list[str] = []
+
+    def data_sources(self) -> Sequence[DataSource]:
+        """Return the publisher's portal."""
+        note = "register there; poses are not published, so extract them from the videos"
+        return [DataSource("CCTV videos and label files", "https://aihub.or.kr", ("videos", "labels"), note=note)]
 
     def find(self, root: Path) -> Mapping[str, PoseClip]:
         """Find the videos, and poses that have no video. Training clips come first, each split in natural order."""

@@ -20,10 +20,31 @@ from features.datasets.annotations.labels import PixelLabels
 from features.datasets.annotations.video_lists import check_frame_count
 from features.datasets.base import Split
 from features.datasets.benchmarks.base_numbered import BenchmarkTotals, ClipLayout, NumberedBenchmark
+from features.datasets.sources import DataSource
 from features.errors import DatasetError
 from features.utils.safe_read import reading
 
 MASK_FOLDERS = ("ground_truth_demo/testing_label_mask", "testing_label_mask", ".")
+# The digests are those that anomalib @b723368 verifies.
+_SITE = "http://www.cse.cuhk.edu.hk/leojia/projects/detectabnormal"
+_VIDEOS = DataSource(
+    "Avenue_Dataset.zip",
+    f"{_SITE}/Avenue_Dataset.zip",
+    ("videos",),
+    folder="Avenue Dataset",
+    size=813_227_845,
+    sha256="fc9cb8432a11ca79c18aa180c72524011411b69d3b0ff27c8816e41c0de61531",
+    terms="reportedly for academic research",
+)
+_MASKS = DataSource(
+    "ground_truth_demo.zip",
+    f"{_SITE}/ground_truth_demo.zip",
+    ("labels",),
+    folder="ground_truth_demo",
+    size=931_269,
+    sha256="60fec1728ec8f73a58aad3aeb5729d70a805a47e0b8eb4bf91ab67ef06386d77",
+    terms=_VIDEOS.terms,
+)
 
 
 @dataclass(frozen=True)
@@ -94,6 +115,11 @@ class Avenue(NumberedBenchmark):
         width=640,
         abnormal={"masks": 3712, "intervals": 3712},
     )
+
+    def data_sources(self) -> Sequence[DataSource]:
+        """Return the archive of videos, and that of the masks unless the options choose other labels."""
+        needs_masks = self.options.labels in ("auto", "masks")
+        return (_VIDEOS, _MASKS) if needs_masks else (_VIDEOS,)
 
     def video_id(self, split: Split, number: int) -> str:
         """Return an ID such as `training/01` or `testing/01`, in every layout."""

@@ -149,7 +149,7 @@ class NumberedBenchmark(Dataset):
         clips = find_clips(root, self.bases, self.layouts)
         if clips is None:
             examples = ", or ".join(layout.example for layout in self.layouts)
-            raise DatasetError(
+            raise self._missing_data(
                 f"dataset {self.name!r}: expected {expected['training']} training and {expected['test']} test clips "
                 f"under {root}, as {examples}; found {format_listing(root)}; check 'root'"
             )
@@ -198,10 +198,12 @@ class NumberedBenchmark(Dataset):
             expected = "masks or intervals" if wanted == "auto" else wanted
             coverage = [f"{labels.text} for {len(labels.clips.keys() & test)}" for labels in available]
             missing = sorted(test.difference(*(labels.clips for labels in available))) or sorted(test)
-            raise DatasetError(
+            raise self._missing_data(
                 f"dataset {self.name!r}: expected {expected} for {len(test)} test clips under {self.root}, "
                 f"found {' and '.join(coverage) or 'none'} (missing: {format_ranges(missing)}); "
-                f"add them, set masks: FOLDER, or set labels: none"
+                f"add them, set masks: FOLDER, or set labels: none",
+                "labels",
+                folder=self.options.masks,
             )
         return complete
 

@@ -25,11 +25,23 @@ from features.datasets.discovery.videos import format_listing
 from features.datasets.files import cached_count
 from features.datasets.formats import detect
 from features.datasets.formats.trajectories import csv_files
+from features.datasets.sources import DataSource
 from features.errors import ConfigError, DatasetError
 from features.utils.formatting import format_count
 
 # STG-NF loads only files with this suffix (orhir/STG-NF @edb5f32, dataset.py).
 TRACKED_PERSON_SUFFIX = "_alphapose_tracked_person.json"
+# The link is in STG-NF's README. The digest is from a third party's record of a download.
+_STGNF_POSES = DataSource(
+    "stgnf-data.zip",
+    "https://drive.google.com/file/d/1o9h3Kh6zovW4FIHpNBGnYIRSbGCu-qPt",
+    ("poses", "labels"),
+    folder="data",
+    size=1_333_217_246,
+    sha256="b4ecd5b7b7d79ecd09b45a56295b8dd70914154ce7b1f1fb211bef2d5be0bb02",
+    terms="its repository is CC BY-NC 4.0",
+    note="STG-NF's poses, with a third party's copy of the labels; save it under this name",
+)
 
 
 class PoseDatasetOptions(DatasetOptions):
@@ -116,7 +128,7 @@ class PoseDataset(Dataset):
         root = self.folder
         clips = dict(self.find(root))
         if not clips:
-            raise DatasetError(
+            raise self._missing_data(
                 f"dataset {self.name!r}: expected {self.expected} under {root}; "
                 f"found {format_listing(root)}; check 'root'"
             )
@@ -143,9 +155,10 @@ class PoseDataset(Dataset):
         test = [name for name, clip in self.clips.items() if clip.split == "test"]
         missing = [name for name in test if self.clips[name].labels is None]
         if missing and self.options.labels != "none":
-            raise DatasetError(
+            raise self._missing_data(
                 f"dataset {self.name!r}: expected labels for {len(test)} test clips under {self.root}, found "
-                f"{len(test) - len(missing)} (missing: {_first_few(missing)}); add them, or set labels: none"
+                f"{len(test) - len(missing)} (missing: {_first_few(missing)}); add them, or set labels: none",
+                "labels",
             )
         return list(self._videos_by_id.values())
 

@@ -141,10 +141,13 @@ class WeakDataset(Dataset):
         by_id = self._by_id(self.listed(folders))
         if not by_id:
             where = chosen or root
-            raise DatasetError(
+            may_have_videos = chosen or any(path.is_dir() for path in root.glob("[!.]*"))
+            raise self._missing_data(
                 f"dataset {self.name!r}: expected {self.expected} in {where}; "
                 f"found {format_listing(where)}; add them, or set "
-                "lists: FOLDER"
+                "lists: FOLDER",
+                *(["lists"] if may_have_videos else []),
+                folder=chosen,
             )
         return by_id
 
@@ -194,10 +197,12 @@ class WeakDataset(Dataset):
         available = {name: video for name, video in candidates.items() if video is not None}
         if candidates and not available:
             folders = " or ".join(str(folder.relative_to(root)) for folder in self.feature_folders(root))
-            raise DatasetError(
+            raise self._missing_data(
                 f"dataset {self.name!r}: none of the {len(candidates)} listed videos (the first is {in_order[0].name}) "
                 f"is under {root} as a video, a folder of images, or features in {folders}; check 'root', or point to "
-                "the features with clips: FOLDER"
+                "the features with clips: FOLDER",
+                "videos",
+                "clips",
             )
         return available
 

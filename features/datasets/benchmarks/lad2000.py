@@ -20,6 +20,7 @@ from pydantic import Field
 from features.datasets.annotations.clip_labels import labels_to_intervals
 from features.datasets.annotations.video_lists import first_file, read_lines
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, Split
+from features.datasets.benchmarks import avenue, shanghaitech, ucf_crime, ucsd
 from features.datasets.benchmarks.avenue import Avenue
 from features.datasets.benchmarks.base_numbered import FoundClips, NumberedBenchmark, find_clips
 from features.datasets.benchmarks.base_weak import WeakDataset, WeakEntry, WeakOptions
@@ -28,6 +29,7 @@ from features.datasets.benchmarks.ucf_crime import CLASSES as UCF_CLASSES
 from features.datasets.benchmarks.ucf_crime import _official_folder, category_of
 from features.datasets.benchmarks.ucsd import Ucsd
 from features.datasets.formats.unpickle import read_plain_pickle
+from features.datasets.sources import DataSource
 from features.errors import DatasetError
 from features.utils.safe_read import reading
 
@@ -92,6 +94,28 @@ class Lad2000(WeakDataset):
         self.classes = {"LAD2000": CLASSES, "UCF_Crime": UCF_CLASSES}.get(part, ())
         self.size, self.fps = SIZE_AND_FPS[part]
 
+    def data_sources(self) -> Sequence[DataSource]:
+        """Return the authors' repository, and the original archive of a part that they did not record."""
+        url, note = "https://github.com/wanboyang/anomaly_detection_LAD2000", "follow the links in its README"
+        archives = {
+            "shanghaitech": shanghaitech._ARCHIVE,
+            "UCF_Crime": ucf_crime._ARCHIVE,
+            "Avenue": avenue._VIDEOS,
+            "UCSDPed2": ucsd._ARCHIVE,
+        }
+        videos = archives.get(self.options.part, DataSource("the videos", url, ("videos",), note=note))
+        return [
+            replace(videos, holds=("videos",)),
+            DataSource("features_video/", url, ("clips",), note=note),
+            DataSource(f"GT/, {self.expected}", url, ("lists", "labels"), note=note),
+        ]
+
+    def _data_folder(self, root: Path) -> Path:
+        """Give each part a folder of its own in a new or default root, since their lists have the same names."""
+        is_shared = root == self._default_root or not root.exists()
+        has_lists = self.options.lists or first_file(self.list_folders(root), [*SPLIT_FILES.values()])
+        return root / self.options.part if is_shared and not has_lists else root
+
     def feature_folders(self, root: Path) -> Sequence[Path]:
         """Return the feature folder that the options select."""
         extractor, modality = self.options.extractor, self.options.modality
@@ -145,9 +169,10 @@ class Lad2000(WeakDataset):
         if split == "test" and self.options.labels == "none":
             return WeakEntry(name, split, None, None if frame_labels is None else len(frame_labels))
         if frame_labels is None and (split == "test" or label is None):
-            raise DatasetError(
+            raise self._missing_data(
                 f"dataset {self.name!r}: {name} is a {split} video without labels; add GT/{FRAME_LABELS[0]} or "
-                f"GT/{FRAME_LABELS[1]} of this dataset"
+                f"GT/{FRAME_LABELS[1]} of this dataset",
+                "labels",
             )
         if frame_labels is None:
             # Normal videos of LAD2000 have `n` as the third field from the end of their name.

@@ -10,6 +10,7 @@ from pydantic import Field
 from features.datasets.annotations.video_lists import first_file, parse_integers, read_lines, read_names
 from features.datasets.base import NORMAL, Annotation, OfficialCounts, Split
 from features.datasets.benchmarks.base_weak import WeakDataset, WeakEntry, WeakOptions
+from features.datasets.sources import DataSource
 from features.errors import DatasetError
 
 CLASSES = (
@@ -60,6 +61,16 @@ class Msad(WeakDataset):
         if self.options.protocol == "normal":
             self.name, self.published = "msad-normal", None
 
+    def data_sources(self) -> Sequence[DataSource]:
+        """Return the authors' repository."""
+        url, terms = "https://github.com/Tom-roujiang/MSAD", "for academic use"
+        return [
+            DataSource(
+                "the videos, or features in clips/", url, ("videos", "clips"), terms=terms, note="follow its README"
+            ),
+            DataSource(self.expected, url, ("lists", "labels"), terms=terms),
+        ]
+
     def listed(self, places: Sequence[Path]) -> Sequence[WeakEntry]:
         """Read the videos of both lists, with their abnormal frames if the protocol provides them."""
         files = {split: first_file(places, names) for split, names in LISTS.items()}
@@ -81,9 +92,11 @@ class Msad(WeakDataset):
             return WeakEntry(name, split, None)
         needs_frames = split == "test" or self.options.supervised
         if needs_frames and name not in runs:
-            raise DatasetError(
+            raise self._missing_data(
                 f"dataset {self.name!r}: the abnormal frames of {name} are not annotated; add {ANNOTATIONS[0]}, or set "
-                "labels: none"
+                "labels: none",
+                "labels",
+                folder=self.options.lists,
             )
         return WeakEntry(name, split, Annotation(category, (runs[name],) if needs_frames else None))
 

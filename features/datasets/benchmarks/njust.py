@@ -1,13 +1,13 @@
 """NJUST-Anomaly (Yang et al.): videos with poses from CenterNet, DeepSORT and PPNet."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from features.datasets.annotations.labels import MaskFile
 from features.datasets.base import OfficialCounts, Split
 from features.datasets.benchmarks.base_pose import PoseClip, PoseDataset, SizedOptions
 from features.datasets.discovery.videos import find_clip_files, find_clip_videos, format_ranges
-from features.errors import DatasetError
+from features.datasets.sources import DataSource
 
 NUMBER = r"\d+"
 SPLITS: tuple[Split, ...] = ("train", "test")
@@ -28,6 +28,13 @@ class Njust(PoseDataset):
     # From the dataset's current README and its earlier version.
     published = (OfficialCounts(130, 15), OfficialCounts(107, 30))
 
+    def data_sources(self) -> Sequence[DataSource]:
+        """Return the authors' share."""
+        url = "https://pan.baidu.com/s/1TT8Qn0Q8nkhxOeY5_QaiRg"
+        return [
+            DataSource("train/ and test/", url, ("videos", "poses", "labels"), note="use a browser, with code wpbj")
+        ]
+
     def find(self, root: Path) -> Mapping[str, PoseClip]:
         """Find the clips of both splits. Raises DatasetError if videos, poses and masks cover different clips."""
         clips = {}
@@ -47,7 +54,7 @@ class Njust(PoseDataset):
         for folder, files in folders.items():
             missing = sorted(numbers - set(files))
             if files and missing:
-                raise DatasetError(
+                raise self._missing_data(
                     f"dataset {self.name!r}: {split}/{folder} has {len(files)} of the {len(numbers)} clips of "
                     f"{split} (missing: {format_ranges(missing)}); add them, or remove the others"
                 )

@@ -10,6 +10,7 @@ from pydantic import Field
 from features.datasets.annotations.labels import FrameLabels, MaskFile, PixelMaskFile
 from features.datasets.base import OfficialCounts, Split
 from features.datasets.benchmarks.base_pose import (
+    _STGNF_POSES,
     TRACKED_PERSON_SUFFIX,
     PoseClip,
     PoseDataset,
@@ -17,6 +18,7 @@ from features.datasets.benchmarks.base_pose import (
     join_clips,
 )
 from features.datasets.discovery.videos import find_clip_files, find_clip_videos
+from features.datasets.sources import DataSource
 
 HEIGHT, WIDTH, FPS = 480, 856, 24.0
 CLIP_NAME = r"\d\d_\d{3,4}"
@@ -46,6 +48,15 @@ NOT_HUMAN = frozenset(("01_0130", "01_0135", "01_0136", "06_0144", "06_0145", "1
 # Counted in the 107 frame masks, with and without these six clips.
 TOTALS = OfficialCounts(330, 107, frames=40791, abnormal=17326)
 HR_TOTALS = OfficialCounts(330, 101, frames=38697, abnormal=16122)
+_ARCHIVE = DataSource(
+    "shanghaitech.tar.gz",
+    "https://svip-lab.github.io/dataset/campus_dataset.html",
+    ("videos", "labels"),
+    folder="shanghaitech",
+    size=7_000_000_000,
+    terms="reportedly BSD-2-Clause",
+    note="use a browser; if it comes in parts, join them with cat",
+)
 
 
 class ShanghaiTechOptions(PoseDatasetOptions):
@@ -74,12 +85,18 @@ class ShanghaiTech(PoseDataset):
     size, fps = (HEIGHT, WIDTH), FPS
     left_out: ClassVar[frozenset[str]] = frozenset()
 
+    def data_sources(self) -> Sequence[DataSource]:
+        """Return the official archive, and STG-NF's poses."""
+        return _ARCHIVE, _STGNF_POSES
+
     def find(self, root: Path) -> Mapping[str, PoseClip]:
         """Find the clips in the first base folder that has any."""
         for base in (root / subfolder for subfolder in BASES):
             frames = {split: find_first_videos(base, folders) for split, folders in VIDEO_FOLDERS.items()}
             poses = {split: _first_poses(base, folders) for split, folders in POSE_FOLDERS.items()}
             if any((*frames.values(), *poses.values())):
+                if "poses" in self._config_inputs and not any(poses.values()):  # STG-NF's archive, beside the videos
+                    poses = {split: _first_poses(root / BASES[-1], folders) for split, folders in POSE_FOLDERS.items()}
                 labels = self._labels_in((base, root))
                 clips = join_clips({"train": "training", "test": "testing"}, frames, poses, labels)
                 return {name: clip for name, clip in clips.items() if name.split("/")[1] not in self.left_out}

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import ClassVar
 
@@ -13,6 +14,7 @@ from features.datasets.annotations.video_lists import first_file, parse_integers
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, OfficialCounts, Split
 from features.datasets.benchmarks.base_weak import WeakDataset, WeakEntry, WeakOptions, optional_frame_count
 from features.datasets.benchmarks.shanghaitech import (
+    _ARCHIVE,
     BASES,
     CLIP_NAME,
     FPS,
@@ -24,6 +26,7 @@ from features.datasets.benchmarks.shanghaitech import (
     find_first_videos,
 )
 from features.datasets.discovery.videos import find_clip_files
+from features.datasets.sources import DataSource, _github_file
 from features.errors import DatasetError
 from features.utils.safe_read import reading
 
@@ -33,6 +36,17 @@ LISTS: Mapping[Split, Sequence[str]] = {
     "train": ("SH_Train_new.txt", "SH_Train.txt", "shanghai-i3d-train-10crop.list"),
     "test": ("SH_Test_NEW.txt", "SH_Test.txt", "shanghai-i3d-test-10crop.list"),
 }
+_LIST_REPOSITORY = "jx-zhong-for-academic-purpose/GCN-Anomaly-Detection", "2eb51b56b93271f7a140b0d5d406bc1f3c37e275"
+_LIST_DIGESTS = {
+    "train": "ea8a43bc2cf7353d3ac16c0707d48c97571b7d000e83d46b747ba08ce0aa7783",
+    "test": "3480f2401cc5659204bcfb317c891554a434a34eda384ae6b34fcee6364565a3",
+}
+_FEATURES = DataSource(
+    "features in clips/",
+    "https://drive.google.com/file/d/193jToyF8F5rv1SCgRiy_zbW230OrVkuT",
+    ("clips",),
+    note="a third party's I3D features: AR-Net's dataset.tar; set provenance: arnet",
+)
 
 
 class ShanghaiTechWeakOptions(WeakOptions):
@@ -62,6 +76,12 @@ class ShanghaiTechWeak(WeakDataset):
     published = OfficialCounts(238, 199, frames=141870, abnormal=7962)
     size, fps = (HEIGHT, WIDTH), FPS
 
+    def data_sources(self) -> Sequence[DataSource]:
+        """Return the official archive, which also has the masks, a page of features, and the missing lists."""
+        archive = replace(_ARCHIVE, holds=("labels",)) if self._config_inputs == {"clips"} else _ARCHIVE
+        folders = self.list_folders(self.root) if self.root else ()
+        return [archive, _FEATURES, *(_list_source(split) for split in LISTS if not first_file(folders, LISTS[split]))]
+
     def listed(self, places: Sequence[Path]) -> Sequence[WeakEntry]:
         """Read the videos from `weak_split.json`, or else from a pair of lists."""
         masks = self._find_frame_masks()
@@ -81,9 +101,11 @@ class ShanghaiTechWeak(WeakDataset):
         mask = MaskFile(masks[name]) if name in masks else None
         needs_frames = split == "test" or self.options.supervised
         if mask is None and needs_frames:
-            raise DatasetError(
+            raise self._missing_data(
                 f"dataset {self.name!r}: {name} is an abnormal {split} video without a frame mask; add "
-                f"test_frame_mask/{name}.npy, set masks: FOLDER, or set labels: none"
+                f"test_frame_mask/{name}.npy, set masks: FOLDER, or set labels: none",
+                "labels",
+                folder=self.options.masks,
             )
         runs = labels_to_intervals(mask.read()) if mask and needs_frames else None
         if mask and runs == ():
@@ -112,6 +134,12 @@ class ShanghaiTechWeak(WeakDataset):
         """Add a note if frame labels of training videos are provided."""
         supervised = ["models that need them receive the frame labels of training videos"]
         return [*super().notes(), *(supervised if self.options.supervised else [])]
+
+
+def _list_source(split: Split) -> DataSource:
+    name = f"SH_{split.title()}.txt"
+    url = _github_file(*_LIST_REPOSITORY, f"ShanghaiTech_new_split/{name}")
+    return DataSource(name, url, ("lists",), sha256=_LIST_DIGESTS[split])
 
 
 def is_abnormal(name: str) -> bool:

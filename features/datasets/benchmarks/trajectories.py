@@ -1,6 +1,6 @@
 """Skeleton trajectories released by Morais et al. (CVPR 2019): HR-ShanghaiTech and HR-Avenue."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Literal
 
@@ -11,6 +11,7 @@ from features.datasets.base import Split
 from features.datasets.benchmarks.base_pose import PoseClip, PoseDataset, PoseDatasetOptions, join_clips
 from features.datasets.benchmarks.shanghaitech import FPS, HEIGHT, HR_TOTALS, WIDTH, camera_of
 from features.datasets.discovery.videos import find_clip_files
+from features.datasets.sources import DataSource
 
 FOLDERS: Mapping[Split, str] = {"train": "training", "test": "testing"}
 # (height, width), by which the reference code normalises coordinates, and frame rate.
@@ -54,6 +55,11 @@ class TrajectoryDataset(PoseDataset):
         self.published = (HR_TOTALS,) if self.options.part == "shanghaitech" else ()
         self.size, self.fps = SIZE_AND_FPS[self.options.part]
         self._unmatched_masks: list[str] = []
+
+    def data_sources(self) -> Sequence[DataSource]:
+        """Return the authors' repository."""
+        url = "https://github.com/RomeroBarata/skeleton_based_anomaly_detection"
+        return [DataSource(f"{self.title}/", url, ("poses", "labels"), note="follow the link in its README")]
 
     def find(self, root: Path) -> Mapping[str, PoseClip]:
         """Find the videos in the first base folder that has any."""

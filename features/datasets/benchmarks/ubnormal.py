@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Literal
 
@@ -21,8 +21,15 @@ from features.datasets.annotations.object_masks import (
 )
 from features.datasets.annotations.video_lists import read_lines
 from features.datasets.base import ABNORMAL, Annotation, OfficialCounts
-from features.datasets.benchmarks.base_pose import TRACKED_PERSON_SUFFIX, PoseClip, PoseDataset, SizedOptions
+from features.datasets.benchmarks.base_pose import (
+    _STGNF_POSES,
+    TRACKED_PERSON_SUFFIX,
+    PoseClip,
+    PoseDataset,
+    SizedOptions,
+)
 from features.datasets.discovery.videos import find_clip_files, find_clip_videos
+from features.datasets.sources import DataSource
 from features.errors import DatasetError
 from features.utils.formatting import format_count
 
@@ -38,6 +45,15 @@ POSE_FOLDERS: Mapping[str, UBnormalSplit] = {
     "test": "test",
 }
 LIST_FOLDERS = (".", "scripts", "gt")
+_ARCHIVE = DataSource(
+    "UBnormal.zip",
+    "https://drive.google.com/file/d/1KbfdyasribAMbbKoBU1iywAhtoAt9QI0",
+    ("videos", "lists", "labels"),
+    folder="UBnormal",
+    size=16_037_804_331,
+    terms="CC BY-NC-ND 4.0",
+    note="the link is from the README of lilygeorgescu/UBnormal",
+)
 SOURCE_ARRAYS = "frame arrays of STG-NF"
 # Counted in the split lists of lilygeorgescu/UBnormal and the ground truth of orhir/STG-NF @edb5f32.
 TOTALS = OfficialCounts(186, 211, frames=92640, abnormal=49650)
@@ -159,11 +175,19 @@ class UBnormal(PoseDataset):
         self._source, self._unlisted = "", 0
         self._scenes = SceneFiles()
 
+    def data_sources(self) -> Sequence[DataSource]:
+        """Return the official archive, and STG-NF's poses. Supervised training on those needs the archive's masks."""
+        only_masks = self.options.supervised and self._config_inputs == {"poses"}
+        return replace(_ARCHIVE, holds=("lists", "labels")) if only_masks else _ARCHIVE, _STGNF_POSES
+
     def find(self, root: Path) -> Mapping[str, PoseClip]:
         """Find the clips in the first base folder that has any: training clips, then scored clips, by name."""
         for base in (root / inside for inside in BASES):
             self._scenes = scenes = find_scene_files(base)
             if scenes.videos or scenes.poses:
+                if "poses" in self._config_inputs and not scenes.poses:  # STG-NF's archive, beside the videos
+                    beside = find_scene_files(root / BASES[-1])
+                    self._scenes = scenes = replace(scenes, poses=beside.poses, parts=beside.parts)
                 parts = self._parts(base)
                 train = [
                     name for name in sorted(parts) if parts[name] == "training" and self._is_used_for_training(name)
@@ -193,10 +217,12 @@ class UBnormal(PoseDataset):
         parts = {name: part for name, part in {**scenes.parts, **listed}.items() if name in names}
         self._unlisted = len(names) - len(parts)
         if not parts:
-            raise DatasetError(
+            raise self._missing_data(
                 f"dataset {self.name!r}: found {len(names)} videos under {base}, but no list such as "
                 "normal_training_video_names.txt that defines the split; add the six lists from the archive's "
-                "scripts, or set lists: FOLDER"
+                "scripts, or set lists: FOLDER",
+                "lists",
+                folder=self.options.lists,
             )
         return parts
 
@@ -221,9 +247,10 @@ class UBnormal(PoseDataset):
         masks, tracks = scenes.annotations.get(name), scenes.tracks(name)
         if masks is None or tracks is None:
             missing = f"instance masks {name}_annotations" if masks is None else f"list {name}_tracks.txt"
-            raise DatasetError(
+            raise self._missing_data(
                 f"dataset {self.name!r}: {name} is a training video with supervised: true, but lacks its {missing}; "
-                "add it, or remove 'supervised'"
+                "add it, or remove 'supervised'",
+                "labels",
             )
         labels, files = scenes.by_tracks(name), {"masks": masks, "tracks": tracks}
         return PoseClip("train", scenes.videos.get(name), scenes.poses.get(name), labels, files, Annotation(ABNORMAL))

@@ -18,6 +18,7 @@ from features.datasets.annotations.video_lists import (
 )
 from features.datasets.base import NORMAL, Annotation, OfficialCounts
 from features.datasets.benchmarks.base_weak import WeakDataset, WeakEntry, WeakOptions, optional_frame_count
+from features.datasets.sources import _UNPACKING, DataSource, _github_file
 from features.errors import DatasetError
 from features.utils.safe_read import reading
 
@@ -44,6 +45,33 @@ DEEPMIL_WHOLE = frozenset({
     *("Arson022", "Assault011", "Shoplifting029", "Normal_Videos_015", "Normal_Videos_033", "Normal_Videos_150"),
     *("Normal_Videos_210", "Normal_Videos_641", "Normal_Videos_831", "Normal_Videos_867", "Normal_Videos_923"),
 })  # fmt: skip
+_REPOSITORY = "WaqasSultani/AnomalyDetectionCVPR2018", "8aa957cdaa7eac821e07115fe63920c3b07da59d"
+_ARCHIVE = DataSource(
+    "UCF_Crimes.zip",
+    "https://www.crcv.ucf.edu/data1/chenchen/UCF_Crimes.zip",
+    ("videos",),
+    folder="UCF_Crimes",
+    size=102_957_372_377,
+    note=f"if its certificate is rejected, use the parts in the README of {_REPOSITORY[0]}",
+)
+_FEATURES = DataSource(
+    "features in clips/",
+    "https://github.com/tianyu0207/RTFM",
+    ("clips",),
+    note="a third party's I3D features, linked in its README; set provenance: rtfm-ucf",
+)
+_TRAIN_LIST = DataSource(
+    TRAIN_LISTS[0],
+    _github_file(*_REPOSITORY, TRAIN_LISTS[0]),
+    ("lists",),
+    sha256="ea91e03de7581bfa6b139e663ebb7511ab1651c33427f85741d3f497a2027744",
+)
+_ANNOTATION = DataSource(
+    ANNOTATIONS[3],
+    _github_file(*_REPOSITORY, ANNOTATIONS[3]),
+    ("lists", "labels"),
+    sha256="3b9542413f2ed9e94f73bf0488c151b3d7d595a8d2ad30f524e9243a2ae2a17c",
+)
 
 
 class UcfCrimeOptions(WeakOptions):
@@ -71,11 +99,21 @@ class UcfCrime(WeakDataset):
     published = OfficialCounts(1610, 290, frames=1111808, abnormal=84338)
     size, fps = (240, 320), 30.0
 
+    def data_sources(self) -> Sequence[DataSource]:
+        """Return the archive, a page of features, and the lists. A training list of the user's is never shadowed."""
+        has_list = self.root and first_file(self.list_folders(self.root), TRAIN_LISTS)
+        # The annotation is last: without the training list, it would pass for a dataset of test videos.
+        return [_ARCHIVE, _FEATURES, *([] if has_list else [_TRAIN_LIST]), _ANNOTATION]
+
     def list_folders(self, root: Path) -> Sequence[Path]:
         """Return the default list folders and those of the authors' archives."""
         depths = ("", "*/", "*/*/")
         unpacked = [
-            path for name in ARCHIVE_LIST_FOLDERS for prefix in depths for path in sorted(root.glob(f"{prefix}{name}"))
+            path
+            for name in ARCHIVE_LIST_FOLDERS
+            for prefix in depths
+            for path in sorted(root.glob(f"{prefix}{name}"))
+            if not path.relative_to(root).parts[0].endswith(_UNPACKING)
         ]
         return [*super().list_folders(root), *unpacked]
 

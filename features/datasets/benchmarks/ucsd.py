@@ -22,6 +22,7 @@ from features.datasets.annotations.labels import PixelLabels, sort_mask_images
 from features.datasets.base import Split
 from features.datasets.benchmarks.base_numbered import BenchmarkOptions, BenchmarkTotals, ClipLayout, NumberedBenchmark
 from features.datasets.discovery.videos import is_image_folder
+from features.datasets.sources import DataSource, _github_file
 from features.errors import DatasetError
 from features.utils.safe_read import reading
 from features.video.source import is_image_name
@@ -42,6 +43,25 @@ PED2 = BenchmarkTotals(
     height=240,
     width=360,
     abnormal={"masks": 1648, "intervals": 1648},
+)
+# The digest is the one that anomalib @b723368 verifies.
+_ARCHIVE = DataSource(
+    "UCSD_Anomaly_Dataset.tar.gz",
+    "http://www.svcl.ucsd.edu/projects/anomaly/UCSD_Anomaly_Dataset.tar.gz",
+    ("videos", "labels"),
+    folder="UCSD_Anomaly_Dataset.v1p2",
+    size=740_306_953,
+    sha256="2329af326951f5097fdd114c50e853957d3e569493a49d22fc082a9fd791915b",
+    terms="cite the paper",
+)
+_PED1_MASKS = DataSource(
+    "UCSD_Ped1.tar.gz",
+    _github_file("sudhir5595/Anomaly_Detection", "0b7e298038d747065b3444ee91fdb9e586fe65e5", "UCSD_Ped1.tar.gz"),
+    ("labels",),
+    folder="UCSD_Ped1",
+    size=2_648_590,
+    sha256="f55b4212ce879c9da631e4a5c19ab927c7c60dafb247f5e12716aa175f865f6e",
+    note="a third party's copy of Heidelberg University's masks for all of Ped1",
 )
 
 
@@ -117,6 +137,11 @@ class Ucsd(NumberedBenchmark):
         self.published = PED1 if part == "ped1" else PED2
         inside = (f"UCSD{part}", part)
         self.bases = (".", *inside, *(f"UCSD_Anomaly_Dataset.v1p2/{name}" for name in inside), "clips")
+
+    def data_sources(self) -> Sequence[DataSource]:
+        """Return the archive, and the complete masks of Ped1 if the labels must be masks."""
+        needs_masks = (self.options.part, self.options.labels, self.options.masks) == ("ped1", "masks", None)
+        return (_ARCHIVE, _PED1_MASKS) if needs_masks else (_ARCHIVE,)
 
     def video_id(self, split: Split, number: int) -> str:
         """Return an ID such as `Train/Train001` or `Test/Test001`, in every layout."""

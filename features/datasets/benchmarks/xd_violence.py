@@ -8,6 +8,7 @@ from typing import ClassVar
 from features.datasets.annotations.video_lists import first_file, parse_integers, read_json, read_names, read_rows
 from features.datasets.base import NORMAL, Annotation, OfficialCounts, Split
 from features.datasets.benchmarks.base_weak import WeakDataset, WeakEntry
+from features.datasets.sources import DataSource
 from features.errors import DatasetError
 from features.utils.safe_read import reading
 
@@ -47,6 +48,20 @@ class XdViolence(WeakDataset):
     headline_metric = "ap"
     size, fps = (360, 640), 24.0
 
+    def data_sources(self) -> Sequence[DataSource]:
+        """Return the authors' page and repository."""
+        page = "https://roc-ng.github.io/XD-Violence/"
+        return [
+            DataSource(
+                "the videos, or I3D features in clips/",
+                page,
+                ("videos", "clips"),
+                note="dead links and damaged videos are reported",
+            ),
+            DataSource(ANNOTATIONS[0], page, ("labels",)),
+            DataSource(f"{LISTS['train'][0]} and {LISTS['test'][0]}", "https://github.com/Roc-Ng/XDVioDet", ("lists",)),
+        ]
+
     def listed(self, places: Sequence[Path]) -> Sequence[WeakEntry]:
         """Read the videos of both lists, with the abnormal intervals of the test videos."""
         names = _read_lists(places)
@@ -63,9 +78,11 @@ class XdViolence(WeakDataset):
             return WeakEntry(name, "test", None)
         category = category_of(name)
         if category != NORMAL and name not in runs:
-            raise DatasetError(
+            raise self._missing_data(
                 f"dataset {self.name!r}: {name} is an abnormal test video without intervals; add it to "
-                f"{ANNOTATIONS[0]}, or set labels: none"
+                f"{ANNOTATIONS[0]}, or set labels: none",
+                "labels",
+                folder=self.options.lists,
             )
         return WeakEntry(name, "test", Annotation(category, runs.get(name)))
 

@@ -1,0 +1,29 @@
+"""The prompt before a run or plan that offers to add a dataset's missing files."""
+
+import sys
+
+from features.config.schema import Config
+from features.datasets.sources import _MissingData
+from features.errors import DatasetError
+from features.pipeline.checks.weights_prompt import _confirm
+from features.pipeline.inspection import inspect_run
+from features.pipeline.run import Run
+from features.utils.formatting import printable
+
+
+def inspect_with_data(config: Config, agreed: bool) -> Run:
+    """Inspect a run, after adding the files that its dataset lacks. It prompts unless the user has `agreed`."""
+    while True:  # a file that has been added is not offered again
+        try:
+            return inspect_run(config)
+        except _MissingData as missing:
+            if not missing.automatic or not (agreed or (sys.stdin.isatty() and sys.stderr.isatty())):
+                raise
+            sources, folder = missing.automatic, missing.folder
+        from features.pipeline._get_data.fetch import add_source  # imports requests
+
+        print(printable(f"{folder} lacks these files:"), *(f"- {each}" for each in sources), sep="\n", file=sys.stderr)
+        if not agreed and not _confirm("Download and unpack them there? [y/N] "):
+            raise DatasetError("nothing was downloaded; add --get-data, or set 'root' to your copy of the dataset")
+        for source in sources:
+            add_source(source, folder)
