@@ -55,10 +55,6 @@ wildcard_constraints:
     batch="[0-9a-f]{12}",
 
 
-localrules:
-    report,
-
-
 rule all:
     """The default target: features, models, scores and the report."""
     input:

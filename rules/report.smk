@@ -12,6 +12,7 @@ rule report:
         PIPELINE.report_log,
     benchmark:
         PIPELINE.report_benchmark
+    localrule: True
     conda:
         f"../envs/{PIPELINE.page}.yaml"
     threads: PIPELINE.threads("report")

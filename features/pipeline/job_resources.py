@@ -145,7 +145,7 @@ class JobResources:
 
     def refusal(self) -> str:
         """Explain why the cluster would reject this plan's jobs; "" if it would not."""
-        overrides = (self._run.resource_settings.overwrite_resources or {}) if self._run else {}
+        overrides = (self._settings().overwrite_resources or {}) if self._run else {}
         overridden = {rule.rpartition("_")[0] for rule, resources in overrides.items() if "gpu" in resources}
         reasons = (self._resources(rule).refusal for rule in self._gpu_rules() if rule not in overridden)
         return next(filter(None, reasons), "")
@@ -170,7 +170,7 @@ class JobResources:
 
     def _preflight(self) -> str:
         """Explain why a job of this plan is certain to fail once it starts; "" if none is."""
-        settings, problems = self._run.resource_settings, []
+        settings, problems = self._settings(), []
         for rule in self.plan.stages.features:
             resources = self._resources(rule)
             host = (resources.memory or math.inf) if resources.overhead else local_memory()
@@ -183,6 +183,10 @@ class JobResources:
         for resources in (settings.default_resources, *(settings.overwrite_resources or {}).values()):
             problems.append(gres_problem(resources) if self._gpu_rules() else "")
         return next(filter(None, problems), "")
+
+    def _settings(self) -> Any:
+        """Return Snakemake's resource settings for the pipeline's rules."""
+        return self._run.resource_settings
 
     def _resources(self, name: str) -> Resources:
         """Return the resources of a feature or step."""

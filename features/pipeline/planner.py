@@ -26,6 +26,7 @@ from features.config.writer import _origin_of
 from features.extract.pretrained.weights import allow_missing_weights
 from features.extract.runtime.gpus import resolves_to_gpu
 from features.pipeline import _gpu_batches
+from features.pipeline._embedding.targets import recorded_plans
 from features.pipeline._evaluated import merges_training
 from features.pipeline._report_outputs import outputs_digest
 from features.pipeline._validation_videos import wants_validation
@@ -408,8 +409,9 @@ def _estimate_step_seconds(run: Run, rates: MeasuredRates, rule: str, stage: Mod
 
 
 def delete_old_plans(work: Path) -> None:
-    """Delete plan folders that have not been used for a long time."""
-    for folder in (work / "plans").glob("*/"):
+    """Delete plan folders that have not been used for a long time, unless another workflow's rules depend on them."""
+    kept = recorded_plans(work)
+    for folder in (each for each in (work / "plans").glob("*/") if each.name not in kept):
         with suppress(FileNotFoundError):  # another run deleted it first
             used = list((folder / "logs").glob("*"))
             latest = max(path.stat().st_mtime for path in [folder, *used])

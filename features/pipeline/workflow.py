@@ -18,6 +18,8 @@ from features.errors import ConfigError, FeaturesError
 from features.extract.feature import FeatureRecipe
 from features.installation import default_config
 from features.pipeline._code_changes import code_notices
+from features.pipeline._embedding.imports import Import, current_import
+from features.pipeline._embedding.targets import STEP_KINDS, Targets, load_targets, save_targets, unchanged_targets
 from features.pipeline._report_outputs import has_outputs, report_path
 from features.pipeline._shared_jobs import share_jobs
 from features.pipeline.checks.config_errors import check_config
@@ -28,8 +30,8 @@ from features.pipeline.inspection import scratch_store
 from features.pipeline.job_labels import label_nodes
 from features.pipeline.job_resources import JobResources, Wildcards
 from features.pipeline.partial_report import only_models_failed, record_failures, write_partial_report
-from features.pipeline.plan import PLAN_VARIABLE, Plan, load_plan
-from features.pipeline.planner import PlanDraft, draft_plan, save_plan
+from features.pipeline.plan import PLAN_VARIABLE, Plan, create_plan_folder, load_plan, write_plan
+from features.pipeline.planner import PlanDraft, _dataset_wide_batch, draft_plan, save_plan
 from features.pipeline.receipts import failed_models, failed_videos
 from features.pipeline.snakemake_config import reparse_config
 from features.registry import find, names
@@ -139,11 +141,17 @@ class Workflow(JobResources):
                     f"features: nothing to do for {name}: it is not listed under 'features' in the config",
                     file=sys.stderr,
                 )
-            surveyed = not {*rules}.isdisjoint({*self.plan.stages.recipes, "train", "score", "evaluate"})
-            survey = self._receipts_of_rules("survey") if surveyed and self._stale_manifest else []
-            return self._receipts_of_rules(*rules) or survey
+            return self._inputs_of_target(rules)
 
         return receipts
+
+    def _inputs_of_target(self, rules: Sequence[str]) -> list[str]:
+        survey = self._receipts_of_rules("survey") if self._is_surveyed(rules) and self._stale_manifest else []
+        return self._receipts_of_rules(*rules) or survey
+
+    def _is_surveyed(self, rules: Sequence[str]) -> bool:
+        """Return whether the manifest lists the results of any of these rules."""
+        return not {*rules}.isdisjoint({*self.plan.stages.recipes, *STEP_KINDS})
 
     def description(self, name: str) -> object:
         """Return the description of a feature's target, to be formatted by `snakemake --list-rules`."""
@@ -168,8 +176,7 @@ class Workflow(JobResources):
         draft, self._draft = self._draft, None
         if draft:
             self._unsaved = self._run.execution_settings is None or self._run.dryrun
-        forced = {*settings.forcerun, *(settings.targets or {"all"} if settings.forcetargets else ())}
-        if (settings.forceall and not self._unsaved) or forced - {"report", self.report}:
+        if self._forces_artifacts():
             sys.exit(FORCE_MESSAGE)
         if draft and self._run.execution_settings is not None and (problem := self._preflight()):  # not for a graph
             sys.exit(f"features: {problem}")
@@ -184,6 +191,11 @@ class Workflow(JobResources):
             _drop_metadata_without_chmod(self._run)
         if not self._unsaved:
             configure_slurm_executor(self._run, self.plan.folder / "logs" / "slurm")
+
+    def _forces_artifacts(self) -> bool:
+        settings = self._run.dag_settings
+        forced = {*settings.forcerun, *(settings.targets or {"all"} if settings.forcetargets else ())}
+        return bool((settings.forceall and not self._unsaved) or forced - {"report", self.report})
 
     def _prepare_dry_run(self, draft: PlanDraft, everything: bool) -> None:
         """Report missing weights and label the DAG's nodes. With `everything`, also plan jobs with stored results."""
@@ -282,6 +294,55 @@ class Workflow(JobResources):
         return str(self.plan.folder / "benchmarks" / "report" / "report.tsv")
 
 
+class _ImportedWorkflow(Workflow):
+    """The workflow inside another one, whose rules may depend on its targets or not need it at all."""
+
+    def __init__(self, imported: Import, *arguments: Any, **options: Any) -> None:
+        self.imported = imported
+        super().__init__(*arguments, **options)
+        imported.run.register_envvars(imported.variable)
+        if draft := self._draft:
+            self._targets = self._choose_targets(draft)
+            imported.before_real_run(lambda executor: self._prepare_foreign_jobs(draft, executor))
+        else:
+            self._targets = load_targets(self.plan) or Targets(imported.id, {})
+
+    def _choose_targets(self, draft: PlanDraft) -> Targets:
+        """Choose each target's receipts. A survey is planned if a target has changed although nothing is missing."""
+        rules = {name: self.variants(name) for name in (*self.features, *STEP_KINDS)}
+        receipts = {name: self._receipts_of_rules(*each) for name, each in rules.items() if self._is_surveyed(each)}
+        receipts |= unchanged_targets(draft.run, self.imported.id, [name for name in receipts if not receipts[name]])
+        if "survey" not in self.plan.batches and not all(receipts.values()):
+            survey = _dataset_wide_batch("survey", self.plan.dataset)
+            self._use_new_plan(replace(self.plan, batches={"survey": [survey], **self.plan.batches}))
+            self._draft = replace(draft, plan=self.plan)
+        surveyed = self._receipts_of_rules("survey")
+        return Targets(self.imported.id, {name: each or surveyed for name, each in receipts.items()})
+
+    def _prepare_foreign_jobs(self, draft: PlanDraft, executor: Any) -> None:
+        """Write the plan, without which no job can read the Snakefile. Unlike `save_plan`, this needs no weights."""
+        try:
+            create_plan_folder(self.plan.config.work, self.plan.folder)
+            write_plan(self.plan, draft.run.videos.listed, draft.members)
+            save_targets(self.plan, self._targets)
+        except FeaturesError as error:
+            sys.exit(f"features: {error}")
+        configure_slurm_executor(executor, self.plan.folder / "logs" / "slurm")
+
+    def _inputs_of_target(self, rules: Sequence[str]) -> list[str]:
+        chosen = self._targets.receipts.get(rules[0], ()) if rules else ()
+        receipts = self._receipts_of_rules(*rules) or [*chosen] or super()._inputs_of_target(rules)
+        if self._run and self._run.dag is not None:  # Snakemake does not build the missing inputs of an existing output
+            self._run.dag.forcefiles.update(each for each in receipts if Path(each).is_relative_to(self.plan.folder))
+        return receipts
+
+    def _forces_artifacts(self) -> bool:
+        return self.imported.forces_artifacts(dry=self._unsaved)
+
+    def _settings(self) -> Any:
+        return self.imported.resource_settings()
+
+
 def default_config_file() -> str:
     """Return the default config file, or exit with one line if Snakemake could not read it."""
     file = default_config()
@@ -316,39 +377,70 @@ def load_workflow(
     ensure_user_name()
     os.environ.setdefault(*HUGE_PAGES_ENV)
     os.environ.setdefault(*PIP_NO_DEPS_ENV)
-    planned = Path(os.environ[PLAN_VARIABLE]) if PLAN_VARIABLE in os.environ else None
+    if has_braces(folder):
+        sys.exit(f"features: the Snakefile is in {folder}, and Snakemake treats {{...}} as a wildcard; rename it")
+    imported = current_import(run, config)
+    # They are kept on Snakemake's object, because one process may read several workflows.
+    earlier: list[_ImportedWorkflow] = vars(run).setdefault("_features_imports", []) if imported else []
+    for other in earlier:
+        if imported and imported.continues(other.imported):
+            return other
     try:
-        if has_braces(folder):
-            raise ConfigError(f"the Snakefile is in {folder}, and Snakemake treats {{...}} as a wildcard; rename it")
-        if planned is not None and not main:
-            plan = load_plan(planned)
-            rule_resources = {rule: resources_of_job(device) for rule, device in plan.devices.items()}
-            return Workflow(plan, resources_of_job(plan.config.device), by_rule=rule_resources)
-        if not run.modifier.skip_configfile:  # as a module, it gets its config from another workflow
-            config = reparse_config(config, run.configfiles, run.config_settings.config_args)
-        checked = check_config(config)
-        submission = read_submission_options() if run.resource_settings.nodes else UNKNOWN_SUBMISSION
-        resources = resources_of_run(checked.device, run.resource_settings, submission)
-        by_rule = resources_of_rules(checked.device, run.resource_settings, submission)
-        # A preset folder without a plan is meant for this run. One that has a plan belongs to another run.
-        plan_folder = planned if planned and planned.is_dir() and not (planned / "plan.zip").exists() else None
-        checked = checked.model_copy(update={"device": resources.device})
-        draft, untrainable = _draft(checked, config_name(files, changes), plan_folder, resources, by_rule)
+        if not main and (planned := os.environ.get(imported.variable if imported else PLAN_VARIABLE)) is not None:
+            workflow = _workflow_of_job(load_plan(Path(planned)), imported)
+        else:
+            workflow = _plan_workflow(config, config_name(files, changes), run, imported, earlier)
     except FeaturesError as error:
         sys.exit(f"features: {error}")
+    if isinstance(workflow, _ImportedWorkflow):
+        earlier.append(workflow)
+    return workflow
+
+
+def _workflow_of_job(plan: Plan, imported: Import | None) -> Workflow:
+    by_rule = {rule: resources_of_job(device) for rule, device in plan.devices.items()}
+    arguments = (plan, resources_of_job(plan.config.device), None, by_rule)
+    return _ImportedWorkflow(imported, *arguments) if imported else Workflow(*arguments)
+
+
+def _plan_workflow(
+    config: Mapping[str, Any], named: str, run: Any, imported: Import | None, earlier: Sequence[Workflow]
+) -> Workflow:
+    """Draft the plan in the main process, and pass its folder to jobs. `earlier` are the Snakefile's other imports."""
+    if not run.modifier.skip_configfile:  # as a module, it gets its config from another workflow
+        config = reparse_config(config, run.configfiles, run.config_settings.config_args)
+    checked, settings = check_config(config), run.resource_settings
+    if imported:
+        checked, settings = imported.with_prefix(checked), imported.resource_settings()
+        named = imported.config_name(named, checked, [each.plan.config for each in earlier])
+    submission = read_submission_options() if settings.nodes else UNKNOWN_SUBMISSION
+    resources = resources_of_run(checked.device, settings, submission)
+    by_rule = resources_of_rules(checked.device, settings, submission)
+    checked = checked.model_copy(update={"device": resources.device})
+    draft, untrainable = _draft(checked, named, None if earlier else _preset_plan_folder(), resources, by_rule)
     if sum(word in ("--config", "-C") for word in sys.argv) > 1:
         print("features: Snakemake reads only the last --config; put all KEY=VALUE pairs after one", file=sys.stderr)
     for label, reason in draft.run.stages.skipped.items():
         print(f"features: skipping model {label}: {reason}", file=sys.stderr)
-    os.environ[PLAN_VARIABLE] = str(draft.plan.folder)
-    if run.resource_settings.cores and resources.gpus and "gpu" not in run.global_resources:
+    if not earlier:
+        os.environ[PLAN_VARIABLE] = str(draft.plan.folder)
+    if imported:
+        os.environ[imported.variable] = str(draft.plan.folder)
+    if settings.cores and resources.gpus and "gpu" not in run.global_resources:
         run.register_resource("gpu", resources.gpus)  # or Snakemake would start more jobs than there are GPUs
-    workflow = Workflow(draft.plan, resources, run, by_rule, draft, untrainable)
+    arguments = (draft.plan, resources, run, by_rule, draft, untrainable)
+    workflow = _ImportedWorkflow(imported, *arguments) if imported else Workflow(*arguments)
     if refusal := workflow.refusal():
         sys.exit(f"features: {refusal}")
     for note in (*workflow.notes(), *code_notices(draft.run)):
         print(f"features: {note}", file=sys.stderr)
     return workflow
+
+
+def _preset_plan_folder() -> Path | None:
+    """Return the folder that the caller has made for this run's plan. One that has a plan belongs to another run."""
+    folder = Path(os.environ[PLAN_VARIABLE]) if PLAN_VARIABLE in os.environ else None
+    return folder if folder and folder.is_dir() and not (folder / "plan.zip").exists() else None
 
 
 def _drop_metadata_without_chmod(run: Any) -> None:

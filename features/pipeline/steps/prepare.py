@@ -3,6 +3,7 @@
 from features.datasets._splits import VALIDATION
 from features.datasets.precomputed.boxes import check_boxes
 from features.errors import SourceError
+from features.pipeline._embedding.targets import record_targets
 from features.pipeline._result_caveats import dataset_notes
 from features.pipeline.checks.required_weights import require_weights
 from features.pipeline.estimates.sizes import check_disk_space
@@ -34,6 +35,7 @@ def survey(job: Job) -> Receipt:
     _ = run._metadata_digest  # before the labels are copied, so that the next run notices an edit in between
     # A stored evaluation gets no job that would name it.
     write_manifest(run, _stored_evaluation(run), video_metadata_json(run))
+    record_targets(job.plan, run)
     return receipt
 
 
