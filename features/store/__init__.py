@@ -1,1 +1,14 @@
-"""The content-addressed feature store: keys, artifact formats, atomic commits, manifests and verification."""
+"""The content-addressed feature store: keys, artifact formats, atomic commits, manifests and verification.
+
+Start with `library`, which reads by name, and `store`, which reads and writes one `artifact` by its key.
+
+- Keys and paths: `digest`, `layout`.
+- Arrays: `arrays` declares them; `lazy`, `table`, `resized`, `excerpt`, `zarr_group` and `unpacked` read them.
+- File formats: `zarr_zip`, built on `zipped`, `codecs` and `ranges`; and `hdf5`.
+- Writing: `commit` is atomic, and `leases` prevent double work. `segments` and `parts` hold partial results.
+- Names: a `manifest` maps them to keys; `naming`, `selection`, `video_metadata`.
+- Integrity: `checksums`, `invariants`, `verify`.
+- Origins: `provenance`, `recipe_diff`.
+- Disk space: `usage`, `gc`.
+- Other stores: `linked`, `copying`, `renaming`, `remote`, `hub`, `retry`.
+"""
