@@ -19,6 +19,7 @@ from features.errors import ConfigError, DatasetError, FeaturesError
 from features.registry import nearest
 from features.store.digest import digest, file_digest
 from features.utils.formatting import format_count
+from features.utils.run_lengths import _find_runs
 from features.validation import describe_first_error, reject_booleans, require_known
 
 Split = Literal["train", "test"]
@@ -369,9 +370,7 @@ class Dataset(ABC):
 
         A benchmark's training videos are normal unless it says otherwise.
         """
-        from features.datasets.annotations.folder_annotations import annotation_from  # it imports this module
-
-        annotation = video.annotation or annotation_from(video.id, None, self.labels(video.id))
+        annotation = video.annotation or _annotation_of_frames(self.labels(video.id))
         return annotation or (Annotation(NORMAL) if video.split == "train" and not self.own else None)
 
     def trains_on_test(self) -> bool:
@@ -423,6 +422,16 @@ class Dataset(ABC):
         if source and (files := source.mask_files()):
             data += cached_array(self.work / "masks", files, partial(_file_digests, files)).tobytes()
         return data
+
+
+def _annotation_of_frames(labels: np.ndarray | None) -> Annotation | None:
+    """Return what frame labels say about a video, or None. Its intervals are known only if every frame is labelled."""
+    if labels is None or not len(labels):
+        return None
+    complete, runs = (labels >= 0).all(), tuple((start, stop) for start, stop in _find_runs(labels == 1).tolist())
+    if runs:
+        return Annotation(ABNORMAL, runs if complete else None)
+    return Annotation(NORMAL) if complete else None
 
 
 def _annotation_digest(runs: Sequence[tuple[int, int]] = ()) -> str:

@@ -6,7 +6,7 @@ from collections.abc import Collection, Mapping, Sequence
 import numpy as np
 
 from features.datasets.annotations.video_labels import VideoLabel, merge_labels
-from features.datasets.base import ABNORMAL, NORMAL, Annotation, Video
+from features.datasets.base import Annotation, Video, _annotation_of_frames
 from features.utils.formatting import format_count
 from features.utils.run_lengths import _find_runs
 
@@ -19,13 +19,9 @@ def annotation_from(video: str, label: VideoLabel | None, frames: np.ndarray | N
 
     The abnormal frames count as known only if every frame is labelled. Raises DatasetError if the two conflict.
     """
-    complete = frames is not None and len(frames) > 0 and bool((frames >= 0).all())
-    abnormal = frames is not None and bool((frames == 1).any())
-    if complete or abnormal:
-        label = merge_labels(video, label, VideoLabel(ABNORMAL if abnormal else NORMAL, "its frame labels"))
-    if label is None:
-        return None
-    return Annotation(label.category, abnormal_runs(frames) if frames is not None and complete and abnormal else None)
+    if derived := _annotation_of_frames(frames):
+        label = merge_labels(video, label, VideoLabel(derived.category, "its frame labels"))
+    return None if label is None else Annotation(label.category, derived.runs if derived else None)
 
 
 def abnormal_runs(labels: np.ndarray) -> tuple[tuple[int, int], ...]:
