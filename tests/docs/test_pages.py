@@ -120,6 +120,7 @@ def localise(words: list[str]) -> list[str]:
 
 def run_features(words: list[str]) -> int:
     """Run a `features` command. Full runs of a config are only planned, with stub weights."""
+    words = [word for word in words if word != "--get-data"]  # it would contact the publisher
     if words[1] == "run" and "--config-file" in words:
         options = [word for word in words[2:] if word != "--get-weights"]
         if not options[0].startswith("--"):  # VIDEOS
@@ -234,6 +235,8 @@ def project(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
         patch.delenv("FEATURES_PLAN", raising=False)
         patch.setattr(launcher, "run_workflow", in_this_process)
         make_project(folder)
+        Path("data").mkdir(exist_ok=True)
+        Path("data/ucsd").symlink_to(folder / ROOTS["ucsd"])
         yield folder
 
 
