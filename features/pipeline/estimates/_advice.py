@@ -7,6 +7,7 @@ from typing import NamedTuple, get_args
 import numpy as np
 
 from features.extract.feature import FeatureRecipe
+from features.extract.runtime._precision import cpu_has_bfloat16
 from features.extract.runtime.gpus import resolves_to_gpu
 from features.models.arnet.recipe import ArNetRecipe
 from features.models.folds import FoldsRecipe
@@ -112,6 +113,8 @@ def _rounding(recipe: Recipe, on_gpu: bool) -> Iterator[str]:
         recipe = recipe.model
     if isinstance(recipe, ArNetRecipe) and recipe.network == "single" and not recipe.skip_padding:
         yield "skip_padding: true"
+    if not on_gpu and not cpu_has_bfloat16():
+        return
     choice = "tf32" if on_gpu else "bfloat16"
     for network in (recipe, *(recipe.backends if isinstance(recipe, FeatureRecipe) else ())):
         field = type(network).model_fields.get("precision")
