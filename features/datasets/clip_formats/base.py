@@ -28,6 +28,7 @@ class ClipFile:
     rows, crops, channels  the shape
     block                  returns rows `first` to `after` (exclusive) as floats (after - first, crops, channels)
     segments               whether the format defines rows as segments, each the mean of consecutive clips
+    streams                (`rgb` or `flow`, its number of channels) in the order of the channels; () if unknown
     """
 
     name: str
@@ -36,6 +37,7 @@ class ClipFile:
     channels: int
     block: Callable[[int, int], np.ndarray]
     segments: bool = False
+    streams: tuple[tuple[str, int], ...] = ()
 
     @property
     def shape(self) -> tuple[int, int, int]:

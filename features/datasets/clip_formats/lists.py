@@ -58,6 +58,7 @@ class ClipExport:
     files    video -> its files, in crop order
     dataset  the dataset's name
     classes  its anomaly classes in the official order; () if unknown
+    modality  `rgb`, `flow`, or `combine` for both
     """
 
     folder: Path
@@ -65,6 +66,7 @@ class ClipExport:
     files: Mapping[str, Sequence[Path]]
     dataset: str
     classes: Sequence[str] = ()
+    modality: str = "rgb"
 
     def of_split(self, split: Split) -> list[ClipVideo]:
         """Return the videos of one split, in order."""
@@ -128,9 +130,10 @@ def ordered_list_writer(
 
 def write_xd_lists(export: ClipExport) -> list[str]:
     """Write HL-Net's lists, in which the file name gives the label (Roc-Ng/XDVioDet @f846d8c)."""
+    stream = "flow" if export.modality == "flow" else "rgb"  # it reads no list of combined features
     lists = [
-        _write_list(export, "rgb.list", "train", all_crops),
-        _write_list(export, "rgb_test.list", "test", all_crops),
+        _write_list(export, f"{stream}.list", "train", all_crops),
+        _write_list(export, f"{stream}_test.list", "test", all_crops),
     ]
     return [*lists, write_ground_truth(export, "gt.npy")]
 
@@ -162,7 +165,7 @@ def segments_of(video: ClipVideo) -> tuple[list[list[int]], list[str]]:
     classes are unknown.
     """
     if not video.annotation.abnormal:
-        return [[0, 16 * video.rows]], ["A"]
+        return [[0, 16 * video.rows if video.aligned or video.labels is None else len(video.labels)]], ["A"]
     runs = video.annotation.runs
     codes = [code for code in video.name.rpartition(XD_LABEL_MARKER)[2].split("-") if code != "0"]
     if runs is None or len(codes) > 1:

@@ -4,6 +4,7 @@ import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
+from typing import ClassVar
 
 import numpy as np
 
@@ -28,7 +29,7 @@ class RtfmFormat(FilesPerVideo):
     """
 
     name = "rtfm"
-    suffixes = ("_i3d.npy", ".npy")
+    suffixes: ClassVar[tuple[str, ...]] = ("_i3d.npy", ".npy")
 
     def fits(self, paths: Sequence[Path]) -> bool:
         """Return whether there is a single npy file that is neither `feature.npy` nor named like a crop."""
@@ -39,7 +40,7 @@ class RtfmFormat(FilesPerVideo):
 
     def parse(self, paths: Sequence[Path], video: str, crop_axis: CropAxis) -> ClipFile:
         """Open the file. A 2-D array has one crop; a 3-D array has a crop axis."""
-        return of_array(paths[0].name, open_clip_array(paths[0], crop_axis))
+        return _open_single_file(paths[0], video, crop_axis)
 
     def write_video(self, folder: Path, video: str, found: ClipFile) -> list[Path]:
         """Write one file with all crops."""
@@ -52,12 +53,25 @@ class SingleCropFormat(RtfmFormat):
     half  whether to write float16
     """
 
+    suffixes = (".npy",)
+
     def __init__(self, half: bool = False) -> None:
         self.half = half
 
     def write_video(self, folder: Path, video: str, found: ClipFile) -> list[Path]:
         """Write one file with a single crop."""
         return [write_npy(folder / f"{video}.npy", found.one_view(video, "the trainer"), flat=True, half=self.half)]
+
+
+class PlainFormat(RtfmFormat):
+    """`<video>.npy`, float32 (clips, channels). Read in the same way as `rtfm`."""
+
+    name = "plain"
+    suffixes = (".npy",)
+
+    def write_video(self, folder: Path, video: str, found: ClipFile) -> list[Path]:
+        """Write one file with a single crop."""
+        return [write_npy(folder / f"{video}.npy", found.one_view(video, self.name), flat=True)]
 
 
 class ArNetFormat(FilesPerVideo):
@@ -141,7 +155,7 @@ class CropFilesFormat(FilesPerVideo):
 class TwoStreamFormat(FilesPerVideo):
     """`<video>_rgb.npy` and `<video>_flow.npy`, each (clips, channels), concatenated: the I3D of video_features.
 
-    v-iashin/video_features @a2f61b7, `on_extraction=save_numpy`. A single stream is read as an ordinary npy file.
+    v-iashin/video_features @a2f61b7, `on_extraction=save_numpy`. Features of a single stream have only its file.
     """
 
     name = "video-features"
@@ -152,10 +166,12 @@ class TwoStreamFormat(FilesPerVideo):
         return len(paths) == 2 and len(_streams(paths)) == 2
 
     def parse(self, paths: Sequence[Path], video: str, crop_axis: CropAxis) -> ClipFile:
-        """Open a video's RGB and flow feature files.
+        """Open a video's RGB and flow feature files, or one of them.
 
         Raises SourceError for other files, or if the streams differ in their number of clips.
         """
+        if len(paths) == 1 and _streams(paths):
+            return _open_single_file(paths[0], video, crop_axis)
         if not self.fits(paths):
             raise SourceError(f"{video} has {paths[0].name}, expected {video}_rgb.npy and {video}_flow.npy")
         both = _streams(paths)
@@ -168,22 +184,33 @@ class TwoStreamFormat(FilesPerVideo):
         return replace(
             of_array(both[0].name, rgb),
             channels=rgb.shape[2] + flow.shape[2],
+            streams=(("rgb", rgb.shape[2]), ("flow", flow.shape[2])),
             block=lambda first, after: np.concatenate([rgb[first:after], flow[first:after]], axis=2),
         )
 
     def write_video(self, folder: Path, video: str, found: ClipFile) -> list[Path]:
-        """Write one file per stream. Raises ConfigError if the number of channels is odd."""
+        """Write one file per stream. Features that do not state their `streams` must hold both, in equal halves."""
         found.one_view(video, self.name)
-        half, odd = divmod(found.channels, 2)
-        if odd:
-            raise ConfigError(
-                f"{video} has {found.channels} channels, which cannot be two streams; choose another format"
-            )
-        halves = (_channels(found, slice(0, half)), _channels(found, slice(half, None)))
-        return [
-            write_npy(folder / f"{video}{ending}", stream, flat=True)
-            for ending, stream in zip(STREAM_SUFFIXES, halves, strict=True)
-        ]
+        paths, first = [], 0
+        for stream, channels in found.streams or _equal_streams(video, ("rgb", "flow"), found.channels):
+            paths.append(write_npy(folder / f"{video}_{stream}.npy", _channels(found, first, channels), flat=True))
+            first += channels
+        return paths
+
+
+def _equal_streams(video: str, streams: Sequence[str], channels: int) -> tuple[tuple[str, int], ...]:
+    """Return `ClipFile.streams` for streams of one width. Raises ConfigError if the channels do not divide."""
+    if channels % len(streams):
+        raise ConfigError(f"{video} has {channels} channels, which cannot be two streams; choose another format")
+    return tuple((stream, channels // len(streams)) for stream in streams)
+
+
+def _open_single_file(path: Path, video: str, crop_axis: CropAxis) -> ClipFile:
+    """Open a video's only file, whose name may state its stream."""
+    clips = of_array(path.name, open_clip_array(path, crop_axis))
+    if not _streams([path]) or path.stem == video:  # a video may be called `traffic_flow`
+        return clips
+    return replace(clips, streams=((path.stem.rpartition("_")[2].lower(), clips.channels),))
 
 
 def _streams(paths: Sequence[Path]) -> list[Path]:
@@ -192,9 +219,10 @@ def _streams(paths: Sequence[Path]) -> list[Path]:
     return [by_suffix[ending] for ending in STREAM_SUFFIXES if ending in by_suffix]
 
 
-def _channels(clips: ClipFile, half: slice) -> ClipFile:
-    """Return a view of half of the channels."""
-    return replace(clips, channels=clips.channels // 2, block=lambda first, after: clips.block(first, after)[..., half])
+def _channels(clips: ClipFile, start: int, count: int) -> ClipFile:
+    """Return a view of consecutive channels."""
+    chosen = slice(start, start + count)
+    return replace(clips, channels=count, block=lambda first, after: clips.block(first, after)[..., chosen])
 
 
 def open_clip_array(path: Path, crop_axis: CropAxis = "auto") -> np.ndarray:

@@ -4,27 +4,33 @@ import dataclasses
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 
+from features._user_code.references import is_reference
 from features.config.schema import Config
 from features.datasets.annotations.clip_labels import labels_to_intervals
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, Dataset, Video
 from features.datasets.clip_formats import clip_format
 from features.datasets.clip_formats.base import UNTRAINED_SUFFIX, ClipFile, ClipFormat, of_array
 from features.datasets.clip_formats.lists import ClipExport, ClipVideo
+from features.datasets.clip_formats.npy import TwoStreamFormat, _equal_streams
+from features.datasets.clip_formats.sultani import SultaniFormat
 from features.datasets.clip_formats.trainers import get_trainer
 from features.errors import ConfigError, NotStored
 from features.exchange.export.output import check_no_overwrite, file_names, staged_export
 from features.exchange.view.videos import load_index
 from features.extract.clips.segments import l2_normalise, sultani_segments
 from features.extract.clips.table import read_clips
+from features.extract.clips.view import stream_names
 from features.pipeline.run_loader import open_dataset
 from features.store.artifact import Artifact
 from features.store.library import Library
 from features.utils.formatting import format_count
 
 CLIP_FRAMES = 16
+_MODALITIES = {"rgb": ("rgb",), "flow": ("flow",), "combine": ("rgb", "flow")}
 
 
 @dataclass(frozen=True)
@@ -34,6 +40,8 @@ class StoredClips:
     segments   whether the rows are already pooled into segments
     aligned    whether row k covers source frames 16 k to 16 k + 15
     untrained  whether they come from a network with random weights
+    streams    as in `ClipFile`; () if neither the recipe nor the names of imported files state them
+    network    the model or backend that computed them, or the provenance of imported ones, which may be ""
     """
 
     dataset: str
@@ -43,6 +51,8 @@ class StoredClips:
     segments: bool
     aligned: bool
     untrained: bool
+    streams: tuple[tuple[str, int], ...] = ()
+    network: str = ""
 
 
 def export_clips(
@@ -52,10 +62,13 @@ def export_clips(
     format_name: str,
     crop: int | None,
     replace: bool = False,
+    modality: str | None = None,
 ) -> tuple[list[str], list[str]]:
     """Export the clip features of each (dataset, video). File names mark features from an untrained network.
 
-    Returns one line per file and one line per video without clips.
+    `modality` (`rgb`, `flow` or `combine`) gives the streams of features that do not record them.
+
+    Returns one line per file, followed by any notes, and one line per video without clips.
 
     Raises ConfigError for untrained features if the format has fixed file names, and if an existing file would be
     overwritten without `replace`.
@@ -67,9 +80,37 @@ def export_clips(
     names = file_names([each.video for each in stored])
     names |= {each.video: names[each.video] + UNTRAINED_SUFFIX for each in stored if each.untrained}
     with staged_export(out, replace) as folder:
-        features = ((names[each.video], clips) for each, clips in _read_clips(library, stored, crop))
+        features = ((names[each.video], clips) for each, clips in _read_clips(library, stored, crop, modality))
         files = _final_paths(file_format.write(folder, features), folder, out)
-    return [_summary_line(each, files[names[each.video]]) for each in stored], missing
+    lines = [_summary_line(each, files[names[each.video]]) for each in stored]
+    if isinstance(file_format, TwoStreamFormat):
+        lines += _stream_notes(stored, modality)
+    if isinstance(file_format, SultaniFormat) and not stored[0].segments:
+        lines.append("  the rows are clips, but readers of this format expect segments; --layout sultani pools them")
+    lines += [f"{note}; --format plain writes <video>.npy" for note in _name_notes(stored, file_format)]
+    return lines, missing
+
+
+def _name_notes(stored: Sequence[StoredClips], file_format: ClipFormat, folder: str = "") -> list[str]:
+    """Return a note if the paths that a format or trainer prescribes name I3D, and another network was used."""
+    network = stored[0].network
+    if "i3d" not in f"{folder} {file_format.suffixes[0]}" or not network or "i3d" in network.lower():
+        return []
+    return [f"  the paths say i3d, as their readers expect, but the features are from {network}"]
+
+
+def _modality_of(stored: StoredClips) -> str:
+    """Return `rgb`, `flow` or `combine`; "" if the streams are unknown."""
+    return "combine" if len(stored.streams) > 1 else "".join(stream for stream, _ in stored.streams)
+
+
+def _stream_notes(stored: Sequence[StoredClips], modality: str | None) -> list[str]:
+    """Return a note if the streams that the paths name are assumed, or differ from the requested `modality`."""
+    recorded = set(map(_modality_of, stored))
+    if modality:
+        return [f"  these features are {other}, not {modality}" for other in sorted(recorded - {"", modality})]
+    note = "  the features do not record their streams, and are named rgb; if needed, pass --modality flow or combine"
+    return [note] if "" in recorded else []
 
 
 def _final_paths(files: Mapping[str, Sequence[Path]], folder: Path, out: Path) -> dict[str, list[Path]]:
@@ -93,9 +134,17 @@ def _reject_untrained(stored: Sequence[StoredClips], layout: str) -> None:
 
 
 def export_for_trainer(
-    library: Library, config: Config, out: Path, layout: str, modality: str, crop: int | None, replace: bool = False
+    library: Library,
+    config: Config,
+    out: Path,
+    layout: str,
+    modality: str | None,
+    crop: int | None,
+    replace: bool = False,
 ) -> tuple[list[str], list[str]]:
     """Export the clip features of the config's dataset with the lists and ground truth that a trainer reads.
+
+    `modality` names the feature folder of some trainers. None takes it from the features.
 
     Returns summary lines and one line per video without clips.
 
@@ -110,6 +159,9 @@ def export_for_trainer(
     names = file_names([each.video for each in stored], together=True)
     videos = [_clip_video(dataset, listed[each.video], names[each.video], each, library) for each in stored]
     chosen.check(videos)
+    notes = _name_notes(stored, chosen.format, chosen.features)
+    notes += _stream_notes(stored, modality) if "{}" in chosen.features else []
+    modality = modality or _modality_of(stored[0]) or "rgb"
     features = Path(chosen.features.format(modality))
     stems = {each.video: chosen.place(video) for each, video in zip(stored, videos, strict=True)}
     with staged_export(out, replace) as folder:
@@ -118,7 +170,8 @@ def export_for_trainer(
             _predict_paths(chosen.format, folder, stored, stems, crop), folder, out.absolute() / features
         )
         by_name = {names[each.video]: files[each.video] for each in stored}
-        remarks = chosen.finish(ClipExport(folder, videos, by_name, dataset_name.replace("/", "-"), dataset.classes))
+        export = ClipExport(folder, videos, by_name, dataset_name.replace("/", "-"), dataset.classes, modality)
+        remarks = chosen.finish(export)
         if not replace:
             check_no_overwrite(folder, out)
         clips = (
@@ -126,7 +179,7 @@ def export_for_trainer(
             for each, clip_file in _read_clips(library, stored, crop)
         )
         chosen.format.write(folder / features, clips)
-    return [f"{out / features}: features of {format_count(len(videos), 'video')}", *remarks], missing
+    return [f"{out / features}: features of {format_count(len(videos), 'video')}", *notes, *remarks], missing
 
 
 def _predict_paths(
@@ -197,16 +250,44 @@ def _describe_stored_clips(dataset: str, video: str, artifact: Artifact) -> Stor
     native = recipe["frames"]["parameters"]["policy"] == "native"
     consecutive = (clips.start[:-1] == CLIP_FRAMES * np.arange(len(clips) - 1)).all()
     aligned = native and not segments and bool(consecutive) and bool((clips.stop - clips.start).max() <= CLIP_FRAMES)
-    return StoredClips(dataset, video, len(clips), clips.features.shape[1], segments, aligned, artifact.untrained)
+    rows, crops, channels = clips.features.shape
+    streams, network = _recorded_streams(video, artifact, channels), _network_name(recipe["source"])
+    return StoredClips(dataset, video, rows, crops, segments, aligned, artifact.untrained, streams, network)
+
+
+def _recorded_streams(video: str, artifact: Artifact, channels: int) -> tuple[tuple[str, int], ...]:
+    """Return the streams that an artifact records, as in `ClipFile`. They become file names, so they are checked."""
+    source = artifact.meta["recipe"]["parameters"]["source"]
+    options = source["parameters"]
+    if imported := artifact.meta["statistics"].get("streams") if source["backend"] == "import" else None:
+        streams = tuple((stream, int(width)) for stream, width in imported)
+    elif isinstance(options.get("view"), Mapping):
+        streams = _equal_streams(video, stream_names(options["view"].get("stream", "rgb")), channels)
+    elif options.get("format") == TwoStreamFormat.name and channels % 2 == 0:  # earlier imports required both files
+        streams = _equal_streams(video, _MODALITIES["combine"], channels)
+    else:
+        streams = (("rgb", channels),) if is_reference(source["backend"]) else ()
+    known = tuple(stream for stream, _ in streams) in _MODALITIES.values()
+    return streams if known and sum(width for _, width in streams) == channels else ()
+
+
+def _network_name(source: Mapping[str, Any]) -> str:
+    """Return `StoredClips.network` for the stored recipe of a backend."""
+    if source["backend"] == "import":
+        return str(source["parameters"].get("provenance", ""))
+    model = source["parameters"].get("model")
+    return str((model.get("name") if isinstance(model, Mapping) else model) or source["backend"]).partition("@")[0]
 
 
 def _read_clips(
-    library: Library, stored: Sequence[StoredClips], crop: int | None
+    library: Library, stored: Sequence[StoredClips], crop: int | None, modality: str | None = None
 ) -> Iterator[tuple[StoredClips, ClipFile]]:
     """Yield each video's features, which stay open until the next one. `crop` selects a single crop."""
     for each in stored:
         with library.read(each.dataset, each.video, "clips") as artifact:
             clip_file = of_array(each.video, read_clips(artifact).features)
+            streams = each.streams or _equal_streams(each.video, _MODALITIES[modality or "rgb"], clip_file.channels)
+            clip_file = dataclasses.replace(clip_file, streams=streams)
             if crop is not None and not 0 <= crop < clip_file.crops:
                 raise ConfigError(
                     f"{each.video} has {format_count(clip_file.crops, 'crop')}, so --crop {crop} is out of range"

@@ -161,6 +161,7 @@ class ImportedClips(ClipBackend):
     def __init__(self, recipe: ClipImportRecipe, machine: Machine) -> None:
         self.recipe = recipe
         self._rule = ""
+        self._streams: tuple[tuple[str, int], ...] = ()
 
     def clips(self, video: VideoInput, progress: Progress) -> Iterator[ClipRows]:
         """Yield a video's float32 rows in order, a few megabytes at a time."""
@@ -168,15 +169,16 @@ class ImportedClips(ClipBackend):
         file_format = detect(paths) if self.recipe.format == AUTO else clip_format(self.recipe.format)
         file = file_format.load(paths, video.names[0].rsplit("/", 1)[-1], self.recipe.crop_axis)
         spans = to_sampled_spans(self._frame_spans(file, video.index), video.numbers)
-        self._rule = spans.rule
+        self._rule, self._streams = spans.rule, file.streams
         for first, features in file.blocks():
             rows = slice(first, first + len(features))
             yield ClipRows(features, spans.start[rows], spans.stop[rows], spans.valid[rows])
             progress(int(spans.stop[rows][-1]))
 
     def remarks(self) -> dict[str, object]:
-        """Return the rule that mapped the most recent video's rows to frames."""
-        return {"placed_by": self._rule}
+        """Return the rule that mapped the most recent video's rows to frames, and the streams that its files name."""
+        streams = {"streams": [list(stream) for stream in self._streams]} if self._streams else {}
+        return {"placed_by": self._rule, **streams}
 
     def _frame_spans(self, file: ClipFile, index: VideoIndex) -> FrameSpans:
         """Return the range of frames that each imported clip or segment covers."""

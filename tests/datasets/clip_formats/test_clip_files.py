@@ -17,7 +17,7 @@ from features.store.hdf5 import open_hdf5
 from tests.datasets.clip_formats.samples import clips, table, whole
 
 FORMATS = sorted(names("clip-format"))
-SINGLE_CROP = ("arnet", "mist", "sultani", "video-features")
+SINGLE_CROP = ("arnet", "mist", "plain", "sultani", "video-features")
 
 
 def save_npy(path: Path, array: np.ndarray) -> Path:
@@ -35,7 +35,7 @@ def test_round_trip(name: str, tmp_path: Path) -> None:
     features = clips(7, crops=1 if name in SINGLE_CROP else 5)
     files = clip_format(name).write(tmp_path, [("01_0014", table(features)), ("02", table(features[:3]))])["01_0014"]
     loaded = detect(files)
-    assert loaded.name == name
+    assert loaded.name == ("rtfm" if name == "plain" else name)  # they are read alike
     np.testing.assert_allclose(whole(loaded.load(files, "01_0014")), features, atol=5e-7 if name == "sultani" else 0)
 
 
