@@ -52,6 +52,7 @@ nav:
   - Home: README.md
   - From videos to a table:
       - guides/getting-started.md
+      - guides/extract.md
       - guides/chain.md
       - guides/store.md
       - guides/own-code.md

@@ -39,10 +39,10 @@ def short_reference(reference: str) -> str:
 def default_label(name: str) -> str:
     """Return the label of a model or a variant that sets none.
 
-    >>> default_label("idea.py:Distance"), default_label("rtfm")
-    ('distance', 'rtfm')
+    >>> default_label("idea.py:Distance"), default_label("rtfm"), default_label("facebook/dinov2-small")
+    ('distance', 'rtfm', 'dinov2-small')
     """
-    return split_reference(name)[1].partition("@")[0].lower() if is_reference(name) else name
+    return split_reference(name)[1].partition("@")[0].lower() if is_reference(name) else name.rpartition("/")[2]
 
 
 def map_backends(kind: str, choice: Any, change: Callable[[Any], Any]) -> Any:

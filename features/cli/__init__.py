@@ -102,6 +102,8 @@ def main(argv: Sequence[str] | None = None) -> int:
     if name not in COMMANDS:
         matches = difflib.get_close_matches(name, COMMANDS, n=1)
         hint = f"; did you mean {matches[0]!r}?" if matches else ""
+        if name in ("extract", "compute", "embed"):
+            hint = "; to extract features, run: features run VIDEOS --config clips=i3d"
         print(f"features: unknown command {redact(name)!r}{hint} (see features --help)", file=sys.stderr)
         return EXIT_USER_ERROR
     return _run_command(name, arguments[1:])

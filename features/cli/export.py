@@ -2,15 +2,14 @@
 
 Any feature can be written as one table (CSV, Parquet) or array (npy) per video. Poses and clips also support the
 formats of published datasets. With --layout, the whole dataset is written in the layout that a reference implementation
-expects.
+expects. Without videos, those of the latest run that has the feature are exported.
 """
 
 import argparse
 import sys
-from functools import partial
 from pathlib import Path
 
-from features.cli.shared import arguments, configs, stores
+from features.cli.shared import arguments
 from features.errors import ConfigError
 from features.registry import names
 from features.store.layout import kind_of
@@ -18,6 +17,7 @@ from features.utils.formatting import printable
 from features.validation import require_known
 
 EXAMPLE = """
+features export clips --format plain --crop 0 --out npy
 features export flow plaza/test --out flow
 features export objects plaza/test --format parquet --out objects
 features export scores plaza/test --out scores
@@ -39,14 +39,17 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help="what to export: a feature (flow, boxes, tracks, flow-raft, ...), `scores` of all models, or `labels`",
     )
     parser.add_argument(
-        "videos", nargs="*", metavar="DATASET/VIDEO", help="videos, folders of videos or datasets to export"
+        "videos",
+        nargs="*",
+        metavar="DATASET/VIDEO",
+        help="videos, folders of videos or datasets to export (default: the latest run's)",
     )
     parser.add_argument("--out", type=Path, required=True, metavar="FOLDER", help="output folder")
     parser.add_argument(
         "--format",
         metavar="NAME",
         help="file format: csv (default), parquet or npy; poses (default: tracked-person) and clips (default: rtfm) "
-        "support more",
+        "support more, such as plain: one <video>.npy of (clips, channels)",
     )
     parser.add_argument(
         "--layout",
@@ -58,8 +61,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--modality",
         choices=("rgb", "flow", "combine"),
-        default="rgb",
-        help="modality of the clip features, which --layout uses in their paths (default: rgb)",
+        help="streams of the clip features, for paths that name them (default: as recorded, else rgb)",
     )
     parser.add_argument("--replace", action="store_true", help="overwrite existing files whose content differs")
     arguments.add_lookup_options(parser)
@@ -69,10 +71,8 @@ def run(args: argparse.Namespace) -> int:
     """Write the files and print what was written or lost. Return 1 if a video has nothing to export."""
     require_known("the store", [kind_of(args.what)], (*names("feature"), "scores", "labels"), "feature")
     whole = args.what == "labels" or args.layout
-    if whole and args.videos:
-        raise ConfigError(f"{args.what!r} is exported for the config's whole dataset; omit the videos")
-    if not whole and not args.videos:
-        raise ConfigError(f"specify the videos whose {args.what} to export, e.g. plaza/test; `features ls` lists them")
+    if args.what == "clips" and args.format == "npy" and not whole:
+        print("for one <video>.npy of (clips, channels), pass --format plain", file=sys.stderr)
     if args.crop is not None and not _selects_crops(args):
         print("--crop is ignored: it applies only to clips in a format such as rtfm", file=sys.stderr)
     written, missing = _export_dataset(args) if whole else _export_videos(args)
@@ -90,6 +90,7 @@ def _selects_crops(args: argparse.Namespace) -> bool:
 
 def _export_dataset(args: argparse.Namespace) -> tuple[list[str], list[str]]:
     """Export the config's whole dataset. Return lines on what was written and on each skipped video."""
+    from features.cli._short_forms.latest_run import select_dataset
     from features.exchange.export.clips import export_for_trainer
     from features.exchange.export.cube_layouts import CUBE_TRAINERS
     from features.exchange.export.cubes import export_for_cube_trainer
@@ -98,31 +99,30 @@ def _export_dataset(args: argparse.Namespace) -> tuple[list[str], list[str]]:
 
     if kind_of(args.what) != args.what:
         raise ConfigError(f"--layout exports the first variant of a feature; put {args.what!r} first in the config")
-    config = configs.load_config_from_args(args)
+    config, library = select_dataset(args)
     if args.what == "labels" and args.layout not in CUBE_TRAINERS:
         return [export_labels(config, args.out, args.layout or "shanghaitech", args.replace)], []
     if args.what == "clips":
         chosen = (args.layout, args.modality, args.crop, args.replace)
-        return export_for_trainer(stores.open_library(args), config, args.out, *chosen)
+        return export_for_trainer(library(), config, args.out, *chosen)
     if args.what == "poses":
-        return export_for_stgnf(stores.open_library(args), config, args.out, args.layout, args.replace)
-    return export_for_cube_trainer(stores.open_library(args), config, args.what, args.out, args.layout, args.replace)
+        return export_for_stgnf(library(), config, args.out, args.layout, args.replace)
+    return export_for_cube_trainer(library(), config, args.what, args.out, args.layout, args.replace)
 
 
 def _export_videos(args: argparse.Namespace) -> tuple[list[str], list[str]]:
     """Export the selected videos. Return lines on what was written and on each skipped video."""
+    from features.cli._short_forms.latest_run import select_videos
     from features.exchange.export.artifacts import export_artifacts
     from features.exchange.export.clips import export_clips
     from features.exchange.export.poses import export_poses
     from features.exchange.export.tables import TABLE_SUFFIXES
 
-    library = stores.open_library(args)
-    videos = [pair for name in args.videos for pair in stores.select_videos(library, name)]
+    library, videos, config = select_videos(args)
     if len({video for _, video in videos}) < len(videos):
         raise ConfigError("two of these datasets have videos with the same name; export them to separate folders")
     if args.what not in ("clips", "poses") or args.format in TABLE_SUFFIXES:
         return export_artifacts(library, videos, args.what, args.out, args.format or "csv", args.replace)
     if args.what == "clips":
-        return export_clips(library, videos, args.out, args.format or "rtfm", args.crop, args.replace)
-    config = partial(configs.load_config_from_args, args)
+        return export_clips(library, videos, args.out, args.format or "rtfm", args.crop, args.replace, args.modality)
     return export_poses(library, videos, args.out, args.format or "tracked-person", config, args.replace)

@@ -2,12 +2,17 @@
 
 import argparse
 import os
+import sys
 from collections.abc import Iterator
+from contextlib import redirect_stdout
+from pathlib import Path
 from typing import Any
 
 import numpy as np
 
 from features.cli.shared import arguments, configs, output, stores
+from features.cli.shared.run_setup import DEFAULT_WEIGHT_DIRS, prepare_config
+from features.config.schema import Config
 from features.pipeline._code_changes import code_notices
 from features.pipeline._validation_videos import without_unused_notes
 from features.pipeline.checks.config_errors import check_config
@@ -25,12 +30,16 @@ from features.utils.system import usable_cores
 
 EXAMPLE = """
 features plan
+features plan /my/videos --config clips=i3d
 features plan --config-file config/ucsdped2.yaml --config root=/data/ucsd weights=/data/weights
 """
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Add the command's options."""
+    parser.add_argument("videos", nargs="?", type=Path, metavar="VIDEOS", help="video file or folder, as for `run`")
+    parser.add_argument("--normal", type=Path, metavar="VIDEOS", help="normal training videos, as for `run`")
+    parser.add_argument("--name", help="dataset name for VIDEOS (default: the folder name)")
     arguments.add_config(parser)
     arguments.add_store(parser)
     arguments.add_json(parser)
@@ -38,13 +47,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Print one row per feature of the config."""
-    if not args.config:
-        args.config_file = configs.config_to_run(args)
-    keys = {**configs.config_file_keys(args), **configs._config_overrides(args)}
-    located = argparse.Namespace(**{"store": None, **vars(args)})  # a program's namespace may lack the newer option
-    if located.store or os.environ.get("FEATURES_STORE"):
-        keys["store"] = [str(path) for path in stores.store_paths(located)]
-    planned = inspect_run(check_config(keys))
+    planned = inspect_run(_planned_config(args))
     forecast = Forecast(planned, measured_rates(planned.config.work, update_cache=False))
     result = {
         "dataset": planned.called,
@@ -62,6 +65,22 @@ def run(args: argparse.Namespace) -> int:
     }
     output.print_result(args, result, lambda: format_plan(planned))
     return 0
+
+
+def _planned_config(args: argparse.Namespace) -> Config:
+    """Return the config that `features run` would run with these arguments."""
+    # Only `run` has some of these options, and a program's namespace may lack the others.
+    unset = dict.fromkeys(("videos", "normal", "name", "store", "test", "search", "ignore", "new_defaults"))
+    args = argparse.Namespace(**{**unset, "weights": DEFAULT_WEIGHT_DIRS, **vars(args)})
+    if args.videos or args.normal:
+        with redirect_stdout(sys.stderr):  # notices must not precede the JSON
+            return check_config(prepare_config(args)[1] or {}, typed=False)
+    if not args.config:
+        args.config_file = configs.config_to_run(args)
+    keys = configs._overridden_keys(args)
+    if args.store or os.environ.get("FEATURES_STORE"):
+        keys["store"] = [str(path) for path in stores.store_paths(args)]
+    return check_config(keys)
 
 
 def _free_store_bytes(run: Run) -> int:

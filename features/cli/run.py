@@ -3,6 +3,9 @@
 VIDEOS is a folder of videos or a single file. If you have videos in which nothing unusual happens, pass their folder as
 --normal and the model is trained on them. Otherwise each video is scored against all the others.
 
+With features in --config, such as clips=i3d or flow=raft, only those are computed for VIDEOS, and nothing is trained
+unless you add models=NAME. `features export` then writes them as files.
+
 With --config-file, that config's features and models are run on VIDEOS: `chain` and `chain-small` compute optical flow,
 boxes, poses, tracks, cubes and I3D clips, and train the published models. Without VIDEOS, the config runs as it is.
 
@@ -12,13 +15,14 @@ locally or on a cluster.
 
 import argparse
 import json
+import shlex
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 from features.cli.shared import arguments, configs
 from features.cli.shared.ignore_option import add_ignore
-from features.cli.shared.run_setup import DEFAULT_WEIGHT_DIRS, prepare_config, uses_defaults
+from features.cli.shared.run_setup import DEFAULT_WEIGHT_DIRS, _requested_features, prepare_config, uses_defaults
 from features.cli.shared.runner import _finished_run, read_events, text_output
 from features.errors import ConfigError
 from features.store.naming import config_name
@@ -27,6 +31,7 @@ from features.utils.system import usable_cores
 
 EXAMPLE = """
 features run /my/videos
+features run /my/videos --config clips=microsoft/xclip-base-patch32 --get-weights
 features run /my/videos --normal /my/normal-videos --name lobby
 features run /my/videos --name lobby --search
 features run /my/videos --name lobby --ignore '0%,0% 100%,0% 100%,20% 0%,20%' --json
@@ -81,10 +86,14 @@ def run(args: argparse.Namespace) -> int:
             _check_store_variable(file, values)
         if args.json:
             _require_events(file, values)
-        origin = "" if uses_defaults(args) else config_name([args.config_file], changes)
+        requested = _requested_features(args)
+        tip = _export_tip(values) if requested and values and not values.get("models") else ""
+        origin = "" if uses_defaults(args) and not requested else config_name([args.config_file], changes)
         with _finished_run(file, values, args.cores, args.get_weights, origin, brief=True) as status:
             events = read_events(file) if args.json else None
-        if uses_defaults(args) and values and "features" not in changes and not status:  # failures come last
+        if requested:
+            print(end="" if status else tip)
+        elif uses_defaults(args) and values and "features" not in changes and not status:  # failures come last
             print(end=_weights_tip(args.weights) if "motion" in values["features"] else "")
     if args.json:
         print(json.dumps(events, indent=1))
@@ -104,6 +113,28 @@ def _check_store_variable(file: Path, values: Mapping[str, Any] | None) -> None:
     warn_of_ignored_variable(
         check_config(read_config_keys(file)) if values is None else check_config(values, typed=False)
     )
+
+
+def _export_tip(values: Mapping[str, Any]) -> str:
+    """Return a line with the command that exports the last feature. Raises ConfigError if none would be stored."""
+    from features.config.resolve import resolve
+    from features.extract.clips.recipe import ClipsRecipe
+    from features.extract.pretrained.weights import allow_missing_weights
+    from features.pipeline.checks.config_errors import check_config
+
+    config = check_config(values, typed=False)
+    with allow_missing_weights():
+        recipes = resolve(config, config.dataset_name).features
+    if not recipes:
+        raise ConfigError(
+            "--config chooses no feature to store; add one, such as clips=i3d, or for the default detector "
+            "motion=dis models=unusual"
+        )
+    kind = list(recipes.values())[-1].kind
+    words = [kind, *(["--store", str(config.store[0])] if config.store[0] != Path("store").absolute() else [])]
+    if isinstance(clips := recipes[kind], ClipsRecipe) and clips.source.crops == 1:
+        words += ["--format", "plain"]
+    return f"To write the files, run: features export {shlex.join(words)} --out {kind}\n"
 
 
 def _weights_tip(weights: Sequence[Path]) -> str:

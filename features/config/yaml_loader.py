@@ -61,7 +61,7 @@ def parse_key_values(words: Sequence[str]) -> dict[str, Any]:
         if not equals:
             raise ConfigError(f"--config takes KEY=VALUE, found {word!r}")
         try:
-            changes[name] = parse_yaml(value, name)
+            changes[name] = parse_yaml(value, name.partition(".")[0])
         except (yaml.YAMLError, ValueError) as error:
             reason = _reason(error, value) if isinstance(error, yaml.YAMLError) else error
             raise ConfigError(f"--config {name}: {value!r} is not valid YAML: {reason}") from None

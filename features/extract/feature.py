@@ -214,6 +214,11 @@ class FeatureRecipe(BackendRecipe):
             WeightsError: A weights file was not found. The message lists the directories searched.
         """
 
+    @classmethod
+    def _expand_name(cls, name: str) -> dict[str, Any] | None:
+        """Return the mapping that a name stands for in a config, so that options can be added; None if unknown."""
+        return None
+
     def times(self, rate: float) -> dict[str, str]:
         """Return an extra key input if earlier releases computed wrong frames or timestamps at this frame rate.
 

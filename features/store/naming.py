@@ -19,6 +19,8 @@ from features.utils.quoting import quote_shell
 ALL_PROJECTS = "all"
 # Config keys that determine what is computed, as opposed to where and on which machine.
 RESULT_KEYS = ("features", "models", "learned", "only", "protocols")
+# The space before each override in a config's name.
+_OVERRIDE_START = rf" (?=(?:{'|'.join(RESULT_KEYS)})(?:\.[^=]*)?=)"
 # The config's name for a folder of the user's own videos. In the store, the dataset is named after the folder.
 FOLDER_DATASET = "folder"
 Entry = TypeVar("Entry")
@@ -31,6 +33,8 @@ def config_name(files: Iterable[Path | str], changes: Mapping[str, Any]) -> str:
     'config.yaml features={boxes: motion}'
     """
     overrides = [f"{key}={_as_text(changes[key])}" for key in RESULT_KEYS if key in changes]
+    dotted = sorted(key for key in changes if "." in key and key.partition(".")[0] in RESULT_KEYS)
+    overrides += [f"{key}={_as_text(changes[key])}" for key in dotted]
     return " ".join([", ".join(_relative(Path.cwd(), file) for file in files), *overrides])
 
 

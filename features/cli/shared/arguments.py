@@ -27,7 +27,12 @@ def add_config(parser: argparse.ArgumentParser, use: str = "default: config.yaml
     use = f"config file, or the name of a bundled config such as ucsdped2; {use}"
     parser.add_argument("--config-file", type=find_config_file, default=DEFAULT_CONFIG, metavar="FILE", help=use)
     parser.add_argument(
-        "--config", nargs="*", action="extend", default=[], metavar="KEY=VALUE", help="override keys of the config file"
+        "--config",
+        nargs="*",
+        action="extend",
+        default=[],
+        metavar="KEY=VALUE",
+        help="override keys of the config file; dots reach nested ones, as in clips=i3d clips.stride=8",
     )
 
 

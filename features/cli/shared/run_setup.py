@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from features.cli._short_forms.dotted_keys import apply_overrides, map_overrides
 from features.cli.shared import arguments, configs, stores
 from features.cli.shared.ignore_option import convert_regions
 from features.errors import ConfigError
@@ -17,6 +18,14 @@ DEFAULT_WEIGHT_DIRS = [Path("weights")]
 def uses_defaults(args: argparse.Namespace) -> bool:
     """Return whether this runs the default detector on the user's videos, without a config file."""
     return bool(args.videos or args.test) and args.config_file is arguments.DEFAULT_CONFIG
+
+
+def _requested_features(args: argparse.Namespace) -> list[str]:
+    """Return the features of the short form, `VIDEOS --config clips=i3d`, which has no default features or model."""
+    changes = configs.parse_overrides(args.config)
+    if not uses_defaults(args) or "features" in changes:
+        return []
+    return sorted({key.split(".")[1] for key in changes if key.startswith("features.")})
 
 
 def prepare_config(args: argparse.Namespace) -> tuple[Path, dict[str, Any] | None]:
@@ -34,21 +43,26 @@ def prepare_config(args: argparse.Namespace) -> tuple[Path, dict[str, Any] | Non
         file = configs.config_to_run(args)
         if not file.exists() or _is_utf8(file):  # Snakemake reads only UTF-8
             return file, None
-    if uses_defaults(args):
+    if requested := _requested_features(args):
+        values = _extraction_config(args, videos, requested, bool(changes.get("models")))
+    elif uses_defaults(args):
         values = _default_config(args, videos)
     else:
         values = expand_paths(
             configs.config_file_keys(args) if args.config else read_config_keys(configs.config_to_run(args))
         )
         values |= _videos_for_config(args, videos, values) if videos else {}
-    values |= expand_paths(changes)
+    changes = map_overrides(changes, expand_paths)
+    model_options = {key: changes.pop(key) for key in list(changes) if key.startswith("models.")}
+    values = apply_overrides(values, changes)
     values |= _appearance_keys(args, values)
     file = _work_folder(values) / "config.yaml"
-    if uses_defaults(args) and "models" not in changes:
+    if uses_defaults(args) and not requested and "models" not in changes:
         values["models"] = [default_model(values["features"])]
         if not args.new_defaults:
             values |= _kept_choices(values, expand_paths(configs.config_values(file)), "features" in changes)
             values |= _appearance_keys(args, values)  # also for a project that keeps its features
+    values = apply_overrides(values, model_options)  # last, since the model may be the default one
     if videos and values.get("models") and not read_marks(values):
         values["models"] = with_marks(values["models"], read_marks(configs.config_values(file)))
     return file, values | _ignore_keys(args.ignore, values, file if videos else None)
@@ -156,6 +170,14 @@ def _default_config(args: argparse.Namespace, videos: Path) -> dict[str, Any]:
         "features": default_features(args.weights) | (search_features(args.weights) if args.search else {}),
         **default_labeler_keys(args.weights),
     }
+
+
+def _extraction_config(args: argparse.Namespace, videos: Path, kinds: Sequence[str], trains: bool) -> dict[str, Any]:
+    """Build the config of the short form. Its own work folder leaves the detector's marks and other features alone."""
+    values = _default_config(args, videos)
+    values["features"] = {"things": values["features"]["things"]} if args.search else {}
+    values["work"] = "-".join([values["work"], *([kind for kind in kinds if kind != "frames"] or kinds)])
+    return values if trains else values | {"names": "off", "report": "table"}
 
 
 def location_keys(args: argparse.Namespace, videos: Path, name: str | None, **options: Any) -> dict[str, Any]:

@@ -59,7 +59,7 @@ def open_library(args: argparse.Namespace, only: Store | RemoteStore | None = No
     """Open the stores (or `only` one) as a library, with the names that --project and --config-file select."""
     changes = parse_overrides(args.config)
     # `is`, not `==`: an explicit `--config-file config.yaml` limits names to that config.
-    chosen = args.config_file is not DEFAULT_CONFIG or not changes.keys().isdisjoint(RESULT_KEYS)
+    chosen = args.config_file is not DEFAULT_CONFIG or any(key.partition(".")[0] in RESULT_KEYS for key in changes)
     return Library(
         only or open_stores(args), args.project, config_name([args.config_file], changes) if chosen else None
     )

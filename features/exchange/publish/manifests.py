@@ -14,7 +14,7 @@ from features.store.copying import ArtifactId
 from features.store.layout import kind_of
 from features.store.library import Library
 from features.store.manifest import Manifest
-from features.store.naming import RESULT_KEYS
+from features.store.naming import _OVERRIDE_START
 from features.store.selection import restrict_to_videos, select_by_names
 
 
@@ -79,8 +79,8 @@ def public_manifest(root: Manifest, wanted: Collection[tuple[str, str]], title: 
 
 def _public_config_name(config: str) -> str:
     """Strip folders from a config's name, and any `--config` overrides that may name other videos or datasets."""
-    files, *changes = re.split(f" (?=(?:{'|'.join(RESULT_KEYS)})=)", config)
-    kept = [change for change in changes if change.startswith(("features=", "protocols=")) and "/" not in change]
+    files, *changes = re.split(_OVERRIDE_START, config)
+    kept = [change for change in changes if change.startswith(("features", "protocols=")) and "/" not in change]
     return " ".join([", ".join(Path(part).name for part in files.split(", ")), *kept])
 
 

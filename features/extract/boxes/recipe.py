@@ -160,6 +160,10 @@ class BoxesRecipe(FrameBasedRecipe):
     tile_score: float | None = Field(default=None, ge=0, le=1, exclude_if=lambda score: score is None)
 
     @classmethod
+    def _expand_name(cls, name: str) -> dict[str, Any]:
+        return {"detector": name} if name.endswith(".onnx") else parse_entry("boxes", name, PRESETS)
+
+    @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "BoxesRecipe":
         """Build the recipe from a config entry: `yolo`, `FILE.onnx`, `{preset: lbrspr, detector: FILE.onnx}`, ..."""
         entry = _normalise_entry(choice)

@@ -44,13 +44,16 @@ class CellsRecipe(PlainRecipe, FrameBasedRecipe, Extractor):
     still: float = Field(0.1, ge=0)
 
     @classmethod
+    def _expand_name(cls, name: str) -> dict[str, Any]:
+        require_known("cells", [name], ["grid"], "preset")
+        return {}
+
+    @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "CellsRecipe":
         """Build the recipe from `grid` or a mapping with `size` and `still`."""
-        if isinstance(choice, str):
-            require_known("cells", [choice], ["grid"], "preset")
+        entry = cls._expand_name(choice) if isinstance(choice, str) else dict(choice)
         if "flow" not in context.recipes:
             raise ConfigError("the feature 'cells' needs 'flow'; add it under 'features' in the config")
-        entry = {} if isinstance(choice, str) else dict(choice)
         require_known("cells", entry, ["size", "still"])
         return validate_options(
             cls, "cells", {"frames": input_frames_recipe(context), "flow": context.recipes["flow"], **entry}

@@ -6,6 +6,7 @@ from typing import Any, ClassVar
 
 from pydantic import SerializeAsAny
 
+from features._user_code.references import is_reference
 from features.errors import ConfigError
 from features.extract.clips._coverage import uncropped_view
 from features.extract.clips.backend import ClipBackendRecipe
@@ -18,6 +19,7 @@ from features.extract.cuts import Cuts
 from features.extract.feature import Machine, VideoInput
 from features.extract.frames.recipe import FrameBasedRecipe, input_frames_recipe
 from features.extract.parameters import parse_entry
+from features.extract.pretrained.catalog import HUB_PREFIX
 from features.recipe import Context
 from features.registry import find
 from features.store.artifact import Artifact, ArtifactWriter
@@ -46,13 +48,24 @@ class ClipsRecipe(FrameBasedRecipe):
     source: SerializeAsAny[ClipBackendRecipe]
 
     @classmethod
+    def _expand_name(cls, name: str) -> dict[str, Any]:
+        if "/" in name and not is_reference(name):  # OWNER/NAME on the Hugging Face Hub
+            model = name.removeprefix(HUB_PREFIX)
+            backend = "timm" if model.startswith("timm/") else "transformers"
+            return {"backend": backend, "model": model.removeprefix("timm/")}
+        try:
+            return parse_entry("clips", name, NETWORK_PRESETS | PRESETS)
+        except ConfigError as error:
+            raise ConfigError(f"{error}; or name a Hub model, such as microsoft/xclip-base-patch32") from None
+
+    @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "ClipsRecipe":
-        """Build the recipe from a config entry: `rtfm`, `import`, `{preset: urdmu, weights: i3d_rgb.pt}`, ...
+        """Build the recipe from a config entry: `rtfm`, `import`, `OWNER/NAME`, `{preset: urdmu, crops: centre}`.
 
         Other parameters in the entry override the preset. If the entry selects a different backend, only the preset's
         view is used.
         """
-        entry = parse_entry("clips", choice, NETWORK_PRESETS | PRESETS)
+        entry = cls._expand_name(choice) if isinstance(choice, str) else dict(choice)
         preset = entry.pop("preset", None)
         parameters = merge_parameters(_preset_parameters(preset, entry), entry) if preset is not None else entry
         if "backend" not in parameters:

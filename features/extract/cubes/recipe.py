@@ -55,12 +55,16 @@ class CubesRecipe(PlainRecipe, FrameBasedRecipe, Extractor):
     patch: int = Field(32, ge=1)
 
     @classmethod
+    def _expand_name(cls, name: str) -> dict[str, Any]:
+        return {"preset": name}
+
+    @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "CubesRecipe":
         """Build the recipe from a preset name or a mapping such as `{preset: lbrspr, with_flow: false}`.
 
         Flow cubes are included if the config has the `flow` feature, unless `with_flow` is false.
         """
-        entry = {"preset": choice} if isinstance(choice, str) else dict(choice)
+        entry = cls._expand_name(choice) if isinstance(choice, str) else dict(choice)
         require_known("cubes", entry, ENTRY_KEYS)
         preset = entry.pop("preset", "lbrspr")
         require_known("cubes", [preset], PRESETS, "preset")

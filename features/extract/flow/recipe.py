@@ -45,6 +45,10 @@ class FlowRecipe(FrameBasedRecipe):
     stored_size: Literal["frame", "working"] = Field("frame", exclude_if=lambda size: size == "frame")
 
     @classmethod
+    def _expand_name(cls, name: str) -> dict[str, Any]:
+        return parse_entry("flow", name, PRESETS)
+
+    @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "FlowRecipe":
         """Build the recipe from a preset, a backend name, or a mapping such as `{preset: lbrspr, backend: dis}`."""
         entry = parse_entry("flow", choice, PRESETS)

@@ -79,12 +79,16 @@ class FramesRecipe(PlainRecipe, FeatureRecipe, Extractor):
         return self
 
     @classmethod
+    def _expand_name(cls, name: str) -> dict[str, Any]:
+        return {"preset": name}
+
+    @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context | None = None) -> "FramesRecipe":
         """Build the recipe from `native`, `lossless`, `jpeg`, or a mapping such as `{fps: 5, max_side: 640}`.
 
         `every` and `fps` imply their policy, and `jpeg` implies a quality of 95.
         """
-        entry = {"preset": choice} if isinstance(choice, str) else dict(choice)
+        entry = cls._expand_name(choice) if isinstance(choice, str) else dict(choice)
         preset = entry.pop("preset", "native")
         require_known("frames", [preset], PRESETS, "preset")
         parameters = PRESETS[preset] | entry

@@ -52,6 +52,10 @@ class MapsRecipe(FrameBasedRecipe):
     seed: int = 0
 
     @classmethod
+    def _expand_name(cls, name: str) -> dict[str, Any]:
+        return parse_entry("maps", name, ())
+
+    @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "MapsRecipe":
         """Build the recipe from a backend name or a mapping such as `{backend: timm, model: resnet18.a1_in1k}`."""
         entry = {"backend": "mobilenet", **parse_entry("maps", choice, ())}

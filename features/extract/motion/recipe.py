@@ -71,9 +71,13 @@ class MotionRecipe(FrameBasedRecipe):
     thumbnails: int | None = Field(None, ge=16, le=1080, exclude_if=lambda side: side is None)
 
     @classmethod
+    def _expand_name(cls, name: str) -> dict[str, Any]:
+        return {"backend": name}
+
+    @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "MotionRecipe":
         """Build the recipe from a flow config entry, such as `dis` or `{backend: raft, size: 360}`."""
-        entry = {"backend": choice} if isinstance(choice, str) else {"backend": "dis", **choice}
+        entry = cls._expand_name(choice) if isinstance(choice, str) else {"backend": "dis", **choice}
         options = {name: entry.pop(name) for name in OWN_OPTIONS if name in entry}
         dis_defaults = GATED_DIS_DEFAULTS if options.get("noise_gate") else DIS_DEFAULTS
         defaults = dis_defaults if entry["backend"] == "dis" else {}

@@ -82,9 +82,13 @@ class ObjectsRecipe(FrameBasedRecipe):
     follow_body: bool = Field(False, exclude_if=lambda follows: not follows)  # stored recipes may lack the field
 
     @classmethod
+    def _expand_name(cls, name: str) -> dict[str, Any]:
+        return {"rules": name}
+
+    @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "ObjectsRecipe":
         """Build the recipe from `corrected`, `published`, or a mapping such as `{look: clip}`."""
-        entry = {"rules": choice} if isinstance(choice, str) else dict(choice)
+        entry = cls._expand_name(choice) if isinstance(choice, str) else dict(choice)
         require_known("objects", entry, ["rules", "look", "follow_body"])
         rules = entry.get("rules", "corrected")
         require_known("objects", [rules], RULES, "preset")

@@ -58,11 +58,14 @@ class PatchesRecipe(FeatureRecipe):
     precision: Float32Precision = "float32"
 
     @classmethod
+    def _expand_name(cls, name: str) -> dict[str, Any]:
+        require_known(PATCHES, [name], [cls.backend], "preset")
+        return {}
+
+    @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "PatchesRecipe":
         """Build the recipe from `dinov2` or a mapping such as `{model: facebook/dinov2-base}`."""
-        if isinstance(choice, str):
-            require_known(PATCHES, [choice], [cls.backend], "preset")
-        entry = {"model": DEFAULT_MODEL, **({} if isinstance(choice, str) else choice)}
+        entry = {"model": DEFAULT_MODEL, **(cls._expand_name(choice) if isinstance(choice, str) else choice)}
         require_known(PATCHES, entry, [name for name in cls.model_fields if name != "motion"])
         motion = context.recipes.get("motion")
         if not isinstance(motion, MotionRecipe) or not motion.thumbnails:

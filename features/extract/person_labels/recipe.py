@@ -86,9 +86,13 @@ class PersonLabelsRecipe(PlainRecipe, FeatureRecipe, Extractor):
     rule: Literal["inclusive", "published"] = "inclusive"
 
     @classmethod
+    def _expand_name(cls, name: str) -> dict[str, Any]:
+        return {"rule": name}
+
+    @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "PersonLabelsRecipe":
         """Build the recipe from `inclusive`, `published`, or a mapping with `rule`."""
-        entry = {"rule": choice} if isinstance(choice, str) else dict(choice)
+        entry = cls._expand_name(choice) if isinstance(choice, str) else dict(choice)
         if "poses" not in context.recipes:
             raise ConfigError("the feature 'person_labels' needs 'poses'; add it under 'features' in the config")
         require_known("person_labels", entry, ["rule"])

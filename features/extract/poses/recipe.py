@@ -38,10 +38,14 @@ class PosesRecipe(FrameBasedRecipe):
     estimator: PoseBackendRecipe
 
     @classmethod
+    def _expand_name(cls, name: str) -> dict[str, Any]:
+        return {"backend": "onnx", "weights": name} if name.endswith(".onnx") else parse_entry("poses", name, PRESETS)
+
+    @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "PosesRecipe":
         """Build the recipe from a preset, a backend, an ONNX file, or a mapping with a preset or backend."""
         if isinstance(choice, str) and choice.endswith(".onnx"):
-            choice = {"backend": "onnx", "weights": choice}
+            choice = cls._expand_name(choice)
         reject_checkpoint_entry("poses", choice)
         parameters = _apply_preset(parse_entry("poses", choice, PRESETS))
         if "backend" not in parameters:

@@ -83,9 +83,13 @@ class ThingsRecipe(FrameBasedRecipe):
     margin: float = Field(0.1, ge=0, le=2)
 
     @classmethod
+    def _expand_name(cls, name: str) -> dict[str, Any]:
+        return {"look": name}
+
+    @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "ThingsRecipe":
         """Build the recipe from `siglip`, `clip`, or a mapping such as `{look: clip, fps: 0.5}`."""
-        entry = {"look": choice} if isinstance(choice, str) else dict(choice)
+        entry = cls._expand_name(choice) if isinstance(choice, str) else dict(choice)
         require_known("things", entry, [name for name in cls.model_fields if name != "frames"])
         frames = input_frames_recipe(context)
         detector = entry.pop("detector", DETR)

@@ -64,12 +64,16 @@ class TracksRecipe(FeatureRecipe):
     tracker: TrackBackendRecipe
 
     @classmethod
+    def _expand_name(cls, name: str) -> dict[str, Any]:
+        return {"backend": name}
+
+    @classmethod
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "TracksRecipe":
         """Build the recipe from a backend name or a mapping such as `{backend: botsort, of: boxes}`.
 
         The default is ByteTrack on poses. `of: boxes` tracks boxes instead.
         """
-        entry = {"backend": choice} if isinstance(choice, str) else dict(choice)
+        entry = cls._expand_name(choice) if isinstance(choice, str) else dict(choice)
         of = str(entry.pop("of", "poses"))
         backend: type[TrackBackendRecipe] = find("tracks", str(entry.pop("backend", "bytetrack")))
         return cls(rows=_tracked_recipe(of, context), tracker=backend.configured(entry, context))

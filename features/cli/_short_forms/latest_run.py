@@ -1,0 +1,129 @@
+"""The run that `features export` refers to if it is given only a dataset, or nothing."""
+
+import argparse
+import os
+import sys
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+
+from features.cli.shared import configs, stores
+from features.cli.shared.arguments import DEFAULT_CONFIG
+from features.config._own_configs import own_config, own_project
+from features.config.schema import Config
+from features.config.writer import is_generated_config
+from features.errors import ConfigError
+from features.pipeline.run_loader import open_dataset
+from features.store.library import Library
+from features.store.manifest import Manifest
+from features.utils.formatting import printable
+
+
+def select_videos(args: argparse.Namespace) -> tuple[Library, list[tuple[str, str]], Callable[[], Config]]:
+    """Return the library, each (dataset, video) to export, and a function that loads their config."""
+    if args.videos:
+        library = stores.open_library(args)
+        names = [_dataset_name(library, name) for name in args.videos]
+        config = partial(configs.load_config_from_args, args)
+    elif run := _latest_run(args):
+        library, names, config = _open_run(args, run), list(run.datasets), partial(_config_of, args, run)
+    else:
+        raise ConfigError(
+            f"no run of this project has {args.what}; specify the videos whose {args.what} to export, e.g. plaza/test; "
+            "`features ls` lists them"
+        )
+    return library, [pair for name in names for pair in stores.select_videos(library, name)], config
+
+
+def select_dataset(args: argparse.Namespace) -> tuple[Config, Callable[[], Library]]:
+    """Return the config whose whole dataset is exported, and a function that opens its library. Labels need none."""
+    if args.videos:
+        if len(args.videos) > 1 or not (run := _latest_run(args, args.videos[0])):
+            raise ConfigError(
+                f"{args.what!r} is exported for a whole dataset, and no run has it for one named "
+                f"{' '.join(args.videos)!r}; name the dataset of a run, or omit the videos"
+            )
+    elif not (run := _run_in_place_of_config(args)):
+        return configs.load_config_from_args(args), partial(stores.open_library, args)
+    library = _open_run(args, run)
+    return _config_of(args, run), lambda: library
+
+
+def _run_in_place_of_config(args: argparse.Namespace) -> Manifest | None:
+    """Return the latest run, unless the options choose a config, or `config.yaml` applies as it always has."""
+    chosen = [key for key in configs.parse_overrides(args.config) if not key.startswith("features.")]
+    if chosen or args.config_file is not DEFAULT_CONFIG or not (run := _latest_run(args)):
+        return None
+    if _is_short_form(run) or not DEFAULT_CONFIG.exists():
+        return run
+    is_stored = _called(configs.load_config_from_args(args)) in stores.open_library(args).datasets()
+    return None if is_stored or args.what == "labels" else run
+
+
+def _dataset_name(library: Library, name: str) -> str:
+    """Return the name in the store of the path that `features run` was given. A name in the store is kept."""
+    name = library.called(name.rstrip("/") or name)
+    if any(f"{name}/".startswith(f"{dataset}/") for dataset in library.datasets()):
+        return name
+    folder = os.path.normpath(Path(name).absolute())
+    return next((dataset for root in library.roots if root.place == folder for dataset in root.datasets), name)
+
+
+def _latest_run(args: argparse.Namespace, name: str = "") -> Manifest | None:
+    """Return the manifest of the project's latest run that has what is exported, and the named dataset, if any."""
+    if not any((store / "format").exists() for store in stores.store_paths(args)):
+        return None
+    library = stores.open_library(args)
+    dataset = name and _dataset_name(library, name)
+    runs = [root for root in library.roots if _is_run(root) and (args.project or own_project(root))]
+    suitable = [root for root in runs if _has(root, args.what) and dataset in ("", *root.datasets)]
+    return max(suitable, key=lambda root: (_last_started(root), root.time), default=None)
+
+
+def _open_run(args: argparse.Namespace, run: Manifest) -> Library:
+    """Open the library with the names of one run, and say which, since the user did not."""
+    print(printable(f"exporting from the run of {run.config}"), file=sys.stderr)
+    library = stores.open_library(args)
+    library.roots = [run]
+    return library
+
+
+def _config_of(args: argparse.Namespace, run: Manifest) -> Config:
+    """Load the config of a run. A manifest may name any file, so only the user's own is read."""
+    if (file := own_config(run)) and own_project(run) == Path.cwd():
+        config = configs.load_config_from_args(argparse.Namespace(**{**vars(args), "config_file": file}))
+        if _called(config) in run.datasets:
+            return config
+    if (
+        args.config_file is not DEFAULT_CONFIG
+        and _called(config := configs.load_config_from_args(args)) in run.datasets
+    ):
+        return config
+    raise ConfigError(
+        f"cannot list the videos of {', '.join(run.datasets)} from {run.config}; "
+        "pass that run's --config-file and --config"
+    )
+
+
+def _called(config: Config) -> str:
+    return config.called(open_dataset(config).name)
+
+
+def _is_short_form(run: Manifest) -> bool:
+    """Return whether a run got its videos and features on the command line: `run VIDEOS --config clips=i3d`."""
+    return bool(run.place) and " features." in run.origin
+
+
+def _is_run(root: Manifest) -> bool:
+    """Return whether a manifest is that of a run, rather than of `features import` or `features.compute`."""
+    return bool(root.frozen and root.config and len(root.datasets) == 1 and not root.config.endswith(": import}"))
+
+
+def _has(root: Manifest, what: str) -> bool:
+    return what == "labels" or bool(root.named.get(what)) or any(what in kinds for kinds in root.features.values())
+
+
+def _last_started(root: Manifest) -> float:
+    """Return the time of a run. One with nothing to do leaves its manifest, but generates its config again."""
+    file = own_config(root)
+    return max(root.time, file.stat().st_mtime if file and is_generated_config(file) else 0)
