@@ -78,6 +78,7 @@ def gpu_files(devices: Path = DEVICE_DIR) -> list[Path]:
     )
     # WSL has a single device file for all GPUs.
     files = files or [path for path in [devices / "dxg"] if path.exists()]
+    files = [path for path in files if _may_open(path)]  # CUDA numbers only these
     allowed = os.environ.get("CUDA_VISIBLE_DEVICES")
     if allowed is None:
         return files
@@ -87,7 +88,16 @@ def gpu_files(devices: Path = DEVICE_DIR) -> list[Path]:
         return [files[int(name)] for name in names]
     by_uuid = [_file_of_uuid(name.strip(), devices) for name in names]
     # A MIG instance has no device file, and CUDA gives a process only one of them.
-    return [path for path in by_uuid if path] if all(by_uuid) else files[: len(names)]
+    return [path for path in by_uuid if path and path in files] if all(by_uuid) else files[: len(names)]
+
+
+def _may_open(device: Path) -> bool:
+    """Return whether this process may use a device. A cgroup, such as a SLURM job's, leaves forbidden ones listed."""
+    try:
+        os.close(os.open(device, os.O_RDONLY))
+    except OSError as error:
+        return not isinstance(error, PermissionError)  # a faulty GPU still counts, so that its job reports the fault
+    return True
 
 
 def _file_of_uuid(name: str, devices: Path) -> Path | None:

@@ -129,3 +129,22 @@ def test_gpu_utilisation_is_read_from_nvidia_smi(tmp_path: Path, monkeypatch: py
         time.sleep(0.01)
     assert usage.end() == 0.5
     assert GpuMonitor("cpu").end() is None
+
+
+@pytest.mark.parametrize("allowed", [None, "0", "0,1,2,3"])
+def test_only_gpus_that_open_are_counted(allowed, tmp_path, monkeypatch):
+    files, real_open = [tmp_path / f"nvidia{number}" for number in range(4)], gpus.os.open
+    for path in files:
+        path.touch()
+
+    def open_in_cgroup(path, *arguments, **options):
+        if path in files and path != files[2]:
+            raise PermissionError(1, "Operation not permitted")
+        return real_open(path, *arguments, **options)
+
+    monkeypatch.setattr(gpus.os, "open", open_in_cgroup)
+    monkeypatch.setattr(gpus, "torch_has_cuda", lambda: True)
+    monkeypatch.delenv("CUDA_VISIBLE_DEVICES", raising=False)
+    if allowed:
+        monkeypatch.setenv("CUDA_VISIBLE_DEVICES", allowed)
+    assert gpus.gpu_files(tmp_path) == [files[2]]
