@@ -3,15 +3,16 @@
 import asyncio
 import re
 from collections import deque
-from collections.abc import AsyncIterator, Iterator, Sequence
+from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from itertools import groupby
 from pathlib import Path
 from time import monotonic
 from typing import Any
 
-from snakemake_executor_plugin_slurm import Executor  # type: ignore[import-untyped]
+import snakemake_executor_plugin_slurm as plugin  # type: ignore[import-untyped]
+from snakemake_executor_plugin_slurm import Executor
 
-from features.cluster.slurm_jobs import SlurmStatus, query_statuses, user_has_jobs
+from features.cluster.slurm_jobs import SlurmStatus, _own_jobs, _submitted_job, query_statuses, user_has_jobs
 
 # Maximum seconds between status checks. A longer interval would delay a user who cancels the run.
 MAX_POLL_SECONDS = 30
@@ -30,11 +31,18 @@ OWN_LIMIT_TIMEOUT, REFUSAL_TIMEOUT = 15, 1800
 OWN_LIMIT = re.compile(r"MaxSubmitJob")
 # Pending reasons of jobs that will start without intervention.
 NORMAL_PENDING_REASONS = ("None", "Priority", "Resources", "Dependency", "BeginTime", "Prolog", "JobArrayTaskLimit")
+# The errors of `sbatch` after which the controller may still have accepted the job.
+_LOST_REPLIES = ("timed out", "Zero Bytes")
+
+
+class _UnknownJob(BaseException):
+    """`sbatch` succeeded without a readable job ID. After an `Exception`, the plugin would have the job retried."""
 
 
 class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no types
-    """The SLURM plugin's executor, with four changes.
+    """The SLURM plugin's executor, with these changes.
 
+    - It finds the job ID in a site's banner, or in the queue if the reply was lost, and submits no accepted job again.
     - It recognizes `CANCELLED by 0` and jobs that the controller has purged.
     - It resubmits jobs that were preempted and cancelled, any number of times.
     - It retries rejected submissions until SLURM accepts them, unless the rejection is permanent.
@@ -47,11 +55,16 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
         self._watched: Sequence[Any] = ()
         self._pause = 1
         self._refused_since: dict[str, float] = {}
+        self._submitted: set[str] = set()
+        self._unanswered: set[Any] = set()
+        self._stopped = False
+        plugin.validate_or_get_slurm_job_id = _read_job_id
         super().__init__(workflow, logger)  # starts the thread that calls check_active_jobs
 
     async def check_active_jobs(self, active_jobs: Sequence[Any]) -> AsyncIterator[Any]:
         """Report finished jobs, yield the others, and resubmit deferred ones."""
         self._watched = active_jobs
+        self._submitted.update(job.external_jobid.partition("_")[0] for job in active_jobs)
         by_job = await asyncio.to_thread(_query_statuses, active_jobs)
         ended = 0
         for job in active_jobs:
@@ -102,6 +115,8 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
             return
         if refused[0] != ARRAY_REJECTED:
             self._warn_once(f"SLURM is not accepting more jobs ({refused[0]}); the rest will be submitted later")
+        if refused[0] in _LOST_REPLIES:
+            self._unanswered.add(job_info.job)
         self._deferred.append(job_info.job)
 
     def _is_permanent(self, reason: str) -> bool:
@@ -123,6 +138,46 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
             if job.resources.get("gpu_model") and job.resources.get("gpu") == 0:
                 job.resources.gpu_model = ""
         super().run_jobs(jobs)
+
+    def run_job(self, job: Any) -> None:
+        """Submit a job, unless SLURM has accepted an earlier submission whose reply was lost."""
+        if job not in self._unanswered:
+            self._submit_or_stop(super().run_job, job)
+        elif (queue := _own_jobs(_cluster_name(plugin.SubmittedJobInfo(job)))) is None:
+            self._deferred.append(job)
+        else:
+            self._unanswered.remove(job)
+            if not self._adopt(job, queue):
+                self.run_job(job)
+
+    def run_array_jobs(self, jobs: Sequence[Any]) -> None:
+        """Submit jobs as an array."""
+        self._submit_or_stop(super().run_array_jobs, jobs)
+
+    def _submit_or_stop(self, submit: Callable[[Any], None], jobs: Any) -> None:
+        """Submit, or end the run if an accepted job cannot be watched."""
+        try:
+            if not self._stopped:
+                submit(jobs)
+        except _UnknownJob as output:
+            self._stopped = True
+            message = (
+                f"features: sbatch accepted a job but printed no job ID ({str(output)[-200:]!r}); cancel the run's "
+                f"jobs with 'scancel --name {self.run_uuid}', and ask your administrators about 'sbatch --parsable'"
+            )
+            self.workflow.scheduler.executor_error_callback(plugin.WorkflowError(message))
+
+    def _adopt(self, job: Any, queue: dict[str, list[str]]) -> bool:
+        """Watch a job if it is in the queue, under the name and comment that the plugin gives it."""
+        rule, wildcards = f"rule_{job.name}", plugin.get_job_wildcards(job)
+        wanted = [self.run_uuid, f"{rule}_wildcards_{wildcards}" if wildcards else rule]
+        number = next((each for each in queue if queue[each] == wanted and each not in self._submitted), None)
+        if number:
+            self._submitted.add(number)
+            log = self.slurm_logdir / rule / wildcards / f"{number}.log"
+            self.logger.info(f"Job {job.jobid} was accepted after all, with SLURM jobid {number}.")
+            self.report_job_submission(plugin.SubmittedJobInfo(job, number, {"slurm_logfile": log}))
+        return bool(number)
 
     def _resubmit_deferred_jobs(self) -> None:
         for _ in range(len(self._deferred)):
@@ -146,6 +201,13 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
         if kind not in self._warned:
             self._warned.add(kind)
             self.logger.warning(f"features: {line}")
+
+
+def _read_job_id(first_field: str, output: str) -> str:
+    """Return the job ID in the output of `sbatch`. The plugin's own function takes any number for one."""
+    if job := _submitted_job(output):
+        return job.partition(";")[0]
+    raise _UnknownJob(output)
 
 
 def _query_statuses(jobs: Sequence[Any]) -> dict[str, SlurmStatus]:

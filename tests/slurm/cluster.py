@@ -21,6 +21,8 @@ CONF = Path("/etc/slurm/slurm.conf")
 PORT = 17917
 # Mounts $1 at $0, and writes the process ID of the file system to $2.
 MOUNT = 'bindfs -f "$1" "$0" & echo $! > "$2"; until mountpoint -q "$0"; do kill -0 $! || exit 1; sleep 0.1; done'
+# What a site's wrapper of `sbatch` prints.
+BANNER = "-----\n| Bigiron3 |\n-----\n--> Submit host (login2); 12 users...OK\n--> Home (/home1/01234/user)...OK\n"
 
 SETTINGS = """\
 ClusterName=test

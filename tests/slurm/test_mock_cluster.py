@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from features.cluster.slurm_jobs import FAILED_STATES, SlurmStatus, main, query_statuses
+from tests.slurm.cluster import BANNER
 from tests.support.paths import PROJECT
 
 ROOT = PROJECT
@@ -192,3 +193,55 @@ def test_the_users_filters_for_squeue_hide_no_job(programs: Path, monkeypatch: p
     program(programs / "squeue", """[ -n "$SQUEUE_PARTITION" ] || echo '15|RUNNING|None'""")
     monkeypatch.setenv("SQUEUE_PARTITION", "other")
     assert [*main(["15"])] == ["running"]
+
+
+@pytest.mark.parametrize(
+    ("output", "job"),
+    [
+        (f"{BANNER}4711\n", "4711"),
+        (f"{BANNER} 4711;north\r\n{BANNER}", "4711;north"),
+        (f"\x1b[1m{BANNER}\x1b[0m4711\n", "4711"),
+        (f"{BANNER}Submitted batch job 4711 on cluster north\n", "4711;north"),
+        ("2026\n4711\nHours left:\n90000\n", "4711"),
+        ("2026\n4712\n", "4712"),
+        (f"{BANNER}Your job <4711> is queued\n", "4711"),
+        ("Welcome to Bigiron 3\n", "unknown"),
+        ("", "unknown"),
+    ],
+)
+def test_the_submit_command_prints_only_the_job_id(output, job, programs):
+    program(programs / "sbatch", f"printf %s '{output}'")
+    program(programs / "squeue", "echo '4711|run|rule_work'")
+    command = [sys.executable, "-m", "features.cluster.slurm_jobs", "sbatch", "job.sh"]
+    assert subprocess.check_output(command, text=True, cwd=ROOT) == f"{job}\n"
+
+
+def test_a_banner_is_neither_a_job_nor_a_status(programs):
+    program(programs / "squeue", f"echo 'News | none\n{BANNER}15|FAILED|None'")
+    assert [*main(["15"])] == ["failed"]
+    with pytest.raises(SystemExit, match="printed '-----', not a job ID"):
+        next(main(["-----"]))
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(
+    ("reply", "status", "message"),
+    [
+        pytest.param(f"echo '{BANNER}'$number", 0, "SLURM jobid 1 ", id="banner", marks=pytest.mark.slow),
+        pytest.param(f"echo '{BANNER}'", 1, "scancel --name ", id="no ID"),
+        pytest.param(
+            'echo "$number|$3|rule_work" > named; echo Socket timed out >&2; exit 1',
+            *(0, "accepted after all"),
+            id="lost reply",
+            marks=pytest.mark.slow,
+        ),
+    ],
+)
+def test_an_accepted_job_is_not_submitted_again(reply, status, message, programs, tmp_path, monkeypatch):
+    monkeypatch.setattr(sys.modules[__name__], "SBATCH", SBATCH.replace("echo $number", reply))
+    monkeypatch.setattr(sys.modules[__name__], "SQUEUE", 'case "$*" in *%k) cat named;; *) cat queue;; esac')
+    result = run(programs, tmp_path, *["RUNNING" if status else "COMPLETED"] * 4)
+    assert len((tmp_path / "queue").read_text().splitlines()) == 1
+    assert result.returncode == status, result.stderr
+    assert message in result.stderr
+    assert "Traceback" not in result.stderr
