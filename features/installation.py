@@ -30,7 +30,8 @@ def snakemake_command(profile: str = "") -> str:
 
 def config_names() -> list[str]:
     """Return the names of the bundled configs."""
-    return sorted(path.stem for path in (workflow_folder() / "config").glob("*.yaml"))
+    # config/config.yaml is snakedeploy's template. It must not stand in for a user's missing config.yaml.
+    return sorted({path.stem for path in (workflow_folder() / "config").glob("*.yaml")} - {DEFAULT_CONFIG_FILE.stem})
 
 
 def find_config_file(name: str) -> Path:
