@@ -14,6 +14,7 @@ from features.cli.shared import arguments, configs, output, stores
 from features.cli.shared.run_setup import DEFAULT_WEIGHT_DIRS, prepare_config
 from features.config.schema import Config
 from features.pipeline._code_changes import code_notices
+from features.pipeline._get_data.prompt import inspect_with_data
 from features.pipeline._validation_videos import without_unused_notes
 from features.pipeline.checks.config_errors import check_config
 from features.pipeline.checks.required_weights import describe_missing_weights, required_weights
@@ -22,7 +23,6 @@ from features.pipeline.estimates.forecast import Forecast
 from features.pipeline.estimates.measurements import measured_rates
 from features.pipeline.estimates.sizes import _scratch_bytes, free_bytes
 from features.pipeline.estimates.steps import StepsEstimate, estimate_steps
-from features.pipeline.inspection import inspect_run
 from features.pipeline.planner import _batches_of
 from features.pipeline.run import Run
 from features.utils.formatting import format_count, format_duration, format_rough_duration, format_size, printable
@@ -40,6 +40,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("videos", nargs="?", type=Path, metavar="VIDEOS", help="video file or folder, as for `run`")
     parser.add_argument("--normal", type=Path, metavar="VIDEOS", help="normal training videos, as for `run`")
     parser.add_argument("--name", help="dataset name for VIDEOS (default: the folder name)")
+    arguments._add_get_data(parser)
     arguments.add_config(parser)
     arguments.add_store(parser)
     arguments.add_json(parser)
@@ -47,7 +48,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Print one row per feature of the config."""
-    planned = inspect_run(_planned_config(args))
+    planned = inspect_with_data(_planned_config(args), getattr(args, "get_data", False))
     forecast = Forecast(planned, measured_rates(planned.config.work, update_cache=False))
     result = {
         "dataset": planned.called,

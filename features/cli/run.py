@@ -36,6 +36,7 @@ features run /my/videos --normal /my/normal-videos --name lobby
 features run /my/videos --name lobby --search
 features run /my/videos --name lobby --ignore '0%,0% 100%,0% 100%,20% 0%,20%' --json
 features run /my/videos --config-file chain --get-weights
+features run --config-file unusual --get-data
 features run --config-file config/ucsdped2.yaml --config root=/data/ucsd
 """
 
@@ -63,6 +64,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help="directories to search for model weights",
     )
     parser.add_argument("--get-weights", action="store_true", help="download missing weight files without asking")
+    arguments._add_get_data(parser)
     parser.add_argument(
         "--new-defaults",
         action="store_true",
@@ -89,7 +91,8 @@ def run(args: argparse.Namespace) -> int:
         requested = _requested_features(args)
         tip = _export_tip(values) if requested and values and not values.get("models") else ""
         origin = "" if uses_defaults(args) and not requested else config_name([args.config_file], changes)
-        with _finished_run(file, values, args.cores, args.get_weights, origin, brief=True) as status:
+        get_data = getattr(args, "get_data", False)  # a program's namespace may lack it
+        with _finished_run(file, values, args.cores, args.get_weights, origin, brief=True, get_data=get_data) as status:
             events = read_events(file) if args.json else None
         if requested:
             print(end="" if status else tip)
