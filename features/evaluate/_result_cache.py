@@ -7,8 +7,9 @@ import hashlib
 import json
 import os
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
+from dataclasses import fields, is_dataclass
 from functools import cache
 from pathlib import Path
 from typing import Any, Generic, TypeVar
@@ -16,6 +17,7 @@ from typing import Any, Generic, TypeVar
 import numpy as np
 from pydantic import TypeAdapter
 
+from features import __version__
 from features.errors import Unwritable
 from features.utils.atomic import write_text
 
@@ -24,17 +26,36 @@ RETENTION_SECONDS = 14 * 86_400.0  # after an entry's last use
 Result = TypeVar("Result")
 
 
-def content_key(description: Any, arrays: Iterable[np.ndarray]) -> str:
-    """Return the SHA-256 of JSON data and of arrays, in their order."""
-    hashed = hashlib.sha256(json.dumps(description).encode())
-    for array in arrays:
-        hashed.update(f"\0{array.dtype.str}{array.shape}".encode())
-        hashed.update(np.ascontiguousarray(array).data)
+def content_key(*values: Any) -> str:
+    """Return the SHA-256 of plain data, arrays and dataclasses, in their order. Raises TypeError for anything else.
+
+    Every field of a dataclass counts, unless its metadata says that it is `versioned` by another field.
+    """
+    hashed = hashlib.sha256()
+    for part in _serialise(values):
+        hashed.update(part)
     return hashed.hexdigest()
 
 
+def _serialise(value: Any) -> Iterator[bytes | memoryview]:
+    if value is None or isinstance(value, str | int | float):
+        yield f"{value!a}\0".encode()
+    elif isinstance(value, Mapping | list | tuple):
+        yield b"[%d\0" % len(value)
+        for entry in value.items() if isinstance(value, Mapping) else value:
+            yield from _serialise(entry)
+    elif is_dataclass(value):
+        names = (each.name for each in fields(value) if not each.metadata.get("versioned"))
+        yield from _serialise({name: getattr(value, name) for name in names})
+    elif not (array := np.ascontiguousarray(value)).dtype.hasobject:
+        yield f"{array.dtype.str}{array.shape}\0".encode()
+        yield array.data
+    else:
+        raise TypeError(f"a {type(value).__name__} cannot be part of a cache key; pass plain data or a dataclass")
+
+
 class ResultCache(Generic[Result]):
-    """A folder of dataclasses of one type, by the key of their inputs.
+    """A folder with the results of one function, by the key of all its arguments.
 
     A file starts with a checksum of its key and its content, so a damaged or renamed one is computed again.
     """
@@ -42,13 +63,13 @@ class ResultCache(Generic[Result]):
     def __init__(self, folder: Path, kind: type[Result]) -> None:
         self._folder, self._adapter = folder, TypeAdapter(kind)
 
-    def get(self, inputs: str, compute: Callable[[], Result]) -> Result:
-        """Return the result for these inputs: the stored one, or else that of `compute`, which is then stored."""
-        key = content_key([_source_digest(), inputs], ())
+    def call(self, compute: Callable[..., Result], *arguments: Any) -> Result:
+        """Return `compute(*arguments)`, from the cache if it has that call. It must depend on nothing else."""
+        key = content_key(_source_digest(), arguments)
         path = self._folder / f"{key}.json"
         with suppress(OSError, ValueError):
             return self._read(path, key)
-        result = compute()
+        result = compute(*arguments)
         # Python's json module keeps every bit of a float, and names that are not valid Unicode.
         text = json.dumps(self._adapter.dump_python(result))
         with suppress(Unwritable):  # the folder may be another user's, which costs only time
@@ -74,11 +95,11 @@ class ResultCache(Generic[Result]):
 
 def _with_checksum(key: str, text: str) -> str:
     """Return the JSON of [checksum, result], with the result's `text` on a line of its own."""
-    return f'["{content_key([key, text], ())}",\n{text}]'
+    return f'["{content_key(key, text)}",\n{text}]'
 
 
 @cache
 def _source_digest() -> str:
     """Return a digest of the code that computes metrics, so that another version never reads this one's entries."""
-    files = sorted(Path(__file__).parent.glob("[!.]*.py"))
-    return content_key([np.__version__, *(hashlib.sha256(file.read_bytes()).hexdigest() for file in files)], ())
+    files = sorted(Path(__file__).parent.rglob("[!.]*.py"))
+    return content_key(__version__, np.__version__, [hashlib.sha256(file.read_bytes()).hexdigest() for file in files])

@@ -5,7 +5,7 @@ Only `best-on-test` uses labels. The `published` protocols reproduce reference c
 """
 
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 import numpy as np
 
@@ -32,7 +32,7 @@ class Protocol:
     name: str
     version: int
     description: str
-    apply: Callable[[VideoScoreMap], dict[str, np.ndarray]]
+    apply: Callable[[VideoScoreMap], dict[str, np.ndarray]] = field(metadata={"versioned": True})
     skip_first: int = 0
     published: bool = False
     defect: str = ""

@@ -1,7 +1,7 @@
 """Stored metrics give the same evaluation as computed ones, and only for the same inputs."""
 
 import os
-from dataclasses import replace
+from dataclasses import make_dataclass, replace
 
 import numpy as np
 import pytest
@@ -76,6 +76,20 @@ def test_a_changed_input_is_evaluated_again(tmp_path, measured, change):
     assert (
         changed == evaluate(**arguments(**CHANGES[change])) == evaluate(**arguments(**CHANGES[change]), cache=tmp_path)
     )
+
+
+@pytest.mark.parametrize("name", ["_Settings", "_Truth", "VideoGroups"])
+def test_a_new_field_joins_the_key(tmp_path, measured, monkeypatch, name):
+    base = getattr(evaluation, name)
+    for value in ("max", "mean", "max"):
+        monkeypatch.setattr(evaluation, name, make_dataclass(name, [("new", str, value)], bases=(base,), frozen=True))
+        evaluate(**arguments(), cache=tmp_path)
+    assert len(measured) == 4
+
+
+def test_an_argument_that_cannot_be_hashed_is_rejected(tmp_path):
+    with pytest.raises(TypeError, match="a function cannot be part of a cache key"):
+        _result_cache.ResultCache(tmp_path, int).call(len, [lambda: 1])
 
 
 DAMAGE = {

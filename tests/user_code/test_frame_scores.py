@@ -91,3 +91,17 @@ class Model(Base):
     read = features.Scores(stored(lab, "scores", "wrong", **keys))
     maps = read.maps(list(read.sources)[1])
     assert maps.limits == (0, 1e9) and maps.scores[-1].tolist() == [[0, 0], [1e9, 0]]
+
+
+def test_previews_of_maps_follow_edited_masks(lab):
+    write("class Model(Base):\n    def score(self, state, video): return np.arange(56.0).reshape(14, 2, 2)")
+    Path("videos/test/läufer.mp4").unlink()
+    Path("videos/labels/test").mkdir(parents=True)
+    shown = []
+    for rows in (20, 60):
+        masks = np.zeros((14, 72, 96), np.uint8)
+        masks[7:, :rows] = 1
+        np.save("videos/labels/test/fußgänger.npy", masks)
+        lab.run(**CONFIG)
+        shown.append({file.name for file in Path("work").rglob("*.mp4")})
+    assert shown[0] and shown[1] - shown[0]

@@ -239,7 +239,9 @@ class PreviewBuilder:
 
     def _overlay_key(self, scorer: ModelScores) -> str:
         """Return a digest of a model's overlay. That of boxes survives a change to the dataset's other videos."""
-        if scorer.scores.has_cells or scorer.persons:
+        if scorer.scores.has_cells:  # they are drawn with the ground-truth masks
+            return scorer.key + self.run.dataset.truth_digest(self.run.videos[self.row].id)
+        if scorer.persons:
             return scorer.key
         return hashlib.sha256(scorer.scores.objects(self._source_digest).tobytes()).hexdigest()
 
