@@ -11,6 +11,7 @@ from features.config.schema import load_config, read_config
 from features.config.stages import Stages
 from features.config.yaml_loader import parse_yaml
 from features.errors import ConfigError
+from features.models._user_model import recipe as user_recipe
 from features.models.base import ModelRecipe
 
 CLIPS = {"clips": {"backend": "import", "provenance": "arnet-segments"}}
@@ -199,3 +200,20 @@ def test_a_released_grid_that_its_seeds_take_over_the_limit_still_resolves_with_
     (notice,) = large_grid_notices(model.grid for model in models)
     assert notice.startswith("arnet: its grid and seeds give 1,005 models")
     assert not large_grid_notices(model.grid for model in models[:1000])
+
+
+@pytest.mark.parametrize("fused", [False, True])
+def test_too_many_own_models_are_rejected_before_each_is_parsed(tmp_path, monkeypatch, fused):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "a.py").write_text(
+        "def embed(clips, n=0): pass\nclass M:\n reads = 'clips'\n def __init__(self, k): pass\n"
+        " def fit(self, videos): pass\n def score(self, state, video): pass"
+    )
+    calls, read = [], user_recipe.read_source
+    monkeypatch.setattr(user_recipe, "read_source", lambda *given: calls.append(given) or read(*given))
+    model, clips = {"name": "a.py:M", "grid": {"k": list(range(100))}}, {"backend": "a.py:embed"}
+    models = [model, model | {"label": "n"}, {"name": "fusion", "of": {"m": 1, "n": 1}}] if fused else [model]
+    clips |= {} if fused else {"grid": {"n": list(range(100))}}
+    with pytest.raises(ConfigError, match="models or more; list values for at most 1,000"):
+        resolve(read_config({"features": {"clips": clips}, "models": models}), "folder")
+    assert len(calls) < 30
