@@ -8,6 +8,8 @@ import re
 from collections.abc import Iterable, Sequence
 from functools import cache
 
+from features.utils.formatting import format_count
+
 RESULTS_ROLE = "results"  # an evaluation has caveats if its key has an input with this role
 
 TRAINED_ON_TEST_LABELS = "trained on test labels"
@@ -23,6 +25,7 @@ PART_OF_DATASET = "part of the dataset"  # for earlier releases, which stored no
 
 _PART = r"[\d,]+ of [\d,]+"
 _DETAIL = r" \(.*\)"
+_UNSCORED = r"(?:up to )?([\d,]+) (?:of [\d,]+ frames|frames? per video) unscored"
 
 # Patterns of the caveats with which a result is ranked, and compared with its baselines.
 FAIR = (
@@ -37,6 +40,7 @@ FAIR = (
     PART_OF_DATASET,
     f"{_PART} (test|training) videos",
     f"{_PART} frames sampled",
+    _UNSCORED,
     f"untrained weights{_DETAIL}",
     f"shortened schedule{_DETAIL}",
     "ground-truth .*",
@@ -108,6 +112,28 @@ def part_of_frames(sampled: int, total: int) -> list[str]:
 def is_part_of_frames(caveat: str) -> bool:
     """Return whether this is the caveat of `part_of_frames`."""
     return caveat.endswith(" frames sampled")
+
+
+def unscored_frames(unscored: int, total: int) -> str:
+    """Return the caveat on a model that gave these frames no score."""
+    return f"{unscored:,} of {total:,} frames unscored"
+
+
+def unscored_per_video(most: int) -> str:
+    """Return the same caveat for the scores of an earlier release, which recorded no total."""
+    return f"up to {format_count(most, 'frame')} per video unscored"
+
+
+def merge(of_each: Iterable[Iterable[str]]) -> tuple[str, ...]:
+    """Return the caveats of a result that combines others. Of their counts of unscored frames, it gets the highest.
+
+    >>> merge([["ground-truth poses", "9 of 80 frames unscored"], ["ground-truth poses", "70 of 80 frames unscored"]])
+    ('ground-truth poses', '70 of 80 frames unscored')
+    """
+    caveats = dict.fromkeys(caveat for each in of_each for caveat in each)
+    counts = {each: int(found[1].replace(",", "")) for each in caveats if (found := re.fullmatch(_UNSCORED, each))}
+    highest = max(counts, key=counts.__getitem__, default="")
+    return tuple(caveat for caveat in caveats if caveat == highest or caveat not in counts)
 
 
 def untrained_weights(features: Sequence[str]) -> list[str]:

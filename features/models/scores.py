@@ -24,6 +24,8 @@ CELL_ATTENTION = "cell_attention"
 CELL_GRIDS = "cell_grids"
 OBJECT_COLUMNS = ("frame", "x1", "y1", "x2", "y2", "score")
 _EMPTY_FRAME_SCORE = "empty_frame_score"  # a statistic: the score that an own model's frames without objects were given
+# A statistic: video digest -> number of frames that were NaN. In an evaluation: model -> video ID -> that number.
+_UNSCORED_FRAMES = "unscored_frames"
 
 
 class ScoresWriter:
@@ -204,7 +206,12 @@ class ConcatScoresWriter:
         for name in ("categories", "window_categories"):
             if isinstance(per_video := facts.get(name), list):
                 self._classes.setdefault(name, []).extend(per_video)
-        for name in facts.keys() & {"opened_files", "opened_store", "fit_outputs"}:  # dicts, and a bool
+        for name in facts.keys() & {
+            "opened_files",
+            "opened_store",
+            "fit_outputs",
+            _UNSCORED_FRAMES,
+        }:  # dicts, and a bool
             self._of_own_code[name] = self._of_own_code.get(name, facts[name]) | facts[name]
         if isinstance(ends := facts.get("cell_range"), list):
             ends = [*ends, *self._of_own_code.get("cell_range", ())]

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from dataclasses import asdict
 from pathlib import Path
 
+from features import __version__
 from features.config.schema import Config
 from features.pipeline.evaluation_key import report_digest
 from features.pipeline.run import Run
@@ -25,7 +26,8 @@ def report_path(config: Config) -> Path:
 def outputs_digest(run: Run) -> str:
     """Compute the digest of the results, and of the names, labels and notes that are shown with them."""
     files = [(video.path.name, video.camera) for video in run.videos]
-    shown = json.dumps([run.named, run.called, files, run.dataset.notes()])
+    # Another release may rank or word the same results differently.
+    shown = json.dumps([__version__, run.named, run.called, files, run.dataset.notes()])
     return artifact_key(report_digest(run), [run._metadata_digest, hashlib.sha256(shown.encode()).hexdigest()])
 
 

@@ -53,7 +53,7 @@ def stored_inputs(
     metadata = Library(library.store, manifest.project, manifest.config).dataset(dataset)
     videos = _training_videos(metadata.videos, reader) if split == "train" else metadata.split("test")
     if split == VALIDATION:
-        videos = _validation_videos(metadata.split(VALIDATION), videos, manifest, dataset)
+        videos = _validation_videos(metadata.split(VALIDATION), videos, manifest, dataset, model)
     names = reader.reads or {name: name for name in manifest.features[dataset] if name == kind_of(name)}
     store = _anchored(library.store, Path.cwd()) if isinstance(library.store, Store) else library.store
     inputs = []
@@ -73,12 +73,17 @@ def stored_inputs(
 
 
 def _validation_videos(
-    added: list[VideoMetadata], scored: list[VideoMetadata], manifest: Manifest, dataset: str
+    added: list[VideoMetadata], scored: list[VideoMetadata], manifest: Manifest, dataset: str, model: str | None
 ) -> list[VideoMetadata]:
     """Select the labelled videos that a run has `added`, or else the `scored` ones, if it took them."""
-    entry, models = manifest.asked.get("dataset"), filter(_is_class, manifest.frozen.get("models", {}).values())
+    entry, frozen = manifest.asked.get("dataset"), manifest.frozen.get("models", {})
+    models = [each for label, each in frozen.items() if model in (None, label) and _is_class(each)]
     is_scored = isinstance(entry, Mapping) and entry.get("scored") == VALIDATION
-    if not (added or is_scored or any(unfreeze_recipe(each)._validation == "required" for each in models)):
+    is_required = any(unfreeze_recipe(each)._validation == "required" for each in models)
+    if not is_required:  # as in `offered_rows`
+        test = {manifest.datasets[dataset][video.id] for video in scored}
+        added = [video for video in added if manifest.datasets[dataset][video.id] not in test]
+    if not (added or is_scored or is_required):
         raise NotStored(
             f"no validation videos of {dataset} are stored; add the parameter 'validation' to fit, and run the config"
         )

@@ -13,7 +13,7 @@ from features.config.schema import Config
 from features.config.stages import ModelStage
 from features.datasets._holdout import HoldOut, create_dataset, scored_split, whole_dataset
 from features.datasets._splits import VALIDATION, NoValidationVideos, says_validation_is_unused
-from features.datasets.annotations.folder_annotations import abnormal_runs
+from features.datasets.annotations.folder_annotations import abnormal_runs, format_first_few
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, Dataset, Split, Video
 from features.errors import DatasetError
 from features.evaluate._caveats import SEEN_IN_TRAINING
@@ -22,6 +22,8 @@ from features.store.digest import digest
 
 if TYPE_CHECKING:
     from features.pipeline.run import Run
+
+VALIDATION_SOURCES = "validation_sources"  # a statistic of a model: the digests of its validation videos
 
 
 def wants_validation(stage: ModelStage) -> bool:
@@ -86,6 +88,45 @@ def find_validation_rows(run: "Run") -> list[int]:
     return [row for row, video in scored if video.truth or video.annotation]
 
 
+def offered_rows(run: "Run", stage: ModelStage) -> list[int]:
+    """Return the rows of a model's validation videos. An optional parameter never gets test videos, or their copies."""
+    if not wants_validation(stage):
+        return []
+    test = set(withheld_rows(run, stage))
+    sources = {run.videos.digests[row] for row in test} - {""}
+    return [row for row in run._validation_rows if row not in test and run.videos.digests[row] not in sources]
+
+
+def withheld_rows(run: "Run", stage: ModelStage) -> list[int]:
+    """Return the rows of the test videos, if a model's validation videos are checked against them."""
+    is_checked = stage.recipe._validation == "optional" and scored_split(run.dataset) == "test"
+    return run._rows_in_splits(("test",), None) if is_checked else []
+
+
+def withheld_warning(run: "Run", stage: ModelStage) -> str:
+    """Explain why an optional `validation` lacks some or all of the validation videos; "" if it does not."""
+    offered = len(offered_rows(run, stage))
+    if not wants_validation(stage) or offered == len(run._validation_rows):
+        return ""
+    given = f"{offered:,} of {len(run._validation_rows):,} validation videos" if offered else "validation=None"
+    return (
+        f"fit gets {given}, since {'the others' if offered else 'the validation videos'} are also test videos; "
+        "put different videos into val/ and test/"
+    )
+
+
+def validation_notices(run: "Run") -> list[str]:
+    """Name the models that train again only because their optional `validation` is now filled."""
+    labels = [
+        stage.label
+        for stage in run.stages.models
+        if (rows := offered_rows(run, stage)) and run.store.has("model", run._model_key_with(stage, []))
+        if not (run.videos.known[rows].all() and run.store.has("model", run.model_key(stage)))
+    ]
+    reason = "fit now gets validation videos, and the stored model got none; training again"
+    return [f"{format_first_few(labels)}: {reason}"] if labels else []
+
+
 def validation_digest(run: "Run", stage: ModelStage) -> list[str]:
     """Return [digest of a model's validation videos: their features and labels], or [] if it gets none."""
     entries = [
@@ -107,11 +148,19 @@ def as_validation_video(video: Features, category: str, truth: FrameTruth) -> Fe
     return replace(video, split=VALIDATION, annotation=annotation, truth=truth)
 
 
+def validation_sources(run: "Run", stage: ModelStage) -> list[str]:
+    """Return the digests of a model's validation videos, in this run or in the one that trained it."""
+    if stage.learned and run.store.has("model", stage.learned):
+        with run.store.open("model", stage.learned) as model:
+            return list(model.meta["statistics"].get(VALIDATION_SOURCES, ()))
+    return sorted(run.videos.digests[row] for row in run._validated_on(stage).used)
+
+
 def validation_caveats(run: "Run", stage: ModelStage, evaluated: Sequence[int]) -> list[str]:
     """Return a caveat if `fit` got evaluated videos, or copies of them, to validate on. A fold never gets its own."""
-    sources = {run.videos.digests[row] for row in run._validated_on(stage).used}
+    sources = set(validation_sources(run, stage))
     seen = sum(run.videos.digests[row] in sources for row in evaluated)
-    if not seen or isinstance(getattr(stage.recipe, "folds", None), int):
+    if not seen or (isinstance(getattr(stage.recipe, "folds", None), int) and not stage.learned):
         return []
     return [SEEN_IN_TRAINING + (f" ({seen:,} of {len(evaluated):,})" if seen < len(evaluated) else "")]
 

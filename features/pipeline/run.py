@@ -16,7 +16,13 @@ from features.models.base import Supervision
 from features.pipeline._demand import needed_videos
 from features.pipeline._metadata_digest import metadata_digest
 from features.pipeline._recordings import build_index
-from features.pipeline._validation_videos import find_validation_rows, validation_digest, wants_validation
+from features.pipeline._validation_videos import (
+    find_validation_rows,
+    offered_rows,
+    validation_digest,
+    wants_validation,
+    withheld_rows,
+)
 from features.pipeline.sources import index_video, scan_cache_for
 from features.pipeline.videos import RunVideos, complete_rows
 from features.store.digest import artifact_key, digest
@@ -144,11 +150,13 @@ class Run:
         """Select a model's validation videos. Most models take none."""
         if not wants_validation(stage):
             return VideoSelection([], {})
-        return self._select_usable_videos(stage.reads.values(), self._validation_rows)
+        return self._select_usable_videos(stage.reads.values(), offered_rows(self, stage))
 
     def _rows_in_key(self, stage: ModelStage) -> list[int]:
         """Return the rows of the videos that a model's key depends on: those for training and for validation."""
-        return self.training_rows(stage) + (self._validation_rows if wants_validation(stage) else [])
+        validation = offered_rows(self, stage)
+        # A new test video may turn out to be a copy of a validation video.
+        return self.training_rows(stage) + validation + (withheld_rows(self, stage) if validation else [])
 
     def _dataset_of(self, video: Video) -> Dataset:
         """Return the dataset that has a video's labels."""
@@ -228,12 +236,14 @@ class Run:
         if stage.learned:
             return stage.learned
         if ("model", stage.label) not in self._model_keys:
-            rows = self.trained_on(stage).used
-            metadata = [*self.annotations_digest(stage, rows), *self.cameras_digest(stage, rows)]
-            inputs = [*self._input_keys(stage, rows), *metadata, *self.began_digest(stage, rows)]
-            inputs += validation_digest(self, stage)
-            self._model_keys["model", stage.label] = artifact_key(stage.recipe._for_training().digest, inputs)
+            self._model_keys["model", stage.label] = self._model_key_with(stage, validation_digest(self, stage))
         return self._model_keys["model", stage.label]
+
+    def _model_key_with(self, stage: ModelStage, validation: Sequence[str]) -> str:
+        rows = self.trained_on(stage).used
+        metadata = [*self.annotations_digest(stage, rows), *self.cameras_digest(stage, rows)]
+        inputs = [*self._input_keys(stage, rows), *metadata, *self.began_digest(stage, rows), *validation]
+        return artifact_key(stage.recipe._for_training().digest, inputs)
 
     def scores_key(self, stage: ModelStage) -> str:
         """Compute the key of a model's scores from the model and the videos that it scores."""

@@ -16,6 +16,7 @@ from features.models.base import Features
 from features.models.clip_scoring import clip_to_frame_scores
 from features.models.scores import (
     _EMPTY_FRAME_SCORE,
+    _UNSCORED_FRAMES,
     CELL_GRIDS,
     CELL_SCORES,
     OBJECT_SCORES,
@@ -118,7 +119,7 @@ class UserScoresWriter:
         self._out, self._where = out, where
         self._videos: list[Features] = []
         self._results: list[np.ndarray | ScoredObjects] = []
-        self._filled = 0  # the most of any video; a sum would cover only one fold
+        self._filled: dict[str, int] = {}
         self._map_ends: list[float] = []
 
     def add(self, video: Features, result: UserScores) -> None:
@@ -131,7 +132,8 @@ class UserScoresWriter:
             )
         if isinstance(result, FrameScores):
             self._reject(video, np.isnan(result.frames))
-            self._filled = max(self._filled, result.filled)
+            if result.filled:
+                self._filled[video.source] = result.filled
         if maps is not None:
             self._reject(video, ~np.isfinite(maps).all((1, 2)))
             self._write_maps(maps)
@@ -159,7 +161,8 @@ class UserScoresWriter:
         if self._map_ends:
             self._out.note(**{CELL_RANGE: [min(self._map_ends), max(self._map_ends)]})
         if self._filled:
-            most = format_count(self._filled, "frame")
+            self._out.note(**{_UNSCORED_FRAMES: self._filled})
+            most = format_count(max(self._filled.values()), "frame")
             self._out.note(remarks=[f"unscored margins (NaN, up to {most} per video) take the nearest score"])
 
 

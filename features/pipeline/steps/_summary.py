@@ -27,6 +27,7 @@ from features.pipeline.steps.repair import repairs_damaged
 from features.pipeline.steps.start_times import start_time_notes
 from features.report._results.figures import FIGURE_FOLDER, remove_other_figures
 from features.report._results.text import results_lines
+from features.report._results.unscored import with_unscored_frames
 from features.report._screen.content import build_screen
 from features.report._screen.layout import wrap
 from features.report._screen.table import table_lines
@@ -111,7 +112,8 @@ def open_results(job: Job) -> tuple[Run, str]:
 
 def results_data(run: Run, artifact: Artifact) -> ReportData:
     """Collect what the results table shows."""
-    evaluation = Evaluation.from_json(artifact.meta["statistics"]["result"])
+    statistics, members = artifact.meta["statistics"], {stage.label: stage.members for stage in run.stages.models}
+    evaluation = with_unscored_frames(Evaluation.from_json(statistics["result"]), statistics, members)
     return ReportData(
         dataset=run.called,
         config=run.named or run.config.dataset_name,

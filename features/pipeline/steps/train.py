@@ -20,7 +20,12 @@ from features.models._user_model.checkpoints import Checkpoints
 from features.models.base import Features, Model
 from features.models.scores import SCORES
 from features.pipeline._coverage.missed_people import warn_of_missed_people
-from features.pipeline._validation_videos import validation_digest
+from features.pipeline._validation_videos import (
+    VALIDATION_SOURCES,
+    validation_digest,
+    validation_sources,
+    withheld_warning,
+)
 from features.pipeline.artifact_wait import artifact_lock, require_artifacts
 from features.pipeline.estimates._models import declared_seconds
 from features.pipeline.job import Job
@@ -65,9 +70,13 @@ def train_model(job: Job) -> Receipt:
 
     def train(model: Model[Any], videos: Sequence[Features], out: ArtifactWriter) -> None:
         warn_of_missed_people(run)
+        if warning := withheld_warning(run, stage):
+            LOGGER.warning("%s: %s", stage.label, warning)
         make_folder(resume)
         validation = [_open_validation_video(run, row, stage) for row in validated.used]
         model.train([*videos, *validation], out, resume, LOGGER.info)
+        if validation:
+            out.note(**{VALIDATION_SOURCES: validation_sources(run, stage)})
 
     selection, validated = run.trained_on(stage), run._validated_on(stage)
     _require_any(selection, run.trained_splits(stage), stage.recipe.taught == "pixels")
