@@ -75,6 +75,7 @@ def locate_recorded(name: str, code_folder: Path) -> Path:
 def changed_files(recorded: Any, code_folder: Path) -> list[str]:
     """Return the files of a record whose content differs. One that is absent, as on another machine, is left out."""
     files = {name: locate_recorded(name, code_folder) for name in recorded} if isinstance(recorded, Mapping) else {}
+    files = {name: file for name, file in files.items() if not belongs_to_git(file)}  # earlier releases recorded them
     changed = (file for name, file in files.items() if os.path.isfile(file) and content_digest(file) != recorded[name])
     return list(dict.fromkeys(map(os.path.relpath, changed)))
 
@@ -174,10 +175,10 @@ class FileWatch:
         return Path(path).resolve() in self._keyed
 
     def is_data(self, file: str) -> bool:
-        """Return whether a path is outside the key, and belongs to no library, store or ignored folder."""
+        """Return whether a path is outside the key, and belongs to no library, repository, store or ignored folder."""
         path = Path(file)
         folders: list[Path | str] = [*_SYSTEM_FOLDERS, *self.ignored_folders]
-        ignored = "__pycache__" in path.parts or any(map(path.is_relative_to, folders))
+        ignored = "__pycache__" in path.parts or belongs_to_git(path) or any(map(path.is_relative_to, folders))
         return not (ignored or is_installed(path) or _is_metadata(path) or _is_in_store(path) or self.is_keyed(file))
 
     def name(self, path: str, absolute: bool) -> str:
@@ -205,6 +206,23 @@ class FileWatch:
         name = self.name(str(path), absolute)
         changed = path.stat().st_mtime
         return name, content_digest(path), 0.0 if changed > time.time() else changed  # a clock may be wrong
+
+
+def belongs_to_git(path: Path) -> bool:
+    """Return whether a file is Git's own. Experiment trackers read those to log the commit."""
+    return (
+        ".git" in path.parts or path.name == ".gitconfig" or _is_in_bare_repository(Path(os.path.abspath(path)).parent)
+    )
+
+
+@lru_cache(maxsize=1024)
+def _is_in_bare_repository(folder: Path) -> bool:
+    """Return whether a folder is in Git's part of a repository that has another name than `.git`."""
+    return any(
+        folder.relative_to(top).parts[:1] in ((), ("refs",), ("logs",), ("objects",), ("worktrees",))
+        for top in (folder, *folder.parents)
+        if os.path.isfile(top / "HEAD") and os.path.isdir(top / "objects") and os.path.isdir(top / "refs")
+    )
 
 
 def _is_metadata(path: Path) -> bool:

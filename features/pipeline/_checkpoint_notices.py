@@ -20,15 +20,23 @@ def checkpoint_notices(run: Run) -> Iterator[str]:
     if not found or not run.videos.known.all():  # a model has no key until its videos are indexed
         return
     for stage in run.stages.models:
-        key = run.model_key(stage)
-        if key in found and not run.store.has("model", key) and not _is_outdated(found.pop(key), stage):
-            yield f"{stage.label}: resuming from {os.path.relpath(root / key)}"
+        if run.store.has("model", key := run.model_key(stage)):
+            continue
+        own = Checkpoints(root / key)
+        has_work, earlier = found.pop(key, None), [each for each in own.earlier() if found.pop(each.folder.name, None)]
+        if requested := own.requested():
+            yield f"{stage.label}: resuming from {os.path.relpath(requested.folder)}"
+            continue
+        if has_work and not _is_outdated(own, stage):
+            yield f"{stage.label}: resuming from {os.path.relpath(own.folder)}"
+        if earlier:
+            yield f"{stage.label}: to resume the work that was set aside, first run: {earlier[-1].resume_command}"
     folders = (folder for each in found.values() for folder in (each.folder, each.job_folder) if folder.is_dir())
     if sizes := {folder.name: folder_bytes(folder) for folder in folders}:
         yield (
             f"{os.path.relpath(root)} has {format_size(sum(sizes.values()))} from "
             f"{format_count(len(found), 'abandoned training')}, most in {max(sizes, key=sizes.__getitem__)}; "
-            "delete those that no other config or setting should resume"
+            "delete those that no other config or setting should resume, or undo your edit to resume one"
         )
 
 
@@ -37,5 +45,5 @@ def _is_outdated(checkpoints: Checkpoints, stage: ModelStage) -> bool:
     model = getattr(stage.recipe, "model", stage.recipe)
     if not isinstance(model, UserCodeRecipe):
         return False
-    parts = [checkpoints, *map(Checkpoints, checkpoints.folder.glob("fold-*"))]
+    parts = [checkpoints, *map(Checkpoints, (fold for fold in checkpoints.folder.glob("fold-*") if not fold.suffix))]
     return any(changed_entries(read_journal(each.journal, model.folder), "input") for each in parts)

@@ -6,6 +6,7 @@ import multiprocessing
 import os
 import random
 import shutil
+import subprocess
 from contextlib import chdir
 from pathlib import Path
 
@@ -125,6 +126,63 @@ def test_checkpoints_of_other_settings_are_set_aside(loop, caplog, epoch):
     assert "hidden.txt changed since the interrupted training read it" in caplog.text
     assert len(list(Path("work/checkpoints").glob("*/last.npy"))) == 1
     assert "B from 1 abandoned training" in notices(loop, **CONFIG)[0]
+
+
+@pytest.mark.parametrize("repository", [".git", "bare"])
+def test_a_commit_does_not_restart_a_training_that_logs_it(loop, caplog, repository):
+    write_files(loop.folder, {f"{repository}/{name}": "1" for name in ("HEAD", "refs/heads/main", "objects/a")})
+    edit("        last =", f"        print(Path('{repository}/refs/heads/main').read_text())\n        last =")
+    assert kill(loop, 2, CONFIG)
+    with next(Path("work").rglob("files.jsonl")).open("a") as journal:  # as an earlier release wrote it
+        journal.write(f'["input", "{repository}/HEAD", "0"]\n')
+    Path(repository, "refs/heads/main").write_text("2")
+    assert steps(loop, **CONFIG) and "starting again" not in caplog.text and "refs/heads" not in caplog.text
+    Path(repository, "refs/heads/main").write_text("3")
+    assert not notices(loop, **CONFIG)
+
+
+def test_the_advice_on_starting_again_keeps_the_old_work(loop, caplog, monkeypatch):
+    edit("os._exit(9)\n            np.save", "raise RuntimeError\n            np.save")
+    for epoch, rate in (("2", "1"), ("1", "10")):
+        monkeypatch.setenv("KILL", epoch)
+        Path("hidden.txt").write_text(rate)
+        assert run(loop, **CONFIG)[1]
+    (command,) = (line.partition("after: ")[2] for line in caplog.messages if "starting again" in line)
+    assert command and notices(loop, **CONFIG)[-1].endswith(command)
+    subprocess.run(command, shell=True, check=True)
+    monkeypatch.setenv("KILL", "3")  # the choice holds for later attempts too
+    assert run(loop, **CONFIG)[1]
+    monkeypatch.delenv("KILL")
+    assert steps(loop, **CONFIG) and weight(loop, CONFIG) == 4 * 1 + 4 * 10 and len(statistics(loop)["history"]) == 8
+
+
+@pytest.mark.parametrize(("hashed_bytes", "content"), [(100, "2"), (0, "2"), (100, "1")])
+def test_inputs_after_the_hundredth_are_checked(loop, caplog, monkeypatch, hashed_bytes, content):
+    monkeypatch.setattr("features.models._user_model.fit_files._MAX_HASHED_BYTES", hashed_bytes, raising=False)
+    write_files(loop.folder, {f"many/{n}": "1" for n in range(120)})
+    edit(
+        "        last =", "        rate = [int(Path(f'many/{n}').read_text()) for n in range(120)][-1]\n        last ="
+    )
+    assert kill(loop, 2, CONFIG)
+    write_files(loop.folder, {f"many/{n}": content for n in range(110, 120)})
+    assert steps(loop, **CONFIG) and weight(loop, CONFIG) == 8 * int(content)
+    assert caplog.text.count("starting again") == (content != "1") and "newer than" not in caplog.text
+    assert "many/119" not in statistics(loop)["opened_files"]
+
+
+def test_many_new_files_give_one_warning(loop, caplog):
+    edit("        last =", "        sum(map(np.loadtxt, Path().glob('new*')))\n        last =")
+    assert kill(loop, 2, CONFIG)
+    write_files(loop.folder, {f"new{n}": "1" for n in range(5)})
+    assert steps(loop, **CONFIG)
+    assert sum("newer than" in each.message and each.levelname == "WARNING" for each in caplog.records) == 1
+
+
+def test_a_file_that_joins_the_key_is_not_called_changed(loop, monkeypatch):
+    with monkeypatch.context() as released:
+        released.setattr("features.extract._user_code.keyed_options", lambda *_: [])
+        steps(loop, **config(settings="rate.txt"))
+    assert notices(loop, **config(settings="rate.txt")) == ["model: the key now covers rate.txt; training again"]
 
 
 def test_a_finished_fit_is_counted_after_its_checkpoints_are_deleted(loop):

@@ -10,10 +10,12 @@ from dataclasses import dataclass
 from itertools import count
 from pathlib import Path
 
+from features.datasets.annotations.folder_annotations import format_first_few
 from features.errors import UserCodeError
 from features.extract._user_code import UserCode
 from features.models._user_model.fit_files import FitFiles
 from features.utils.atomic import make_folder
+from features.utils.quoting import quote_shell
 
 LOGGER = logging.getLogger(__name__)
 
@@ -44,6 +46,27 @@ class Checkpoints:
         """The file of `FitFiles`."""
         return self.job_folder / "files.jsonl"
 
+    @property
+    def _marker(self) -> Path:
+        """The file with which the user asks to resume from work that was set aside."""
+        return self.job_folder / "resume"
+
+    @property
+    def resume_command(self) -> str:
+        """The shell command after which the next attempt resumes from this work that was set aside."""
+        return f"touch {quote_shell(os.path.relpath(self._marker))}"
+
+    def earlier(self) -> "list[Checkpoints]":
+        """List the work of this training that was set aside, oldest first."""
+        jobs = sorted(
+            self.folder.parent.glob(f"{self.folder.name}.earlier-*.job"), key=lambda job: (len(job.name), job)
+        )
+        return [Checkpoints(job.with_suffix("")) for job in jobs if job.with_suffix("").is_dir()]
+
+    def requested(self) -> "Checkpoints | None":
+        """Return the earlier work that the user has asked to resume from."""
+        return next((each for each in self.earlier() if each._marker.exists()), None)
+
     def has_work(self) -> bool:
         """Return whether an earlier attempt has left anything to resume from."""
         return self.finished.exists() or any(names for _, _, names in os.walk(self.folder))
@@ -54,28 +77,47 @@ class Checkpoints:
     def prepare(self, code: UserCode) -> FitFiles:
         """Start an attempt. The work of earlier ones is set aside if a file that they read has changed."""
         code.watch.ignored_folders += [self.folder, self.job_folder]
+        if requested := self.requested():
+            self._restore(requested)
         if self.has_work():
             files, shown = FitFiles(self.journal, code, self._last_saved()), os.path.relpath(self.folder)
-            if not (changed := files.changed("input")):
+            if requested:
+                files.accept_changes()
+            if not (changed := [] if requested else files.changed("input")):
                 LOGGER.info("resuming from %s", shown)
                 if unclear := files.changed("unclear"):
                     message = "%s changed since the checkpoints in %s were begun; unless fit wrote it, raise 'version'"
                     LOGGER.warning(message, ", ".join(unclear[:3]), shown)
                 make_folder(self.job_folder)
                 return files
-            message = "%s changed since the interrupted training read it; starting again (old checkpoints: %s)"
-            LOGGER.warning(message, ", ".join(changed[:3]), os.path.relpath(self._set_aside()))
+            LOGGER.warning(
+                "%s changed since the interrupted training read it; starting again. To keep the old work instead, "
+                "stop this run and repeat it after: %s",
+                format_first_few(changed),
+                self._set_aside().resume_command,
+            )
         shutil.rmtree(self.job_folder, ignore_errors=True)
         make_folder(self.job_folder)
         return FitFiles(self.journal, code)
 
-    def _set_aside(self) -> Path:
+    def _set_aside(self) -> "Checkpoints":
         names = (self.folder.with_name(f"{self.folder.name}.earlier-{number}") for number in count(1))
-        aside = Checkpoints(next(name for name in names if not name.exists()))
+        aside = next(each for each in map(Checkpoints, names) if not (each.folder.exists() or each.job_folder.exists()))
+        make_folder(self.job_folder)
         self.folder.rename(aside.folder)  # first, so that a kill leaves no checkpoints without their journal
         self.job_folder.rename(aside.job_folder)
         make_folder(self.folder)
-        return aside.folder
+        return aside
+
+    def _restore(self, earlier: "Checkpoints") -> None:
+        """Take up work that was set aside. Any that was done since is set aside in turn."""
+        if self.has_work():
+            self._set_aside()
+        for folder in (self.folder, self.job_folder):
+            shutil.rmtree(folder, ignore_errors=True)
+        earlier._marker.unlink()
+        earlier.job_folder.rename(self.job_folder)
+        earlier.folder.rename(self.folder)
 
     @contextmanager
     def named_in_errors(self) -> Iterator[None]:

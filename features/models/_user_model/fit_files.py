@@ -10,13 +10,21 @@ import json
 import logging
 import math
 import os
+import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from itertools import islice
 from pathlib import Path
 from typing import Any, Literal, NamedTuple
 
-from features._user_code.opened_files import MAX_RECORDED, OPENED_STORE, changed_files, content_digest, locate_recorded
+from features._user_code.opened_files import (
+    MAX_RECORDED,
+    OPENED_STORE,
+    belongs_to_git,
+    changed_files,
+    content_digest,
+    locate_recorded,
+)
 from features._user_code.option_files import WEIGHTS_SUFFIXES, may_write, named_folders
 from features.errors import UserCodeError
 from features.extract._user_code import UserCode
@@ -24,14 +32,40 @@ from features.extract._user_code import UserCode
 LOGGER = logging.getLogger(__name__)
 OUTPUTS = "fit_outputs"  # a statistic of a model: path -> digest. Of its scores: those of them that `score` read
 _MAX_SEARCHED = 2000  # files of one folder; more than that is a dataset
+_MAX_HASHED_BYTES = 2**24  # of each input after the first `MAX_RECORDED`, so that a dataset of videos is not hashed
 
 
 class Entry(NamedTuple):
-    """A line of the journal. A file is `unclear` if a library may write it unseen, as `torch.save` does."""
+    """A line of the journal. A file is `unclear` if a library may write it unseen, as `torch.save` does.
+
+    stamp  its size and modification time. A large input has only this; for others it saves hashing them again
+    """
 
     role: Literal["input", "unclear", "output", "store"]
     name: str
     digest: str = ""
+    stamp: str = ""
+
+    def matches(self, path: str) -> bool:
+        """Return whether the file still has this content."""
+        if self.stamp and self.stamp == _stamp(path, strict=bool(self.digest)):
+            return True
+        return (bool(self.digest) or not self.stamp) and content_digest(Path(path)) == self.digest
+
+    def updated(self, path: str, hashed: bool) -> "Entry":
+        """Return the entry of the file as it is now."""
+        return self._replace(stamp=_stamp(path, strict=hashed), digest=content_digest(Path(path)) if hashed else "")
+
+
+def _stamp(path: str, strict: bool) -> str:
+    """Return a file's size and time. A `strict` stamp misses no edit: it is "" while a coarse clock could hide one."""
+    with suppress(OSError):
+        stat = Path(path).stat()
+        if not strict:
+            return f"{stat.st_size} {stat.st_mtime_ns}"
+        if time.time() - stat.st_ctime > 2:
+            return f"{stat.st_size} {stat.st_mtime_ns} {stat.st_ctime_ns}"
+    return ""
 
 
 def read_journal(file: Path, code_folder: Path) -> dict[str, Entry]:
@@ -41,7 +75,7 @@ def read_journal(file: Path, code_folder: Path) -> dict[str, Entry]:
         with suppress(ValueError, TypeError):  # a line that was cut short
             entry = Entry(*json.loads(line))
             entries[os.path.abspath(locate_recorded(entry.name, code_folder))] = entry
-    return entries
+    return {path: entry for path, entry in entries.items() if not belongs_to_git(Path(path))}  # of earlier releases
 
 
 def changed_entries(entries: dict[str, Entry], role: str) -> list[str]:
@@ -49,7 +83,7 @@ def changed_entries(entries: dict[str, Entry], role: str) -> list[str]:
     return [
         os.path.relpath(path)
         for path, entry in entries.items()
-        if entry.role == role and os.path.isdir(os.path.dirname(path)) and content_digest(Path(path)) != entry.digest
+        if entry.role == role and os.path.isdir(os.path.dirname(path)) and not entry.matches(path)
     ]
 
 
@@ -66,12 +100,17 @@ class FitFiles:
         self._writes = may_write(self._training)
         self._named = {os.path.abspath(file): file.is_absolute() for file in code.named_files(self._training)}
         self._opened: set[str] = set()
-        self._inputs = 0
+        self._inputs, self._process, self._has_warned = 0, os.getpid(), False
 
     def changed(self, role: str) -> list[str]:
         """Return the files of a role that differ from those of the earlier attempts, or that have appeared since."""
         new = self._named.keys() - self._entries.keys() if self._journal.exists() and role == self._named_role else ()
         return changed_entries(self._entries, role) + sorted(map(os.path.relpath, filter(self._watch.is_data, new)))
+
+    def accept_changes(self) -> None:
+        """Record the inputs as they are now, so that only a further change counts."""
+        for path in map(os.path.abspath, changed_entries(self._entries, "input")):
+            self._add(path, self._entries[path].updated(path, hashed=bool(self._entries[path].digest)))
 
     @property
     def _named_role(self) -> Literal["input", "unclear"]:
@@ -88,6 +127,9 @@ class FitFiles:
             yield
 
     def _note(self, path: str, absolute: bool, writes: bool) -> None:
+        if self._process != os.getpid():  # a data loader's worker, which need not hash what the last epoch's did
+            self._process = os.getpid()
+            self._entries |= read_journal(self._journal, self._code.folder)
         known = self._entries.get(path)
         if not path:
             self._add(str(self._watch.folder), Entry("store", os.curdir))
@@ -101,22 +143,25 @@ class FitFiles:
             self._opened.add(path)
             if not known or known.role == "output":  # the journal has no digest to compare
                 self._warn_if_newer(path)
-            if known.role != "output" if known else self._inputs < MAX_RECORDED:
+            if not known or known.role != "output":
                 self._note_input(path, absolute)
 
     def _warn_if_newer(self, path: str) -> None:
         """Warn of a file from between two attempts, such as a new setting or the `best.pt` of another seed."""
         if self._resumed < os.path.getmtime(path) < self._watch.started and self._watch.is_data(path):
             message = "%s: fit resumes and reads %s, which is newer than its checkpoints; %s"
-            advice = "unless this training wrote it, raise 'version'"
-            LOGGER.warning(message, self._code.where, os.path.relpath(path), advice)
+            advice = "unless this training wrote it, raise 'version' (the log names any other such files)"
+            level, self._has_warned = logging.INFO if self._has_warned else logging.WARNING, True
+            LOGGER.log(level, message, self._code.where, os.path.relpath(path), advice)
 
     def _note_input(self, path: str, absolute: bool) -> None:
         if self._watch.is_data(path):
             self._inputs += 1
             unclear = self._writes and (path.endswith(WEIGHTS_SUFFIXES) or self._is_new(path))
-            name = self._watch.name(path, absolute)
-            self._add(path, Entry("unclear" if unclear else "input", name, content_digest(Path(path))))
+            entry = Entry("unclear" if unclear else "input", self._watch.name(path, absolute))
+            if not (known := self._entries.get(path)) or known[:2] != entry[:2] or not known.matches(path):
+                hashed = self._inputs <= MAX_RECORDED or Path(path).stat().st_size <= _MAX_HASHED_BYTES
+                self._add(path, entry.updated(path, hashed))
 
     def _is_new(self, path: str) -> bool:
         """Return whether a file has changed during this attempt."""
@@ -136,7 +181,8 @@ class FitFiles:
     def statistics(self) -> dict[str, Any]:
         """Return the model's record of its files. Call this as soon as `fit` has ended."""
         entries = self._entries.values()
-        inputs = {each.name: each.digest for each in entries if each.role == "input"}
+        hashed = (each for each in entries if each.role == "input" and each.digest)
+        inputs = {each.name: each.digest for each in islice(hashed, MAX_RECORDED)}
         written = {path: each.name for path, each in reversed(self._entries.items()) if each.role == "output"}
         written = {path: self._watch.name(path, absolute=False) for path in self._unseen_outputs()} | written
         existing = islice(filter(os.path.isfile, written), MAX_RECORDED)
