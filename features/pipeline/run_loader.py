@@ -46,6 +46,7 @@ def open_run(config: Config, named: str = "") -> Run:
     """
     # Lazy imports: jobs do not need them, and each job is a new process.
     from features.config.resolve import resolve
+    from features.datasets.benchmarks.base_weak import WeakDataset
     from features.pipeline.evaluation_key import resolve_evaluation
 
     dataset = open_dataset(config)
@@ -60,7 +61,13 @@ def open_run(config: Config, named: str = "") -> Run:
         videos = replace(videos, gapped=gapped_rows(scans, videos))
     videos = replace(videos, listed=with_frame_offsets(listed, videos.frames.tolist()))
     run = build_run(config, named, dataset, stages, store, videos.untried() if retry else videos, retry=retry)
-    return with_trainable_models(run)
+    try:
+        return with_trainable_models(run)
+    except ConfigError as error:
+        whole = whole_dataset(dataset)
+        if isinstance(whole, WeakDataset) and all(entry.split == "test" for entry in whole.entries.values()):
+            raise whole._missing_data(error, "lists", folder=whole.options.lists) from None
+        raise
 
 
 def open_job_run(job: Job) -> Run:

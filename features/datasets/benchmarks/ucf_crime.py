@@ -100,10 +100,11 @@ class UcfCrime(WeakDataset):
     size, fps = (240, 320), 30.0
 
     def data_sources(self) -> Sequence[DataSource]:
-        """Return the archive, a page of features, and the lists. A training list of the user's is never shadowed."""
-        has_list = self.root and first_file(self.list_folders(self.root), TRAIN_LISTS)
+        """Return the archive, a page of features, and those lists of which the user has no variant."""
+        folders = [self.options.lists] if self.options.lists else self.list_folders(self.root) if self.root else ()
         # The annotation is last: without the training list, it would pass for a dataset of test videos.
-        return [_ARCHIVE, _FEATURES, *([] if has_list else [_TRAIN_LIST]), _ANNOTATION]
+        lists = {_TRAIN_LIST: TRAIN_LISTS, _ANNOTATION: ANNOTATIONS}
+        return [_ARCHIVE, _FEATURES, *(source for source, names in lists.items() if not first_file(folders, names))]
 
     def list_folders(self, root: Path) -> Sequence[Path]:
         """Return the default list folders and those of the authors' archives."""
