@@ -2,7 +2,7 @@
 
 from typing import Any
 
-# Per megabyte of weights and per image. Networks whose file is missing count as the default size.
+# Per megabyte of weights and per image. Networks of unknown size count as the default size.
 DETECTION_SECONDS, POSE_SECONDS, DEFAULT_MEGABYTES = 0.009, 0.001, 30.0
 TABLE_SECONDS = 0.002  # per frame, for features that only read tables
 CLIP_SECONDS = 0.6  # one crop of 16 frames of 224 x 224
@@ -11,6 +11,11 @@ LOWER_FRAME_RATE = "a lower frame rate, such as frames: {fps: 5}"  # the cheaper
 
 
 def weights_megabytes(backend: Any) -> float:
-    """Return the size of a backend's weights file, or a typical size if it has none."""
-    path = getattr(getattr(backend, "weights", None), "path", None)
-    return float(path.stat().st_size) / 1e6 if path and path.is_file() else DEFAULT_MEGABYTES
+    """Return the size of a backend's weights file. Before its download, that is the catalog's, or a typical one."""
+    from features.extract.pretrained.catalog import find_catalog_entry  # needs PyYAML, which readers of a store lack
+
+    weights = getattr(backend, "weights", None)
+    if (path := getattr(weights, "path", None)) and path.is_file():
+        return float(path.stat().st_size) / 1e6
+    entry = find_catalog_entry(getattr(weights, "name", ""))
+    return entry.size_bytes / 1e6 if entry and entry.size_bytes else DEFAULT_MEGABYTES

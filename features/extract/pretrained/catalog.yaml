@@ -148,6 +148,7 @@ yolov3_d53_mstrain-416_273e_coco-2b60fcd9.pth:
 yolov3_d53_320_273e_coco-421362b6.pth:
   publisher: OpenMMLab
   url: https://download.openmmlab.com/mmdetection/v2.0/yolo/yolov3_d53_320_273e_coco/yolov3_d53_320_273e_coco-421362b6.pth
+  size: 248 MB
   licence: Apache-2.0
   sha256: 421362b6
   unconfirmed: true
@@ -185,6 +186,7 @@ yolox_l_8x8_300e_coco_20211126_140236-d3bd2b23.pth:
 yolox_x_8x8_300e_coco_20211126_140254-1ef88d67.pth:
   publisher: OpenMMLab
   url: https://download.openmmlab.com/mmdetection/v2.0/yolox/yolox_x_8x8_300e_coco/yolox_x_8x8_300e_coco_20211126_140254-1ef88d67.pth
+  size: 397 MB
   licence: Apache-2.0
   sha256: 1ef88d67
   unconfirmed: true
@@ -358,6 +360,7 @@ rtmpose-s_simcc-body7_pt-body7_420e-256x192-acd4a1ef_20230504.pth:
 rtmpose-m_simcc-body7_pt-body7_420e-256x192-e48f03d0_20230504.pth:
   publisher: OpenMMLab
   url: https://download.openmmlab.com/mmpose/v1/projects/rtmposev1/rtmpose-m_simcc-body7_pt-body7_420e-256x192-e48f03d0_20230504.pth
+  size: 55 MB
   licence: Apache-2.0
   sha256: e48f03d0
   unconfirmed: true
