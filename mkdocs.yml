@@ -65,6 +65,7 @@ nav:
       - guides/weights.md
       - guides/snakemake.md
       - guides/pytorch.md
+      - guides/zero-shot.md
       - guides/sharing.md
       - guides/privacy.md
       - guides/import-export.md

@@ -46,6 +46,7 @@ SKIPPED_COMMANDS = {
     "features run --config models=idea.py": "it needs the README's file; tests/docs/test_readme.py runs it",
     "features run --config-file examples/top_k/": "it needs more videos to hold out; it has a test on synthetic videos",
     "features runs --config-file examples/two_streams/": "its run is only planned; it has a test on synthetic videos",
+    "features export clips --format plain ": "it exports the preceding run; tests/cli/test_short_forms.py runs both",
     "source ": "it is about the user's own shell",
     "mkdir store && chgrp ": "it needs a group of users",
     "chmod ": "it needs a group of users",
@@ -121,9 +122,9 @@ def localise(words: list[str]) -> list[str]:
 def run_features(words: list[str]) -> int:
     """Run a `features` command. Full runs of a config are only planned, with stub weights."""
     words = [word for word in words if word != "--get-data"]  # it would contact the publisher
-    if words[1] == "run" and "--config-file" in words:
+    if words[1] == "run" and {"--config-file", "--get-weights"} & {*words}:
         options = [word for word in words[2:] if word != "--get-weights"]
-        if not options[0].startswith("--"):  # VIDEOS
+        if "--config-file" in words and not options[0].startswith("--"):  # VIDEOS
             options = [*options[1:], "--config", f"root={options[0]}"]
         words = with_weights(["features", "plan", *options])
     return main(words[1:])

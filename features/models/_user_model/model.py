@@ -59,6 +59,8 @@ class UserClassModel(Model[UserClassRecipe]):
 
     def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: ProgressCallback) -> None:
         """Call `fit` with the videos in the order of their digests, and store what it returns and what it changes."""
+        if not self.recipe.has_fit:
+            return FitOutcome({}, FitEffects(), {RETURNED: "none"}).write(out)
         checkpoints = Checkpoints(resume.absolute())
         files, finished = checkpoints.prepare(self._code), checkpoints.finished
         if outcome := FitOutcome.load(finished):
@@ -176,16 +178,25 @@ class UserClassModel(Model[UserClassRecipe]):
                 f"'reads' and 'supervision' are read without running the file; set them only in the body of the class "
                 f"({code.where})"
             )
+        if not self.recipe.has_fit and hasattr(instance, "fit"):
+            raise UserCodeError(f"fit is found without running the file; define it in the class's body ({code.where})")
         return instance
 
     def _score(self, instance: Instance, state: Any, video: Features) -> UserScores:
         with instance.code.running():
-            result = instance.code.call(instance.value.score, state, video)
+            stateless = not self.recipe.has_fit and _takes_only_video(instance.value.score)
+            result = instance.code.call(instance.value.score, *([video] if stateless else [state, video]))
         return read_result(result, video, self.recipe.reads, self._code.where)
 
     def _guarded(self, video: Features) -> Features:
         """Return the video with an `open` that explains a feature that is missing from `reads`."""
         return replace(video, open=partial(open_listed, video.open, self.recipe.reads))
+
+
+def _takes_only_video(score: Callable[..., Any]) -> bool:
+    """Return whether a method is `score(video)` rather than `score(state, video)`."""
+    required = {name for name, each in inspect.signature(score).parameters.items() if each.default is each.empty}
+    return len(required - {"device", "seed"}) == 1
 
 
 def _advice(error: UserCodeError, tensors: Sequence[str], checked: bool) -> str:

@@ -8,6 +8,7 @@ from pydantic import Field
 
 from features._user_code.declarations import Declaration, lineage, literal, member, parameters_of
 from features._user_code.references import split_reference
+from features._user_code.training_code import _PASSIVE_BASES
 from features.errors import ConfigError
 from features.extract._user_code import (
     Source,
@@ -30,6 +31,7 @@ class UserClassRecipe(UserCodeRecipe, ModelRecipe):
 
     fit_code  like `code`, without `score` and what only that uses. Empty if `fit` may call `score`
     validation  whether `fit` has a parameter for validation videos. It follows from `code`
+    has_fit   False for a training-free class, which needs no training videos. It also follows from `code`
     """
 
     version: ClassVar[int] = 2
@@ -39,6 +41,7 @@ class UserClassRecipe(UserCodeRecipe, ModelRecipe):
     supervision: Supervision = ""
     fit_code: dict[str, str] = Field(default_factory=dict, exclude=True, exclude_if=lambda code: not code)
     validation: Literal["", "optional", "required"] = Field("", exclude=True, exclude_if=lambda wanted: not wanted)
+    has_fit: bool = Field(True, exclude_if=lambda has_fit: has_fit)
 
     @classmethod
     def resolve(cls, choice: Mapping[str, Any], context: Context) -> Self:
@@ -51,6 +54,9 @@ class UserClassRecipe(UserCodeRecipe, ModelRecipe):
         attributes = {"inputs": _reads(what, source, declared), "supervision": _supervision(what, source, declared)}
         fields = {**source.fields(), **attributes, **option_fields(what, options, context, source, parameters)}
         fields["validation"] = _validation_parameter(source, declared)
+        fields["has_fit"] = _may_have_fit(source, declared)
+        if fields["supervision"] and not fields["has_fit"]:
+            raise ConfigError(f"{what} sets 'supervision' but has no fit ({declared.where}); add fit(self, videos)")
         return validate_options(cls, what, {**fields, "fit_code": fit_code(source, cls.reference)})
 
     @property
@@ -88,6 +94,11 @@ class UserClassRecipe(UserCodeRecipe, ModelRecipe):
         return self.inputs
 
     @property
+    def trains_on(self) -> tuple[str, ...]:
+        """The training split, or none for a class without `fit`."""
+        return ("train",) if self.has_fit else ()
+
+    @property
     def taught(self) -> Supervision:
         """The labels that the class requests with `supervision`."""
         return self.supervision
@@ -103,10 +114,28 @@ def _require_model_class(what: str, source: Source) -> Declaration:
     declared = source.declared
     if declared is None or not isinstance(declared.node, ast.ClassDef):
         raise ConfigError(f"{what} is not a class at the top level of its file; name one with fit and score")
-    for method, arguments in (("fit", "videos"), ("score", "state, video")):
-        if _has_only_own_bases(source, declared) and not member(source.program, declared, method):
-            raise ConfigError(f"{what} has no method {method} ({declared.where}); add {method}(self, {arguments})")
+    if _has_only_own_bases(source, declared) and not member(source.program, declared, "score"):
+        raise ConfigError(f"{what} has no method score ({declared.where}); add score(self, state, video)")
     return declared
+
+
+def _may_have_fit(source: Source, declared: Declaration) -> bool:
+    """Return whether a class defines `fit`, or may get it from a library's class or from other code."""
+    if member(source.program, declared, "fit"):
+        return True
+    bases = [each.node for each in lineage(source.program, declared) if not isinstance(each.node, ast.ClassDef)]
+    if any(ast.unparse(base).rpartition(".")[2] not in _PASSIVE_BASES for base in bases):
+        return True
+    # With a library's base, such as `nn.Module`, it has always been possible to attach `fit` at run time.
+    nodes = (node for each in source.dependencies.statements for node in ast.walk(each.node))
+    return bool(bases) and any(map(_binds_fit, nodes))
+
+
+def _binds_fit(node: ast.AST) -> bool:
+    match node:
+        case ast.FunctionDef(name="fit") | ast.Attribute(attr="fit", ctx=ast.Store()) | ast.Constant(value="fit"):
+            return True
+    return False
 
 
 def _has_only_own_bases(source: Source, declared: Declaration) -> bool:

@@ -4,6 +4,7 @@ import math
 from collections.abc import Sequence
 from dataclasses import replace
 
+from features._user_code.references import is_reference
 from features.config.stages import ModelStage
 from features.datasets.base import Dataset, Video, _annotation_digest
 from features.errors import ConfigError
@@ -91,6 +92,7 @@ def _missing_videos(run: Run, recipe: ModelRecipe, splits: Sequence[str]) -> str
         return f"needs normal and abnormal training videos, but there are no training videos; {remedy}"
     problem = "all training videos are labelled abnormal" if present else "there are none"
     remedy = "put normal videos into train/ and the videos to score into test/" if own else "add the training split"
+    remedy += ", or remove fit if it trains nothing" if is_reference(recipe.backend) else ""
     return f"needs normal training videos, but {problem}; {remedy}"
 
 

@@ -51,6 +51,7 @@ def write_table(job: Job) -> Receipt:
         data = results_data(run, evaluation)
     receipts, folder = list(read_receipts(job.plan.folder)), job.plan.config.work
     remarks, has_outages = _first_model_remarks(run)
+    no_table = [NO_TABLE] if run.config.models or run.stages.models else []
     notes = run_notes(run, receipts)
     notes += [remark for remark in remarks if not any(note.endswith(remark) for note in notes)]
     data = replace(
@@ -70,11 +71,11 @@ def write_table(job: Job) -> Receipt:
         failed_models=data.failed_models,
         closing=data.caveats,
         unchecked=has_outages,
-        results=results_lines(data) or [NO_TABLE],
+        results=results_lines(data) or no_table,
     )
     _remove_page(folder)
     write_text(folder / "summary.txt", summary)
-    opening = table_lines(data, title(job)) or [title(job), NO_TABLE]
+    opening = table_lines(data, title(job)) or [title(job), *no_table]
     screen = build_screen(data, [opening], screen_notes(run, notes, remarks), has_outages)
     record_outputs(folder, "" if run.stages.failed else outputs_digest(run), [], screen)
     LOGGER.info("\n%s", summary)

@@ -70,6 +70,8 @@ def model_node(run: Run, stage: ModelStage, trained: bool) -> FeatureNode:
     inputs, weights = tuple(run.stages.model_features(stage)), tuple(weight_files(stage.recipe))
     origin: Origin = "untrained" if untrained_features(run, inputs) else "pretrained" if weights else "model"
     status = "reused" if not trained else "loaded" if weights else "trained"
+    if not stage.recipe.trains_on:
+        status = "needs no training"
     return FeatureNode(stage.label, stage.recipe.backend, origin, status, inputs, weights, is_model=True)
 
 
