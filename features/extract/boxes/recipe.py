@@ -36,7 +36,7 @@ from features.extract.boxes.select import DetectionFilter
 from features.extract.cuts import Cuts
 from features.extract.feature import Extractor, Machine, Progress, VideoInput, frames_per_block
 from features.extract.frames.recipe import FrameBasedRecipe, input_frames_recipe
-from features.extract.parameters import parse_entry, validate_options
+from features.extract.parameters import _with_precision, parse_entry, validate_options
 from features.extract.pretrained.export_advice import reject_checkpoint_entry
 from features.recipe import Context
 from features.registry import find, names
@@ -167,7 +167,7 @@ class BoxesRecipe(FrameBasedRecipe):
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "BoxesRecipe":
         """Build the recipe from a config entry: `yolo`, `FILE.onnx`, `{preset: lbrspr, detector: FILE.onnx}`, ..."""
         entry = _normalise_entry(choice)
-        preset = entry.pop("preset", None)
+        preset, precision = entry.pop("preset", None), entry.pop("precision", None)
         defaults = preset_backends(preset, context.dataset)
         require_known("boxes", entry, ENTRY_KEYS)
         detector = _resolve_backend("detector", defaults, entry, context)
@@ -176,6 +176,7 @@ class BoxesRecipe(FrameBasedRecipe):
             raise ConfigError("boxes: neither a detector nor motion is set; choose a preset, e.g. boxes: motion")
         keep = _resolve_keep(detector, preset_thresholds(preset, context.dataset), entry)
         parts = {"frames": input_frames_recipe(context), "detector": detector, "motion": motion, "keep": keep}
+        parts |= _with_precision("boxes", {"detector": detector}, precision)
         return validate_options(cls, "boxes", parts | _resolve_tiles(detector, entry))
 
     @property

@@ -72,7 +72,12 @@ class FlowRecipe(FrameBasedRecipe):
     @property
     def cheaper_choice(self) -> str:
         """OpenCV's DIS instead of a network, or else fewer frames."""
-        return "flow: dis" if self.uses_gpu else super().cheaper_choice
+        return self._dis_setting if self.uses_gpu else super().cheaper_choice
+
+    @property
+    def _dis_setting(self) -> str:
+        """The config entry for DIS. It keeps a paper's pairing and size, on which its readers rely."""
+        return "flow: dis" if self.pairing == "forward" else f"flow: {{preset: {self.pairing}, backend: dis}}"
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """Estimate 1/24 of the float32 size. Measured: 1/16 to 1/32 on videos of people (`bench/flow_bytes.py`)."""

@@ -40,7 +40,7 @@ class Tvl1Recipe(FlowRecipe):
     @property
     def cheaper_choice(self) -> str:
         """OpenCV's DIS, which is 80 times as fast."""
-        return "flow: dis"
+        return self._dis_setting
 
     def estimated_seconds(self, height: int, width: int) -> float:
         """Estimate the CPU seconds per frame."""

@@ -28,7 +28,7 @@ from features.extract.objects.motion import (
     incoming_flow_indices,
     pose_velocities,
 )
-from features.extract.parameters import validate_options
+from features.extract.parameters import _with_precision, validate_options
 from features.extract.poses._filling import fill_along_body
 from features.extract.poses.recipe import PosesRecipe
 from features.extract.poses.table import person_boxes, read_people
@@ -89,7 +89,7 @@ class ObjectsRecipe(FrameBasedRecipe):
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "ObjectsRecipe":
         """Build the recipe from `corrected`, `published`, or a mapping such as `{look: clip}`."""
         entry = cls._expand_name(choice) if isinstance(choice, str) else dict(choice)
-        require_known("objects", entry, ["rules", "look", "follow_body"])
+        require_known("objects", entry, ["rules", "look", "follow_body", "precision"])
         rules = entry.get("rules", "corrected")
         require_known("objects", [rules], RULES, "preset")
         upstream: dict[str, Any] = {kind: context.recipes.get(kind) for kind in ("boxes", "flow", "poses", "tracks")}
@@ -104,6 +104,7 @@ class ObjectsRecipe(FrameBasedRecipe):
         default_look = (REFERENCE_CLIP if rules == "published" else MOBILENET) if upstream["boxes"] else "off"
         look = _resolve_look(entry.get("look", default_look), context)
         parameters = {"frames": input_frames_recipe(context), **upstream, "look": look, "rules": rules}
+        parameters |= _with_precision("objects", {"look": look}, entry.get("precision"))
         follow_body = upstream["poses"] is not None and entry.get("follow_body", rules == "corrected")
         recipe = validate_options(cls, "objects", {**parameters, "follow_body": follow_body})
         if not recipe.attributes:

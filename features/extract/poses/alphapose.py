@@ -67,6 +67,7 @@ class AlphaPoseRecipe(PoseBackendRecipe):
     uses_gpu: ClassVar[bool] = True
     third_party: ClassVar[bool] = True
     worker: ClassVar[str] = "features.extract.poses.alphapose:AlphaPose"
+    _frame_seconds: ClassVar[float] = 5.0  # on a CPU: a detector of 400 MB, and a ResNet-152 for each person
 
     cfg: Weights
     checkpoint: Weights

@@ -72,7 +72,8 @@ class PosesRecipe(FrameBasedRecipe):
 
     def estimated_seconds(self, height: int, width: int) -> float:
         """Estimate the CPU seconds per frame, for a typical number of people."""
-        return TYPICAL_PEOPLE_PER_FRAME * max(0.008, POSE_SECONDS * weights_megabytes(self.estimator))
+        per_person = max(0.008, POSE_SECONDS * weights_megabytes(self.estimator))
+        return float(getattr(self.estimator, "_frame_seconds", TYPICAL_PEOPLE_PER_FRAME * per_person))
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """Estimate the size as half a dozen rows of 57 values per frame, plus offsets."""

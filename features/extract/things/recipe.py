@@ -33,7 +33,7 @@ from features.extract.feature import Extractor, Machine, Progress, VideoInput, f
 from features.extract.frames.recipe import FrameBasedRecipe, input_frames_recipe
 from features.extract.frames.stored import encode_jpeg
 from features.extract.objects.appearance import preprocess_crops, resolve_appearance_network
-from features.extract.parameters import validate_options
+from features.extract.parameters import _with_precision, validate_options
 from features.recipe import Context
 from features.store.arrays import ArraySpec
 from features.store.artifact import ArtifactWriter
@@ -90,6 +90,7 @@ class ThingsRecipe(FrameBasedRecipe):
     def resolve(cls, choice: str | Mapping[str, Any], context: Context) -> "ThingsRecipe":
         """Build the recipe from `siglip`, `clip`, or a mapping such as `{look: clip, fps: 0.5}`."""
         entry = cls._expand_name(choice) if isinstance(choice, str) else dict(choice)
+        precision = entry.pop("precision", None)
         require_known("things", entry, [name for name in cls.model_fields if name != "frames"])
         frames = input_frames_recipe(context)
         detector = entry.pop("detector", DETR)
@@ -110,7 +111,8 @@ class ThingsRecipe(FrameBasedRecipe):
                 f"the option 'look' of the feature 'things' is {model!r}, which has no text encoder; "
                 f"choose siglip or clip"
             )
-        return validate_options(cls, "things", {"frames": frames, "detector": boxes.detector, "look": look, **entry})
+        networks = _with_precision("things", {"detector": boxes.detector, "look": look}, precision)
+        return validate_options(cls, "things", {"frames": frames, **networks, **entry})
 
     @property
     def labels(self) -> dict[int, str]:
