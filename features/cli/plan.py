@@ -16,6 +16,7 @@ from features.config.schema import Config
 from features.pipeline._code_changes import code_notices
 from features.pipeline._get_data.prompt import inspect_with_data
 from features.pipeline._validation_videos import without_unused_notes
+from features.pipeline.checks._label_lengths import label_warnings
 from features.pipeline.checks.config_errors import check_config
 from features.pipeline.checks.required_weights import describe_missing_weights, required_weights
 from features.pipeline.estimates._advice import cheaper_choices, feature_notes, is_long_run, unread_work
@@ -62,7 +63,7 @@ def run(args: argparse.Namespace) -> int:
         "skipped_models": planned.stages.skipped,
         "missing_weights": [weights.name for weights in required_weights(planned)],
         "training_seconds": dict(steps.training),
-        "notes": _advice(forecast, steps),
+        "notes": [*_advice(forecast, steps), *(label_warnings(planned) if args.json else ())],
     }
     output.print_result(args, result, lambda: format_plan(planned))
     return 0
@@ -146,7 +147,7 @@ def format_plan(run: Run) -> str:
     if (steps := estimate_steps(forecast)).seconds:
         lines.append(f"models, report and start-up: about {format_rough_duration(steps.seconds)}{_untimed(steps)}")
         lines += [f"  training {label}: ~{format_duration(seconds)}" for label, seconds in steps.training.items()]
-    return "\n".join([*lines, *_advice(forecast, steps), *_collect_warnings(run)])
+    return "\n".join([*lines, *_advice(forecast, steps), *map(printable, label_warnings(run)), *_collect_warnings(run)])
 
 
 def brief_plan(run: Run) -> str:
