@@ -96,7 +96,7 @@ def _run_locked(file: Path, planned: "Run", cores: int, get_weights: bool, brief
     from features.cli.plan import brief_plan
     from features.config.writer import _origin_of
     from features.pipeline._direct.conditions import DIRECT_MARKER, can_run_directly
-    from features.pipeline._idle_run import is_up_to_date
+    from features.pipeline._idle_run import has_all_features, is_up_to_date
     from features.pipeline.checks.weights_prompt import get_missing_weights
     from features.pipeline.inspection import inspect_run
     from features.pipeline.launcher import run_workflow
@@ -110,8 +110,9 @@ def _run_locked(file: Path, planned: "Run", cores: int, get_weights: bool, brief
     if is_up_to_date(replace(planned, named=named, origin=_origin_of(named, config.work))):
         _print_results(planned, brief, idle=True)
         return 0
-    _warn_of_overwritten_gpu_build(planned)
-    _calibrate(planned, brief)
+    if not has_all_features(planned):
+        _warn_of_overwritten_gpu_build(planned)
+        _calibrate(planned, brief)
     folder = new_plan_folder(config.work)
     if can_run_directly(planned, cores):
         (folder / DIRECT_MARKER).touch()

@@ -35,7 +35,7 @@ from features.utils._environment import ensure_user_name
 from features.utils.startup import program_imports
 
 # What more than one job would import.
-_COMMON_IMPORTS = (*_MODEL_IMPORTS, "features.pipeline.steps.train")
+_COMMON_IMPORTS = (*_MODEL_IMPORTS, "features.pipeline.steps.train", "features.pipeline.steps._summary")
 _STOP_SIGNALS = {signal.SIGINT, signal.SIGTERM}
 
 
