@@ -125,31 +125,14 @@ def test_class_rows_use_the_first_protocol_and_list_models_first():
 @pytest.mark.parametrize(
     "results, sentence",
     [
-        (
-            [model(0.9), baseline(0.8)],
-            "net has a micro AUC of 90.00 % under the protocol “frames”, 10.00 points above width, "
-            "the best training-free baseline (80.00 %).",
-        ),
-        (
-            [model(0.7), baseline(0.8)],
-            "net has a micro AUC of 70.00 % under the protocol “frames” and does not beat width, "
-            "the best training-free baseline (80.00 %).",
-        ),
+        ([model(0.9), baseline(0.8)], "net has a micro AUC of 90.0 %, 10.0 points above its best baseline."),
+        ([model(0.7), baseline(0.8)], "net has a micro AUC of 70.0 % and does not beat its best baseline."),
         (
             [model(0.7), model(0.9, name="other"), baseline(0.8)],
-            "other, the best of 2 models, has a micro AUC of 90.00 % under the protocol “frames”, "
-            "10.00 points above width, "
-            "the best training-free baseline (80.00 %).",
+            "other has a micro AUC of 90.0 %, 10.0 points above its best baseline.",
         ),
-        (
-            [model(0.7)],
-            "net has a micro AUC of 70.00 % under the protocol “frames”; there is no baseline to compare with.",
-        ),
-        (
-            [baseline(0.8)],
-            "No model was scored; width, which needs no training, "
-            "has a micro AUC of 80.00 % under the protocol “frames”.",
-        ),
+        ([model(0.7)], "net has a micro AUC of 70.0 %; there is no baseline to compare with."),
+        ([baseline(0.8)], "No model was scored; the baseline width has a micro AUC of 80.0 %."),
         ([model(None)], "The micro AUC under the protocol “frames” is undefined for every scorer."),
         (
             [model("only normal frames")],

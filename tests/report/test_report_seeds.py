@@ -75,14 +75,12 @@ def test_seed_table_compares_the_mean_of_each_family():
 
 def test_headline_reports_the_mean_and_not_the_best_seed():
     headline = format_headline(report(WIDTH, *trained(0.58, 0.60, 0.68), model("other", 0.61)))
-    assert headline.startswith(
-        "AR-Net, the best of 2 models, has a micro AUC of 62.00 % (mean of 3 seeds, 58.00 to 68.00) under the protocol"
-    )
+    assert headline.startswith("AR-Net has a micro AUC of 62.0 %")
 
 
 def test_one_seed_above_the_baseline_does_not_beat_it():
     data = report(WIDTH, *trained(0.5, 0.65))
-    assert no_model_beats_baseline(data) and "does not beat width" in format_headline(data)
+    assert no_model_beats_baseline(data) and "does not beat its best baseline" in format_headline(data)
 
 
 def test_seed_table_needs_several_seeds():

@@ -8,7 +8,7 @@ from statistics import fmean
 from features.evaluate._caveats import saw_test_labels
 from features.evaluate.evaluation import ResultRow
 from features.report import results
-from features.report._results.leads import TRAINED_MODEL, find_lead, missing_interval_notes
+from features.report._results.leads import find_lead, format_points, missing_interval_notes
 from features.report._results.metrics import summary_metrics, undefined_notes
 from features.report._results.options import format_feature_options
 from features.report._results.text import format_interval, format_name, format_value
@@ -106,18 +106,8 @@ def _comparisons(table: ResultTable[ResultRow], metric: MetricColumn) -> Iterato
         if value is None or theirs is None:
             continue
         name = table.families[row.system].name if row.system in table.families else row.system
-        baseline, points = f"its best baseline ({100 * theirs:.1f})", 100 * (value - theirs)
-        if points <= 0:
+        baseline, lead = f"its best baseline ({100 * theirs:.1f})", find_lead(row, rival)
+        if value <= theirs:
             yield f"{name} does not beat {baseline}."
         else:
-            yield f"{name} is {points:.{1 if points >= 0.1 else 2}f} points above {baseline}{_certainty(row, rival)}."
-
-
-def _certainty(row: ResultRow, rival: ResultRow | None) -> str:
-    if (lead := find_lead(row, rival)) is None:
-        return ""
-    if lead.interval is None:
-        return f": {lead.describe()}"
-    if not lead.is_win:
-        return ": not significant"
-    return ": significant" + ", for this trained model only" * (lead.scope == TRAINED_MODEL)
+            yield f"{name} is {format_points(value - theirs)} above {baseline}{f': {lead.verdict}' if lead else ''}."
