@@ -168,7 +168,7 @@ class Windows(Dataset[Window]):
         video, stop = self.videos[row], start + self.length
         labels = np.full(self.length, -1, np.int8) if video.labels is None else video.labels[start:stop].copy()
         window: Window = {"video": video.id, "start": start, "labels": torch.from_numpy(labels)}
-        window["seconds"] = torch.from_numpy(video.seconds[start:stop].copy())
+        window["seconds"] = torch.from_numpy(video._seconds_between(start, stop))
         for kind, files in self._files[row].items():
             artifact, table = (open_cached(address, self.unpacked) for address in files)
             window[kind] = _to_tensors(read_frame_range(artifact, table, start, stop, video.frames, self.raw))

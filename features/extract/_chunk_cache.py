@@ -8,7 +8,7 @@ from pathlib import Path
 import numpy as np
 
 from features.errors import Damaged
-from features.store._chunk_index import ChunkIndex, index_chunks
+from features.store._chunks.index import ChunkIndex, index_chunks
 from features.store.arrays import chunk_shape
 from features.store.artifact import Artifact
 from features.store.unpacked import UnpackedArtifact

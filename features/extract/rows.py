@@ -40,7 +40,8 @@ def artifact_locations(library: Library, artifact: Artifact) -> tuple[ArtifactLo
 @lru_cache(MAX_OPEN_FILES)
 def open_cached(address: ArtifactLocation, unpacked: Path | None) -> Artifact:
     """Open an artifact and keep it open in this process. `unpacked` is the cache directory for `UnpackedArtifact`."""
-    return Artifact(address) if unpacked is None else UnpackedArtifact(address, unpacked)
+    artifact = Artifact(address) if unpacked is None else UnpackedArtifact(address, unpacked)
+    return artifact._with_small_caches()
 
 
 def read_frame_range(
@@ -124,8 +125,8 @@ def _read_frames(frames: Artifact, start: int, stop: int) -> np.ndarray:
     if "frames" in frames.names:
         return frames["frames"][start:stop]
     try:
-        from features.extract.frames.stored import StoredFrames
+        from features.extract.frames.stored import _decode_frames
     except ImportError as error:
         advice = "pip install opencv-python-headless"
         raise PackageMissing(f"frames stored as JPEG need OpenCV ({error}); {advice}") from error
-    return StoredFrames(frames).rows(start, stop)
+    return _decode_frames(frames, _cache.read(frames, "offsets", start, stop + 1))

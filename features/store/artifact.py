@@ -285,6 +285,8 @@ class Artifact:
         address: Path or fsspec URL of the file.
     """
 
+    _small_caches = False
+
     def __init__(self, address: str | Path) -> None:
         self.address = address
         self._reader: FormatReader | None = None
@@ -322,7 +324,15 @@ class Artifact:
             with self.naming_damage():
                 self._reader, self._pid = _open_reader(self.address), os.getpid()
                 self._check(self._reader.metadata)
+            if self._small_caches and hasattr(self._reader, "_limit_caches"):
+                self._reader._limit_caches()
         return self._reader
+
+    def _with_small_caches(self) -> Self:
+        """Prepare this artifact to be one of hundreds that stay open for random reads, and return it."""
+        self._small_caches = True
+        self._close_reader()
+        return self
 
     @contextmanager
     def naming_damage(self) -> Iterator[None]:

@@ -62,6 +62,8 @@ _ALREADY_OPEN = re.compile(r"do(es)?n't match|not the same|already open")
 _GZIP = {"compression": "gzip", "compression_opts": 4}
 # Read-ahead for remote files, in bytes: HDF5 reads its index structures a few bytes at a time.
 _READ_AHEAD = 65_536
+# The metadata cache of a file that is one of many. HDF5 counts bytes on disk; in memory, they take ten times as much.
+_SMALL_METADATA_CACHE = 32_768
 
 Region = tuple[slice, ...]
 RowBlock = tuple[int, Array]
@@ -257,6 +259,8 @@ class Hdf5Reader:
     def __init__(self, address: str | Path) -> None:
         self._address = str(address)
         self._arrays: dict[str, Any] = {}
+        self._specs: dict[str, ArraySpec] = {}
+        self._access: Any = None
         if not is_seal(_first_bytes(address)):
             raise Damaged(f"{address}: the file is incomplete (no seal); delete it and run again")
         try:
@@ -278,12 +282,27 @@ class Hdf5Reader:
         """Close the file."""
         self._h5.close()
 
+    def _limit_caches(self) -> None:
+        """Keep no decoded chunks and little of the chunk index. By default, each array may keep 8 MiB of chunks."""
+        h5p = import_h5py().h5p
+        self._access = h5p.create(h5p.DATASET_ACCESS)
+        self._access.set_chunk_cache(0, 0, 1.0)
+        config = self._h5.id.get_mdc_config()
+        config.set_initial_size = True
+        config.initial_size = config.min_size = config.max_size = _SMALL_METADATA_CACHE
+        self._h5.id.set_mdc_config(config)
+
     def names(self) -> tuple[str, ...]:
         """Return the names of all arrays in the file."""
         return tuple(name for name in self._h5 if name != METADATA)
 
     def spec(self, name: str) -> ArraySpec:
         """Return the spec of an array."""
+        if name not in self._specs:
+            self._specs[name] = self._read_spec(name)
+        return self._specs[name]
+
+    def _read_spec(self, name: str) -> ArraySpec:
         with self._reading(f"array {name!r}"):
             array = self._array(name)
             attributes = {
@@ -318,7 +337,8 @@ class Hdf5Reader:
     def _array(self, name: str) -> Any:
         """Return a dataset, kept open so that HDF5 caches its chunk index."""
         if name not in self._arrays:
-            self._arrays[name] = self._h5[name]
+            h5py = import_h5py()
+            self._arrays[name] = h5py.Dataset(h5py.h5d.open(self._h5.id, name.encode(), self._access), readonly=True)
         return self._arrays[name]
 
     @contextmanager

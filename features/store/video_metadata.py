@@ -54,6 +54,14 @@ class VideoMetadata:
         """The timestamp of each frame in seconds: float64 (frames,), read-only."""
         return _read_only(_expand_runs(self._ticks).astype(np.float64) * self.time_base[0] / self.time_base[1])
 
+    def _seconds_between(self, start: int, stop: int) -> Array:
+        """Return a copy of `seconds[start:stop]`. At a constant frame rate, the other frames' are not computed."""
+        if len(self._ticks) != 1:
+            return self.seconds[start:stop].copy()
+        first, step, count = self._ticks[0]
+        ticks = first + step * np.arange(*slice(start, stop).indices(count))
+        return np.asarray(ticks.astype(np.float64) * self.time_base[0] / self.time_base[1])
+
     @property
     def fps(self) -> float:
         """The mean frame rate; 25 for a single frame."""

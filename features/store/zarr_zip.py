@@ -8,17 +8,20 @@ import json
 from collections import deque
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
+from functools import cached_property
 from itertools import product
+from math import prod
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import numpy as np
 
-from features.errors import Damaged
+from features.errors import Damaged, FeaturesError
+from features.store._chunks.search import SearchingZipReader
 from features.store.arrays import Array, ArraySpec, chunk_shape, spec_from_file
 from features.store.codecs import Decode, Encode, codecs_for, make_decoder, make_encoder
-from features.store.ranges import merge_spans, open_ranges
-from features.store.zipped import ZipReader, ZipWriter
+from features.store.ranges import is_remote, merge_spans, open_ranges
+from features.store.zipped import ZipWriter
 
 ZARR_JSON = "zarr.json"
 # Maximum bytes per read, which bounds memory use.
@@ -155,7 +158,7 @@ class ZarrReader:
         self._address = str(address)
         self._ranges = open_ranges(address)
         try:
-            self._zip = ZipReader(self._ranges, self._address)
+            self._zip = SearchingZipReader(self._ranges, self._address)
             self.metadata: dict[str, Any] = self._read_json(ZARR_JSON)["attributes"]
         except BaseException:
             self._ranges.close()
@@ -202,7 +205,7 @@ class ZarrReader:
 
     def encoded_row(self, name: str, row: int) -> list[bytes]:
         """Read the compressed chunks of one row of an array that has one row per chunk."""
-        return [bytes(self._zip.read(chunk)) for chunk in _row_chunks(self.spec(name), row)]
+        return [self._chunks().read(chunk) for chunk in _row_chunks(self.spec(name), row)]
 
     def _locate_chunks(self, name: str) -> tuple[Decode, Array] | None:
         """Return an array's decoder and the (start, stop, CRC-32) of each chunk; None if chunks split its rows."""
@@ -212,20 +215,37 @@ class ZarrReader:
         zeros, located = "/0" * (len(array.shape) - 1), []
         for number in range(-(-array.shape[0] // array.chunk[0])):
             chunk = f"{name}/c/{number}{zeros}"
-            stop, entry = self._zip.span(chunk)[1], self._zip.entries[chunk]
+            entry, stop = self._chunks()._locate(chunk)
             located.append((stop - entry.size, stop, entry.crc))
         return array.decode, np.array(located, np.int64)
 
     def _contents(self, names: Sequence[str]) -> Iterator[tuple[str, bytes | memoryview]]:
         """Yield (name, content) of zip entries in file order, reading adjacent entries together."""
-        spans = {name: self._zip.span(name) for name in names}
+        located = {name: self._chunks()._locate(name) for name in names}
+        spans = {name: (entry.offset, stop) for name, (entry, stop) in located.items()}
         for group in _groups(sorted(names, key=spans.__getitem__), spans):
             pieces = merge_spans([spans[name] for name in group])
             read = {start: memoryview(self._zip.bytes_between(start, stop)) for start, stop in pieces}
             for name in group:
                 start, stop = spans[name]
                 piece = next(begin for begin, end in pieces if begin <= start and stop <= end)
-                yield name, self._zip.content(name, read[piece][start - piece : stop - piece])
+                yield name, self._zip._content_of(located[name][0], read[piece][start - piece : stop - piece])
+
+    def _chunks(self) -> SearchingZipReader:
+        """Return the zip file, ready to locate chunks. A remote one is parsed, as each probe would be a request."""
+        if not self._zip.parsed:
+            self._zip.expect_entries(None if is_remote(self._address) else self._expected_entries)
+        return self._zip
+
+    @cached_property
+    def _expected_entries(self) -> int | None:
+        """The number of zip entries that the arrays need; None if one is unreadable, which reading it will report."""
+        try:
+            arrays = [self._array_metadata(name) for name in self.metadata["leaves"]]
+        except (FeaturesError, KeyError):
+            return None
+        grids = ([-(-whole // size) for whole, size in zip(each.shape, each.chunk, strict=True)] for each in arrays)
+        return sum(map(prod, grids)) + len(arrays) + 1
 
     def _array_metadata(self, name: str) -> _StoredArray:
         if name not in self._arrays:

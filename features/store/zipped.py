@@ -8,6 +8,7 @@ import hashlib
 import struct
 import zlib
 from dataclasses import dataclass
+from functools import cached_property
 from typing import Any
 
 from features.errors import Damaged
@@ -40,6 +41,10 @@ class ZipEntry:
     offset: int
     size: int
     crc: int
+
+
+# An entry, and the offset at which it stops.
+_Located = tuple[ZipEntry, int]
 
 
 class ZipWriter:
@@ -103,7 +108,7 @@ def _end_records(count: int, start: int, stop: int) -> bytes:
 
 
 class ZipReader:
-    """A reader for sealed zip files. `entries` maps names to entries, in file order.
+    """A reader for sealed zip files.
 
     Opening reads the last 64 kB, plus the rest of the central directory if it is longer. Raises Damaged if the end
     record or the seal is missing, which means that the file is truncated or incomplete.
@@ -113,23 +118,40 @@ class ZipReader:
         self._ranges, self._address = ranges, where
         self._tail_start = max(0, ranges.size - _TAIL)
         self._tail = ranges.read(self._tail_start, ranges.size)
-        count, size, start = self._end_record()
+        self._count, size, start = self._end_record()
+        self._directory = start, start + size
+        self._read_directory()
+
+    def _read_directory(self) -> None:
+        self._located  # noqa: B018  parse now, so that errors surface here
+
+    @cached_property
+    def _located(self) -> dict[str, _Located]:
         try:
-            entries = _parse_directory(self.bytes_between(start, start + size), count)
+            entries = _parse_directory(self.bytes_between(*self._directory), self._count)
         except (struct.error, UnicodeDecodeError, ValueError) as error:
             raise self._damage_error(f"cannot read the zip directory ({error})") from error
-        self.entries = {entry.name: entry for entry in entries}
-        if len(self.entries) != len(entries):
-            raise self._damage_error("duplicate entry name")
         order = sorted(entries, key=lambda entry: entry.offset)
-        stops = [*(entry.offset for entry in order), start][1:]
-        self._stops = {entry.name: stop for entry, stop in zip(order, stops, strict=True)}
+        stops = [*(entry.offset for entry in order), self._directory[0]][1:]
+        located = {entry.name: (entry, stop) for entry, stop in zip(order, stops, strict=True)}
+        if len(located) != len(entries):
+            raise self._damage_error("duplicate entry name")
+        return located
+
+    @cached_property
+    def entries(self) -> dict[str, ZipEntry]:
+        """The entries by name, in file order."""
+        return {name: entry for name, (entry, _) in self._located.items()}
+
+    def _locate(self, name: str) -> _Located:
+        if name not in self._located:
+            raise self._damage_error(f"{name} is missing")
+        return self._located[name]
 
     def span(self, name: str) -> tuple[int, int]:
         """Return the (start, stop) offsets of an entry and its header. Raises Damaged if it is missing."""
-        if name not in self.entries:
-            raise self._damage_error(f"{name} is missing")
-        return self.entries[name].offset, self._stops[name]
+        entry, stop = self._locate(name)
+        return entry.offset, stop
 
     def bytes_between(self, start: int, stop: int) -> bytes:
         """Read a byte range, from the cached tail of the file if possible."""
@@ -142,7 +164,10 @@ class ZipReader:
 
         Raises Damaged if the header belongs to another entry or the CRC-32 does not match.
         """
-        entry = self.entries[name]
+        return self._content_of(self.entries[name], data)
+
+    def _content_of(self, entry: ZipEntry, data: bytes | memoryview) -> bytes | memoryview:
+        name = entry.name
         if len(data) < _LOCAL.size:
             raise self._damage_error(f"{name} has no header")
         mark, *_, name_length, extra_length = _LOCAL.unpack(data[: _LOCAL.size])
@@ -156,7 +181,8 @@ class ZipReader:
 
     def read(self, name: str) -> bytes:
         """Read the content of one entry."""
-        return bytes(self.content(name, self.bytes_between(*self.span(name))))
+        entry, stop = self._locate(name)
+        return bytes(self._content_of(entry, self.bytes_between(entry.offset, stop)))
 
     def _damage_error(self, problem: str) -> Damaged:
         return Damaged(f"{self._address}: {problem}; delete it and run again, or check it with features verify")
@@ -189,37 +215,25 @@ def _parse_directory(data: bytes, count: int) -> list[ZipEntry]:
     entries = []
     position = 0
     for _ in range(count):
-        (
-            mark,
-            _,
-            _,
-            _,
-            method,
-            _,
-            _,
-            crc,
-            compressed_size,
-            size,
-            name_length,
-            extra_length,
-            comment_length,
-            _,
-            _,
-            _,
-            offset,
-        ) = _CENTRAL.unpack_from(data, position)
-        if mark != _CENTRAL_MARK or method != 0 or compressed_size != size:
-            raise ValueError("an entry is invalid or compressed")
-        start = position + _CENTRAL.size
-        name = data[start : start + name_length].decode()
-        position = start + name_length + extra_length
-        if offset == _MAX_UINT32:
-            offset = _offset64(data[start + name_length : position])
-        position += comment_length
-        entries.append(ZipEntry(name, offset, size, crc))
+        entry, position = _parse_record(data, position)
+        entries.append(entry)
     if position != len(data):
         raise ValueError("its length does not match the end record")
     return entries
+
+
+def _parse_record(data: bytes, position: int) -> tuple[ZipEntry, int]:
+    """Parse one record of the central directory. Returns its entry and the position of the next record."""
+    fields = _CENTRAL.unpack_from(data, position)
+    mark, method, offset = fields[0], fields[4], fields[16]
+    crc, compressed_size, size, name_length, extra_length, comment_length = fields[7:13]
+    if mark != _CENTRAL_MARK or method != 0 or compressed_size != size:
+        raise ValueError("an entry is invalid or compressed")
+    start = position + _CENTRAL.size
+    extra = start + name_length
+    if offset == _MAX_UINT32:
+        offset = _offset64(data[extra : extra + extra_length])
+    return ZipEntry(data[start:extra].decode(), offset, size, crc), extra + extra_length + comment_length
 
 
 def _offset64(extra: bytes) -> int:

@@ -68,15 +68,19 @@ class StoredFrames:
         """
         if self._offsets is None:
             return np.asarray(self._artifact["frames"][start:stop])
-        ends = self._offsets[start : stop + 1]
-        data = np.asarray(self._artifact["data"][int(ends[0]) : int(ends[-1])])
-        files = np.split(data, ends[1:-1] - ends[0])
-        first = decode_jpeg(files[0])
-        frames = np.empty((len(files), *first.shape), np.uint8)
-        frames[0] = first
-        for file, frame in zip(files[1:], frames[1:], strict=True):
-            _decode_into(file, frame)
-        return frames
+        return _decode_frames(self._artifact, self._offsets[start : stop + 1])
+
+
+def _decode_frames(artifact: Artifact, ends: np.ndarray) -> np.ndarray:
+    """Decode the JPEG files between consecutive byte offsets to RGB frames, uint8 (len(ends) - 1, h, w, 3)."""
+    data = np.asarray(artifact["data"][int(ends[0]) : int(ends[-1])])
+    files = np.split(data, ends[1:-1] - ends[0])
+    first = decode_jpeg(files[0])
+    frames = np.empty((len(files), *first.shape), np.uint8)
+    frames[0] = first
+    for file, frame in zip(files[1:], frames[1:], strict=True):
+        _decode_into(file, frame)
+    return frames
 
 
 def encode_jpeg(frame: np.ndarray, quality: int) -> np.ndarray:

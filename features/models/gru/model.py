@@ -36,7 +36,10 @@ class Gru(Model[GruRecipe]):
         """Train the network and write its parameters."""
         recipe = self.recipe
         with ExitStack() as stack:
-            labelled = [self._labelled_video(video, stack.enter_context(video.open("maps"))) for video in videos]
+            labelled = [
+                self._labelled_video(video, stack.enter_context(video.open("maps"))._with_small_caches())
+                for video in videos
+            ]
             labels = np.concatenate([np.zeros(0), *(item.frames for item in labelled)])
             if not {0, 1} <= set(labels):
                 raise DatasetError(

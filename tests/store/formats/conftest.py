@@ -13,10 +13,14 @@ from features.store.layout import SUFFIXES
 from tests.store.formats.format_samples import HEADER, KEY, Write
 
 
-@pytest.fixture(params=list(SUFFIXES))
-def form(request: pytest.FixtureRequest) -> str:
-    """Each file format in turn."""
-    return str(request.param)
+@pytest.fixture(params=[*SUFFIXES, pytest.param("searched", marks=pytest.mark.slow)])
+def form(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str:
+    """Each file format in turn, then Zarr with its directory searched as if the video were long."""
+    if request.param != "searched":
+        return str(request.param)
+    monkeypatch.setattr("features.store._chunks.search.SMALL_DIRECTORY", 0)
+    monkeypatch.setattr("features.store._chunks.search.BLOCK_BYTES", 128)
+    return "zarr"
 
 
 @pytest.fixture

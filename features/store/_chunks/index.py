@@ -1,7 +1,7 @@
 """Random access to the chunks of many local Zarr artifacts, without keeping them open.
 
-Opening an artifact parses its whole zip directory, which takes far longer than reading one small chunk. A data loader
-cannot keep thousands of files open, but it can keep where their chunks are: 24 bytes each.
+Opening an artifact takes far longer than reading one small chunk. A data loader cannot keep thousands of files open,
+but it can keep where their chunks are: 24 bytes each.
 """
 
 import zlib
@@ -16,6 +16,9 @@ from features.store.artifact import Artifact
 from features.store.codecs import Decode
 from features.store.ranges import LocalRanges
 from features.store.zarr_zip import ZarrReader
+
+# Indexing more chunks would make the first read of a video cost in proportion to its length.
+MAX_CHUNKS = 256
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,10 +44,11 @@ class ChunkIndex:
 
 
 def index_chunks(artifact: Artifact, name: str) -> ChunkIndex | None:
-    """Index an array's chunks. Return None unless they hold whole rows at their stored size, in a local Zarr file."""
+    """Index an array in a local Zarr file. Return None unless it has few chunks, of whole rows at their stored size."""
     reader = artifact.reader
     if not isinstance(reader, ZarrReader) or not isinstance(artifact.address, Path):
         return None
     with artifact.naming_damage():
-        spec, located = reader.spec(name), reader._locate_chunks(name)
+        spec = reader.spec(name)
+        located = reader._locate_chunks(name) if reader.shape(name)[0] <= MAX_CHUNKS * spec.chunk_rows else None
     return None if located is None or spec.read_size else ChunkIndex(str(artifact.address), spec, *located)
