@@ -1,4 +1,4 @@
-"""`precision: float16` of I3D and RAFT: a new key, and results close to those of float32."""
+"""`precision: float16` and `bfloat16` of the extractors: new keys, and results close to those of float32."""
 
 from pathlib import Path
 from typing import Any
@@ -10,11 +10,14 @@ import torch
 from features.extract.feature import Machine
 from features.extract.flow.raft_network import CorrelationPyramid, Raft
 from features.extract.frames.recipe import FramesRecipe
+from features.extract.runtime import _precision
+from features.extract.runtime.networks import NumpyRunner
 from features.recipe import Context
 from features.registry import find
 from tests.extract.test_devices_agree import extract, moving_texture, relative_error
 from tests.support.mock_gpu import GPU, gpu
 
+TOLERANCES = {"float16": 2e-2, "bfloat16": 5e-2}
 VIEW = {"weights": "random", "length": 8, "tail": "repeat", "resize": {"rule": "exact", "size": [40, 40]}, "side": 32}
 NETWORKS: list[tuple[str, dict[str, Any]]] = [
     ("flow", {"backend": "raft", "model": "small", "weights": "small.pth", "iterations": 2}),
@@ -39,25 +42,29 @@ def resolve(kind: str, entry: dict[str, Any], context: Context, **options: str) 
 
 
 @pytest.mark.parametrize(("kind", "entry"), NETWORKS)
-def test_only_float16_changes_the_key(kind: str, entry: dict[str, Any], context: Context) -> None:
+def test_only_half_precision_changes_the_key(kind: str, entry: dict[str, Any], context: Context) -> None:
     default = resolve(kind, entry, context)
     assert "precision" not in str(default.content())
     assert resolve(kind, entry, context, precision="float32").digest == default.digest
-    assert resolve(kind, entry, context, precision="float16").digest != default.digest
+    assert len({default.digest, *(resolve(kind, entry, context, precision=half).digest for half in TOLERANCES)}) == 3
 
 
 @pytest.mark.parametrize(
     ("kind", "entry"), [NETWORKS[0], *(pytest.param(*each, marks=pytest.mark.slow) for each in NETWORKS[1:])]
 )
-def test_float16_is_close_to_float32(kind: str, entry: dict[str, Any], context: Context, tmp_path: Path) -> None:
+@pytest.mark.parametrize("half", TOLERANCES)
+def test_half_precision_is_close_to_float32(
+    half: str, kind: str, entry: dict[str, Any], context: Context, tmp_path: Path
+) -> None:
     results = []
-    for precision in ("float32", "float16"):
+    for precision in ("float32", half):
         recipe = resolve(kind, entry, context, precision=precision)
         results.append(extract(recipe, recipe.load(Machine()), moving_texture(2, 96, 128), tmp_path / precision))
-    assert 1e-5 < relative_error(*results) < 2e-2
+    assert 1e-5 < relative_error(*results) < TOLERANCES[half]
 
 
-def test_raft_correlates_in_float32(context: Context, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("half", TOLERANCES)
+def test_raft_correlates_in_float32(half: str, context: Context, monkeypatch: pytest.MonkeyPatch) -> None:
     look_up, dtypes = CorrelationPyramid.look_up, set()
 
     def recorded(pyramid: CorrelationPyramid, centres: torch.Tensor) -> torch.Tensor:
@@ -67,7 +74,7 @@ def test_raft_correlates_in_float32(context: Context, monkeypatch: pytest.Monkey
 
     monkeypatch.setattr(CorrelationPyramid, "look_up", recorded)
     frames = np.zeros((1, 128, 128, 3), np.uint8)
-    resolve(*NETWORKS[0], context, precision="float16").load(Machine()).pairs(frames, frames)
+    resolve(*NETWORKS[0], context, precision=half).load(Machine()).pairs(frames, frames)
     assert dtypes == {torch.float32}
 
 
@@ -79,3 +86,32 @@ def test_float16_keeps_all_tensors_on_the_gpu(
     with gpu() as device:
         extract(recipe, recipe.load(GPU), moving_texture(2, 96, 128), tmp_path)
     assert device.steps
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("kind", "entry"),
+    [("flow", {"backend": "flownet2"}), ("clips", {"preset": "clip", "length": 1})],
+)
+def test_bfloat16_of_the_large_networks(kind, entry, context, tmp_path):
+    results = []
+    for precision in ("float32", "bfloat16"):
+        recipe = resolve(kind, entry, context, precision=precision, weights="random")
+        results.append(
+            extract(recipe, worker := recipe.load(Machine()), moving_texture(2, 64, 64), tmp_path / precision)
+        )
+    assert 1e-5 < relative_error(*results) < TOLERANCES["bfloat16"]
+    if kind == "flow":  # it has more digits than bfloat16 can hold
+        frames = np.random.default_rng(0).integers(256, size=(2, 64, 64, 3), dtype=np.uint8)
+        flow = torch.from_numpy(worker.match(frames[:1], frames[1:]))
+        assert not torch.equal(flow, flow.bfloat16().float())
+
+
+@pytest.mark.parametrize(("flags", "warnings"), [("avx2 avx512f", 1), ("avx2 amx_bf16", 0)])
+def test_emulated_bfloat16_warns_once(flags, warnings, tmp_path, monkeypatch, caplog):
+    monkeypatch.setattr(_precision, "CPU_INFO", tmp_path / "cpuinfo")
+    _precision.CPU_INFO.write_text(f"flags : {flags}")
+    _precision.warn_of_emulated_bfloat16.cache_clear()
+    for precision in ("float32", "bfloat16", "bfloat16"):
+        NumpyRunner(torch.nn.Linear(2, 2), "cpu", precision)(np.ones((1, 2)))
+    assert caplog.text.count("slower on this CPU") == warnings

@@ -25,7 +25,7 @@ class I3dRecipe(NetworkRecipe):
     pooling    `window`: the reference 2 x 7 x 7 average pool, then the mean over time, for 224 x 224 inputs; `mean`:
                global average pooling, for any input size; `steps`: like `window`, without the mean over time, so
                64 frames give 7 embeddings
-    precision  `float32`; `tf32` and `float16` autocast are for GPUs and change the results
+    precision  `float32`; `tf32`, `float16` and `bfloat16` need hardware support, and change the results
     """
 
     backend: ClassVar[str] = "i3d"

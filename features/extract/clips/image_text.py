@@ -35,8 +35,8 @@ class ImageTextRecipe(NetworkRecipe):
     """Unnormalised CLIP image embeddings, averaged over the input frames of each clip.
 
     model      open_clip model name; OpenAI's weights need a name that ends in `quickgelu`
-    precision  `float32`, `tf32` or `float16` autocast. A third party reproduced a sample of VadCLIP's released features
-               to a relative L2 error of 0.16 % with `float32`, and 0.15 % with `float16`
+    precision  `float32`, `tf32`, `float16` or `bfloat16`. A third party reproduced a sample of VadCLIP's released
+               features to a relative L2 error of 0.16 % with `float32`, and 0.15 % with `float16`
     """
 
     backend: ClassVar[str] = "clip"

@@ -13,7 +13,7 @@ class ResNet50Recipe(NetworkRecipe):
     """ResNet-50 I3D. The embedding is the global average of the last feature maps, for any input size.
 
     non_local  include the five non-local blocks, which need their own weights
-    precision  `float32`; `tf32` and `float16` autocast are for GPUs and change the results
+    precision  `float32`; `tf32`, `float16` and `bfloat16` need hardware support, and change the results
     """
 
     backend: ClassVar[str] = "resnet50-i3d"

@@ -18,7 +18,7 @@ class FlowNet2Recipe(FlowRecipe):
                    code
     align_corners  upsampling between the subnetworks: True matches torch 0.3, for which FlowNet2 was written; False
                    matches later versions
-    precision      `float32`; `tf32` and `float16` autocast are for GPUs and change the results
+    precision      `float32`; `tf32`, `float16` and `bfloat16` need hardware support, and change the results
     weights        file in a `weights` directory; defaults to the official checkpoint. `random` initialises the network
                    randomly, for testing a pipeline only
     seed           seed for random weights

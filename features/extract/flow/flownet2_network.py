@@ -5,7 +5,7 @@ NVIDIA/flownet2-pytorch @bce69c88. Parameter names match its checkpoint. Its thr
 warping, channel norm) are implemented with torch operations.
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import ClassVar
 
 import numpy as np
@@ -17,7 +17,7 @@ from features.extract.feature import Machine
 from features.extract.flow.backend import PairBackend
 from features.extract.flow.flownet2 import FlowNet2Recipe
 from features.extract.runtime.accelerate import optimize_for_inference
-from features.extract.runtime.devices import inference
+from features.extract.runtime.devices import inference, without_autocast
 from features.extract.runtime.networks import build_network, coordinate_grid, to_numpy
 
 SIZE_MULTIPLE = 64  # the sides of a frame must be multiples of this
@@ -169,13 +169,14 @@ class FlowNetC(FlowNetBase):
         super().__init__(smooth=False, bias=True)
         self.conv1, self.conv2, self.conv3 = conv(3, 64, 7, 2), conv(64, 128, 5, 2), conv(128, 256, 5, 2)
         self.conv_redir = conv(256, 32, 1)
+        self._correlate: Callable[[Tensor, Tensor], Tensor] = correlate
         self.conv3_1 = conv(32 + (2 * CORRELATION_RADIUS + 1) ** 2, 256)
 
     def forward(self, both: Tensor) -> Tensor:
         """Predict flow (n, 2, h / 4, w / 4) from two concatenated images (n, 6, h, w)."""
         second = [self.conv2(self.conv1(image)) for image in both.chunk(2, dim=1)]
         first, other = (self.conv3(maps) for maps in second)
-        correlation = functional.leaky_relu(correlate(first, other), 0.1)
+        correlation = functional.leaky_relu(self._correlate(first, other), 0.1)
         return self.flow([*self.coarse(torch.cat([self.conv_redir(first), correlation], dim=1)), second[0]])
 
 
@@ -238,6 +239,28 @@ class FlowNetFusion(nn.Module):
         return fused
 
 
+class _InFloat32(nn.Module):
+    """A layer or function that is exempt from autocast."""
+
+    def __init__(self, layer: Callable[..., Tensor]) -> None:
+        super().__init__()
+        self.layer = layer
+
+    def forward(self, *inputs: Tensor) -> Tensor:
+        """Apply the layer to the inputs in float32."""
+        with without_autocast(inputs[0].device.type):
+            return self.layer(*(each.float() for each in inputs))
+
+
+def _keep_flow_in_float32(network: FlowNet2) -> FlowNet2:
+    """Exempt the correlation and each subnetwork's result from autocast: bfloat16 rounds 20 pixels to an eighth."""
+    network.flownetc._correlate = _InFloat32(correlate)
+    for part in network.children():
+        name = "predict_flow0" if part is network.flownetfusion else "predict_flow2"
+        setattr(part, name, _InFloat32(getattr(part, name)))
+    return network
+
+
 class FlowNet2Backend(PairBackend):
     """The FlowNet2 backend. The first layer takes both frames, so there is no per-frame computation to reuse."""
 
@@ -251,7 +274,10 @@ class FlowNet2Backend(PairBackend):
         network = build_network(
             lambda: FlowNet2(recipe.align_corners), recipe.weights, recipe.seed, "a FlowNet2 network"
         )
-        self.network = optimize_for_inference(network.to(self.device))
+        if self.precision == "bfloat16":
+            self.network = _keep_flow_in_float32(optimize_for_inference(network.to(self.device), self.precision))
+        else:  # the keys of float16 stand for the same layers as those of float32
+            self.network = optimize_for_inference(network.to(self.device))
 
     def encode(self, frames: np.ndarray) -> Sequence[np.ndarray]:
         """Reorder the channels of the frames according to the recipe."""

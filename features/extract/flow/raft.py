@@ -23,8 +23,8 @@ class RaftRecipe(FlowRecipe):
                 20)
     colour      channel order of the input: `rgb` as in training, or `bgr` as in the LBR-SPR and HF2-VAD reference code
     weights     file in a `weights` directory; defaults to the pretrained weights of `model`
-    precision   `float32`; `tf32` and `float16` autocast are for GPUs and change the results; `float16` leaves
-                correlations and the flow itself in float32
+    precision   `float32`; `tf32`, `float16` and `bfloat16` need hardware support, and change the results;
+                autocast leaves correlations and the flow itself in float32
     """
 
     backend: ClassVar[str] = "raft"

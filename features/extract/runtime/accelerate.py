@@ -22,17 +22,19 @@ def optimize_for_inference(network: ModuleT, precision: Precision = "float32") -
 
     BatchNorm is folded into the preceding convolution. On a CPU, layers are replaced using `faster_layer`, and an
     `nn.Sequential` splits its batch across threads (`ThreadedSequential`). Neither is used with float16: the
-    replacement layers would lose too many bits, and autocast does not extend to other threads.
+    replacement layers would lose too many bits, and autocast does not extend to other threads. With bfloat16, only
+    pooling and normalisation are replaced.
     """
     faster = deepcopy(network).eval()
     _fold_norms(faster)
     for_cpu = next(network.parameters()).device.type == "cpu" and precision != "float16"
     if for_cpu:
-        _replace_layers(faster)
+        _replace_layers(faster, convolutions=precision != "bfloat16")
     for module in faster.modules():
         if isinstance(module, nn.Conv3d):  # the fastest layout for most 3D convolutions
             module.weight.data = module.weight.data.contiguous(memory_format=torch.channels_last_3d)
-    return cast(ModuleT, ThreadedSequential(*faster)) if for_cpu and isinstance(faster, nn.Sequential) else faster
+    threaded = for_cpu and precision != "bfloat16"
+    return cast(ModuleT, ThreadedSequential(*faster)) if threaded and isinstance(faster, nn.Sequential) else faster
 
 
 class ThreadedSequential(nn.Sequential):
@@ -103,16 +105,18 @@ def _float64(values: Tensor) -> Tensor:
     return values.detach().cpu().double()
 
 
-def _replace_layers(module: nn.Module) -> None:
+def _replace_layers(module: nn.Module, convolutions: bool) -> None:
     """Replace layers recursively with faster equivalents, fusing a following ReLU."""
     children = [(name, child) for name, child in module.named_children() if not isinstance(child, nn.Identity)]
     for (name, child), (next_name, following) in zip(children, [*children[1:], ("", module)], strict=False):
+        is_convolution = isinstance(child, nn.Conv2d | nn.Conv3d)
+        if is_convolution and not convolutions:
+            continue
         # Only a Sequential guarantees that its children are called in order.
-        relu = isinstance(module, nn.Sequential) and isinstance(following, nn.ReLU)
-        relu = relu and isinstance(child, nn.Conv2d | nn.Conv3d)
+        relu = is_convolution and isinstance(module, nn.Sequential) and isinstance(following, nn.ReLU)
         faster = faster_layer(child, relu)
         if faster is None:
-            _replace_layers(child)
+            _replace_layers(child, convolutions)
             continue
         setattr(module, name, faster)
         if relu:

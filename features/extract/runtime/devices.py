@@ -13,7 +13,7 @@ from typing import Literal
 from features.errors import ConfigError
 from features.extract.feature import Machine
 from features.extract.runtime._fallbacks import record_fallback
-from features.extract.runtime._precision import ieee_float32
+from features.extract.runtime._precision import ieee_float32, warn_of_emulated_bfloat16
 from features.extract.runtime.gpu_check import DRIVER_FILES, cuda_problem, device_problem
 from features.extract.runtime.gpus import acquire_gpu
 
@@ -21,8 +21,8 @@ from features.extract.runtime.gpus import acquire_gpu
 BATCH_SIZES = {"cpu": 4, "cuda": 16}
 
 LOGGER = logging.getLogger(__name__)
-# Precision of matrix multiplications and convolutions. `tf32` and `float16` are for GPUs and change the results.
-Precision = Literal["float32", "tf32", "float16"]
+# Precision of matrix multiplications and convolutions. All but `float32` need hardware support, and change the results.
+Precision = Literal["float32", "tf32", "float16", "bfloat16"]
 
 
 def configure_machine(device: str, threads: int) -> Machine:
@@ -127,7 +127,7 @@ def deterministic_float32(precision: str = "float32") -> Iterator[None]:
 
 @contextmanager
 def inference(device: str, precision: Precision = "float32") -> Iterator[None]:
-    """Run a network without gradients, in full float32, in TF32 or with float16 autocast.
+    """Run a network without gradients, in full float32, in TF32 or with float16 or bfloat16 autocast.
 
     Only one thread at a time submits work, so only one batch's activations are on the device. Tensors that outlive the
     block add to that for every video. Copy results to the host after the block, so that the next thread can submit work
@@ -135,7 +135,10 @@ def inference(device: str, precision: Precision = "float32") -> Iterator[None]:
     """
     import torch
 
-    autocast = torch.autocast(device.partition(":")[0], torch.float16, enabled=precision == "float16")
+    kind, half = device.partition(":")[0], {"float16": torch.float16, "bfloat16": torch.bfloat16}.get(precision)
+    if precision == "bfloat16":
+        warn_of_emulated_bfloat16(kind)
+    autocast = torch.autocast(kind, half or torch.float16, enabled=half is not None)
     with INFERENCE_TIMER.running(), deterministic_float32(precision), torch.inference_mode(), autocast:
         yield
 
