@@ -107,6 +107,7 @@ class Workload:
         clips: int64 (videos,): clips of each video; zeros unless the model reads `clips`.
         crops: Crops per clip.
         channels: Dimension of a clip embedding.
+        objects_per_frame: Mean cubes or poses per frame, for memory estimates; None until some are stored.
     """
 
     frames: np.ndarray
@@ -114,6 +115,7 @@ class Workload:
     clips: np.ndarray
     crops: int = 1
     channels: int = 0
+    objects_per_frame: float | None = None
 
 
 class ModelRecipe(Recipe):
@@ -258,6 +260,10 @@ class ModelRecipe(Recipe):
         """Estimate the time to score these videos, like `estimated_training_seconds`."""
         return None
 
+    def estimated_training_memory(self, workload: Workload) -> int:
+        """Estimate the bytes of training data in memory or in mapped files. A job requests them on top of 8 GB."""
+        return 0
+
     def shorter_schedule(self, fraction: float) -> str:
         """Return a setting, such as `steps: 1000`, that trains for about this fraction of the time; "" if none does."""
         return ""
@@ -306,6 +312,10 @@ class BagModelRecipe(ClipModelRecipe):
     def needs_frame_labels(self) -> bool:
         """Whether training requires frame-level labels for every anomalous video."""
         return False
+
+    def estimated_training_memory(self, workload: Workload) -> int:
+        """Estimate the bytes of the bags: each clip's mean over its crops, in float32."""
+        return 4 * int(workload.clips.sum()) * workload.channels
 
     def _videos_per_step(self, workload: Workload) -> int:
         """Estimate the batch size. `sample_size` cannot exceed the smaller class."""

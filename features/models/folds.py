@@ -98,6 +98,10 @@ class FoldsRecipe(ModelRecipe):
         seconds = self.model.estimated_training_seconds(workload)
         return None if seconds is None else seconds * (self.folds if isinstance(self.folds, int) else 1)
 
+    def estimated_training_memory(self, workload: Workload) -> int:
+        """Return the wrapped model's estimate, since the folds are trained in turn."""
+        return self.model.estimated_training_memory(workload)
+
     def estimated_scoring_seconds(self, workload: Workload) -> float | None:
         """Return the wrapped model's estimate, since each video is scored once."""
         return self.model.estimated_scoring_seconds(workload)

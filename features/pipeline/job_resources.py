@@ -59,7 +59,8 @@ class JobResources:
     def memory(self, megabytes: int, kind: str = "") -> Callable[..., int]:
         """Return a resource function for the memory in MB, which grows with each attempt up to the node's limit.
 
-        A batch of the feature `kind` that feeds a GPU processes one video per core at a time.
+        A batch of the feature `kind` that feeds a GPU processes one video per core at a time. A training adds its
+        data to `megabytes`.
         """
         resources = self._resources(kind)
 
@@ -69,9 +70,17 @@ class JobResources:
                 needed += VIDEO_MEMORY_MB * (threads - 1)
             elif kind in self.plan.batches and kind in self.plan.stages.features:
                 needed += self.plan.batch(kind, wildcards.batch).extra_memory
+            elif kind == "train" and kind in self.plan.batches:
+                needed = self._training_memory(megabytes, self.plan.batch(kind, wildcards.batch))
             return int(min(needed * attempt + resources.overhead, resources.memory))
 
         return mem_mb
+
+    def _training_memory(self, megabytes: int, batch: Batch) -> int:
+        """Add a training's data to its memory, up to its GPU's share of a node. More would leave other GPUs idle."""
+        resources = self._resources("train")
+        share = resources.memory / resources.gpus if self._gpus_of_model("train", batch) else math.inf
+        return int(max(megabytes, min(megabytes + batch.extra_memory, share - resources.overhead)))
 
     def threads(self, kind: str) -> int:
         """Return the cores for a batch: enough to feed its GPU, or else one plus those that no other batch needs."""

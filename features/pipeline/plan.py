@@ -44,7 +44,7 @@ class Batch:
     seconds       estimated run time of the job
     input_groups  the groups that hold its videos; None means `group`, or for a dataset-wide step all groups
     frame_cost    seconds per frame from the cost model, before correction by measurements
-    extra_memory  megabytes that its largest frames need beyond the feature's usual request
+    extra_memory  megabytes that its largest frames, or its training data, need beyond the rule's usual request
     part          (i, n) for the i-th of n jobs that compute the segments of one long video; its `videos` is 0. The
                   group's ordinary batch waits for these jobs and joins the segments
     job           the ID of the job that this model shares with others; "" if the batch is a job of its own
@@ -126,7 +126,9 @@ class Plan:
             first, last = batches[0].name, batches[-1].name
             name = f"{first} to {last} ({len(batches)} models)" if len(batches) > 1 else first
             seconds = sum(batch.seconds for batch in batches) if all(batch.seconds for batch in batches) else 0.0
-            by_id[rule, job] = Batch(job, name, 0, 0, 0, seconds)
+            by_id[rule, job] = Batch(
+                job, name, 0, 0, 0, seconds, extra_memory=max(each.extra_memory for each in batches)
+            )
         return by_id
 
     @cached_property

@@ -14,6 +14,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
+from functools import cache
 from pathlib import Path
 from types import MappingProxyType
 
@@ -31,7 +32,7 @@ from features.pipeline._evaluated import merges_training
 from features.pipeline._report_outputs import outputs_digest
 from features.pipeline._validation_videos import wants_validation
 from features.pipeline.checks.required_weights import require_weights
-from features.pipeline.estimates._models import declared_seconds
+from features.pipeline.estimates._models import declared_megabytes, declared_seconds
 from features.pipeline.estimates.forecast import Forecast
 from features.pipeline.estimates.measurements import MeasuredRates, measured_rates
 from features.pipeline.estimates.sizes import check_disk_space, expected_frames, with_header_estimates
@@ -345,6 +346,7 @@ def step_batches(
     `computing` means that there are video batches, whose jobs need the survey's output.
     """
     everything = run.config.plan == "all"
+    frames = cache(lambda: expected_frames(with_header_estimates(run.videos), run.stages.sampling))
     steps: dict[str, list[Batch]] = {"prepare": [], "survey": [], "train": [], "score": [], "evaluate": []}
     if everything or not run.dataset.ready():
         steps["prepare"] = [_dataset_wide_batch("prepare", run.dataset.name)]
@@ -354,13 +356,12 @@ def step_batches(
         keyed = settled or (not run.videos.files and run.videos.known[run._rows_in_key(stage)].all())
         trained = keyed and run.store.has("model", run.model_key(stage))  # the report reads it, too
         if not stage.learned and (everything or not trained):
-            steps["train"].append(
-                _dataset_wide_batch("train", stage.label, _estimate_step_seconds(run, rates, "train", stage, devices))
-            )
+            seconds = _estimate_step_seconds(run, rates, "train", stage, devices, frames)
+            batch = _dataset_wide_batch("train", stage.label, seconds)
+            steps["train"].append(replace(batch, extra_memory=declared_megabytes(run, stage, frames)))
         if everything or not scored:
-            steps["score"].append(
-                _dataset_wide_batch("score", stage.label, _estimate_step_seconds(run, rates, "score", stage, devices))
-            )
+            seconds = _estimate_step_seconds(run, rates, "score", stage, devices, frames)
+            steps["score"].append(_dataset_wide_batch("score", stage.label, seconds))
     evaluation = evaluation_key(run) if settled and not steps["score"] else ""
     if everything or not (evaluation and run.store.has("evaluation", evaluation)):
         steps["evaluate"] = [_dataset_wide_batch("evaluate", run.dataset.name)]
@@ -391,7 +392,9 @@ def _dataset_wide_batch(rule: str, name: str, seconds: float = 0.0) -> Batch:
     return Batch(batch_id(rule, [name]), name, 0, 0, 0, seconds)
 
 
-def _estimate_step_seconds(run: Run, rates: MeasuredRates, rule: str, stage: ModelStage, devices: Devices) -> float:
+def _estimate_step_seconds(
+    run: Run, rates: MeasuredRates, rule: str, stage: ModelStage, devices: Devices, all_frames: Callable[[], np.ndarray]
+) -> float:
     """Estimate the seconds of a dataset-wide step from earlier runs on this device, or else from a network's recipe.
 
     0 if there is neither.
@@ -401,7 +404,7 @@ def _estimate_step_seconds(run: Run, rates: MeasuredRates, rule: str, stage: Mod
     measured = rates.measured(rule, recipe.digest, device)
     if not measured and not (rule == "train" and stage.recipe.uses_gpu):
         return 0.0
-    frames = expected_frames(with_header_estimates(run.videos), run.stages.sampling)
+    frames = all_frames()
     if measured:
         return float(frames.sum() / rates.of(rule, recipe.digest, device=device))
     rows = run.training_rows(stage)

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
+from features.models._batches import request_rows
 from features.models.arnet.recipe import ArNetRecipe
 from features.models.bags import Bags, split_by_label
 
@@ -40,38 +41,43 @@ class ArNetSampler:
         self._bags, self._recipe, self._reuse = bags, recipe, reuse
         self._buffer = np.empty(0, np.float32)
         self._groups = split_by_label(bags, recipe.sample_size)
+        self._ahead: dict[int, tuple[np.ndarray, list[np.ndarray]]] = {}
 
     def batch(self, step: int) -> ArNetBatch:
         """Sample the batch for `step`, without replacement."""
-        generator = np.random.default_rng([self._recipe.seed, step])
-        videos = np.concatenate([generator.choice(group, self._recipe.sample_size, False) for group in self._groups])
-        abnormal = self._bags.abnormal[videos]
-        sampled = [
-            self._sample_clips(video, bool(label), generator) for video, label in zip(videos, abnormal, strict=True)
-        ]
-        lengths = np.array([len(clips) for clips in sampled])
+        videos, sampled = self._ahead.get(step) or self._draw(step)
+        self._ahead = {step + 1: self._draw(step + 1)}
+        lengths = np.array([len(rows) for rows in sampled])
         size = len(videos) * int(lengths.max()) * self._bags.channels
         if not self._reuse or len(self._buffer) < size:
             self._buffer = np.empty(size, np.float32)
         clips = self._buffer[:size].reshape(len(videos), lengths.max(), self._bags.channels)
-        for row, video_clips in enumerate(sampled):
-            clips[row, : len(video_clips)] = video_clips
-            clips[row, len(video_clips) :] = 0
-        return ArNetBatch(clips, lengths, abnormal)
+        for padded, video, rows in zip(clips, videos, sampled, strict=True):
+            # The default mode would copy twice.
+            np.take(np.asarray(self._bags[video], np.float32), rows, axis=0, out=padded[: len(rows)], mode="clip")
+            padded[len(rows) :] = 0
+        return ArNetBatch(clips, lengths, self._bags.abnormal[videos])
 
-    def _sample_clips(self, video: int, abnormal: bool, generator: np.random.Generator) -> np.ndarray:
-        """Sample at most `max_seqlen` clips: jittered for an abnormal video, a window for a normal one."""
-        clips, max_length = self._bags[video], self._recipe.max_seqlen
+    def _draw(self, step: int) -> tuple[np.ndarray, list[np.ndarray]]:
+        """Return a step's videos and each one's clip indices, which the disk starts to read."""
+        generator = np.random.default_rng([self._recipe.seed, step])
+        videos = np.concatenate([generator.choice(group, self._recipe.sample_size, False) for group in self._groups])
+        sampled = [self._sample_clips(video, generator) for video in videos]
+        if isinstance(self._bags, Bags):  # any other sequence of videos has no file
+            rows = [first + clips for first, clips in zip(self._bags.offsets[videos], sampled, strict=True)]
+            request_rows(self._bags.rows, np.concatenate(rows))
+        return videos, sampled
+
+    def _sample_clips(self, video: int, generator: np.random.Generator) -> np.ndarray:
+        """Sample at most `max_seqlen` clip indices: jittered for an abnormal video, a window for a normal one."""
+        clips, max_length = len(self._bags[video]), self._recipe.max_seqlen
 
         def draw(low: np.ndarray, high: np.ndarray) -> np.ndarray:
             return np.asarray(generator.integers(low, high, endpoint=True))
 
-        if len(clips) <= max_length:
-            return clips
-        indices = (
-            sample_jittered(len(clips), max_length, draw) if abnormal else sample_window(len(clips), max_length, draw)
-        )
-        return np.asarray(clips[indices])
+        if clips <= max_length:
+            return np.arange(clips)
+        return (sample_jittered if self._bags.abnormal[video] else sample_window)(clips, max_length, draw)
 
 
 def sample_jittered(clips: int, length: int, draw: RandIntFn) -> np.ndarray:

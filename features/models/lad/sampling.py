@@ -9,6 +9,7 @@ import numpy as np
 from features.datasets.base import NORMAL, Annotation
 from features.errors import DatasetError
 from features.extract.clips.table import read_clips
+from features.models._batches import request_rows
 from features.models.bags import (
     Bags,
     require_annotation,
@@ -56,21 +57,31 @@ class LadSampler:
         self.classes = class_names(bags.annotations)
         self._class = np.array([self.classes.index(annotation._class_name) for annotation in bags.annotations])
         self._groups = split_by_label(bags, recipe.sample_size, both=bool(bags.abnormal.all()))
+        self._ahead: dict[int, tuple[np.ndarray, list[np.ndarray]]] = {}
 
     def batch(self, step: int) -> LadBatch:
         """Sample the batch for `step`. No video appears twice in the same half."""
+        videos, windows = self._ahead.get(step) or self._draw(step)
+        self._ahead = {step + 1: self._draw(step + 1)}
+        clips = np.zeros((len(videos), self._recipe.max_seqlen, self._bags.channels), np.float32)
+        labels = np.zeros((*clips.shape[:2], SCORES_PER_CLIP), np.float32)
+        for number, rows in enumerate(windows):
+            clips[number, : len(rows)] = self._bags.rows[rows]
+            labels[number, : len(rows)] = self._labels[rows]
+        return LadBatch(clips, labels, self._class[videos])
+
+    def _draw(self, step: int) -> tuple[np.ndarray, list[np.ndarray]]:
+        """Return a step's videos and each window's rows in the bags, which the disk starts to read."""
         rng = np.random.default_rng([self._recipe.seed, step])
         abnormal, normal = (rng.choice(group, self._recipe.sample_size, replace=False) for group in self._groups)
         starts = [self._abnormal_start(video, rng) for video in abnormal]
         starts += [self._sample_start(video, rng) for video in normal]
-        videos, length = np.concatenate([abnormal, normal]), self._recipe.max_seqlen
-        clips = np.zeros((len(videos), length, self._bags.channels), np.float32)
-        labels = np.zeros((len(videos), length, SCORES_PER_CLIP), np.float32)
-        for row, (video, start) in enumerate(zip(videos, starts, strict=True)):
-            window = self._bags[video][start : start + length]
-            clips[row, : len(window)] = window
-            labels[row, : len(window)] = self._labels_of(video)[start : start + length]
-        return LadBatch(clips, labels, self._class[videos])
+        videos, offsets = np.concatenate([abnormal, normal]), self._bags.offsets
+        firsts = offsets[videos] + starts
+        stops = np.minimum(firsts + self._recipe.max_seqlen, offsets[videos + 1])
+        windows = [np.arange(first, stop) for first, stop in zip(firsts, stops, strict=True)]
+        request_rows(self._bags.rows, np.concatenate(windows))
+        return videos, windows
 
     def _sample_start(self, video: int, rng: np.random.Generator) -> int:
         """Sample the first clip of a training window of `max_seqlen` clips."""

@@ -18,7 +18,7 @@ PRESETS: dict[str, dict[str, Any]] = {
     "avenue": {"shrink_rate": 0.0001},
     "shanghaitech": {"shrink_rate": 0.005, "w_raw": 0.1},
 }
-# For time estimates. A frame has about 4 cubes indoors and 11 on UCSD Ped2.
+# For time and memory estimates. A frame has about 4 cubes indoors and 11 on UCSD Ped2.
 _CUBES_PER_FRAME, _SECONDS_PER_CUBE = 6, 0.02
 
 
@@ -103,9 +103,13 @@ class LbrsprRecipe(ModelRecipe):
         """The reference code has no mode that leaves out the test videos."""
         return ("pretrained on a benchmark's test videos",) if self.weights else ()
 
+    @property
+    def _cube_bytes(self) -> int:
+        return 5 * 32 * 32 * (7 if self.use_flow else 3)
+
     def _scratch_bytes(self, frames: int, features: Mapping[str, Any]) -> int:
         """Estimate the temporary file for this many training frames: 36 kB per cube with flow, if above 4 GiB."""
-        size = int(frames * features["cubes"].typical_cubes_per_frame * 5 * 32 * 32 * (7 if self.use_flow else 3))
+        size = int(frames * features["cubes"].typical_cubes_per_frame * self._cube_bytes)
         return size if size > 4 * 2**30 else 0
 
     @property
@@ -116,6 +120,10 @@ class LbrsprRecipe(ModelRecipe):
     def estimated_training_seconds(self, workload: Workload) -> float:
         """Estimate the CPU seconds of the epochs and of the final pass that measures the errors."""
         return (self.epochs + 0.3) * int(workload.frames.sum()) * _CUBES_PER_FRAME * _SECONDS_PER_CUBE
+
+    def estimated_training_memory(self, workload: Workload) -> int:
+        """Estimate the bytes of the cubes. A cluster counts the cached pages of their file as the job's memory."""
+        return int(workload.frames.sum() * (workload.objects_per_frame or _CUBES_PER_FRAME) * self._cube_bytes)
 
     def estimated_scoring_seconds(self, workload: Workload) -> float:
         """Estimate the CPU seconds of one forward pass over the cubes."""

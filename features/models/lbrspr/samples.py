@@ -1,7 +1,7 @@
 """Loading of spatio-temporal cubes in the input layout of the LBR-SPR network."""
 
 import tempfile
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -11,6 +11,7 @@ import torch
 from torch import Tensor
 
 from features.errors import SourceError
+from features.models._batches import read_ahead, request_rows
 from features.models.base import Features
 from features.models.lbrspr.network import FLOW_CHANNELS, PATCH_SIZE, RGB_CHANNELS
 from features.models.lbrspr.recipe import LbrsprRecipe
@@ -46,11 +47,25 @@ class CubeSamples:
 
     def batch(self, rows: np.ndarray, device: torch.device) -> tuple[Tensor, Tensor | None]:
         """Return frames (n, 15, 32, 32) in 0..1 and flow (n, 10, 32, 32), as channels-last float32 tensors."""
-        frames = torch.from_numpy(self.frames[rows]).to(device).to(torch.float32).div_(255)
+        return self._select(rows)._to_tensors(device)
+
+    def _batches(self, steps: Iterable[np.ndarray], device: torch.device) -> Iterator[tuple[Tensor, Tensor | None]]:
+        """Yield the `batch` of each step's rows. Cubes in a file are read one step ahead."""
+        parts = read_ahead(self._select, steps) if isinstance(self.frames, np.memmap) else map(self._select, steps)
+        return (part._to_tensors(device) for part in parts)
+
+    def _select(self, rows: np.ndarray) -> "CubeSamples":
+        request_rows(self.frames, rows)
+        request_rows(self.flow, rows)
+        flow = None if self.flow is None else self.flow[rows]
+        return CubeSamples(self.frames[rows], flow, self.factors[rows], self.blocks[rows])
+
+    def _to_tensors(self, device: torch.device) -> tuple[Tensor, Tensor | None]:
+        frames = torch.from_numpy(self.frames).to(device).to(torch.float32).div_(255)
         if self.flow is None:
             return frames.permute(0, 3, 1, 2), None
-        flow = torch.from_numpy(self.flow[rows]).to(device).to(torch.float32)
-        factors = torch.from_numpy(self.factors[rows]).to(device).repeat(1, FLOW_CHANNELS // 2)
+        flow = torch.from_numpy(self.flow).to(device).to(torch.float32)
+        factors = torch.from_numpy(self.factors).to(device).repeat(1, FLOW_CHANNELS // 2)
         return frames.permute(0, 3, 1, 2), flow.mul_(factors[:, None, None]).permute(0, 3, 1, 2)
 
     def rows_of(self, block: tuple[int, int]) -> np.ndarray:

@@ -167,8 +167,7 @@ def _train_epoch(
     weighted = counters.epochs >= recipe.warmup
     losses: list[Tensor] = []
     reported = time.monotonic()
-    for rows in steps:
-        frames, flow = samples.batch(rows, engine.device)
+    for frames, flow in samples._batches(steps, engine.device):
         losses.append(train_step(engine, optimiser, frames, flow, counters.steps if weighted else None, recipe))
         counters.steps += weighted
         report_fraction((counters.epochs + len(losses) / len(steps)) / recipe.epochs)
@@ -191,9 +190,9 @@ def evaluate_errors(
     """Compute the frame errors and flow errors (or None) of `rows` in eval mode, float32 (len(rows),)."""
     raw = np.empty(len(rows), np.float32)
     of = None if samples.flow is None else np.empty(len(rows), np.float32)
-    for start in range(0, len(rows), batch):
-        part = slice(start, start + batch)
-        errors = engine.eval_errors(*samples.batch(rows[part], engine.device))
+    parts = [slice(start, start + batch) for start in range(0, len(rows), batch)]
+    for part, cubes in zip(parts, samples._batches((rows[part] for part in parts), engine.device), strict=True):
+        errors = engine.eval_errors(*cubes)
         raw[part] = errors[0].cpu().numpy()
         if of is not None and errors[1] is not None:
             of[part] = errors[1].cpu().numpy()

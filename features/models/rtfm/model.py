@@ -13,6 +13,7 @@ from features.errors import DatasetError
 from features.extract.clips.segments import average_segments
 from features.extract.clips.table import Clips
 from features.extract.runtime.devices import deterministic_float32
+from features.models._batches import request_rows
 from features.models.bags import Bags, fit_sample_size, load_bags, split_by_label
 from features.models.base import Features, Model, ProgressCallback
 from features.models.clip_scoring import clip_to_frame_scores, score_clip_videos
@@ -110,10 +111,19 @@ def step_losses(
     network: RtfmNetwork, bags: Bags, both: tuple[np.ndarray, np.ndarray], recipe: RtfmRecipe, step: int
 ) -> Tensor:
     """Sample the batch for `step` and compute its losses, (5,)."""
-    abnormal, normal = (sample_videos(group, kind, recipe, step) for kind, group in enumerate(both))
+    videos = _draw_videos(bags, both, recipe, step)
+    _draw_videos(bags, both, recipe, step + 1)  # read while this step computes
     # The bags are laid out as (videos, segments, crops, channels).
-    segments = np.stack([bags[video] for video in np.concatenate([normal, abnormal])])
+    segments = np.stack([bags[video] for video in videos])
     return compute_losses(network(torch.from_numpy(segments).to(network.fc3.weight.device).transpose(1, 2)), recipe)
+
+
+def _draw_videos(bags: Bags, both: tuple[np.ndarray, np.ndarray], recipe: RtfmRecipe, step: int) -> np.ndarray:
+    """Return a step's videos, normal ones first, which the disk starts to read."""
+    abnormal, normal = (sample_videos(group, kind, recipe, step) for kind, group in enumerate(both))
+    videos = np.concatenate([normal, abnormal])
+    request_rows(bags.rows, np.concatenate([np.arange(*bags.offsets[video : video + 2]) for video in videos]))
+    return videos
 
 
 def sample_videos(group: np.ndarray, kind: int, recipe: RtfmRecipe, step: int) -> np.ndarray:

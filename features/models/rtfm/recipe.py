@@ -48,6 +48,11 @@ class RtfmRecipe(BagModelRecipe):
         segments = self._videos_per_step(workload) * self.segments
         return self.steps * (0.005 + 7e-8 * workload.channels**2 + segments * _seconds_per_segment(workload))
 
+    def estimated_training_memory(self, workload: Workload) -> int:
+        """Estimate the bytes of the segments, and of the longest video's clips, which are read at once."""
+        rows = len(workload.clips) * self.segments + int(workload.clips.max(initial=0))
+        return 4 * rows * workload.crops * workload.channels
+
     def estimated_scoring_seconds(self, workload: Workload) -> float:
         """Estimate the CPU seconds of one forward pass over the clips for each snapshot."""
         return max(1, self.snapshots) * int(workload.clips.sum()) * _seconds_per_segment(workload) / 3

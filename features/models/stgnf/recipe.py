@@ -180,6 +180,12 @@ class StgnfRecipe(ModelRecipe):
         passes = self.epochs * self.num_transform / self.seg_stride
         return passes * self._seconds_for_all_windows(workload) + self.estimated_scoring_seconds(workload)
 
+    def estimated_training_memory(self, workload: Workload) -> int:
+        """Estimate the bytes of the windows, float32 (2, seg_len, 18), which exist twice while they are joined."""
+        poses = int(workload.frames.sum()) * (workload.objects_per_frame or TYPICAL_PEOPLE_PER_FRAME)
+        windows = int(poses * self.num_transform / self.seg_stride)
+        return 2 * windows * (4 * 2 * self.seg_len * 18)
+
     def estimated_scoring_seconds(self, workload: Workload) -> float:
         """Estimate the CPU seconds of one forward pass over the windows."""
         return self._seconds_for_all_windows(workload) / 3
