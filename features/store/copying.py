@@ -183,6 +183,7 @@ def _copy(source: Store | RemoteStore, kind: str, key: str, target: Store | Remo
     """Copy one artifact and record the outcome in `copied`."""
     try:
         with source.open(kind, key) as artifact:  # rejects a file whose content does not match its name
+            artifact.reader.names()  # checks the whole zip directory, which opening a long video does not
             copied.bytes += target.take(artifact.address)
             copied.copied += 1
     except (Damaged, NotStored) as error:  # a published store may list a file that was never uploaded
