@@ -2,8 +2,8 @@
 
 import shutil
 import time
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import ExitStack
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -15,6 +15,7 @@ from features.evaluate.scores import Scores
 from features.extract.runtime._gpu_order import device_of_run
 from features.extract.runtime._own_code import plugins_on
 from features.extract.runtime.devices import configure_machine
+from features.extract.runtime.gpus import GpuMonitor
 from features.models._fusion import Fusion
 from features.models._user_model.checkpoints import Checkpoints
 from features.models.base import Features, Model
@@ -179,6 +180,7 @@ def _compute_output(job: Job, run: Run, stage: ModelStage, output: StepOutput, w
                     device=device_of_run(machine.device),
                 ) as out,
                 plugins_on(machine.device, stage.recipe),
+                _logging_gpu_utilisation(machine.device),
             ):
                 work(stage.recipe.load(machine), videos, out)
             receipt.device = machine.device
@@ -190,6 +192,17 @@ def _compute_output(job: Job, run: Run, stage: ModelStage, output: StepOutput, w
     (receipt.computed if must_compute else receipt.reused).append(stage.label)
     receipt.bytes = run.store.size(output.kind, output.key) if must_compute else 0
     return receipt
+
+
+@contextmanager
+def _logging_gpu_utilisation(device: str) -> Iterator[None]:
+    """Log how busy a GPU was during the block, which shows whether a model waits for its data."""
+    monitor = GpuMonitor(device)
+    try:
+        yield
+    finally:
+        if (busy := monitor.end()) is not None:
+            LOGGER.info("the GPU was busy %.0f %% of the time", 100 * busy)
 
 
 def _input_keys(run: Run, stage: ModelStage, rows: Sequence[int]) -> dict[str, list[str]]:
