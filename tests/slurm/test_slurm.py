@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from itertools import islice
 from pathlib import Path
-from shutil import which
+from shutil import copytree, which
 
 import av
 import numpy as np
@@ -21,7 +21,7 @@ from filelock import FileLock
 import features
 from features.pipeline.receipts import read_receipts
 from features.store.store import Store
-from tests.slurm.cluster import PROGRAMS, cluster, output_of, wait_for
+from tests.slurm.cluster import BANNER, PROGRAMS, cluster, output_of, wait_for
 from tests.support import top_k
 from tests.support.lab import write_video
 from tests.support.paths import SHARED
@@ -56,6 +56,7 @@ class Run:
     def __init__(self, shared: Path, name: str, partition: str = "day") -> None:
         self.folder = shared / name
         self.folder.mkdir()
+        self.snakefile = ROOT / "Snakefile"
         config = {"dataset": "folder", "root": str(shared / "videos"), "batch": 2, "features": {"flow": "dis"}}
         (self.folder / "config.yaml").write_text(yaml.safe_dump(config), encoding="utf-8")
         profile = yaml.safe_load((ROOT / "profiles/slurm/config.yaml").read_text(encoding="utf-8"))
@@ -67,8 +68,8 @@ class Run:
 
     def start(self, *options: str) -> subprocess.Popen[bytes]:
         """Start Snakemake, with its log in the run's folder."""
-        command = [sys.executable, "-m", "snakemake", "--snakefile", ROOT / "Snakefile", "--configfile", "config.yaml"]
-        path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
+        command = [sys.executable, "-m", "snakemake", "--snakefile", self.snakefile, "--configfile", "config.yaml"]
+        path = f"{self.folder}/bin:{Path(sys.executable).parent}:{os.environ['PATH']}"
         environment = {**os.environ, "PYTHONPATH": str(ROOT), "PATH": path}
         with (self.folder / "log.txt").open("ab") as log:
             return subprocess.Popen([*command, *options], cwd=self.folder, stdout=log, stderr=log, env=environment)
@@ -80,6 +81,19 @@ class Run:
     def end(self, process: subprocess.Popen[bytes], timeout: int = 600) -> None:
         """Wait for Snakemake to exit, and assert that it succeeded."""
         assert process.wait(timeout) == 0, (self.folder / "log.txt").read_text()[-3000:]
+
+    def print_banner(self, then: str = "") -> None:
+        """Wrap `sbatch` as a site does. The wrapper records each submission, and ends with the shell command `then`."""
+        wrapper = self.folder / "bin" / "sbatch"
+        wrapper.parent.mkdir()
+        submit = f'job=$({which("sbatch")} "$@") || exit; echo $job | tee -a {self.folder}/submitted'
+        wrapper.write_text(f"#!/bin/sh\necho '{BANNER}'\n{submit}\n{then}\n", encoding="utf-8")
+        wrapper.chmod(0o755)
+
+    def nodes(self) -> list[str]:
+        """Return the node of each job that the wrapper has submitted."""
+        listed = ",".join((self.folder / "submitted").read_text().split())
+        return output_of("sacct", "-XnP", "-o", "NodeList", "-j", listed).splitlines()
 
     def job(self) -> str:
         """Wait until a job is computing flow, and return its SLURM job ID."""
@@ -133,6 +147,56 @@ def test_two_nodes_produce_the_same_store_as_a_local_run(shared: Path, local: di
     assert "NodeList=node2" in jobs
     assert "Partition=day" in jobs
     assert "Partition=main" not in jobs
+
+
+@pytest.mark.slow
+def test_a_banner_or_a_lost_reply_submits_no_job_twice(shared: Path, local: dict[str, np.ndarray]) -> None:
+    run = Run(shared, "banner")
+    lose_first = "if mkdir lost 2> /dev/null; then echo Socket timed out >&2; exit 1; fi"
+    run.print_banner(f"echo Hours left:; echo 90000; {lose_first}")
+    run.end(run.submit("flow"))
+    assert len(run.nodes()) == 5  # two for the index, the survey, and two for flow
+    assert set(run.nodes()) == {"node1", "node2"}
+    assert same(run.flow(), local)
+
+
+SECOND_IMPORT = """
+module yard:
+    snakefile: str(workflow_folder() / "Snakefile")
+    config: {"dataset": "folder", "root": "yard", "work": "work/yard", "features": {"flow": "dis"}}
+
+use rule * from yard as yard_*
+
+use rule speeds as both with:
+    input: rules.vad_flow.input, rules.yard_flow.input
+    output: "both.csv"
+
+rule notes:
+    output: "notes.txt"
+    run: Path(output[0]).touch()
+"""
+
+
+@pytest.mark.slow
+def test_the_module_example_runs_with_one_import_and_with_two(shared: Path) -> None:
+    run, config = Run(shared, "module"), ("--config", "videos=lobby")
+    run.print_banner()
+    copytree(ROOT / "examples" / "own_workflow", run.folder, dirs_exist_ok=True)
+    run.snakefile = run.folder / "Snakefile"
+    write_video(run.folder / "lobby/test/a.mp4")
+    run.end(run.submit(*config))
+    assert "test/a" in (run.folder / "speeds.csv").read_text()
+    run.snakefile.write_text(run.snakefile.read_text() + SECOND_IMPORT)
+    write_video(run.folder / "lobby/test/b.mp4", seed=1)
+    write_video(run.folder / "yard/test/c.mp4", seed=2)
+    run.end(run.submit("notes", *config))
+    for _ in range(2):  # the second run submits nothing
+        run.end(run.submit("both", *config))
+        assert len(run.nodes()) == 4 + 1 + 7
+    assert sorted(re.findall(r"test/(\w)", (run.folder / "both.csv").read_text())) == ["a", "b", "c"]
+    run.end(run.submit(*config))
+    assert "test/b" in (run.folder / "speeds.csv").read_text()
+    assert set(run.nodes()) == {"node1", "node2"}
 
 
 IDEA = """
@@ -395,6 +459,7 @@ def cut(source: Path, target: Path, first: int) -> None:
 @pytest.mark.slow
 def test_generic_executor_detects_a_killed_job(shared: Path, local: dict[str, np.ndarray]) -> None:
     run = Run(shared, "generic")
+    run.print_banner()
     manual = (ROOT / "docs/guides/slurm.md").read_text(encoding="utf-8")
     documented = re.search(r"^snakemake (--executor cluster-generic .*?)^```", manual, re.MULTILINE | re.DOTALL)
     assert documented is not None
