@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
+from urllib.parse import unquote
 
 from features.config.schema import Config
 from features.pipeline.plan import PLAN_VARIABLE
@@ -22,13 +23,13 @@ class Import:
 
     run       Snakemake's workflow object
     modifier  Snakemake's description of the statement: its module, and which rules it takes under which names
-    folder    the path or URL of the folder with the pipeline's Snakefile
+    source    the path or URL of the pipeline's Snakefile
     config    the config that it was given
     """
 
     run: Any
     modifier: Any
-    folder: Path
+    source: str
     config: Mapping[str, Any]
 
     @property
@@ -76,12 +77,12 @@ class Import:
     def forces_artifacts(self, dry: bool) -> bool:
         """Return whether the user forces what only the store decides. The report and foreign rules may be forced."""
         settings = self.run.dag_settings
-        own = [rule for rule in self.run.rules if _is_own_file(rule.snakefile, self.folder)]
-        if settings.forceall and not dry and len(own) == len(self.run.rules):
+        files = {rule.name: _own_file(rule.snakefile, self.source) for rule in self.run.rules}
+        if settings.forceall and not dry and all(files.values()):
             return True
         targets = settings.targets or [self.run.default_target]
         forced = {*settings.forcerun, *(targets if settings.forcetargets else ())}
-        return any(rule.name in forced and Path(rule.snakefile).name != "report.smk" for rule in own)
+        return any(files.get(name, "") not in ("", "rules/report.smk") for name in forced)
 
     def before_real_run(self, hook: Callable[[Any], None]) -> None:
         """Call `hook` with the `executor_plugin` and `executor_settings` of a real run, before its DAG is built.
@@ -101,14 +102,17 @@ class Import:
 def current_import(run: Any, config: Mapping[str, Any]) -> Import | None:
     """Describe the import that Snakemake is reading; None if the pipeline is the main workflow."""
     files = [file.get_path_or_uri(secret_free=True) for file in getattr(run, "included_stack", ())]
-    if len(files) < 2:
+    if len(files) < 2 or (run.modifier.is_main_snakefile() and _own_file(files[0], files[-1])):
         return None
-    folder = Path(files[-1]).parent
-    if run.modifier.is_main_snakefile() and _is_own_file(files[0], folder):
-        return None
-    return Import(run, run.modifier, folder, dict(config))
+    return Import(run, run.modifier, files[-1], dict(config))
 
 
-def _is_own_file(file: str, folder: Path) -> bool:
-    """Return whether a path or URL is one of the pipeline's Snakefiles."""
-    return bool(re.fullmatch(r"(workflow/)?Snakefile|rules/\w+\.smk", os.path.relpath(file, folder)))
+def _own_file(file: str, source: str) -> str:
+    """Return a file's name within the pipeline whose Snakefile is `source`; "" for a foreign file.
+
+    Both are paths or URLs. A URL may continue after the name, as in `/raw?ref=main`.
+    """
+    file, source = (os.path.normpath(Path(unquote(each)).absolute()) for each in (file, source))
+    before, _, after = map(re.escape, source.rpartition("Snakefile"))
+    match = re.fullmatch(rf"{before}((?:workflow/)?Snakefile|rules/\w+\.smk){after}", file)
+    return match[1] if match else ""
