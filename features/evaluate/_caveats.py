@@ -44,6 +44,7 @@ FAIR = (
     f"untrained weights{_DETAIL}",
     f"shortened schedule{_DETAIL}",
     "ground-truth .*",
+    r"[\d,]+ videos? with other crops or channels",
 )
 # Patterns of the caveats on a result that depends on the evaluated labels. It gets no lead, bold type or first place.
 UNFAIR = (
@@ -134,6 +135,11 @@ def merge(of_each: Iterable[Iterable[str]]) -> tuple[str, ...]:
     counts = {each: int(found[1].replace(",", "")) for each in caveats if (found := re.fullmatch(_UNSCORED, each))}
     highest = max(counts, key=counts.__getitem__, default="")
     return tuple(caveat for caveat in caveats if caveat == highest or caveat not in counts)
+
+
+def unequal_shapes(videos: int) -> list[str]:
+    """Return the caveat on imported clip features whose shape differs from the rest in so many videos, if any."""
+    return [f"{format_count(videos, 'video')} with other crops or channels"] if videos else []
 
 
 def untrained_weights(features: Sequence[str]) -> list[str]:

@@ -11,6 +11,7 @@ from typing import Any
 from features.config.resolve import resolve
 from features.config.schema import Config, read_config
 from features.extract.poses.imported import REMARKS
+from features.pipeline._coverage.clip_shapes import shape_warnings
 from features.pipeline._coverage.coordinates import coordinate_warnings
 from features.pipeline.ground_truth import video_metadata_json
 from features.pipeline.job import Job
@@ -117,7 +118,7 @@ def import_all(config: Config, kinds: Sequence[str], named: str) -> list[ImportR
     }
     run = open_run(config)
     _write_manifest(open_job_run(Job(plan, "survey", "", 1)))
-    for warning in coordinate_warnings(run):
+    for warning in (*coordinate_warnings(run), *shape_warnings(run, most=None)):
         REMARKS.warning("%s", warning)
     return [
         ImportResult(

@@ -146,7 +146,8 @@ def _check_features(rows: np.ndarray, shape: tuple[int, ...], video: Features) -
     if rows.shape[1:] != shape:
         raise DatasetError(
             f"features of training video {video.name} have shape {rows.shape[1:]}, but those of the first video have "
-            f"{shape}; use the same clips recipe for all videos"
+            f"{shape}; use the same clips recipe for all videos; if they are imported, "
+            "'features import clips' names any missing crop files"
         )
     if not np.isfinite(rows).all():
         raise DatasetError(f"features of training video {video.name} are not finite; recompute its clips")

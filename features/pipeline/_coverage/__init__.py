@@ -1,1 +1,1 @@
-"""Warnings about people who do not reach a model: undetected, imported at the wrong coordinates, or never scored."""
+"""Warnings about what does not reach a model: undetected, misplaced or unscored people, and missing crops."""

@@ -12,6 +12,7 @@ from features.errors import StoreError
 from features.evaluate.evaluation import Evaluation
 from features.evaluate.scores import Scores
 from features.pipeline._code_changes import own_model_notes
+from features.pipeline._coverage.clip_shapes import with_shape_caveats
 from features.pipeline._report_outputs import EARLY_TABLE, outputs_digest, record_outputs
 from features.pipeline._result_caveats import dataset_notes, seed_family
 from features.pipeline._work_rows import work_rows
@@ -119,7 +120,7 @@ def results_data(run: Run, artifact: Artifact) -> ReportData:
         dataset=run.called,
         config=run.named or run.config.dataset_name,
         when=f"{datetime.now(UTC):%Y-%m-%d %H:%M} UTC",
-        evaluation=evaluation,
+        evaluation=with_shape_caveats(run, evaluation),  # earlier releases stored none
         models=[model_info(run, stage) for stage in run.stages.models],
         baselines=baseline_infos(run, evaluation),
         scored=scored_split(run.dataset),

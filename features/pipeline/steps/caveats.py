@@ -15,6 +15,7 @@ from features.extract.poses.recipe import PosesRecipe
 from features.extract.poses.table import IDS, POSES
 from features.extract.things.recipe import ThingsRecipe
 from features.extract.tracks.recipe import TracksRecipe
+from features.pipeline._coverage.clip_shapes import shape_warnings
 from features.pipeline._coverage.coordinates import coordinate_warnings
 from features.pipeline._coverage.missed_people import missed_people_warnings
 from features.pipeline._coverage.unscored import unscored_caveats
@@ -57,6 +58,7 @@ def collect_caveats(run: Run) -> list[str]:
         *_no_detection_caveats(run),
         *missed_people_warnings(run),
         *coordinate_warnings(run),
+        *shape_warnings(run),
         *_untracked_caveats(run, explained),
         *unscored,
     ]
