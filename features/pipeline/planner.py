@@ -31,6 +31,7 @@ from features.pipeline._embedding.targets import recorded_plans
 from features.pipeline._evaluated import merges_training
 from features.pipeline._report_outputs import outputs_digest
 from features.pipeline._validation_videos import wants_validation
+from features.pipeline.checks._label_lengths import require_fitting_labels
 from features.pipeline.checks.required_weights import require_weights
 from features.pipeline.estimates._models import declared_megabytes, declared_seconds
 from features.pipeline.estimates.forecast import Forecast
@@ -156,10 +157,13 @@ def _has_current_manifest(run: Run) -> bool:
 
 @gc_disabled()
 def save_plan(draft: PlanDraft) -> Plan:
-    """Create the store and the plan's folder, and write the plan for the jobs. Raises WeightsUnavailable."""
+    """Create the store and the plan's folder, and write the plan for the jobs.
+
+    Raises WeightsUnavailable, and DatasetError if a video's labels have another length.
+    """
     plan, work = draft.plan, draft.plan.config.work
     require_weights(draft.run)
-    open_store(plan.config)
+    require_fitting_labels(draft.run, open_store(plan.config))
     measured_rates(work)  # caches the sums of the last run's receipts
     delete_old_plans(work)
     create_plan_folder(work, plan.folder)
