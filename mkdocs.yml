@@ -60,6 +60,7 @@ nav:
       - guides/results.md
       - guides/slurm.md
   - More guides:
+      - guides/reproduce.md
       - guides/own-videos.md
       - guides/install.md
       - guides/weights.md

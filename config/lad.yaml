@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=schema.json
 # LAD and AR-Net from raw videos with their authors' I3D: both streams, RGB and flow. TV-L1 is slow, so read the plan first.
 # Datasets (docs/guides/reproduce.md): lad2000 with any `part`; without LAD's lists, those under `only`
-#   snakemake --cores 4 --configfile config/lad.yaml --config root=/data/LAD2000
+#   snakemake --cores 4 --configfile config/lad.yaml --config root=/data/LAD2000-videos
 dataset: lad2000
 work: work/lad/{dataset}
 

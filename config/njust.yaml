@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=schema.json
-# STG-NF on the NJUST-Anomaly drone videos, with the dataset's precomputed poses. To compute them, use wide-view.yaml.
+# STG-NF on the NJUST-Anomaly drone videos, with the dataset's precomputed poses. To compute them, use stgnf.yaml.
 #   snakemake --cores 2 --configfile config/njust.yaml --config root=/data/NJUST-Anomaly
 dataset: njust
 store: store

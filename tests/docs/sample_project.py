@@ -29,6 +29,7 @@ from tests.datasets.benchmarks import (
 )
 from tests.datasets.formats.box_files import frame_boxes, save_boxes
 from tests.docs.documented import PROJECT
+from tests.papers import trees as raw_trees
 from tests.support.hub_folders import saved
 from tests.support.lab import do_all, write_video
 
@@ -99,6 +100,7 @@ def make_data(data: Path) -> None:
         shutil.copytree(data / "ShanghaiTech-I3D/clips", data / name)
         np.save(data / name / "01_001.npy", np.ones((3, 4), np.float32))  # RTFM has one extra clip
     add_normal_training_video(data / "XD-Violence")
+    raw_trees.lad2000(data / "LAD2000-videos", FRAMES)
     make_ucsd(data)
     make_weights(data)
 

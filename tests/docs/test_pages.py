@@ -47,6 +47,11 @@ SKIPPED_COMMANDS = {
     "features run --config-file examples/top_k/": "it needs more videos to hold out; it has a test on synthetic videos",
     "features runs --config-file examples/two_streams/": "its run is only planned; it has a test on synthetic videos",
     "features export clips --format plain ": "it exports the preceding run; tests/cli/test_short_forms.py runs both",
+    **{
+        f"features run --config-file {paper}": "it needs raw videos; tests/papers/test_configs.py plans it"
+        for paper in ("lbrspr --config", "stgnf", "lad", "cnn-gru --config")
+    },
+    "features runs --protocol lbrspr-merge": "it needs a run of the config lbrspr",
     "source ": "it is about the user's own shell",
     "mkdir store && chgrp ": "it needs a group of users",
     "chmod ": "it needs a group of users",
