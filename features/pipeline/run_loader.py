@@ -16,7 +16,7 @@ from features.datasets._splits import VALIDATION
 from features.datasets.base import Dataset, Video
 from features.datasets.precomputed.boxes import BOXES_ROLE, in_shared_file, input_digests, with_frame_offsets
 from features.datasets.precomputed.matching import attach_precomputed, require_precomputed
-from features.datasets.sources import _INPUTS
+from features.datasets.sources import _INPUTS, _MissingData
 from features.errors import ConfigError
 from features.extract.clips._crop_axis import configured_crop_axis
 from features.pipeline._validation_videos import (
@@ -25,7 +25,7 @@ from features.pipeline._validation_videos import (
     wants_validation,
     with_validation_videos,
 )
-from features.pipeline.checks.trainable import missing_video_labels, with_trainable_models
+from features.pipeline.checks.trainable import UntrainableModels, missing_video_labels, with_trainable_models
 from features.pipeline.job import Job
 from features.pipeline.plan import Plan
 from features.pipeline.run import Run
@@ -46,7 +46,6 @@ def open_run(config: Config, named: str = "") -> Run:
     """
     # Lazy imports: jobs do not need them, and each job is a new process.
     from features.config.resolve import resolve
-    from features.datasets.benchmarks.base_weak import WeakDataset
     from features.pipeline.evaluation_key import resolve_evaluation
 
     dataset = open_dataset(config)
@@ -63,11 +62,23 @@ def open_run(config: Config, named: str = "") -> Run:
     run = build_run(config, named, dataset, stages, store, videos.untried() if retry else videos, retry=retry)
     try:
         return with_trainable_models(run)
-    except ConfigError as error:
-        whole = whole_dataset(dataset)
-        if isinstance(whole, WeakDataset) and all(entry.split == "test" for entry in whole.entries.values()):
-            raise whole._missing_data(error, "lists", folder=whole.options.lists) from None
-        raise
+    except UntrainableModels as error:
+        raise _with_training_list(error, whole_dataset(dataset)) from None
+
+
+class _MissingTrainingList(_MissingData, UntrainableModels):
+    """A benchmark lists only test videos. Their features can still be computed."""
+
+
+def _with_training_list(error: UntrainableModels, dataset: Dataset) -> UntrainableModels:
+    """Add where to get a benchmark's list of training videos, if that is missing."""
+    from features.datasets.benchmarks.base_weak import WeakDataset
+
+    if not isinstance(dataset, WeakDataset) or any(entry.split == "train" for entry in dataset.entries.values()):
+        return error
+    missing = dataset._missing_data(error, "lists", folder=dataset.options.lists)
+    vars(extended := _MissingTrainingList(*error.args)).update(vars(missing))
+    return extended if extended.sources else error
 
 
 def open_job_run(job: Job) -> Run:
