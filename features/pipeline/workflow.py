@@ -19,7 +19,15 @@ from features.extract.feature import FeatureRecipe
 from features.installation import default_config
 from features.pipeline._code_changes import code_notices
 from features.pipeline._embedding.imports import Import, current_import
-from features.pipeline._embedding.targets import STEP_KINDS, Targets, load_targets, save_targets, unchanged_targets
+from features.pipeline._embedding.targets import (
+    STEP_KINDS,
+    Targets,
+    load_targets,
+    reuse_receipt,
+    reused_targets,
+    save_targets,
+    unchanged_targets,
+)
 from features.pipeline._report_outputs import has_outputs, report_path
 from features.pipeline._shared_jobs import share_jobs
 from features.pipeline.checks.config_errors import check_config
@@ -312,12 +320,19 @@ class _ImportedWorkflow(Workflow):
         rules = {name: self.variants(name) for name in (*self.features, *STEP_KINDS)}
         receipts = {name: self._receipts_of_rules(*each) for name, each in rules.items() if self._is_surveyed(each)}
         receipts |= unchanged_targets(draft.run, self.imported.id, [name for name in receipts if not receipts[name]])
-        if "survey" not in self.plan.batches and not all(receipts.values()):
-            survey = _dataset_wide_batch("survey", self.plan.dataset)
+        survey = _dataset_wide_batch("survey", self.plan.dataset)
+        reused = {name: [reuse_receipt(self.plan, name, survey.id)] for name in receipts if not receipts[name]}
+        if reused and "survey" not in self.plan.batches:
             self._use_new_plan(replace(self.plan, batches={"survey": [survey], **self.plan.batches}))
             self._draft = replace(draft, plan=self.plan)
-        surveyed = self._receipts_of_rules("survey")
-        return Targets(self.imported.id, {name: each or surveyed for name, each in receipts.items()})
+        return Targets(self.imported.id, receipts | reused)
+
+    def receipt(self, rule: str) -> Any:
+        """Return the path pattern of a rule's receipts; for the survey, also those that it writes for targets."""
+        if rule != "survey":
+            return super().receipt(rule)
+        reused = reused_targets(self.plan, self._targets)
+        return [super().receipt(rule), *(reuse_receipt(self.plan, name, "{batch}") for name in reused)]
 
     def _prepare_foreign_jobs(self, draft: PlanDraft, executor: Any) -> None:
         """Write the plan, without which no job can read the Snakefile. Unlike `save_plan`, this needs no weights."""

@@ -1,8 +1,8 @@
 """The receipts that stand for a target, such as `rules.vad_flow.input`, in another workflow.
 
 Snakemake reruns a rule if its inputs are newer or other files than last time, and a plan has receipts only for what is
-missing. So a target keeps the receipts of the run that last changed it: those of its jobs, or the survey's if it needed
-none, as when a video was deleted.
+missing. So a target keeps the receipts of the run that last changed it. If that needed no job of the target, as when a
+video was deleted, the survey writes one receipt in their place, which lists everything as reused.
 
 The main process chooses the receipts and saves them with the plan. The survey, which is the first to know all keys,
 records them in `work/targets/` with a digest of each target's content.
@@ -18,6 +18,7 @@ from typing import Any
 from features.pipeline.evaluation_key import evaluation_key
 from features.pipeline.manifest import build_manifest, stored_manifest
 from features.pipeline.plan import Plan
+from features.pipeline.receipts import Receipt
 from features.pipeline.run import Run
 from features.store.layout import kind_of
 from features.store.manifest import Manifest
@@ -50,9 +51,23 @@ def load_targets(plan: Plan) -> Targets | None:
         return None
 
 
+def reuse_receipt(plan: Plan, target: str, survey: str) -> str:
+    """Return the path of the receipt that the survey with this batch ID writes for a target without jobs."""
+    return str(plan.folder / "reused" / target / f"{survey}.json")
+
+
+def reused_targets(plan: Plan, targets: Targets) -> list[str]:
+    """Return the targets whose receipt this plan's survey writes."""
+    surveys = plan.batches.get("survey", ())
+    return [name for name, own in targets.receipts.items() for s in surveys if reuse_receipt(plan, name, s.id) in own]
+
+
 def record_targets(plan: Plan, run: Run) -> None:
     """Record what the receipts of a plan's targets stand for, if it has any. All videos must be indexed."""
     if targets := load_targets(plan):
+        for name in reused_targets(plan, targets):
+            path = Path(targets.receipts[name][0])
+            write_text(path, json.dumps(asdict(Receipt(name, path.stem, reused=_stored_names(run, name))), indent=1))
         manifest = build_manifest(run, evaluation_key(run))
         record = {name: [_digest(run, manifest, name), receipts] for name, receipts in targets.receipts.items()}
         write_text(_record_path(run, targets.owner), json.dumps(record, indent=1))
@@ -79,6 +94,14 @@ def recorded_plans(work: Path) -> set[str]:
     """Return the names of the plan folders with recorded receipts. Deleting one would rerun the user's rules."""
     entries = (entry for path in (work / _RECORDS).glob("*.json") for entry in _read_record(path).values())
     return {Path(receipt).parent.parent.parent.name for _, receipts in entries for receipt in receipts}
+
+
+def _stored_names(run: Run, target: str) -> list[str]:
+    """Return what a target's jobs would list as reused: video IDs, model labels or the dataset."""
+    if target in STEP_KINDS:
+        return [run.dataset.name] if target == "evaluate" else [stage.label for stage in run.stages.models]
+    variants = [present for name, present in run.present.items() if target in (name, kind_of(name))]
+    return [video.id for row, video in enumerate(run.videos) if any(present[row] for present in variants)]
 
 
 def _record_path(run: Run, owner: str) -> Path:

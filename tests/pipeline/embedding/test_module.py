@@ -84,7 +84,7 @@ def test_a_rule_that_opens_the_receipts_runs_once_for_each_change():
     assert computed() == [("flow", ["test/b"])]
     Path("videos/test/a.mp4").unlink()
     snakemake("receipts", *MTIME)
-    assert computed() == [("survey", ["folder"])]
+    assert computed() == [("flow", [])]
     assert IDLE in snakemake("receipts", *MTIME)
 
 

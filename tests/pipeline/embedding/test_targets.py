@@ -1,5 +1,6 @@
 """A target's receipts change exactly when its content does. Jobs run in this process, without Snakemake."""
 
+import json
 import os
 import shutil
 from pathlib import Path
@@ -40,16 +41,17 @@ def run(lab, *targets, **config):
 def test_each_change_of_the_videos_gives_new_receipts_once(lab):
     new, before = lab.videos / "test" / "new.mp4", run(lab)
     changes = [
-        (lambda: write_video(new, seed=20), "flow"),
-        (new.unlink, "survey"),
-        (lambda: shutil.rmtree(lab.folder / "work" / "plans"), "survey"),
-        (lambda: (lab.folder / "work" / "targets" / "vad.json").write_text("[1"), "survey"),
+        (lambda: write_video(new, seed=20), (1, 0)),
+        (new.unlink, (0, 4)),
+        (lambda: shutil.rmtree(lab.folder / "work" / "plans"), (0, 4)),
+        (lambda: (lab.folder / "work" / "targets" / "vad.json").write_text("[1"), (0, 4)),
     ]
-    for change, rule in changes:
+    for change, counts in changes:
         change()
         after = run(lab)
         assert before != after == run(lab)
-        assert {Path(path).parent.name for path in after} == {rule}
+        (receipt,) = (json.loads(Path(path).read_text()) for path in after)
+        assert (receipt["rule"], len(receipt["computed"]), len(receipt["reused"])) == ("flow", *counts)
         before = after
 
 
