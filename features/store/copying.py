@@ -13,7 +13,7 @@ from features.errors import Damaged, NotStored
 from features.store._kept_manifests import keep_if_superseded
 from features.store.digest import digest
 from features.store.hub import HUB_PREFIX, HubStore
-from features.store.layout import kind_of
+from features.store.layout import SUFFIXES, kind_of
 from features.store.library import Library
 from features.store.manifest import Manifest
 from features.store.naming import _OVERRIDE_START
@@ -183,7 +183,8 @@ def _copy(source: Store | RemoteStore, kind: str, key: str, target: Store | Remo
     """Copy one artifact and record the outcome in `copied`."""
     try:
         with source.open(kind, key) as artifact:  # rejects a file whose content does not match its name
-            artifact.reader.names()  # checks the whole zip directory, which opening a long video does not
+            if str(artifact.address).endswith(SUFFIXES["zarr"]):
+                artifact.reader.names()  # checks the whole zip directory, which opening a long video does not
             copied.bytes += target.take(artifact.address)
             copied.copied += 1
     except (Damaged, NotStored) as error:  # a published store may list a file that was never uploaded
