@@ -17,7 +17,7 @@ from features.utils.formatting import printable
 from features.validation import require_known
 
 EXAMPLE = """
-features export clips --format plain --crop 0 --out npy
+features export clips --format plain --out npy
 features export flow plaza/test --out flow
 features export objects plaza/test --format parquet --out objects
 features export scores plaza/test --out scores

@@ -4,7 +4,7 @@ import argparse
 import os
 import sys
 from collections.abc import Callable
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 
 from features.cli.shared import configs, stores
@@ -24,7 +24,7 @@ def select_videos(args: argparse.Namespace) -> tuple[Library, list[tuple[str, st
     if args.videos:
         library = stores.open_library(args)
         names = [_dataset_name(library, name) for name in args.videos]
-        config = partial(configs.load_config_from_args, args)
+        config = partial(_config_of_videos, args, names[0].partition("/")[0])
     elif run := _latest_run(args):
         library, names, config = _open_run(args, run), list(run.datasets), partial(_config_of, args, run)
     else:
@@ -32,7 +32,7 @@ def select_videos(args: argparse.Namespace) -> tuple[Library, list[tuple[str, st
             f"no run of this project has {args.what}; specify the videos whose {args.what} to export, e.g. plaza/test; "
             "`features ls` lists them"
         )
-    return library, [pair for name in names for pair in stores.select_videos(library, name)], config
+    return library, [pair for name in names for pair in stores.select_videos(library, name)], cache(config)
 
 
 def select_dataset(args: argparse.Namespace) -> tuple[Config, Callable[[], Library]]:
@@ -49,10 +49,10 @@ def select_dataset(args: argparse.Namespace) -> tuple[Config, Callable[[], Libra
     return _config_of(args, run), lambda: library
 
 
-def _run_in_place_of_config(args: argparse.Namespace) -> Manifest | None:
+def _run_in_place_of_config(args: argparse.Namespace, dataset: str = "") -> Manifest | None:
     """Return the latest run, unless the options choose a config, or `config.yaml` applies as it always has."""
     chosen = [key for key in configs.parse_overrides(args.config) if not key.startswith("features.")]
-    if chosen or args.config_file is not DEFAULT_CONFIG or not (run := _latest_run(args)):
+    if chosen or args.config_file is not DEFAULT_CONFIG or not (run := _latest_run(args, dataset)):
         return None
     if _is_short_form(run) or not DEFAULT_CONFIG.exists():
         return run
@@ -103,6 +103,11 @@ def _config_of(args: argparse.Namespace, run: Manifest) -> Config:
         f"cannot list the videos of {', '.join(run.datasets)} from {run.config}; "
         "pass that run's --config-file and --config"
     )
+
+
+def _config_of_videos(args: argparse.Namespace, dataset: str) -> Config:
+    run = _run_in_place_of_config(args, dataset)
+    return _config_of(args, run) if run else configs.load_config_from_args(args)
 
 
 def _called(config: Config) -> str:
