@@ -1,10 +1,12 @@
 """The examples in docs/development/plugins.md run when registered and configured as described there."""
 
+import json
 import re
 import tomllib
 from collections.abc import Iterator
 from pathlib import Path
 
+import numpy as np
 import pytest
 import yaml
 
@@ -64,3 +66,39 @@ def test_video_list_with_wrong_columns_is_rejected(listed: Lab) -> None:
     (listed.videos / "videos.csv").write_text("video,label\na.mp4,1\n")
     with pytest.raises(DatasetError, match=r"videos\.csv: expected columns path,split,frames,first,last"):
         find("dataset", "listed")(listed.videos, listed.folder).videos()
+
+
+def summary_of(lab: Lab, dataset: str, features: dict[str, str]) -> str:
+    lab.run(dataset=dataset, features=features, models=[], report="table")
+    return (lab.folder / "work/summary.txt").read_text()
+
+
+@pytest.mark.usefixtures("examples")
+def test_a_plain_dataset_declares_its_official_counts_and_metric(listed: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
+    kind = find("dataset", "listed")
+    monkeypatch.setattr(kind, "official_videos", lambda self: {"train": 34, "test": 36}, raising=False)
+    monkeypatch.setattr(kind, "headline_metric", "ap", raising=False)
+    summary = summary_of(listed, "listed", {"flow": "dis"})
+    assert "2 of 36 test videos" in summary and summary.index(" AP ") < summary.index("Micro AUC")
+    monkeypatch.setattr(kind, "headline_metric", "AP")
+    with pytest.raises(DatasetError, match="headline_metric is 'AP'; set it to 'micro_auc' or 'ap'"):
+        summary_of(listed, "listed", {"flow": "dis"})
+
+
+@pytest.mark.usefixtures("examples")
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["street", "shops", "station"])
+def test_a_partial_copy_of_each_example_benchmark_is_evaluated(tmp_path, monkeypatch, name) -> None:
+    monkeypatch.chdir(tmp_path)
+    lab = Lab(tmp_path)
+    (lab.videos / "labels").mkdir(parents=True)
+    for number, split in enumerate(("train", "test", "test"), start=1):
+        write_video(file := lab.videos / split / f"0{number}.mp4", seed=number)
+        track = {f"{frame:02d}": {"keypoints": [frame * number, 20, 1] * 17, "scores": 1} for frame in range(14)}
+        file.with_suffix(".json").write_text(json.dumps({"1": track}))
+        np.save(lab.videos / "labels" / file.stem, np.arange(14) > 9)
+    (lab.videos / "train.txt").write_text("01 normal\n")
+    (lab.videos / "test.txt").write_text("02 theft\n03 theft\n")
+    summary = summary_of(lab, name, {"poses": "import"} if name == "station" else {"flow": "dis"})
+    assert "2 of 3 test videos" in summary
+    assert (summary.index(" AP ") < summary.index("Micro AUC")) == (name == "shops")

@@ -65,6 +65,7 @@ def test_a_model_that_got_the_test_labels_and_its_fusion_are_not_ranked(lab, cap
     assert SEEN in Path("work/summary.txt").read_text()
 
 
+@pytest.mark.slow
 def test_another_release_writes_the_summary_again(lab, monkeypatch):
     write("class Model(Base): pass")
     lab.run(**CONFIG, report="table")
@@ -107,7 +108,11 @@ def labelled_with_classes():
         video.rename(video.parent / folder / video.name)
 
 
-@pytest.mark.parametrize("options", [{"seeds": [0, 3, 12]}, {"seed": 12, "folds": 2}], ids=["seeds", "folds"])
+@pytest.mark.parametrize(
+    "options",
+    [{"seeds": [0, 3, 12]}, pytest.param({"seed": 12, "folds": 2}, marks=pytest.mark.slow)],
+    ids=["seeds", "folds"],
+)
 def test_unscored_frames_are_a_caveat_in_every_table(lab, capsys, options):
     labelled_with_classes()
     margin = {"name": "idea.py:Model", "label": "margin", "seed": 2, "only": "fer"}
@@ -119,6 +124,7 @@ def test_unscored_frames_are_a_caveat_in_every_table(lab, capsys, options):
     assert caveat in Path("work/summary.txt").read_text()
 
 
+@pytest.mark.slow
 def test_released_scores_without_a_count_get_the_caveat_too(lab, capsys, monkeypatch):
     labelled_with_classes()
     with monkeypatch.context() as released:

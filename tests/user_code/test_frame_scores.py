@@ -93,6 +93,7 @@ class Model(Base):
     assert maps.limits == (0, 1e9) and maps.scores[-1].tolist() == [[0, 0], [1e9, 0]]
 
 
+@pytest.mark.slow
 def test_previews_of_maps_follow_edited_masks(lab):
     write("class Model(Base):\n    def score(self, state, video): return np.arange(56.0).reshape(14, 2, 2)")
     Path("videos/test/läufer.mp4").unlink()

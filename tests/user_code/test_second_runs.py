@@ -128,7 +128,7 @@ def test_checkpoints_of_other_settings_are_set_aside(loop, caplog, epoch):
     assert "B from 1 abandoned training" in notices(loop, **CONFIG)[0]
 
 
-@pytest.mark.parametrize("repository", [".git", "bare"])
+@pytest.mark.parametrize("repository", [".git", pytest.param("bare", marks=pytest.mark.slow)])
 def test_a_commit_does_not_restart_a_training_that_logs_it(loop, caplog, repository):
     write_files(loop.folder, {f"{repository}/{name}": "1" for name in ("HEAD", "refs/heads/main", "objects/a")})
     edit("        last =", f"        print(Path('{repository}/refs/heads/main').read_text())\n        last =")
@@ -156,7 +156,10 @@ def test_the_advice_on_starting_again_keeps_the_old_work(loop, caplog, monkeypat
     assert steps(loop, **CONFIG) and weight(loop, CONFIG) == 4 * 1 + 4 * 10 and len(statistics(loop)["history"]) == 8
 
 
-@pytest.mark.parametrize(("hashed_bytes", "content"), [(100, "2"), (0, "2"), (100, "1")])
+@pytest.mark.parametrize(
+    ("hashed_bytes", "content"),
+    [(100, "2"), *(pytest.param(*each, marks=pytest.mark.slow) for each in [(0, "2"), (100, "1")])],
+)
 def test_inputs_after_the_hundredth_are_checked(loop, caplog, monkeypatch, hashed_bytes, content):
     monkeypatch.setattr("features.models._user_model.fit_files._MAX_HASHED_BYTES", hashed_bytes, raising=False)
     write_files(loop.folder, {f"many/{n}": "1" for n in range(120)})
@@ -170,6 +173,14 @@ def test_inputs_after_the_hundredth_are_checked(loop, caplog, monkeypatch, hashe
     assert "many/119" not in statistics(loop)["opened_files"]
 
 
+@pytest.mark.slow
+def test_workers_of_later_epochs_do_not_record_an_input_again(loop):
+    worker = "os.waitpid(pid, 0) if (pid := os.fork()) else os._exit(len(Path('txt.etar'[::-1]).read_text()))"
+    edit("            for batch", f"            {worker}\n            for batch")
+    assert kill(loop, 3, CONFIG) and next(Path("work").rglob("files.jsonl")).read_text().count("rate.txt") == 1
+
+
+@pytest.mark.slow
 def test_many_new_files_give_one_warning(loop, caplog):
     edit("        last =", "        sum(map(np.loadtxt, Path().glob('new*')))\n        last =")
     assert kill(loop, 2, CONFIG)
