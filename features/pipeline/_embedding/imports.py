@@ -107,12 +107,14 @@ def current_import(run: Any, config: Mapping[str, Any]) -> Import | None:
     return Import(run, run.modifier, files[-1], dict(config))
 
 
-def _own_file(file: str, source: str) -> str:
+def _own_file(file: Any, source: str) -> str:
     """Return a file's name within the pipeline whose Snakefile is `source`; "" for a foreign file.
 
     Both are paths or URLs. A URL may continue after the name, as in `/raw?ref=main`.
     """
-    file, source = (os.path.normpath(Path(unquote(each)).absolute()) for each in (file, source))
+    if hasattr(file, "get_path_or_uri"):  # a rule made by `use rule ... with` has an object
+        file = file.get_path_or_uri(secret_free=True)
+    file, source = (os.path.normpath(Path(unquote(str(each))).absolute()) for each in (file, source))
     before, _, after = map(re.escape, source.rpartition("Snakefile"))
     match = re.fullmatch(rf"{before}((?:workflow/)?Snakefile|rules/\w+\.smk){after}", file)
     return match[1] if match else ""

@@ -4,6 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 from snakemake.settings.types import DAGSettings, ResourceSettings
+from snakemake.sourcecache import LocalSourceFile
 
 from features.pipeline._embedding.imports import Import
 
@@ -18,7 +19,7 @@ from features.pipeline._embedding.imports import Import
 )
 def test_foreign_rules_and_the_report_may_be_forced(source, rules):
     files = {"vad_all": source, "vad_train": rules.format("train"), "vad_report": rules.format("report")}
-    files["train"] = "/vad/examples/rules/train.smk"
+    files["train"] = LocalSourceFile("/vad/examples/rules/train.smk")
     listed = [SimpleNamespace(name=name, snakefile=file) for name, file in files.items()]
 
     def is_rejected(name):
