@@ -3,6 +3,7 @@
 import gc
 import os
 import signal
+from collections.abc import Generator
 from pathlib import Path
 
 import pytest
@@ -10,6 +11,7 @@ from hypothesis import HealthCheck, settings
 
 from features.utils.telemetry import disable_telemetry
 from tests.support.paths import PROJECT, SHARED
+from tests.support.shortcuts import skip_unobserved_work
 from tests.support.workers import worker_count
 
 # No deadlines, so that property tests also pass on a busy machine.
@@ -37,6 +39,14 @@ def pytest_collection_finish() -> None:
     """Exempt the imported modules and thousands of test items from garbage collection, which would rescan them."""
     gc.freeze()
     gc.enable()
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
+    """Apply the shortcuts. Unlike a fixture, this also covers the set-up of a module's fixtures."""
+    with pytest.MonkeyPatch.context() as patch:
+        skip_unobserved_work(item, patch)
+        return (yield)
 
 
 @pytest.fixture(autouse=True)

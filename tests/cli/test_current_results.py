@@ -16,6 +16,7 @@ from tests.support.finished_project import ABNORMAL, CHANGES, write_labels, writ
 from tests.support.in_process import in_this_process
 from tests.support.lab import do
 
+FIGURES = True
 pytestmark = pytest.mark.integration
 FLIPPED = "models=[{name: idea.py:Distance, sign: -1}]"
 

@@ -33,6 +33,7 @@ from tests.cli.test_normal import write_moving_object
 from tests.support.commands import commands
 from tests.support.in_process import in_this_process
 
+FIGURES = True
 pytestmark = pytest.mark.integration
 
 PROGRAM = """

@@ -19,6 +19,7 @@ from features.models.lad.sampling import LadSampler
 from features.models.lbrspr.recipe import LbrsprRecipe
 from features.models.lbrspr.samples import CubeSamples, _allocate_samples
 
+FSYNC = True
 CPU = torch.device("cpu")
 
 

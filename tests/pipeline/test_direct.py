@@ -198,5 +198,6 @@ def test_a_signal_ends_all_jobs_and_the_run_resumes(idea, variables, send, numbe
     assert process.returncode == status and "Traceback" not in printed
     assert ("interrupted; finished work is saved" in printed) == (number == signal.SIGINT)
     assert all(each.status() == psutil.STATUS_ZOMBIE for each in psutil.wait_procs(family, 5)[1])
-    assert used_snakemake() == bool(variables) and [each.rule for each in read_receipts(latest_plan())] == ["survey"]
+    assert used_snakemake() == bool(variables)
+    assert not any(each.kind == "model" for each in features.open("store").store.artifacts())
     assert main(words) == 0

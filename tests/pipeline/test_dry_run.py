@@ -4,7 +4,6 @@ import os
 import random
 import re
 import subprocess
-import sys
 import time
 from collections import Counter
 from pathlib import Path
@@ -14,6 +13,7 @@ import pytest
 from tests.slurm.test_mock_cluster import SRUN, program
 from tests.support.finished_project import CHANGES, run_in_process, write_project
 from tests.support.paths import PROJECT
+from tests.support.workflow import SNAKEMAKE
 
 pytestmark = pytest.mark.integration
 
@@ -52,7 +52,7 @@ def cluster(tmp_path, monkeypatch):
 
 
 def snakemake(*words):
-    command = [sys.executable, "-m", "snakemake", "--snakefile", PROJECT / "Snakefile", "--configfile=config.yaml"]
+    command = [*SNAKEMAKE, "--snakefile", PROJECT / "Snakefile", "--configfile=config.yaml"]
     result = subprocess.run([*map(str, (*command, *words))], capture_output=True, text=True, check=False)
     assert result.returncode == 0, result.stderr
     return result

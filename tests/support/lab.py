@@ -1,5 +1,6 @@
 """A small dataset of encoded videos, and helpers that run the whole pipeline without Snakemake."""
 
+import io
 import shutil
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import chdir, contextmanager
@@ -45,8 +46,15 @@ def write_video(
 ) -> None:
     """Write a square crossing a textured background as H.264 at 25 fps. `size` is (width, height)."""
     path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_bytes(_encode_video(path.suffix, frames, speed, seed, tuple(size)))
+
+
+@cache  # hundreds of tests write the same few videos
+def _encode_video(suffix: str, frames: int, speed: float, seed: int, size: tuple[int, ...]) -> bytes:
+    file = io.BytesIO()
+    file.name = f"video{suffix}"  # selects the container
     background = np.random.default_rng(seed).integers(60, 160, (size[1], size[0], 3), np.uint8)
-    with av.open(str(path), "w") as container:
+    with av.open(file, "w") as container:
         stream = container.add_stream("libx264", rate=25, options={"crf": "12", "g": "10"})
         stream.width, stream.height, stream.pix_fmt = *size, "yuv420p"
         for number in range(frames):
@@ -55,6 +63,7 @@ def write_video(
             image[24:50, left : left + 22] = (230, 40, 40)
             container.mux(stream.encode(av.VideoFrame.from_ndarray(image, format="rgb24")))
         container.mux(stream.encode())
+    return file.getvalue()
 
 
 def do(plan: Plan, rule: str, batch: str) -> Receipt:

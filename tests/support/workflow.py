@@ -10,8 +10,10 @@ from typing import Any
 
 import yaml
 
+from features.pipeline.launcher import _RUN_MODULE
 from tests.support.lab import Lab
 
+SNAKEMAKE = (sys.executable, "-c", _RUN_MODULE, "snakemake")  # starts faster than with -m
 NOTHING: Mapping[str, Any] = MappingProxyType({})
 
 
@@ -29,5 +31,5 @@ def command_line(lab: Lab, *words: str, asked: Mapping[str, Any] = NOTHING, **co
     (lab.folder / "config.yaml").write_text(yaml.safe_dump(values, allow_unicode=True), encoding="utf-8")
     project = Path(__file__).resolve().parents[2]
     changes = ["--config", *(f"{key}={value}" for key, value in config.items())] if config else []
-    program = [sys.executable, "-m", "snakemake", "--snakefile", str(project / "Snakefile")]
+    program = [*SNAKEMAKE, "--snakefile", str(project / "Snakefile")]
     return [*program, "--workflow-profile", str(project / "profiles" / "default"), *words, *changes]

@@ -38,10 +38,10 @@ def load(name: str, folder, weights: str) -> torch.nn.Module:
     return recipe.configured({"config": config, "weights": weights}, context).load(Machine()).network.model
 
 
-@pytest.fixture(params=BACKENDS)
-def trained(request, tmp_path):
+@pytest.fixture(params=BACKENDS, scope="module")
+def trained(request, tmp_path_factory):
     """(backend name, state dict): an untrained network's parameters, each slightly increased."""
-    parameters = load(request.param, tmp_path, "random").state_dict()
+    parameters = load(request.param, tmp_path_factory.mktemp("untrained"), "random").state_dict()
     return request.param, {
         name: value + (0.01 if value.is_floating_point() else 0) for name, value in parameters.items()
     }

@@ -14,6 +14,8 @@ from features.extract.boxes.backend import BoxBackend, blocks_with_neighbours
 from features.extract.feature import Machine
 from features.video.index import VideoIndex
 
+_TABLES: dict[tuple[type, str], list[np.ndarray]] = {}
+
 
 @dataclass
 class ArrayVideo:
@@ -76,27 +78,33 @@ class BoxesConformance:
             tables += backend.boxes(block, [np.empty((0, 7), np.float32)] * len(block.numbers))
         return tables
 
-    def test_returns_one_six_column_table_per_frame(self):
-        tables = self.tables(walkers())
-        assert len(tables) == 7
-        assert all(table.dtype == np.float32 and table.shape[1:] == (6,) for table in tables)
+    @pytest.fixture
+    def tables_of_walkers(self, request) -> list[np.ndarray]:
+        """The boxes with the usual settings, computed once for each class and its parameters."""
+        key = type(self), request.node.name.partition("[")[2]
+        if key not in _TABLES:
+            _TABLES[key] = self.tables(walkers())
+        return _TABLES[key]
 
-    def test_corners_are_in_order_and_near_the_frame(self):
-        for table in self.tables(walkers()):
+    def test_returns_one_six_column_table_per_frame(self, tables_of_walkers):
+        assert len(tables_of_walkers) == 7
+        assert all(table.dtype == np.float32 and table.shape[1:] == (6,) for table in tables_of_walkers)
+
+    def test_corners_are_in_order_and_near_the_frame(self, tables_of_walkers):
+        for table in tables_of_walkers:
             assert (table[:, 2:4] >= table[:, :2]).all()
             assert (table[:, :4] >= -16).all() and (table[:, :4] <= [144, 112, 144, 112]).all()
 
     def test_blank_frames_have_no_boxes(self):
         assert all(len(table) == 0 for table in self.tables(np.zeros((3, 96, 128, 3), np.uint8)))
 
-    def test_is_deterministic(self):
-        for one, other in zip(self.tables(walkers()), self.tables(walkers()), strict=True):
+    def test_is_deterministic(self, tables_of_walkers):
+        for one, other in zip(tables_of_walkers, self.tables(walkers()), strict=True):
             np.testing.assert_array_equal(one, other)
 
-    def test_block_and_batch_size_do_not_affect_boxes(self):
-        usual = self.tables(walkers())
+    def test_block_and_batch_size_do_not_affect_boxes(self, tables_of_walkers):
         for rows, batch in ((1, 1), (2, 3), (7, 7), (100, 2)):
-            for one, other in zip(usual, self.tables(walkers(), rows, batch), strict=True):
+            for one, other in zip(tables_of_walkers, self.tables(walkers(), rows, batch), strict=True):
                 np.testing.assert_allclose(one[:, :4], other[:, :4], atol=0.5, err_msg=f"{rows} rows, {batch} at once")
                 np.testing.assert_allclose(one[:, 4], other[:, 4], atol=1e-3, err_msg=f"{rows} rows, {batch} at once")
 

@@ -1,5 +1,7 @@
 """Conformance and backend-specific tests for `boxes`."""
 
+from functools import cache
+
 import numpy as np
 import pytest
 
@@ -238,12 +240,12 @@ class TestNetworks:
 
 @pytest.mark.shared
 class TestOnnx(BoxesConformance):
-    @pytest.fixture(autouse=True, params=[*NETWORKS, NANODET])
+    @pytest.fixture(autouse=True, params=[*NETWORKS, NANODET], scope="class")
     def _network(self, request, shared):
-        self.recipe = detector(shared / "weights/onnx", request.param, floor=0.25)
+        request.cls.load = staticmethod(cache(detector(shared / "weights/onnx", request.param, floor=0.25).load))
 
     def backend(self, machine):
-        return self.recipe.load(machine)
+        return self.load(machine)
 
 
 def test_invalid_onnx_file_is_rejected(tmp_path):
