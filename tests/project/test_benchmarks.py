@@ -21,7 +21,7 @@ COMMANDS = [
         "small_people",
     ),
     *("xclip", "lbrspr_released", "summary lbrspr-no-flow"),
-    *("false_alarms shanghaitech", "false_alarms avenue", "quiet_cameras"),
+    *("false_alarms shanghaitech", "false_alarms avenue", "quiet_cameras", "large_store"),
     *("unusual ped2", "unusual shanghaitech", "unusual skeletons", "unusual plaza", "unusual plaza --no-networks"),
 ]
 
