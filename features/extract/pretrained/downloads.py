@@ -157,7 +157,7 @@ def _authorization(url: str) -> dict[str, str]:
     endpoint = os.environ.get("HF_ENDPOINT", "").strip() or _HUB
     if not _ENDPOINT.fullmatch(endpoint) or not url.startswith(endpoint.rstrip("/") + "/"):
         return {}
-    from huggingface_hub.utils import build_hf_headers
+    from huggingface_hub.utils import build_hf_headers  # type: ignore[attr-defined]
 
     return {name: value for name, value in build_hf_headers().items() if name == "authorization"}
 
