@@ -6,6 +6,7 @@ These are estimates of the cost model, not measurements. Each dataset is replace
 their mean length and usual size, so no data, weights or GPU are needed. Writes bench/results/reproduce.json.
 """
 
+import shlex
 import tempfile
 from collections.abc import Sequence
 from pathlib import Path
@@ -25,7 +26,6 @@ from features.pipeline.estimates.steps import estimate_steps
 from features.pipeline.run_loader import build_run, open_dataset
 from features.pipeline.sources import lookup_videos, scan_cache_for
 from features.utils.formatting import format_size
-from features.utils.quoting import quote_shell
 
 
 class Footage(NamedTuple):
@@ -48,25 +48,25 @@ UCF_CRIME = Footage((1610, 12_630_000), (290, 1_111_808), (240, 320))
 LAD2000 = Footage((1500, 1500 * 1500), (500, 500 * 1500), (240, 320))
 ONE_HOUR_1080P = Footage((48, 48 * 1800), (12, 12 * 1800), (1080, 1920))
 
-WITH_MASKS = "dataset={name: ucsd, part: ped1, labels: masks}"
+WITH_MASKS = "'dataset={name: ucsd, part: ped1, labels: masks}'"
 POSE_DATASETS = {"": SHANGHAITECH, "dataset=shanghaitech-hr": SHANGHAITECH_HR, "dataset=ubnormal": UBNORMAL}
-# Config -> the argument of --config -> its footage.
+# Config -> the arguments of --config -> its footage.
 EXPERIMENTS = {
     "lbrspr": {
         "": PED2,
         WITH_MASKS: PED1,
         "dataset=avenue": AVENUE,
         "dataset=shanghaitech": SHANGHAITECH,
-        "models={name: lbrspr, mode: merge, weights: UCSDped2_model.npy}": PED2,
+        "'models={name: lbrspr, weights: UCSDped2_model.npy}' protocols=lbrspr-published": PED2,
     },
     "stgnf": POSE_DATASETS | {"dataset=aihub": ONE_HOUR_1080P, "dataset=njust": ONE_HOUR_1080P},
     "stgnf-alphapose": POSE_DATASETS | {"dataset=aihub": ONE_HOUR_1080P},
     "lad": {
         "": LAD2000,
-        "dataset={name: lad2000, part: UCSDPed2}": PED2,
-        "dataset={name: lad2000, part: Avenue}": AVENUE,
-        "dataset={name: lad2000, part: shanghaitech}": SHANGHAITECH_WEAK,
-        "dataset={name: lad2000, part: UCF_Crime}": UCF_CRIME,
+        "'dataset={name: lad2000, part: UCSDPed2}'": PED2,
+        "'dataset={name: lad2000, part: Avenue}'": AVENUE,
+        "'dataset={name: lad2000, part: shanghaitech}'": SHANGHAITECH_WEAK,
+        "'dataset={name: lad2000, part: UCF_Crime}'": UCF_CRIME,
         "dataset=ucsd": PED2,
         "dataset=avenue": AVENUE,
         "dataset=shanghaitech-weak": SHANGHAITECH_WEAK,
@@ -105,8 +105,8 @@ def main() -> None:
     for config, datasets in EXPERIMENTS.items():
         for setting, footage in datasets.items():
             with tempfile.TemporaryDirectory() as folder:
-                cells = cost_cells(forecast(config, parse_key_values([setting] if setting else []), footage, folder))
-            options = f" --config {quote_shell(setting)}" if setting else ""
+                cells = cost_cells(forecast(config, parse_key_values(shlex.split(setting)), footage, folder))
+            options = f" --config {setting}" if setting else ""
             rows.append({"command": f"features run --config-file {config}{options}", **cells})
             print("|", " | ".join(rows[-1].values()), "|", flush=True)
     save("reproduce", {"rows": rows})

@@ -18,10 +18,12 @@ from features.extract._costs import DETECTION_SECONDS
 from features.installation import find_config_file
 from features.pipeline import launcher
 from features.pipeline.inspection import inspect_run
+from features.pipeline.planner import make_plan
 from features.pipeline.run_loader import open_dataset
-from tests.papers.trees import write_tree
+from tests.papers.trees import TREES, write_tree
 from tests.support.commands import commands
 from tests.support.in_process import in_this_process
+from tests.support.lab import do_all
 from tests.support.paths import PROJECT
 
 pytestmark = pytest.mark.integration
@@ -96,6 +98,7 @@ def with_short_schedules(name, folder):
 
 
 @pytest.mark.slow
+@pytest.mark.filterwarnings("ignore")  # of mmdet and mmpose, which build the random weights in this process
 @pytest.mark.parametrize(
     ("name", "dataset", "frames", "models"),
     [
@@ -119,7 +122,22 @@ def test_snakemake_reaches_the_table(name, dataset, frames, models, data, plan, 
     done = subprocess.run([sys.executable, "-m", "snakemake", *words], env=environment, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr[-3000:]
     assert (tmp_path / "work" / name / dataset / "report.html").is_file()
+    assert evaluated_models(dataset) == set(models.split())
+
+
+def evaluated_models(dataset):
     with api.open("store").read_named(dataset, "evaluation") as stored:
         rows = Evaluation.from_json(stored.meta["statistics"]["result"]).rows
-    scored = {row.system for row in rows if row.role == "model" and row.metrics["micro_auc"].value is not None}
-    assert scored == set(models.split())
+    return {row.system for row in rows if row.role == "model" and row.metrics["micro_auc"].value is not None}
+
+
+@pytest.mark.slow
+def test_lad_and_arnet_train_on_the_raw_videos_of_every_dataset(configured, tmp_path):
+    datasets = [name for name in TREES if name.startswith("lad2000")]
+    datasets += ["ucsdped2", "avenue", "shanghaitech-weak", "ucf_crime"]
+    file = with_short_schedules("lad", tmp_path)
+    small = {"preset": "mobilenet", "weights": "random", "length": 16, "stride": 16, "shown": [0], "side": 32}
+    for dataset in datasets:
+        do_all(make_plan(configured(str(file), dataset, features={"clips": small}, report="table"), 1, file.name))
+    # The store keeps the results of all datasets, although their config has one name.
+    assert [evaluated_models(dataset) for dataset in datasets] == [{"lad", "arnet"}] * len(datasets)
