@@ -2,7 +2,7 @@
 
     python -m bench.small_people [--folder FOLDER]
     python -m bench.small_people --anomalous   # only those who fall, ride or flee; also needs DETR in ./weights
-    python -m bench.small_people --falls       # config/falls.yaml against chain-small, on falls and in a crowd
+    python -m bench.small_people --falls       # config/falls.yaml against chain-small, on falls and on pedestrians
 
 Computes the features of `config/wide-view.yaml`, without flow, on one thread. With --folder, it keeps the store and an
 image of each case there. Needs external data (docs/development/testing.md). Writes small_people.json,

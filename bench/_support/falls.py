@@ -1,4 +1,4 @@
-"""What `config/falls.yaml` gains on falls and loses in a crowd. Part of `bench.small_people`."""
+"""What `config/falls.yaml` gains on falls and loses among pedestrians. Part of `bench.small_people`."""
 
 import shutil
 from collections.abc import Iterator
