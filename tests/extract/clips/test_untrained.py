@@ -1,6 +1,9 @@
 """Features from an untrained network require an explicit opt-in, and are marked wherever users see them."""
 
 import json
+import shutil
+from contextlib import chdir
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -106,18 +109,31 @@ class TestKeys:
         assert [name for name, recipe in stages.features.items() if recipe.untrained] == ["clips"]
 
 
+@cache  # a module's fixture would run before the backend `tiny` is registered
+def finished_project(folder: Path) -> Path:
+    """Run a project with four videos, untrained features and no model."""
+    lab = Lab(folder).film()
+    with chdir(folder):
+        lab.run(features={"flow": "dis", "clips": TINY}, models=[])
+    text = json.dumps({"dataset": "folder", "root": "videos", "store": "store", "features": {"clips": TINY}})
+    (folder / "config.yaml").write_text(text)
+    return folder
+
+
 class TestMarking:
     @pytest.fixture
-    def features(self, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Run:
-        """A command runner for a finished project with four videos, untrained features and no model."""
-        monkeypatch.chdir(tmp_path)
-        Lab(tmp_path).film().run(features={"flow": "dis", "clips": TINY}, models=[])
-        text = json.dumps({"dataset": "folder", "root": "videos", "store": "store", "features": {"clips": TINY}})
-        (tmp_path / "config.yaml").write_text(text)
+    def finished(self, tmp_path_factory: pytest.TempPathFactory) -> Path:
+        return finished_project(tmp_path_factory.getbasetemp() / "untrained")
+
+    @pytest.fixture
+    def features(self, finished: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Run:
+        """A command runner in that project, without earlier exports."""
+        monkeypatch.chdir(finished)
+        shutil.rmtree("out", ignore_errors=True)
         return commands(capsys)
 
-    def test_the_summary_marks_the_feature(self, features: Run, tmp_path: Path) -> None:
-        lines = (tmp_path / "work" / "summary.txt").read_text(encoding="utf-8").splitlines()
+    def test_the_summary_marks_the_feature(self, features: Run, finished: Path) -> None:
+        lines = (finished / "work" / "summary.txt").read_text(encoding="utf-8").splitlines()
         marked = [line.split("  ")[0] for line in lines if line.startswith(("flow", "clips"))]
         assert marked == ["flow", "clips, untrained"]
 
@@ -131,20 +147,20 @@ class TestMarking:
     @pytest.mark.parametrize(
         ("name", "ending"), [("rtfm", "_i3d.npy"), ("crop-files", "__0.npy"), ("sultani", "_C.txt")]
     )
-    def test_exported_file_names_are_marked(self, features: Run, tmp_path: Path, name: str, ending: str) -> None:
+    def test_exported_file_names_are_marked(self, features: Run, finished: Path, name: str, ending: str) -> None:
         code, out, _ = features("export", "clips", "videos/test", "--format", name, "--out", "out")
         assert code == 0 and f"läufer_untrained{ending}" in out
-        written = {path.name for path in (tmp_path / "out").iterdir()}
+        written = {path.name for path in (finished / "out").iterdir()}
         assert written == {f"{video}_untrained{ending}" for video in ("fußgänger", "läufer")}
 
     @pytest.mark.integration
     @pytest.mark.parametrize(
         "layout", [["videos", "--format", "arnet"], ["videos", "--format", "mist"], ["--layout", "rtfm"]]
     )
-    def test_formats_with_fixed_names_are_not_exported(self, features: Run, tmp_path: Path, layout: list[str]) -> None:
+    def test_formats_with_fixed_names_are_not_exported(self, features: Run, finished: Path, layout: list[str]) -> None:
         code, _, err = features("export", "clips", *layout, "--out", "out")
         assert code == 2 and "come from an untrained network, which file names cannot show" in err
-        assert not (tmp_path / "out").exists()
+        assert not (finished / "out").exists()
 
     def test_match_rejects_untrained_features(self, features: Run) -> None:
         features("export", "clips", "videos/test", "--out", "out")

@@ -128,10 +128,11 @@ def test_cubes_of_real_frames_match_the_reference(shared, golden, clip):
     import av
 
     with av.open(str(shared / f"data/ucsdped2/clips/Test{clip + 1:03d}.mkv")) as file:
-        frames = [frame.to_ndarray(format="rgb24") for frame in file.decode(video=0)]
+        frames = list(file.decode(video=0))
     clip_frames = [frame for frame in golden["context_frames"] if clip_of(frame)[0] == clip]
     for frame in clip_frames:
-        images = [frames[number] for number in window_indices(*clip_of(frame)[1:], 2, "hard")]
+        numbers = window_indices(*clip_of(frame)[1:], 2, "hard")
+        images = [frames[number].to_ndarray(format="rgb24") for number in numbers]
         cubes = crop_cubes(images, golden[f"stc_{frame:04d}_boxes"], 32)
         for channel in range(3):
             np.testing.assert_array_equal(cubes[..., channel], golden[f"stc_{frame:04d}_cubes"])
