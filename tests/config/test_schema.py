@@ -119,7 +119,7 @@ def test_missing_file_is_reported(tmp_path: Path) -> None:
 def test_every_shipped_config_can_be_planned(project: Path, shared: Path) -> None:
     weights = (shared / "weights", shared / "data" / "ucsdped2")
     for path in (project / "config").glob("*.yaml"):
-        config = load_config(path, root=shared, weights=weights)
+        config = load_config(path, root=None if path.name == "config.yaml" else shared, weights=weights)
         with allow_missing_weights():
             stages = resolve(config, open_dataset(config).name)
         missing = missing_weights([stages.recipes, [stage.recipe for stage in stages.models]])
