@@ -7,6 +7,7 @@ Start with `run_loader`, which turns a config into a `run`, and `planner`, which
 - The plan: `plan` is the file that jobs read; `dependencies`, `segment_jobs` and `_shared_jobs` shape its DAG.
 - Snakemake: `workflow` is what the rules call, with `snakemake_config`, `job_resources`, `job_labels` and
   `backend_names`. `launcher` starts it for `features run`, unless `_direct` can run the jobs in a row.
+- As a module of another workflow: `_embedding`.
 - A job: `job` calls one of the `steps`, and writes one of the `receipts`; `job_logging`, `progress`, `artifact_wait`,
   `out_of_memory`.
 - Models' inputs and scores: `model_inputs`, `ground_truth`, `baseline_footage`, `score_cache`, `part_store`.
