@@ -2,6 +2,8 @@
 
 import os
 import sys
+from functools import wraps
+from importlib import import_module
 
 import pytest
 from markupsafe import Markup
@@ -20,6 +22,12 @@ def skip_unobserved_work(item: pytest.Item, patch: pytest.MonkeyPatch) -> None:
         patch.setattr(os, "fsync", os.fstat)
         patch.setattr(Disk, "sync", staticmethod(os.fstat))
     if "features.pipeline.steps.report" in sys.modules and not item.path.is_relative_to(TESTS / "report"):
-        patch.setattr("features.report.charts.plot_bars", lambda *arguments: Markup())
+        _replace(patch, "features.report.charts", "plot_bars", Markup())
         if not getattr(module, "FIGURES", False):
-            patch.setattr("features.pipeline.steps.report.write_figures", lambda *arguments: [])
+            _replace(patch, "features.pipeline.steps.report", "write_figures", [])
+
+
+def _replace(patch, module, name, result):
+    """Make a function return `result`. It keeps its signature, which the tests of releases check."""
+    original = getattr(import_module(module), name)
+    patch.setattr(f"{module}.{name}", wraps(original)(lambda *arguments: result))

@@ -96,7 +96,7 @@ def _move_into(source: DataSource, complete: Path, root: Path) -> None:
     if source._is_in(root):
         raise DatasetError(f"{target} has appeared in the meantime, and is kept; run the command again")
     inherit_permissions(complete)
-    complete.rename(target)
+    complete.replace(target)
 
 
 def _report(text: str) -> None:
