@@ -14,6 +14,7 @@ from examples.segments_from_npz import shanghaitech_weak
 from features.config.defaults import DEFAULT_MOTION
 from features.config.schema import read_config_keys
 from features.config.writer import write_config
+from features.extract.pretrained.downloads import download_weights
 from features.store.library import Library
 
 DETECTOR, BACKBONE, CHECKPOINT = "onnx/yolox_nano.onnx", "mobilenet_v2_imagenet.pt", "stgnf/ShanghaiTech_85_9.tar"
@@ -28,6 +29,7 @@ class Experiment:
     root      prepares the dataset in a folder, and returns its root
     features  added to those of the config, or replacing them; with `motion`, the window speed is a baseline
     also      further protocols, whose rows name them
+    downloads  weights that come from their publisher, not from the external data
     """
 
     data: str
@@ -38,6 +40,7 @@ class Experiment:
     models: list[dict[str, Any]]
     features: Mapping[str, Any]
     also: tuple[str, ...] = ()
+    downloads: tuple[str, ...] = ()
 
 
 def write_skeletons(folder: Path) -> Path:
@@ -136,10 +139,11 @@ EXPERIMENTS = {
         "UCSD Ped2, test clips 1 to 8",
         "ucsdped2-places",
         lambda folder: ped2_folder(),
-        (DETECTOR, BACKBONE),
+        (DETECTOR,),
         "raw",
         [{"name": "gru", "folds": 4, "seeds": [0, 1, 2]}, {"name": "cells", "folds": 4}],
-        {"motion": DEFAULT_MOTION, "maps": {"backend": "mobilenet", "weights": BACKBONE}},
+        {"motion": DEFAULT_MOTION, "maps": {"backend": "timm", "model": "resnet18.a1_in1k"}},
+        downloads=("hf-hub:timm/resnet18.a1_in1k",),
     ),
 }
 
@@ -149,6 +153,9 @@ def measure(experiment: Experiment, folder: Path, cores: int) -> list[Comparison
     keys = read_config_keys(PROJECT / "config" / f"{experiment.config}.yaml")
     root, work = experiment.root(folder / experiment.config), folder / "work" / experiment.config
     weights = [str(shared("weights", needs=experiment.weights))] if experiment.weights else []
+    for name in experiment.downloads:
+        download_weights(name, folder / "weights")
+    weights.append(str(folder / "weights"))
     paths = {"root": str(root), "weights": weights, "store": str(folder / "store"), "work": str(work)}
     features = {**keys["features"], **experiment.features}
     protocols = list(dict.fromkeys([*keys["protocols"], experiment.protocol, *experiment.also]))
