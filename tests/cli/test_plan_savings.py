@@ -44,7 +44,7 @@ def test_a_short_run_is_not_advised_as_it_starts(tmp_path):
 
 @pytest.mark.parametrize("flag", ["amx_bf16", "avx512_bf16", "avx512f", None])
 def test_rounding_comes_before_a_shorter_schedule(tmp_path, monkeypatch, flag):
-    monkeypatch.setattr("features.extract.runtime._precision.CPU_INFO", tmp_path / "cpuinfo")
+    monkeypatch.setattr("features.extract.runtime._precision._CPU_INFO", tmp_path / "cpuinfo")
     if flag:
         (tmp_path / "cpuinfo").write_text(f"flags\t: avx2 {flag} fma\n")
     text = brief_plan(inspect_run(ucf_crime(tmp_path, (2, 1, 2048), [{"name": "arnet", "epochs": 5000}])))

@@ -8,22 +8,22 @@ import logging
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import cache
-from pathlib import Path
 from typing import Annotated, Any, Literal, TypeVar
 
 from pydantic import Field
+
+from features.utils.system import _CPU_INFO
 
 ValueT = TypeVar("ValueT")
 CUDNN_FLAGS = {"enabled": True, "benchmark": False, "deterministic": True}
 # The option of a network without autocast. Its default is in no key.
 Float32Precision = Annotated[Literal["float32", "tf32"], Field(exclude_if=lambda precision: precision == "float32")]
-CPU_INFO = Path("/proc/cpuinfo")
 
 
 def cpu_has_bfloat16() -> bool:
     """Return whether this CPU is known to multiply bfloat16 in hardware. It does not import torch, so plans can ask."""
     try:
-        return not {"amx_bf16", "avx512_bf16"}.isdisjoint(CPU_INFO.read_text().split())
+        return not {"amx_bf16", "avx512_bf16"}.isdisjoint(_CPU_INFO.read_text().split())
     except OSError:
         return False
 
