@@ -16,6 +16,7 @@ from features.datasets._splits import VALIDATION
 from features.datasets.annotations.labels import FrameLabels
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, Dataset, DatasetOptions, Split, Video
 from features.datasets.discovery.videos import LABELS_FOLDER
+from features.datasets.sources import DataSource
 from features.errors import ConfigError, DatasetError
 from features.store.digest import digest
 from features.utils.formatting import format_count
@@ -212,6 +213,10 @@ class HoldOut(Dataset):
                 "count only in the video-level AUC"
             )
         return notes
+
+    def data_sources(self) -> Sequence[DataSource]:
+        """Return the whole dataset's sources."""
+        return self.whole.data_sources()
 
     def labelling(self) -> str:
         """Return instructions for getting frame labels of the scored videos."""
