@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=schema.json
 # The default detector on a one-class benchmark, by default UCSD Ped2. It needs no weights and no GPU.
 #   features run --config-file unusual --get-data
-#   features run --config-file unusual --get-data --config dataset=avenue
+# For another benchmark, add for example --config dataset=avenue.
 dataset: ucsd
 work: work/unusual/{dataset}
 

@@ -4,8 +4,13 @@ A plug-in may also import from other modules: almost every released name without
 Importing this module loads no network library, so plug-ins can be imported at planning time.
 """
 
-from features.datasets.annotations.labels import FrameLabels, IntervalLabels
-from features.datasets.base import Dataset, Video
+from features.datasets.annotations.benchmark_labels import LabelSet
+from features.datasets.annotations.folder_annotations import abnormal_runs
+from features.datasets.annotations.labels import FrameLabels, IntervalLabels, MaskFile
+from features.datasets.base import Annotation, Dataset, OfficialCounts, Split, Video
+from features.datasets.benchmarks.base_numbered import BenchmarkTotals, ClipLayout, NumberedBenchmark
+from features.datasets.benchmarks.base_pose import PoseClip, PoseDataset
+from features.datasets.benchmarks.base_weak import WeakDataset, WeakEntry
 from features.datasets.sources import DataSource
 from features.extract.boxes.backend import DETECTOR, BoxBackend, BoxBackendRecipe, FrameBlock, unscored_rows
 from features.extract.clips.backend import ClipBackend, ClipBackendRecipe
@@ -32,13 +37,16 @@ from features.validation import require_known
 
 __all__ = [
     "DETECTOR",
+    "Annotation",
     "ArraySpec",
     "Artifact",
     "ArtifactWriter",
+    "BenchmarkTotals",
     "BoxBackend",
     "BoxBackendRecipe",
     "ClipBackend",
     "ClipBackendRecipe",
+    "ClipLayout",
     "ClipRows",
     "Context",
     "Cuts",
@@ -55,26 +63,36 @@ __all__ = [
     "FramePoses",
     "IntervalLabels",
     "Invariant",
+    "LabelSet",
     "Machine",
+    "MaskFile",
     "Model",
     "ModelRecipe",
+    "NumberedBenchmark",
+    "OfficialCounts",
     "PairBackend",
     "PlainRecipe",
     "PoseBackend",
     "PoseBackendRecipe",
+    "PoseClip",
+    "PoseDataset",
     "Progress",
     "ProgressCallback",
     "Recipe",
     "ScoresWriter",
     "Smoothing",
+    "Split",
     "TableWriter",
     "TrackBackend",
     "TrackBackendRecipe",
     "TrackingResult",
     "Video",
     "VideoInput",
+    "WeakDataset",
+    "WeakEntry",
     "Weights",
     "Workload",
+    "abnormal_runs",
     "canonical_order",
     "find_weights",
     "has_area",

@@ -3,15 +3,23 @@
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from features.datasets.annotations.benchmark_labels import LabelSet
-from features.datasets.annotations.folder_annotations import abnormal_runs
-from features.datasets.annotations.labels import MaskFile
-from features.datasets.base import Annotation, OfficialCounts, Split
-from features.datasets.benchmarks.base_numbered import BenchmarkTotals, ClipLayout, NumberedBenchmark
-from features.datasets.benchmarks.base_pose import PoseClip, PoseDataset
-from features.datasets.benchmarks.base_weak import WeakDataset, WeakEntry
 from features.errors import DatasetError
-from features.plugin import reading
+from features.plugin import (
+    Annotation,
+    BenchmarkTotals,
+    ClipLayout,
+    LabelSet,
+    MaskFile,
+    NumberedBenchmark,
+    OfficialCounts,
+    PoseClip,
+    PoseDataset,
+    Split,
+    WeakDataset,
+    WeakEntry,
+    abnormal_runs,
+    reading,
+)
 
 SPLITS: tuple[Split, ...] = ("train", "test")
 
