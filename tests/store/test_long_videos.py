@@ -125,15 +125,16 @@ for file in sys.argv[1:]:
 
 @pytest.mark.integration
 @pytest.mark.parametrize(("file_format", "mebibytes"), [("zarr", 0.2), ("hdf5", 1.2)])
-def test_memory_of_each_open_file(tmp_path, file_format, mebibytes):
+def test_memory_of_each_open_file(tmp_path, monkeypatch, file_format, mebibytes):
     def write(out):
         out.add(ArraySpec("a", "uint8", (4096,)))
         out.append("a", np.ones((4000, 4096), np.uint8))
 
     file = stored(tmp_path, "flow", write, file_format).address
     copies = [shutil.copy(file, tmp_path / f"{number}{''.join(file.suffixes)}") for number in range(12)]
+    monkeypatch.delenv("GLIBC_TUNABLES", raising=False)  # with huge pages, memory grows in steps of 2 MiB
     resident = list(map(int, subprocess.check_output([sys.executable, "-c", LOADER, *copies]).split()))
-    assert (resident[-1] - resident[1]) / 10 < mebibytes * 2**20
+    assert np.median(np.diff(resident)) < mebibytes * 2**20
 
 
 @pytest.mark.parametrize("ticks", [[[7, 1001, 50]], [[7, 1001, 20], [30_000, 500, 30]]])
