@@ -6,12 +6,12 @@ from features.config.event_labeler import resolve_labeler
 from features.datasets.base import Video
 from features.evaluate._caveats import RESULTS_ROLE
 from features.evaluate.recipe import EvaluationRecipe
-from features.pipeline._evaluated import EVALUATED_SPLITS as EVALUATED_SPLITS
-from features.pipeline._evaluated import all_test_videos_annotated as all_test_videos_annotated
-from features.pipeline._evaluated import evaluated_features as evaluated_features
-from features.pipeline._evaluated import merged_features
-from features.pipeline._evaluated import resolve_evaluation as resolve_evaluation
-from features.pipeline._result_caveats import declared_caveats, seed_family
+from features.pipeline._evaluation.evaluated import EVALUATED_SPLITS as EVALUATED_SPLITS
+from features.pipeline._evaluation.evaluated import all_test_videos_annotated as all_test_videos_annotated
+from features.pipeline._evaluation.evaluated import evaluated_features as evaluated_features
+from features.pipeline._evaluation.evaluated import merged_features
+from features.pipeline._evaluation.evaluated import resolve_evaluation as resolve_evaluation
+from features.pipeline._evaluation.result_caveats import declared_caveats, seed_family
 from features.pipeline.baseline_footage import training_footage
 from features.pipeline.run import Run, VideoSelection
 from features.store.digest import artifact_key, digest

@@ -10,7 +10,7 @@ from features.datasets.base import Video
 from features.errors import StoreError
 from features.extract.frames.alignment import transform_for_image
 from features.models.base import FrameTruth
-from features.pipeline._recordings import frame_time_base
+from features.pipeline._planning.recordings import frame_time_base
 from features.pipeline.run import Run
 from features.utils.run_lengths import encode_runs
 from features.video.index import VideoIndex

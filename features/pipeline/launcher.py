@@ -14,8 +14,8 @@ from pathlib import Path
 from features.errors import ConfigError, FeaturesError
 from features.installation import workflow_folder
 from features.pipeline._direct.conditions import DECLINED, DIRECT_MARKER, THREAD_VARIABLES
-from features.pipeline._job_warnings import WarningPrinter
-from features.pipeline._training_progress import read_estimate
+from features.pipeline._reporting.job_warnings import WarningPrinter
+from features.pipeline._training.training_progress import read_estimate
 from features.pipeline.job import PROGRESS_FOLDER
 from features.pipeline.job_logging import logged_errors
 from features.pipeline.plan import PLAN_VARIABLE, Batch, Plan, load_plan, receipt_path

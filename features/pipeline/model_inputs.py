@@ -11,7 +11,7 @@ import numpy as np
 
 from features.config.stages import ModelStage
 from features.models.base import Features, FrameTruth
-from features.pipeline._validation_videos import as_validation_video
+from features.pipeline._training.validation_videos import as_validation_video
 from features.pipeline.ground_truth import load_ground_truth
 from features.pipeline.run import Run
 from features.store.artifact import Artifact

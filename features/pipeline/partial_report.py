@@ -8,7 +8,7 @@ covers a job that was killed, for example for lack of memory, and so could recor
 from collections.abc import Collection
 
 from features.errors import FeaturesError
-from features.pipeline._job_warnings import forwarding_warnings
+from features.pipeline._reporting.job_warnings import forwarding_warnings
 from features.pipeline.dependencies import JobId
 from features.pipeline.job import PROGRESS_FOLDER, Job
 from features.pipeline.job_logging import logged_errors, logging_to

@@ -26,11 +26,11 @@ from features.config.stages import ModelStage
 from features.config.writer import _origin_of
 from features.extract.pretrained.weights import allow_missing_weights
 from features.extract.runtime.gpus import resolves_to_gpu
-from features.pipeline import _gpu_batches
 from features.pipeline._embedding.targets import recorded_plans
-from features.pipeline._evaluated import merges_training
-from features.pipeline._report_outputs import outputs_digest
-from features.pipeline._validation_videos import wants_validation
+from features.pipeline._evaluation.evaluated import merges_training
+from features.pipeline._planning import gpu_batches
+from features.pipeline._reporting.report_outputs import outputs_digest
+from features.pipeline._training.validation_videos import wants_validation
 from features.pipeline.checks._label_lengths import require_fitting_labels
 from features.pipeline.checks.required_weights import require_weights
 from features.pipeline.estimates._models import declared_megabytes, declared_seconds
@@ -58,7 +58,7 @@ from features.pipeline.videos import write_planned_videos
 
 JOB_SECONDS = 600.0
 MAX_GROUPS = 500
-NETWORK_STARTUP_SECONDS = _gpu_batches.STARTUP_SECONDS
+NETWORK_STARTUP_SECONDS = gpu_batches.STARTUP_SECONDS
 # Plan folders are kept for a while: a run may still be using one, receipts provide timings, and users read the logs.
 # The folder of a run without jobs holds only the plan, and is deleted after a day.
 PLAN_RETENTION_SECONDS = 14 * 86_400.0
@@ -274,7 +274,7 @@ def _split_gpu_feature(
     jobs = min(math.ceil(total / JOB_SECONDS), MAX_GROUPS)
     feeding = resources._cores_to_feed(forecast.rates.cores(forecast.run.stages.feature(rule)))
     gpus = 1 if parts else max(1, resources.gpus)  # the parts already occupy all of them
-    return _gpu_batches.split_for_gpus(rows, seconds[rows], jobs, gpus, feeding, resources.minutes)
+    return gpu_batches.split_for_gpus(rows, seconds[rows], jobs, gpus, feeding, resources.minutes)
 
 
 def _batch_maker(
@@ -309,8 +309,8 @@ def _segment_jobs(forecast: Forecast, rule: str, seconds: np.ndarray, cores: int
         return np.zeros(len(seconds), np.int64)
     job_seconds = max(min(JOB_SECONDS, total / (max(1, gpus.gpus) if gpus else cores)), total / MAX_GROUPS)
     if gpus:  # two parts and their join must be worth three start-ups
-        longest = 60 * gpus.minutes / _gpu_batches.TIME_MARGIN
-        job_seconds = min(max(job_seconds, 3 * _gpu_batches.MIN_SECONDS), longest)
+        longest = 60 * gpus.minutes / gpu_batches.TIME_MARGIN
+        job_seconds = min(max(job_seconds, 3 * gpu_batches.MIN_SECONDS), longest)
     return segment_job_counts(run.config, forecast.frames("index"), seconds, job_seconds)
 
 

@@ -1,6 +1,6 @@
 """The summary of a run that had nothing to compute."""
 
-from features.pipeline._work_rows import record_reuse
+from features.pipeline._reporting.work_rows import record_reuse
 from features.pipeline.run import Run
 
 

@@ -13,10 +13,10 @@ from features.datasets._splits import VALIDATION
 from features.datasets.annotations.folder_annotations import abnormal_runs
 from features.datasets.base import Annotation, Dataset, Video
 from features.models.base import Supervision
-from features.pipeline._demand import needed_videos
-from features.pipeline._metadata_digest import metadata_digest
-from features.pipeline._recordings import build_index
-from features.pipeline._validation_videos import (
+from features.pipeline._planning.demand import needed_videos
+from features.pipeline._planning.metadata_digest import metadata_digest
+from features.pipeline._planning.recordings import build_index
+from features.pipeline._training.validation_videos import (
     find_validation_rows,
     offered_rows,
     validation_digest,

@@ -19,7 +19,7 @@ from features.datasets.precomputed.matching import attach_precomputed, require_p
 from features.datasets.sources import _INPUTS, _MissingData
 from features.errors import ConfigError
 from features.extract.clips._crop_axis import configured_crop_axis
-from features.pipeline._validation_videos import (
+from features.pipeline._training.validation_videos import (
     labelled_validation_videos,
     open_validation,
     wants_validation,

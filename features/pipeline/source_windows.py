@@ -16,7 +16,7 @@ from features.config.resolve import resolve
 from features.config.schema import Config, load_config
 from features.datasets.base import Video
 from features.errors import FeaturesError, NotStored, SourceError, StoreError
-from features.pipeline._validation_videos import listed_with_validation
+from features.pipeline._training.validation_videos import listed_with_validation
 from features.pipeline.run_loader import open_dataset
 from features.report.footage import Footage
 from features.store._links import writable_path

@@ -10,7 +10,7 @@ import numpy as np
 
 from features.config.schema import Config
 from features.datasets.base import Recording, Video, files_of
-from features.pipeline._recordings import build_index, index_rate
+from features.pipeline._planning.recordings import build_index, index_rate
 from features.pipeline.videos import RunVideos
 from features.registry import find
 from features.store.digest import digest

@@ -19,7 +19,7 @@ import numpy as np
 
 from features.datasets.base import Video
 from features.errors import ConfigError, StoreError
-from features.pipeline._recordings import index_rate
+from features.pipeline._planning.recordings import index_rate
 from features.pipeline.plan import SHARD_SIZE, Plan
 from features.utils.atomic import atomic_write, write_text
 from features.video.index import VideoIndex

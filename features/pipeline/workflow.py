@@ -17,7 +17,6 @@ from features.config.yaml_loader import read_yaml
 from features.errors import ConfigError, FeaturesError
 from features.extract.feature import FeatureRecipe
 from features.installation import default_config
-from features.pipeline._code_changes import code_notices
 from features.pipeline._embedding.imports import Import, current_import
 from features.pipeline._embedding.targets import (
     STEP_KINDS,
@@ -28,8 +27,9 @@ from features.pipeline._embedding.targets import (
     save_targets,
     unchanged_targets,
 )
-from features.pipeline._report_outputs import has_outputs, report_path
-from features.pipeline._shared_jobs import share_jobs
+from features.pipeline._planning.shared_jobs import share_jobs
+from features.pipeline._reporting.code_changes import code_notices
+from features.pipeline._reporting.report_outputs import has_outputs, report_path
 from features.pipeline.checks.config_errors import check_config
 from features.pipeline.checks.required_weights import describe_missing_weights, required_weights
 from features.pipeline.checks.trainable import UntrainableModels

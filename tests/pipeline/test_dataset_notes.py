@@ -2,7 +2,7 @@
 
 import pytest
 
-from features.pipeline._result_caveats import dataset_notes
+from features.pipeline._evaluation.result_caveats import dataset_notes
 from features.pipeline.run_loader import open_run
 from tests.support.lab import Lab, write_video
 

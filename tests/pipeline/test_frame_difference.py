@@ -9,7 +9,7 @@ import features
 from features.evaluate.curves import read_curves
 from features.extract.feature import VideoInput
 from features.extract.frames.stored import StoredFrames
-from features.pipeline import _frame_differences
+from features.pipeline._evaluation import frame_differences
 from features.pipeline.receipts import write_receipt
 from tests.support.lab import Lab, do, order, write_video
 
@@ -49,11 +49,11 @@ def expected(lab, codec="lossless"):
 def test_it_is_measured_while_a_feature_reads_the_video(lab, monkeypatch, codec):
     scores, reads = run(lab, monkeypatch, features={"frames": codec, "boxes": "motion"})
     assert reads == [] and scores == pytest.approx(expected(lab, codec))
-    assert not list((lab.folder / "work" / _frame_differences.CACHE_FOLDER).iterdir())
+    assert not list((lab.folder / "work" / frame_differences.CACHE_FOLDER).iterdir())
 
 
 def test_it_is_the_same_without_the_work_folder(lab, monkeypatch):
-    cache = lab.folder / "work" / _frame_differences.CACHE_FOLDER
+    cache = lab.folder / "work" / frame_differences.CACHE_FOLDER
     scores, reads = run(lab, monkeypatch, lambda: shutil.rmtree(cache), features={"boxes": "motion"})
     assert reads == [(0, 53)] and scores == pytest.approx(expected(lab))
 
@@ -61,7 +61,7 @@ def test_it_is_the_same_without_the_work_folder(lab, monkeypatch):
 @pytest.mark.parametrize("wrong_seek", [False, True])
 def test_segments_are_checked_where_they_meet(lab, monkeypatch, wrong_seek):
     def spoil():
-        for file in (lab.folder / "work").glob(f"{_frame_differences.CACHE_FOLDER}/*/[1-9]*.npy") if wrong_seek else ():
+        for file in (lab.folder / "work").glob(f"{frame_differences.CACHE_FOLDER}/*/[1-9]*.npy") if wrong_seek else ():
             np.save(file, np.load(file) + 1)
 
     scores, reads = run(lab, monkeypatch, spoil, features={"frames": "lossless"}, segment_frames=26)

@@ -8,8 +8,8 @@ import torch
 from features.cli.shared.progress import show_progress
 from features.models._progress import listening, training_part
 from features.models.training import CheckpointPaths, TrainingSchedule, train_steps
-from features.pipeline._job_warnings import WarningPrinter, forwarding_warnings
-from features.pipeline._training_progress import TrainingProgress, read_estimate
+from features.pipeline._reporting.job_warnings import WarningPrinter, forwarding_warnings
+from features.pipeline._training.training_progress import TrainingProgress, read_estimate
 from features.pipeline.job_logging import LOGGER
 from features.pipeline.launcher import RuleProgress
 from tests.support.lab import write_video

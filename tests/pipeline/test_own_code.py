@@ -18,7 +18,7 @@ from features.config.schema import load_config, read_config
 from features.errors import ConfigError, UserCodeError
 from features.evaluate.scores import Scores
 from features.extract.clips.segments import average_segments
-from features.pipeline._code_changes import code_notices
+from features.pipeline._reporting.code_changes import code_notices
 from features.pipeline.inspection import inspect_run
 from features.pipeline.receipts import write_receipt
 from features.pipeline.snakemake_config import reparse_config

@@ -21,7 +21,7 @@ from features.config.schema import load_config, read_config
 from features.config.stages import Stages
 from features.errors import ConfigError, UserCodeError
 from features.extract.cubes.crop import crop_bounds
-from features.pipeline._code_changes import code_notices
+from features.pipeline._reporting.code_changes import code_notices
 from features.pipeline.inspection import inspect_run
 from tests.pipeline.test_own_code import VIDEO, edit, run, steps
 

@@ -96,7 +96,7 @@ def _run_locked(file: Path, planned: "Run", cores: int, get_weights: bool, brief
     from features.cli.plan import brief_plan
     from features.config.writer import _origin_of
     from features.pipeline._direct.conditions import DIRECT_MARKER, can_run_directly
-    from features.pipeline._idle_run import has_all_features, is_up_to_date
+    from features.pipeline._planning.idle_run import has_all_features, is_up_to_date
     from features.pipeline.checks.weights_prompt import get_missing_weights
     from features.pipeline.inspection import inspect_run
     from features.pipeline.launcher import run_workflow
@@ -135,7 +135,7 @@ def _run_locked(file: Path, planned: "Run", cores: int, get_weights: bool, brief
 
 def _follow(updates: "Iterator[Sequence[RuleProgress]]", folder: Path, brief: bool) -> str:
     """Show the progress of a run, and print its table as soon as there is one. Returns the printed text."""
-    from features.pipeline._report_outputs import EARLY_TABLE
+    from features.pipeline._reporting.report_outputs import EARLY_TABLE
     from features.pipeline.job import _EARLY_RESULTS, PROGRESS_FOLDER
 
     results = folder / PROGRESS_FOLDER / (EARLY_TABLE if brief else _EARLY_RESULTS)
@@ -178,8 +178,8 @@ def _calibrate(run: "Run", brief: bool) -> None:
 
 def _print_results(run: "Run", brief: bool, idle: bool, printed: str = "") -> None:
     """Print the screen or the whole summary, without a start that has been `printed`. An `idle` run wrote neither."""
-    from features.pipeline._report_outputs import read_screen
-    from features.pipeline._work_rows import record_reuse
+    from features.pipeline._reporting.report_outputs import read_screen
+    from features.pipeline._reporting.work_rows import record_reuse
 
     work, next_step = run.config.work, getattr(run.dataset, "next_step", ())  # the demo ends with it
     reused = record_reuse(run) if idle else None

@@ -14,7 +14,7 @@ from features.evaluate.events import _is_mostly_at_maximum
 from features.evaluate.scores import Scores
 from features.extract.poses.table import IDS, read_people
 from features.models.events import median_smooth
-from features.pipeline._validation_videos import listed_with_validation
+from features.pipeline._training.validation_videos import listed_with_validation
 from features.pipeline.run_loader import open_dataset
 from features.pipeline.sources import cached_index, recording_index
 from features.report.footage import Footage

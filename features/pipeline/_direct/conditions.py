@@ -6,7 +6,7 @@ import sys
 from features.cluster.resources import _on_this_host
 from features.config.yaml_loader import read_yaml
 from features.installation import workflow_folder
-from features.pipeline._idle_run import has_all_features
+from features.pipeline._planning.idle_run import has_all_features
 from features.pipeline.run import Run
 from features.registry import _plugin_packages
 

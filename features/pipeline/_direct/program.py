@@ -21,8 +21,14 @@ from features.errors import FeaturesError
 from features.installation import workflow_folder
 from features.pipeline._direct.conditions import DECLINED, THREAD_VARIABLES, can_run_directly
 from features.pipeline._direct.loop import run_in_order
-from features.pipeline._report_outputs import report_path
-from features.pipeline._shared_jobs import MODEL_RULES, _describe_exit, _flush_streams, _run_and_exit, share_jobs
+from features.pipeline._planning.shared_jobs import (
+    MODEL_RULES,
+    _describe_exit,
+    _flush_streams,
+    _run_and_exit,
+    share_jobs,
+)
+from features.pipeline._reporting.report_outputs import report_path
 from features.pipeline.checks.config_errors import check_config
 from features.pipeline.job import _MODEL_IMPORTS
 from features.pipeline.job_resources import JobResources

@@ -11,11 +11,11 @@ from features.datasets.discovery.videos import skipped_image_notes
 from features.errors import StoreError
 from features.evaluate.evaluation import Evaluation
 from features.evaluate.scores import Scores
-from features.pipeline._code_changes import own_model_notes
 from features.pipeline._coverage.clip_shapes import with_shape_caveats
-from features.pipeline._report_outputs import EARLY_TABLE, outputs_digest, record_outputs
-from features.pipeline._result_caveats import dataset_notes, seed_family
-from features.pipeline._work_rows import work_rows
+from features.pipeline._evaluation.result_caveats import dataset_notes, seed_family
+from features.pipeline._reporting.code_changes import own_model_notes
+from features.pipeline._reporting.report_outputs import EARLY_TABLE, outputs_digest, record_outputs
+from features.pipeline._reporting.work_rows import work_rows
 from features.pipeline.evaluation_key import evaluation_key
 from features.pipeline.failed_models import run_without_failed_models
 from features.pipeline.job import _EARLY_RESULTS, Job

@@ -14,8 +14,8 @@ from features.evaluate.evaluation import System
 from features.evaluate.recipe import BaselineRecipe
 from features.extract.feature import VideoInput
 from features.extract.frames.recipe import FramesRecipe
-from features.pipeline._frame_differences import DifferencedVideo
-from features.pipeline._result_caveats import input_caveats
+from features.pipeline._evaluation.frame_differences import DifferencedVideo
+from features.pipeline._evaluation.result_caveats import input_caveats
 from features.pipeline.baseline_footage import training_footage
 from features.pipeline.model_inputs import open_features
 from features.pipeline.part_store import Part, PartStore

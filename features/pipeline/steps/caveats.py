@@ -20,9 +20,9 @@ from features.pipeline._coverage.coordinates import coordinate_warnings
 from features.pipeline._coverage.missed_people import missed_people_warnings
 from features.pipeline._coverage.unscored import unscored_caveats
 from features.pipeline._coverage.weak_poses import untracked_weak_rows
-from features.pipeline._result_caveats import ground_truth_inputs as ground_truth_inputs
-from features.pipeline._result_caveats import is_ground_truth as is_ground_truth
-from features.pipeline._result_caveats import untrained_features as untrained_features
+from features.pipeline._evaluation.result_caveats import ground_truth_inputs as ground_truth_inputs
+from features.pipeline._evaluation.result_caveats import is_ground_truth as is_ground_truth
+from features.pipeline._evaluation.result_caveats import untrained_features as untrained_features
 from features.pipeline.run import Run
 from features.report.data import ModelInfo
 from features.utils.formatting import format_count

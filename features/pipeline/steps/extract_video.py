@@ -18,7 +18,7 @@ from features.extract.runtime._fallbacks import collect_fallbacks
 from features.extract.runtime._gpu_order import device_of_run
 from features.extract.runtime._own_code import plugins_on
 from features.extract.runtime.devices import configure_machine
-from features.pipeline._frame_differences import DifferencedVideo
+from features.pipeline._evaluation.frame_differences import DifferencedVideo
 from features.pipeline.job import raise_if_cancelled
 from features.pipeline.job_logging import LOGGER
 from features.pipeline.provisional_index import confirm_and_cache

@@ -4,7 +4,7 @@ from features.datasets._splits import VALIDATION
 from features.datasets.precomputed.boxes import check_boxes
 from features.errors import SourceError
 from features.pipeline._embedding.targets import record_targets
-from features.pipeline._result_caveats import dataset_notes
+from features.pipeline._evaluation.result_caveats import dataset_notes
 from features.pipeline.checks.required_weights import require_weights
 from features.pipeline.estimates.sizes import check_disk_space
 from features.pipeline.ground_truth import video_metadata_json

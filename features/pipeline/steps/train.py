@@ -21,7 +21,7 @@ from features.models._user_model.checkpoints import Checkpoints
 from features.models.base import Features, Model
 from features.models.scores import SCORES
 from features.pipeline._coverage.missed_people import warn_of_missed_people
-from features.pipeline._validation_videos import (
+from features.pipeline._training.validation_videos import (
     VALIDATION_SOURCES,
     validation_digest,
     validation_sources,

@@ -13,7 +13,7 @@ from features.cli import main
 from features.cluster.resources import Resources
 from features.errors import Transient
 from features.pipeline import planner
-from features.pipeline._gpu_batches import split_for_gpus
+from features.pipeline._planning.gpu_batches import split_for_gpus
 from features.pipeline.dependencies import Dependencies
 from features.pipeline.estimates.forecast import Forecast
 from features.pipeline.receipts import failed_videos

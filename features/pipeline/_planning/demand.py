@@ -6,7 +6,12 @@ import numpy as np
 
 from features.config.stages import ModelStage
 from features.errors import ConfigError
-from features.pipeline._evaluated import EVALUATED_SPLITS, evaluated_features, merged_features, resolve_evaluation
+from features.pipeline._evaluation.evaluated import (
+    EVALUATED_SPLITS,
+    evaluated_features,
+    merged_features,
+    resolve_evaluation,
+)
 from features.registry import nearest
 
 if TYPE_CHECKING:

@@ -9,8 +9,8 @@ from features.datasets.base import Split
 from features.evaluate import _caveats
 from features.models._fusion import STANDARDISED_CAVEAT, FusionRecipe
 from features.models.folds import SAME_VIDEOS, FoldsRecipe
-from features.pipeline._evaluated import has_estimated_lengths
-from features.pipeline._validation_videos import validation_caveats, without_unused_notes
+from features.pipeline._evaluation.evaluated import has_estimated_lengths
+from features.pipeline._training.validation_videos import validation_caveats, without_unused_notes
 from features.pipeline.run import Run
 
 # The words with which a dataset's note says that it is not the whole benchmark.

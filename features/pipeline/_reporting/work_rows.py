@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import numpy as np
 
-from features.pipeline._result_caveats import untrained_features
+from features.pipeline._evaluation.result_caveats import untrained_features
 from features.pipeline.evaluation_key import evaluation_key, resolve_evaluation, select_evaluated_videos
 from features.pipeline.receipts import Receipt
 from features.pipeline.run import Run, VideoSelection

@@ -1,6 +1,6 @@
 """Recognition of a run that has nothing to do, so that a command need not start Snakemake to find that out."""
 
-from features.pipeline._report_outputs import outputs_digest
+from features.pipeline._reporting.report_outputs import outputs_digest
 from features.pipeline.estimates.measurements import MeasuredRates
 from features.pipeline.planner import step_batches
 from features.pipeline.run import Run

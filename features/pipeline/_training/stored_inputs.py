@@ -18,7 +18,7 @@ from features.models._user_model.model import open_listed
 from features.models._user_model.recipe import UserClassRecipe
 from features.models.bags import sort_by_digest
 from features.models.base import Features, FrameTruth, Supervision
-from features.pipeline._validation_videos import as_validation_video
+from features.pipeline._training.validation_videos import as_validation_video
 from features.pipeline.model_inputs import _anchored, _open_feature, open_features
 from features.pipeline.run import Run, _is_training_example, _suits_supervision
 from features.pipeline.run_loader import build_run, open_dataset

@@ -1,0 +1,1 @@
+"""What an evaluation covers, its caveats, and the inputs of its baselines."""

@@ -1,0 +1,1 @@
+"""What a run tells its user: notices before it, warnings during it, and its output files."""

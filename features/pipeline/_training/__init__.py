@@ -1,0 +1,1 @@
+"""The videos that a model gets, and the progress of its training."""
