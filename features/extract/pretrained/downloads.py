@@ -241,13 +241,17 @@ def _record_digest(path: Path, content: Path) -> None:
 
 
 def _download_url(url: str, target: Path, progress: DownloadProgress) -> None:
-    """Download or resume a file, with retries. Raises WeightsError on a client error or if all attempts fail."""
+    """Download or resume a file, with retries. Raises WeightsError on a client error or if it stops advancing."""
     drive = DRIVE_LINK.match(url)
     direct_url = f"{DRIVE_DOWNLOAD}?id={drive[1]}&export=download&confirm=t" if drive else url
-    for attempt in range(1, MAX_ATTEMPTS + 1):
+    attempt, largest = 0, _received_bytes(target)
+    while attempt < MAX_ATTEMPTS:
         try:
             return _resume_download(direct_url, target, progress)
         except requests.RequestException as error:
+            # A server without ranges starts again each time, so only a new largest size is progress.
+            attempt = 1 if _received_bytes(target) > largest else attempt + 1
+            largest = max(largest, _received_bytes(target))
             reason, seconds = _root_cause(error), backoff_seconds(error, attempt)
             no_response = isinstance(error, requests.ConnectionError | requests.Timeout) and not target.exists()
         if no_response and attempt >= CONNECTION_TRIES:
@@ -261,6 +265,10 @@ def _download_url(url: str, target: Path, progress: DownloadProgress) -> None:
     raise WeightsError(f"{url} failed {MAX_ATTEMPTS} times ({reason}); run the command again to resume")
 
 
+def _received_bytes(target: Path) -> int:
+    return target.stat().st_size if target.exists() else 0
+
+
 def _root_cause(error: Exception) -> str:
     """Describe the innermost error, such as `Connection refused`. Its wrappers repeat the URL and query."""
     if isinstance(error, requests.HTTPError) and error.response is not None:
@@ -271,7 +279,7 @@ def _root_cause(error: Exception) -> str:
 
 
 def _resume_download(url: str, target: Path, progress: DownloadProgress) -> None:
-    received = target.stat().st_size if target.exists() else 0
+    received = _received_bytes(target)
     headers = {"Accept-Encoding": "identity", **({"Range": f"bytes={received}-"} if received else {})}
     with _request(url, headers) as response:
         if received and response.status_code == HTTPStatus.REQUESTED_RANGE_NOT_SATISFIABLE:

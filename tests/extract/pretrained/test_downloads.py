@@ -53,10 +53,11 @@ class Server(BaseHTTPRequestHandler):
             return self._send(200, content, length=len(content) // 3)
         if start >= len(content):
             return self.send_error(416)
-        if kind == "ignores-ranges":
+        if kind in ("ignores-ranges", "always-restarts"):
             start = 0
         breaks = kind in ("breaks", "ignores-ranges") and len(self.asked) < 3
-        self._send(206 if start else 200, content[start:], cut=len(content) // 3 if breaks else None)
+        cuts = {"always-breaks": 100_000, "always-restarts": 200_000 if len(self.asked) % 2 else 100_000}
+        self._send(206 if start else 200, content[start:], cut=len(content) // 3 if breaks else cuts.get(kind))
         return None
 
     def _send(
@@ -86,6 +87,7 @@ def server(monkeypatch: pytest.MonkeyPatch) -> Iterator[type[Server]]:
     sha256 = hashlib.sha256(CONTENT).hexdigest()
     url = f"http://127.0.0.1:{httpd.server_port}"
     kinds = ("whole", "breaks", "ignores-ranges", "busy", "gone", "page", "other", "short", "later")
+    kinds += ("always-breaks", "always-restarts")
     catalog = {f"{kind}.pt": CatalogEntry(url=f"{url}/{kind}", sha256=sha256[:8]) for kind in kinds}
     catalog["unpublished.pt"] = CatalogEntry(url=f"{url}/whole")
     catalog["archive.pt"] = CatalogEntry(url=f"{url}/archive", member="inside/net.pt", sha256=sha256)
@@ -114,6 +116,17 @@ def test_interrupted_download_resumes(server: type[Server], tmp_path: Path) -> N
     third = len(CONTENT) // 3
     starts = [int(header[6:-1]) for header in server.asked[1:]]
     assert [start // third + (start % third > 0) for start in starts] == [1, 2]
+
+
+def test_advancing_download_does_not_give_up(server: type[Server], tmp_path: Path) -> None:
+    assert download_catalog_file("always-breaks.pt", tmp_path).read_bytes() == CONTENT
+    assert len(server.asked) > 2 * retry.MAX_ATTEMPTS
+
+
+def test_download_that_never_gets_further_ends(server: type[Server], tmp_path: Path) -> None:
+    with pytest.raises(WeightsError, match="failed 5 times"):
+        download_catalog_file("always-restarts.pt", tmp_path)
+    assert len(server.asked) == retry.MAX_ATTEMPTS
 
 
 def test_concurrent_callers_share_one_download(server: type[Server], tmp_path: Path) -> None:
