@@ -6,9 +6,10 @@ from pathlib import Path
 
 import numpy as np
 
-from features.errors import PackageMissing, StoreError
+from features.errors import StoreError
 from features.extract._chunk_cache import ChunkCache
 from features.extract.maps.stored import read_maps
+from features.store._jpeg_frames import decode_frames
 from features.store.arrays import ValueStatistics, to_stored
 from features.store.artifact import Artifact
 from features.store.library import Library
@@ -124,9 +125,4 @@ def _read_frames(frames: Artifact, start: int, stop: int) -> np.ndarray:
     """Read RGB frames, uint8 (n, height, width, 3). Raises PackageMissing for JPEG frames without OpenCV."""
     if "frames" in frames.names:
         return frames["frames"][start:stop]
-    try:
-        from features.extract.frames.stored import _decode_frames
-    except ImportError as error:
-        advice = "pip install opencv-python-headless"
-        raise PackageMissing(f"frames stored as JPEG need OpenCV ({error}); {advice}") from error
-    return _decode_frames(frames, _cache.read(frames, "offsets", start, stop + 1))
+    return decode_frames(frames, _cache.read(frames, "offsets", start, stop + 1))

@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Any, Self, cast
 import numpy as np
 
 from features.errors import Damaged, Newer, StoreError
+from features.store._jpeg_frames import JpegFrames
 from features.store.arrays import Array, ArraySpec, ValueStatistics, chunk_shape, to_stored
 from features.store.checksums import LeafHasher, artifact_digest
 from features.store.layout import SUFFIXES, parse_artifact_name
@@ -379,7 +380,7 @@ class Artifact:
         """Open an array in physical units.
 
         Args:
-            name: Array name, one of `names`.
+            name: Array name, one of `names`. Frames that are stored as JPEG also have `frames`, which decodes them.
 
         Returns:
             A lazy array. A scaled array reads as float32 with NaN for missing values; any other keeps its stored dtype.
@@ -434,6 +435,8 @@ class Artifact:
     def _lazy(self, name: str, raw: bool) -> LazyArray:
         """Return a lazy view of an array: its stored values if `raw`, otherwise physical ones."""
         if name not in self.names:
+            if name == self.kind == "frames" and "data" in self.names and not raw:
+                return JpegFrames(self, name, raw)
             raise KeyError(f"{self.kind} has no array {name!r}; available: {', '.join(self.names)}")
         array = LazyArray(self, name, raw)
         # The version is tested first, because reading the spec of a remote array costs a request.

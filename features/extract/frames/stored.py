@@ -4,6 +4,7 @@ from collections.abc import Iterator
 
 import numpy as np
 
+from features.store._jpeg_frames import decode_file, decode_frames
 from features.store.artifact import Artifact
 
 
@@ -68,19 +69,7 @@ class StoredFrames:
         """
         if self._offsets is None:
             return np.asarray(self._artifact["frames"][start:stop])
-        return _decode_frames(self._artifact, self._offsets[start : stop + 1])
-
-
-def _decode_frames(artifact: Artifact, ends: np.ndarray) -> np.ndarray:
-    """Decode the JPEG files between consecutive byte offsets to RGB frames, uint8 (len(ends) - 1, h, w, 3)."""
-    data = np.asarray(artifact["data"][int(ends[0]) : int(ends[-1])])
-    files = np.split(data, ends[1:-1] - ends[0])
-    first = decode_jpeg(files[0])
-    frames = np.empty((len(files), *first.shape), np.uint8)
-    frames[0] = first
-    for file, frame in zip(files[1:], frames[1:], strict=True):
-        _decode_into(file, frame)
-    return frames
+        return decode_frames(self._artifact, self._offsets[start : stop + 1])
 
 
 def encode_jpeg(frame: np.ndarray, quality: int) -> np.ndarray:
@@ -95,17 +84,4 @@ def encode_jpeg(frame: np.ndarray, quality: int) -> np.ndarray:
 
 def decode_jpeg(data: np.ndarray) -> np.ndarray:
     """Decode JPEG bytes (a uint8 vector) to an RGB frame, uint8 (h, w, 3)."""
-    return _decode_into(data, None)
-
-
-def _decode_into(data: np.ndarray, out: np.ndarray | None) -> np.ndarray:
-    """Decode JPEG bytes into the RGB frame `out`, or into a new one."""
-    import cv2
-
-    frame = cv2.imdecode(data, cv2.IMREAD_COLOR)
-    if frame is None:
-        raise ValueError("the data is not a valid JPEG image")
-    if out is not None and out.shape != frame.shape:
-        raise ValueError(f"a JPEG image has the shape {frame.shape}, expected {out.shape}")
-    # IMREAD_COLOR_RGB needs OpenCV 4.11, and readers of a store may have any version.
-    return np.asarray(cv2.cvtColor(frame, cv2.COLOR_BGR2RGB, dst=frame if out is None else out))
+    return decode_file(data)

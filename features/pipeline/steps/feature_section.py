@@ -82,7 +82,4 @@ def setup_code(run: Run) -> str:
     arguments = [json.dumps(paths if len(paths) > 1 else paths[0], ensure_ascii=False)]
     if run.named:  # another config may use the same names for other recipes
         arguments.append(f"config={json.dumps(run.named, ensure_ascii=False)}")
-    frames = run.stages.features.get("frames")
-    jpeg = isinstance(frames, FramesRecipe) and frames.codec == "jpeg"
-    imports = ["import features", *(["from features.extract.frames.stored import StoredFrames"] if jpeg else [])]
-    return "\n".join([*imports, f"store = features.open({', '.join(arguments)})"])
+    return f"import features\nstore = features.open({', '.join(arguments)})"

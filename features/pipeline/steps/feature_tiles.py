@@ -172,10 +172,7 @@ class TileSource:
 
 def _preview_frames(sample: TileSource, name: str) -> FeaturePreview:
     health = f"{format_count(sample.footage.count, 'frame')} at {sample.footage.fps:.3g} fps"
-    code = ""
-    if name in sample.opened:
-        jpeg = "data" in sample.opened[name].names
-        code = f"StoredFrames({{}})[{sample.frame}]" if jpeg else f'{{}}["frames"][{sample.frame}]'
+    code = f'{{}}["frames"][{sample.frame}]' if name in sample.opened else ""
     if sample.footage.index.reader == "none":
         return FeaturePreview(code, health, note="This dataset has no video frames.")
     return FeaturePreview(code, health, draw=lambda: sample.image)

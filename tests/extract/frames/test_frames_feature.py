@@ -1,5 +1,7 @@
 """The `frames` feature: its recipe, and writing and reading stored frames."""
 
+import pickle
+
 import numpy as np
 import pytest
 from hypothesis import given
@@ -10,7 +12,9 @@ from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.frames.stored import StoredFrames, decode_jpeg, encode_jpeg
 from features.recipe import Context
+from features.store.excerpt import ArtifactExcerpt
 from features.store.store import Store
+from features.store.unpacked import UnpackedArtifact
 from tests.extract.conformance import ArrayVideo, texture
 
 CONTEXT = Context("folder", (), {})
@@ -113,6 +117,33 @@ def test_frames_can_be_indexed(tmp_path, pixels, codec):
         assert np.array_equal(frames[-1], everything[6])
         with pytest.raises(IndexError):
             frames[7]
+
+
+@pytest.mark.parametrize("codec", ["lossless", "jpeg"])
+def test_every_codec_has_the_array_frames(tmp_path, pixels, codec):
+    expected = np.stack([decode_jpeg(encode_jpeg(frame, 95)) for frame in pixels]) if codec == "jpeg" else pixels
+    with stored(tmp_path, codec, pixels) as artifact:
+        frames = artifact["frames"]
+        assert (frames.shape, frames.dtype, frames.dims) == (pixels.shape, np.uint8, ("frame", "y", "x", "channel"))
+        for index in np.s_[:, 3, -1, 2:2, 5:99, ::-2, [6, 0, 0], [], (..., 1), np.s_[1:4, ::4, 9:20]]:
+            np.testing.assert_array_equal(frames[index], expected[index], strict=True)
+        with pytest.raises(IndexError):
+            frames[7]
+
+
+def test_jpeg_frames_are_decoded_by_every_kind_of_artifact(tmp_path, pixels):
+    with (
+        stored(tmp_path / "store", "jpeg", pixels) as artifact,
+        ArtifactExcerpt(artifact.address, range(2, 5)) as excerpt,
+        UnpackedArtifact(artifact.address, tmp_path / "cache") as unpacked,
+    ):
+        expected = StoredFrames(artifact).rows(0, 7)
+        assert artifact.names == ("frame_numbers", "seconds", "data", "offsets")
+        assert np.array_equal(excerpt["frames"], expected[2:5])
+        assert np.array_equal(unpacked["frames"], expected)
+        copy, frames = pickle.loads(pickle.dumps((artifact, artifact["frames"])))
+        with copy:
+            assert np.array_equal(frames, expected)
 
 
 def test_frame_numbers_and_timestamps_are_stored(tmp_path, pixels):
