@@ -13,7 +13,7 @@ from features._user_code.effects import PURE, Definition, Purity, is_inert
 from features._user_code.modules import Import, Module, Program
 
 _SCORE = "score"
-_PASSIVE_BASES = frozenset({"object", "ABC", "Module"})  # any other class of a library may call `score`
+PASSIVE_BASES = frozenset({"object", "ABC", "Module"})  # any other class of a library may call `score`
 # These find a method without its name, or by a computed one.
 _LOOKUPS = frozenset({"getmembers", "getsource", "methodcaller", "attrgetter", "__getattribute__"})
 _LOOKUPS_BY_TEXT = frozenset({"getattr", "vars", "__dict__"})
@@ -34,7 +34,7 @@ def _has_plain_score(program: Program, declared: Declaration) -> bool:
     """Return whether neither creating a class nor a library that it derives from can run its `score`."""
     node = declared.node
     if not isinstance(node, ast.ClassDef):
-        return ast.unparse(node).rpartition(".")[2] in _PASSIVE_BASES
+        return ast.unparse(node).rpartition(".")[2] in PASSIVE_BASES
     decorators = {ast.unparse(each).partition("(")[0].rpartition(".")[2] for each in node.decorator_list}
     pure = Purity(program, declared.module, PURE)
     plain = all(is_inert(each, pure) for each in node.body if _is_score(each))

@@ -13,8 +13,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from features.cli.shared import arguments, configs, output
+from features.cli.shared._work_lock import lock_work_folder
 from features.cli.shared.progress import show_progress
-from features.cli.shared.runner import _lock_work_folder
 from features.errors import ConfigError
 from features.installation import find_config_file
 from features.store.naming import config_name
@@ -123,7 +123,7 @@ def _run(file: Path, cores: int, title: str) -> bool:
 
     print(title, file=sys.stderr, flush=True)
     work = load_config(file).work
-    with _lock_work_folder(work):
+    with lock_work_folder(work):
         folder = new_plan_folder(work)
         show_progress(run_workflow(file, folder, cores))
     return bool(failed_videos(folder))

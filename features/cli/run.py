@@ -21,12 +21,13 @@ from pathlib import Path
 from typing import Any
 
 from features.cli.shared import arguments, configs
+from features.cli.shared._execution import finished_run
 from features.cli.shared.ignore_option import add_ignore
 from features.cli.shared.run_setup import DEFAULT_WEIGHT_DIRS, _requested_features, prepare_config, uses_defaults
-from features.cli.shared.runner import _finished_run, read_events, text_output
+from features.cli.shared.runner import read_events, text_output
 from features.errors import ConfigError
 from features.store.naming import config_name
-from features.utils.startup import _rare_collections
+from features.utils._collector import rare_collections
 from features.utils.system import usable_cores
 
 EXAMPLE = """
@@ -81,7 +82,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Generate a config if needed, run it, and print the results."""
-    with _rare_collections(), text_output(args.json):
+    with rare_collections(), text_output(args.json):
         file, values = prepare_config(args)
         changes = configs.parse_overrides(args.config)
         if not (args.videos or args.test or args.store) and "store" not in changes:
@@ -92,7 +93,7 @@ def run(args: argparse.Namespace) -> int:
         tip = _export_tip(values) if requested and values and not values.get("models") else ""
         origin = "" if uses_defaults(args) and not requested else config_name([args.config_file], changes)
         get_data = getattr(args, "get_data", False)  # a program's namespace may lack it
-        with _finished_run(file, values, args.cores, args.get_weights, origin, brief=True, get_data=get_data) as status:
+        with finished_run(file, values, args.cores, args.get_weights, origin, brief=True, get_data=get_data) as status:
             events = read_events(file) if args.json else None
         if requested:
             print(end="" if status else tip)

@@ -12,7 +12,8 @@ from typing import Any
 import snakemake_executor_plugin_slurm as plugin  # type: ignore[import-untyped]
 from snakemake_executor_plugin_slurm import Executor
 
-from features.cluster.slurm_jobs import SlurmStatus, _own_jobs, _submitted_job, query_statuses, user_has_jobs
+from features.cluster._queue import find_submitted_job, list_own_jobs
+from features.cluster.slurm_jobs import SlurmStatus, query_statuses, user_has_jobs
 
 # Maximum seconds between status checks. A longer interval would delay a user who cancels the run.
 MAX_POLL_SECONDS = 30
@@ -143,7 +144,7 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
         """Submit a job, unless SLURM has accepted an earlier submission whose reply was lost."""
         if job not in self._unanswered:
             self._submit_or_stop(super().run_job, job)
-        elif (queue := _own_jobs(_cluster_name(plugin.SubmittedJobInfo(job)))) is None:
+        elif (queue := list_own_jobs(_cluster_name(plugin.SubmittedJobInfo(job)))) is None:
             self._deferred.append(job)
         else:
             self._unanswered.remove(job)
@@ -205,7 +206,7 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
 
 def _read_job_id(first_field: str, output: str) -> str:
     """Return the job ID in the output of `sbatch`. The plugin's own function takes any number for one."""
-    if job := _submitted_job(output):
+    if job := find_submitted_job(output):
         return job.partition(";")[0]
     raise _UnknownJob(output)
 

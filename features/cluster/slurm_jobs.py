@@ -5,20 +5,16 @@ python -m features.cluster.slurm_jobs ID...                      print each job'
 """
 
 import os
-import re
 import subprocess
 import sys
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
+from features.cluster._queue import JOB_ID, find_submitted_job, output_lines
+
 FAILED_STATES = frozenset(
     {"BOOT_FAIL", "CANCELLED", "DEADLINE", "FAILED", "NODE_FAIL", "OUT_OF_MEMORY", "PREEMPTED", "TIMEOUT"}
 )
-# A job, a task of an array, or a component of a heterogeneous job.
-_JOB_ID = re.compile(r"\d+([_+.]\S+)?")
-# The line that `sbatch` prints with --parsable, or without it if a site's wrapper drops the option.
-_SUBMITTED = re.compile(r"(?:Submitted batch job )?(\d+)(?:(?:; ?| on cluster )(\S+))?")
-_COLOUR = re.compile(r"\x1b\[[\d;]*m")
 
 
 @dataclass(frozen=True)
@@ -52,14 +48,14 @@ def query_statuses(jobs: Sequence[str], cluster: str = "") -> dict[str, SlurmSta
     """
     where = [f"--clusters={cluster}"] if cluster else []
     listed = f"--jobs={','.join(jobs)}"
-    queue = _lines("squeue", *where, "--states=all", "--array", "--noheader", "--format=%i|%T|%r", listed)
+    queue = output_lines("squeue", *where, "--states=all", "--array", "--noheader", "--format=%i|%T|%r", listed)
     if queue is None:
         return {}
     queued = {job: SlurmStatus(state, reason) for job, state, reason in queue}
     if not (gone := [job for job in jobs if job not in queued]):
         return queued
     listed = f"--jobs={','.join(gone)}"
-    ended = _lines("sacct", *where, "--allocations", "--parsable2", "--noheader", "--format=JobID,State", listed)
+    ended = output_lines("sacct", *where, "--allocations", "--parsable2", "--noheader", "--format=JobID,State", listed)
     if ended is None:
         return queued
     # `sacct` may append words to a state: `CANCELLED by 1000`.
@@ -68,51 +64,7 @@ def query_statuses(jobs: Sequence[str], cluster: str = "") -> dict[str, SlurmSta
 
 def user_has_jobs() -> bool:
     """Return whether the user has any pending or running job. False if the controller does not answer."""
-    return bool(_lines("squeue", f"--user={os.getuid()}", "--noheader", "--format=%i|%T|%r"))
-
-
-def _submitted_job(output: str) -> str:
-    """Find `ID` or `ID;cluster` in the output of `sbatch`, which may have a site's banner; "" if it is not there.
-
-    Unless exactly one line has the form of an ID, the queue decides: a job with a wrong ID would be retried.
-    """
-    text = _COLOUR.sub("", output)
-    matches = filter(None, (_SUBMITTED.fullmatch(line.strip()) for line in text.splitlines()))
-    lines = {match[1]: ";".join(filter(None, match.groups())) for match in matches}
-    if len(lines) == 1:
-        return lines.popitem()[1]
-    numbers = lines or {number: number for number in re.findall(r"\b\d+\b", text)}
-    for cluster in ("", "all"):
-        if queued := numbers.keys() & (_own_jobs(cluster) or {}):
-            return numbers[max(queued, key=int)]
-    return lines.popitem()[1] if lines else ""
-
-
-def _own_jobs(cluster: str = "") -> dict[str, list[str]] | None:
-    """Return ID -> [name, comment] of the user's current and recent jobs; None if the controller does not answer."""
-    where = [f"--clusters={cluster}"] if cluster else []
-    queue = _lines(
-        "squeue", f"--user={os.getuid()}", *where, "--all", "--states=all", "--noheader", "--format=%F|%j|%k"
-    )
-    return None if queue is None else {job: fields for job, *fields in queue}
-
-
-def _lines(*command: str) -> list[list[str]] | None:
-    """Return the fields of each job's line: [] for an unknown job or no accounting, None if SLURM is unreachable."""
-    # Variables such as SQUEUE_PARTITION filter the output, so a running job would look purged.
-    environment = {name: value for name, value in os.environ.items() if not name.startswith(("SQUEUE_", "SACCT_"))}
-    try:
-        done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False, env=environment)
-    except FileNotFoundError:
-        return []
-    except (OSError, subprocess.TimeoutExpired):
-        return None
-    if done.returncode and not any(
-        word in done.stderr for word in ("Invalid job id", "accounting storage is disabled")
-    ):
-        return None
-    rows = (line.strip().split("|", 2) for line in _COLOUR.sub("", done.stdout).splitlines() if "|" in line)
-    return [row for row in rows if _JOB_ID.fullmatch(row[0])]
+    return bool(output_lines("squeue", f"--user={os.getuid()}", "--noheader", "--format=%i|%T|%r"))
 
 
 def _submit(command: Sequence[str]) -> str:
@@ -120,14 +72,14 @@ def _submit(command: Sequence[str]) -> str:
     done = subprocess.run(command, stdout=subprocess.PIPE, text=True, errors="replace", check=False)
     if done.returncode:
         sys.exit(done.stdout or done.returncode)
-    return _submitted_job(done.stdout) or "unknown"
+    return find_submitted_job(done.stdout) or "unknown"
 
 
 def main(arguments: Sequence[str]) -> Iterator[str]:
     """Yield `running`, `success` or `failed` for each job, given in `sbatch --parsable` form: `15;cluster`."""
     for argument in arguments:
         job, _, cluster = argument.partition(";")
-        if not _JOB_ID.fullmatch(job):
+        if not JOB_ID.fullmatch(job):
             sys.exit(
                 f"features: the submit command printed {argument!r}, not a job ID; cancel the run's jobs with scancel, "
                 "and submit with 'python -m features.cluster.slurm_jobs sbatch --parsable'"

@@ -13,7 +13,7 @@ from features.config._grid import MAX_COMBINATIONS, Entry, check_model_count, gr
 from features.config.schema import Choice, Choices
 from features.config.stages import ModelStage
 from features.errors import ConfigError
-from features.extract._user_code import _as_json
+from features.extract._user_code import as_json
 from features.recipe import Recipe
 
 # A combination of variants: the position of each feature's variant, in the config's order of features.
@@ -174,7 +174,7 @@ def _flatten(entry: Entry, prefix: str = "") -> Iterator[tuple[str, Any]]:
         if isinstance(value, dict) and value:
             yield from _flatten(value, f"{prefix}{name}.")
         else:
-            yield prefix + name, json.loads(json.dumps(_as_json(value), default=str))  # YAML also has dates
+            yield prefix + name, json.loads(json.dumps(as_json(value), default=str))  # YAML also has dates
 
 
 def _default(recipe: Any, option: str) -> Any:

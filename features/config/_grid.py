@@ -12,7 +12,7 @@ from typing import Any
 
 from features._user_code.references import is_reference, split_reference
 from features.errors import ConfigError
-from features.extract._user_code import _as_json, read_source
+from features.extract._user_code import as_json, read_source
 from features.models.base import entry_parameters
 from features.recipe import Recipe
 from features.registry import find, names
@@ -161,7 +161,7 @@ def _check_grid(what: str, grid: Any, rest: Entry, of_model: bool) -> None:
             raise ConfigError(f"{what}: {option!r} is set both in 'grid' and beside it; remove one")
         if not _is_list(values) or not values:
             raise ConfigError(f"{what}: {option!r} in 'grid' is {values!r}, expected a list of values, e.g. {EXAMPLE}")
-        if len({repr(_as_json(value)) for value in values}) < len(values):
+        if len({repr(as_json(value)) for value in values}) < len(values):
             raise ConfigError(f"{what}: {option!r} in 'grid' lists a value twice: {list(values)}; remove one")
     if (count := prod(map(len, grid.values()))) > MAX_COMBINATIONS:
         raise ConfigError(f"{what}: 'grid' has {count:,} combinations; list values for at most {MAX_COMBINATIONS:,}")
@@ -175,7 +175,7 @@ def _value_labels(option: str, values: Sequence[Any]) -> list[str]:
     >>> _value_labels("join", ["a/b", "a b"])
     ['join=no1', 'join=no2']
     """
-    texts = [_safe_text(json.dumps(_as_json(value), ensure_ascii=False, default=str)) for value in values]
+    texts = [_safe_text(json.dumps(as_json(value), ensure_ascii=False, default=str)) for value in values]
     if not all(texts) or len({text.casefold() for text in texts}) < len(texts):
         texts = [f"no{position}" for position in range(1, len(values) + 1)]
     return [f"{_safe_text(option)}={text}" for text in texts]

@@ -14,6 +14,9 @@ from features.datasets.discovery.videos import normalize_nfc
 from features.errors import DatasetError
 from features.utils.tables import SPLIT, VIDEO, Sheet
 
+ONE_CLASS_NOTE = "one-class models are trained without"
+
+
 VALIDATION = "validation"
 VALIDATION_NAMES = ("val", "valid", VALIDATION)
 # What a table or a folder may call a part of the dataset -> `train`, `test` or `validation`.

@@ -18,8 +18,8 @@ from features.datasets.sources import _INPUTS, DataSource, _with_sources
 from features.errors import ConfigError, DatasetError, FeaturesError
 from features.registry import nearest
 from features.store.digest import digest, file_digest
+from features.utils._runs import find_runs
 from features.utils.formatting import format_count
-from features.utils.run_lengths import _find_runs
 from features.validation import describe_first_error, reject_booleans, require_known
 
 Split = Literal["train", "test"]
@@ -138,15 +138,6 @@ class OfficialCounts:
             f"{title}: the labels cover {frames} frames, {abnormal} of them abnormal; the official counts are "
             f"{self.frames} and {self.abnormal}"
         ]
-
-
-def _complete_splits(listed: Sequence[Split], releases: Sequence[OfficialCounts]) -> dict[Split, int]:
-    """Return the size of each split in the release that is nearest to the listed videos, or theirs if it is larger."""
-    train, test = listed.count("train"), listed.count("test")
-    closest = min(
-        releases, key=lambda totals: abs(totals.train - train) + abs(totals.test - test), default=OfficialCounts(0, 0)
-    )
-    return {"train": max(train, closest.train), "test": max(test, closest.test)}
 
 
 class DatasetOptions(BaseModel):
@@ -428,7 +419,7 @@ def _annotation_of_frames(labels: np.ndarray | None) -> Annotation | None:
     """Return what frame labels say about a video, or None. Its intervals are known only if every frame is labelled."""
     if labels is None or not len(labels):
         return None
-    complete, runs = (labels >= 0).all(), tuple((start, stop) for start, stop in _find_runs(labels == 1).tolist())
+    complete, runs = (labels >= 0).all(), tuple((start, stop) for start, stop in find_runs(labels == 1).tolist())
     if runs:
         return Annotation(ABNORMAL, runs if complete else None)
     return Annotation(NORMAL) if complete else None

@@ -8,8 +8,9 @@ from typing import Any
 import numpy as np
 
 from features.config._programs import programs_in
+from features.config._trained_lookup import needs_own_code
 from features.config.stages import unfreeze_recipe
-from features.config.trained import _needs_own_code, relocate_weights
+from features.config.trained import relocate_weights
 from features.errors import ConfigError, NotStored
 from features.extract.clips.network import NetworkRecipe
 from features.extract.clips.segments import l2_normalise
@@ -139,7 +140,7 @@ def _embedding_model(library: Library, key: str, weights: Sequence[Path]) -> Net
     with library.store.open(THINGS, key) as artifact:
         embedder = artifact.meta["recipe"]["parameters"][LOOK]
     recorded = [*_recorded_models(library)]
-    if _needs_own_code([embedder, *recorded]) or any(programs_in([embedder, *recorded])):
+    if needs_own_code([embedder, *recorded]) or any(programs_in([embedder, *recorded])):
         raise ConfigError(f"{library.store} names a program as its embedding model; compute 'things' again")
     candidates = (recipe for recipe in recorded if unfreeze_recipe(recipe).digest == recipe_digest(embedder))
     network: NetworkRecipe = unfreeze_recipe(relocate_weights(next(candidates, embedder), weights))

@@ -9,8 +9,8 @@ from features.evaluate.recipe import EvaluationRecipe
 from features.pipeline._evaluation.evaluated import EVALUATED_SPLITS as EVALUATED_SPLITS
 from features.pipeline._evaluation.evaluated import all_test_videos_annotated as all_test_videos_annotated
 from features.pipeline._evaluation.evaluated import evaluated_features as evaluated_features
-from features.pipeline._evaluation.evaluated import merged_features
 from features.pipeline._evaluation.evaluated import resolve_evaluation as resolve_evaluation
+from features.pipeline._evaluation.merged_videos import select_merged_videos
 from features.pipeline._evaluation.result_caveats import declared_caveats, seed_family
 from features.pipeline.baseline_footage import training_footage
 from features.pipeline.run import Run, VideoSelection
@@ -23,12 +23,6 @@ _RESULTS_VERSION = 3  # likewise, of the intervals, caveats and metrics that onl
 def select_evaluated_videos(recipe: EvaluationRecipe, run: Run) -> VideoSelection:
     """Select the test videos that the baselines and all models can score, along with those that failed."""
     return run.select(evaluated_features(recipe, run.stages), EVALUATED_SPLITS)
-
-
-def _select_merged_videos(recipe: EvaluationRecipe, run: Run) -> VideoSelection:
-    """Select the training videos that such a protocol counts as normal: all that are not labelled abnormal."""
-    features = merged_features(recipe, run.config, run.stages)
-    return run.select(features, ("train",), "") if features else VideoSelection([], {})
 
 
 def evaluation_inputs(recipe: EvaluationRecipe, run: Run) -> dict[str, list[str]]:
@@ -79,7 +73,7 @@ def _merged_input(recipe: EvaluationRecipe, run: Run) -> dict[str, list[str]]:
     """Return the input that covers the evaluated training videos, in their order; none if there are none."""
     videos = [
         [run.videos[row].id, run.videos.digests[row], *(run.keys[kind][row] for kind in recipe.reads)]
-        for row in _select_merged_videos(recipe, run).used
+        for row in select_merged_videos(recipe, run).used
     ]
     return {"merged": [digest("merged", videos)]} if videos else {}
 

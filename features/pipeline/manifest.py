@@ -6,7 +6,6 @@ from pathlib import Path
 
 from features.config.stages import Stages
 from features.errors import ConfigError, StoreError
-from features.pipeline.evaluation_key import evaluation_key
 from features.pipeline.run import Run
 from features.store._kept_manifests import keep_if_superseded
 from features.store.digest import digest
@@ -50,13 +49,6 @@ def build_manifest(run: Run, evaluation: str) -> Manifest:
     return replace(
         manifest, asked=run.config.asked, facts_digest=run._metadata_digest, origin=run.origin, config_digest=values
     )
-
-
-def _stored_evaluation(run: Run) -> str:
-    """Return the key of the run's evaluation if it is stored, else "". It is known only if all scores are stored."""
-    scored = all(run.store.has("scores", run.scores_key(stage)) for stage in run.stages.models)
-    key = evaluation_key(run) if scored else ""
-    return key if key and run.store.has("evaluation", key) else ""
 
 
 def recipes_digest(stages: Stages) -> str:

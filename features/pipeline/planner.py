@@ -21,14 +21,16 @@ from types import MappingProxyType
 import numpy as np
 
 from features.cluster.resources import Resources, _on_this_host
+from features.config._origin import origin_of
 from features.config.schema import Config, open_store
 from features.config.stages import ModelStage
-from features.config.writer import _origin_of
 from features.extract.pretrained.weights import allow_missing_weights
 from features.extract.runtime.gpus import resolves_to_gpu
 from features.pipeline._embedding.targets import recorded_plans
 from features.pipeline._evaluation.evaluated import merges_training
+from features.pipeline._evaluation.stored import stored_evaluation
 from features.pipeline._planning import gpu_batches
+from features.pipeline._planning.dataset_batches import dataset_wide_batch
 from features.pipeline._reporting.report_outputs import outputs_digest
 from features.pipeline._training.validation_videos import wants_validation
 from features.pipeline.checks._label_lengths import require_fitting_labels
@@ -44,7 +46,6 @@ from features.pipeline.evaluation_key import (
 )
 from features.pipeline.inspection import inspect_run
 from features.pipeline.manifest import (
-    _stored_evaluation,
     build_manifest,
     check_name_available,
     is_manifest_current,
@@ -120,7 +121,7 @@ def draft_plan(
 
     Raises ConfigError, DatasetError, or NoSpace if the results do not fit on the disk.
     """
-    run = replace(inspect_run(config, named), origin=_origin_of(named, config.work))
+    run = replace(inspect_run(config, named), origin=origin_of(named, config.work))
     rates = measured_rates(config.work, update_cache=False)
     check_disk_space(run)
     batches, members = feature_batches(run, rates, cores, devices, resources)
@@ -152,7 +153,7 @@ def _has_current_manifest(run: Run) -> bool:
     previous = stored_manifest(run)
     if previous is None or previous.recipes != recipes_digest(run.stages):  # saves hashing all videos' labels
         return False
-    return is_manifest_current(previous, build_manifest(run, _stored_evaluation(run)))
+    return is_manifest_current(previous, build_manifest(run, stored_evaluation(run)))
 
 
 @gc_disabled()
@@ -353,7 +354,7 @@ def step_batches(
     frames = cache(lambda: expected_frames(with_header_estimates(run.videos), run.stages.sampling))
     steps: dict[str, list[Batch]] = {"prepare": [], "survey": [], "train": [], "score": [], "evaluate": []}
     if everything or not run.dataset.ready():
-        steps["prepare"] = [_dataset_wide_batch("prepare", run.dataset.name)]
+        steps["prepare"] = [dataset_wide_batch("prepare", run.dataset.name)]
     for stage in run.stages.models:
         scored = settled and run.store.has("scores", run.scores_key(stage))
         # A new test video does not change a model, unless precomputed files make it displace a training video.
@@ -361,19 +362,19 @@ def step_batches(
         trained = keyed and run.store.has("model", run.model_key(stage))  # the report reads it, too
         if not stage.learned and (everything or not trained):
             seconds = _estimate_step_seconds(run, rates, "train", stage, devices, frames)
-            batch = _dataset_wide_batch("train", stage.label, seconds)
+            batch = dataset_wide_batch("train", stage.label, seconds)
             steps["train"].append(replace(batch, extra_memory=declared_megabytes(run, stage, frames)))
         if everything or not scored:
             seconds = _estimate_step_seconds(run, rates, "score", stage, devices, frames)
-            steps["score"].append(_dataset_wide_batch("score", stage.label, seconds))
+            steps["score"].append(dataset_wide_batch("score", stage.label, seconds))
     evaluation = evaluation_key(run) if settled and not steps["score"] else ""
     if everything or not (evaluation and run.store.has("evaluation", evaluation)):
-        steps["evaluate"] = [_dataset_wide_batch("evaluate", run.dataset.name)]
+        steps["evaluate"] = [dataset_wide_batch("evaluate", run.dataset.name)]
     previous = stored_manifest(run)
     check_name_available(run, previous)
     has_work = computing or any(steps.values())
     if has_work or not is_manifest_current(previous, build_manifest(run, evaluation)):
-        steps["survey"] = [_dataset_wide_batch("survey", run.dataset.name)]
+        steps["survey"] = [dataset_wide_batch("survey", run.dataset.name)]
     return steps
 
 
@@ -390,10 +391,6 @@ def _reads(run: Run) -> dict[str, list[str]]:
     wanted = resolve_evaluation(run.config, stages, run.videos.listed).reads
     evaluated = [name for name in stages.features if name in wanted]
     return {"frames": [], "train": models, "score": models, "evaluate": evaluated, **reads}
-
-
-def _dataset_wide_batch(rule: str, name: str, seconds: float = 0.0) -> Batch:
-    return Batch(batch_id(rule, [name]), name, 0, 0, 0, seconds)
 
 
 def _estimate_step_seconds(

@@ -3,7 +3,7 @@
 import logging
 import time
 from array import array
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -13,9 +13,10 @@ import numpy as np
 
 from features.config._own_configs import for_listing_videos
 from features.config.resolve import resolve
-from features.config.schema import Config, load_config
+from features.config.schema import Config
 from features.datasets.base import Video
 from features.errors import FeaturesError, NotStored, SourceError, StoreError
+from features.pipeline._training.manifest_configs import configs_of_manifest
 from features.pipeline._training.validation_videos import listed_with_validation
 from features.pipeline.run_loader import open_dataset
 from features.report.footage import Footage
@@ -109,7 +110,7 @@ def find_footage(
     others = [each for each in Library(library.store, ALL_PROJECTS).roots if each.project == manifest.project]
     sources, videos = manifest.datasets[dataset], dict[str, Video]()
     for each in (manifest, *(each for each in others if each.datasets.get(dataset) == sources)):
-        for config in _configs(each):
+        for config in configs_of_manifest(each):
             with suppress(FeaturesError):
                 videos = videos if videos.keys() >= set(sources) else _list_videos(config, each, root) | videos
     if videos and all(video.recording for video in videos.values()):
@@ -167,7 +168,7 @@ def _signature(path: Path) -> bytes:
 def _find_videos(manifest: Manifest, dataset: str, names: Sequence[str], root: Path | None) -> list[Video]:
     """Locate the named source videos through the configs of a manifest; `root` overrides the dataset folder."""
     reason = "its config is unknown"
-    for config in _configs(manifest):
+    for config in configs_of_manifest(manifest):
         folder = root or config._find_root(Path(manifest.path))
         try:
             listed = _list_videos(config, manifest, root)
@@ -182,16 +183,6 @@ def _find_videos(manifest: Manifest, dataset: str, names: Sequence[str], root: P
 def _list_videos(config: Config, manifest: Manifest, root: Path | None) -> dict[str, Video]:
     located = for_listing_videos(config, manifest).model_copy(update={"root": root} if root else {})
     return {video.id: video for video in listed_with_validation(located, open_dataset(located))}
-
-
-def _configs(manifest: Manifest) -> Iterator[Config]:
-    """Yield the configs that may list a manifest's videos: its config file, then the settings that it recorded."""
-    file = Path(manifest.path, manifest.config or "")
-    with suppress(FeaturesError, OSError):
-        if file.is_file():
-            yield load_config(file)
-    if "dataset" in manifest.asked:
-        yield Config.model_validate({"dataset": manifest.asked["dataset"], "root": manifest.place or None})
 
 
 def _matching_index(scans: ScanCache | None, video: Video, digest: str | None) -> VideoIndex:

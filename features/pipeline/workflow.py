@@ -1,11 +1,10 @@
 """The Snakefile's interface to a plan: paths, input functions and hooks, so that the rules hold no logic."""
 
 import os
-import re
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 from types import MappingProxyType
 from typing import Any
@@ -27,9 +26,12 @@ from features.pipeline._embedding.targets import (
     save_targets,
     unchanged_targets,
 )
+from features.pipeline._planning.dataset_batches import dataset_wide_batch
 from features.pipeline._planning.shared_jobs import share_jobs
 from features.pipeline._reporting.code_changes import code_notices
-from features.pipeline._reporting.report_outputs import has_outputs, report_path
+from features.pipeline._reporting.report_outputs import is_report_current, report_path
+from features.pipeline._reporting.report_outputs import read_report_digest as read_report_digest
+from features.pipeline._snakemake.descriptions import TargetDescription
 from features.pipeline.checks.config_errors import check_config
 from features.pipeline.checks.required_weights import describe_missing_weights, required_weights
 from features.pipeline.checks.trainable import UntrainableModels
@@ -39,10 +41,10 @@ from features.pipeline.job_labels import label_nodes
 from features.pipeline.job_resources import JobResources, Wildcards
 from features.pipeline.partial_report import only_models_failed, record_failures, write_partial_report
 from features.pipeline.plan import PLAN_VARIABLE, Plan, create_plan_folder, load_plan, write_plan
-from features.pipeline.planner import PlanDraft, _dataset_wide_batch, draft_plan, save_plan
+from features.pipeline.planner import PlanDraft, draft_plan, save_plan
 from features.pipeline.receipts import failed_models, failed_videos
 from features.pipeline.snakemake_config import reparse_config
-from features.registry import find, names
+from features.registry import names
 from features.store.layout import kind_of
 from features.store.naming import config_name
 from features.utils._environment import ensure_user_name
@@ -63,23 +65,6 @@ FORCE_MESSAGE = (
 )
 
 InputFunction = Callable[[Wildcards], list[str]]
-
-
-@dataclass(frozen=True)
-class _TargetDescription:
-    """The first line of a feature's docstring. It is looked up when printed, so a run imports no unused feature."""
-
-    name: str
-
-    def __str__(self) -> str:
-        kind = kind_of(self.name)
-        if kind != self.name:
-            return f"Target: the variant {self.name.removeprefix(f'{kind}-')!r} of {kind}."
-        try:
-            summary = (find("feature", kind).__doc__ or f"The feature {kind} of a plug-in.").strip().splitlines()[0]
-        except (ImportError, ConfigError) as error:
-            summary = f"The feature {kind} of a plug-in that cannot be loaded: {error}"
-        return f"Target: {summary}"
 
 
 class Workflow(JobResources):
@@ -163,7 +148,7 @@ class Workflow(JobResources):
 
     def description(self, name: str) -> object:
         """Return the description of a feature's target, to be formatted by `snakemake --list-rules`."""
-        return _TargetDescription(name)
+        return TargetDescription(name)
 
     def variants(self, name: str) -> list[str]:
         """Return the rules of a feature and its variants, such as `flow` and `flow-raft`.
@@ -248,7 +233,7 @@ class Workflow(JobResources):
             sys.exit(f"features: {self._untrainable}")
         self._apply_options()
         receipts = self._receipts_of_jobs(self._dependencies.final)
-        if not receipts and _is_report_current(self.plan.config.work, self.plan.report, self.plan.config.report):
+        if not receipts and is_report_current(self.plan.config.work, self.plan.report, self.plan.config.report):
             return []
         # A dry run has no plan file; the scratch store is just as new.
         newer = scratch_store() / "format" if self._unsaved else self.plan.folder / "plan.zip"
@@ -320,7 +305,7 @@ class _ImportedWorkflow(Workflow):
         rules = {name: self.variants(name) for name in (*self.features, *STEP_KINDS)}
         receipts = {name: self._receipts_of_rules(*each) for name, each in rules.items() if self._is_surveyed(each)}
         receipts |= unchanged_targets(draft.run, self.imported.id, [name for name in receipts if not receipts[name]])
-        survey = _dataset_wide_batch("survey", self.plan.dataset)
+        survey = dataset_wide_batch("survey", self.plan.dataset)
         reused = {name: [reuse_receipt(self.plan, name, survey.id)] for name in receipts if not receipts[name]}
         if reused and "survey" not in self.plan.batches:
             self._use_new_plan(replace(self.plan, batches={"survey": [survey], **self.plan.batches}))
@@ -480,23 +465,3 @@ def _draft(
         return draft(config), ""
     except UntrainableModels as error:
         return draft(config.model_copy(update={"models": ()})), str(error)
-
-
-def _is_report_current(work: Path, digest: str, report: str = "page") -> bool:
-    """Return whether the report has this digest, which is "" if unknown, and all its files are in place.
-
-    `report` is the config's key. A current page comes with the table.
-    """
-    has_page = report != "page" or read_report_digest(work / "report.html") == digest
-    return bool(digest) and has_page and has_outputs(work, digest)
-
-
-def read_report_digest(page: Path) -> str:
-    """Read the content digest from the head of a report; "" if there is no report."""
-    try:
-        with page.open(encoding="utf-8") as file:
-            head = file.read(4096)
-    except FileNotFoundError:
-        return ""
-    match = re.search(r'<meta name="features-shows" content="([0-9a-f]*)">', head)
-    return match.group(1) if match else ""

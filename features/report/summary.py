@@ -9,13 +9,8 @@ from features.report._results.failures import failure_lines, model_lines
 from features.report.cards import highlighted_events
 from features.report.data import ReportData, VideoFailure, WorkStats
 from features.report.event_table import EventTable, Span, event_span
-from features.utils.formatting import (
-    _align_columns,
-    format_duration,
-    format_size,
-    format_timestamp,
-    printable,
-)
+from features.utils._text import align_columns
+from features.utils.formatting import format_duration, format_size, format_timestamp, printable
 
 COLUMNS = ("feature", "videos", "computed", "reused", "failed", "time", "bytes")
 MAX_LISTED_OUTAGES = 5
@@ -57,7 +52,7 @@ def format_summary(
 def work_table(work: Sequence[WorkStats]) -> list[str]:
     """Format the lines of a table of what each feature and step computed and reused."""
     totals = [total_work(work)] if len(work) > 1 else []
-    return _align_columns([COLUMNS, *map(_format_stats_row, (*work, *totals))], right=range(1, len(COLUMNS)))
+    return align_columns([COLUMNS, *map(_format_stats_row, (*work, *totals))], right=range(1, len(COLUMNS)))
 
 
 def describe_top_events(data: ReportData, most: int = 3) -> list[str]:

@@ -6,6 +6,7 @@ from pathlib import Path
 
 from features.errors import StoreError
 from features.store import naming
+from features.store._config_names import newest_per_config
 from features.store.linked import StorePaths, open_stores
 from features.store.manifest import Manifest, is_pin, is_superseded, project_id, project_of, read_manifests
 from features.store.remote import RemoteStore
@@ -54,7 +55,7 @@ class SelectedManifests:
         if self._named_roots or self._config is None:
             return self._named_roots
         exact = naming._filter_by_origin(self._generated_roots, self._config, exact=True)
-        return naming._newest_per_config(exact or self._generated_roots)
+        return newest_per_config(exact or self._generated_roots)
 
     @cached_property
     def _named_roots(self) -> list[Manifest]:

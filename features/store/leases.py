@@ -3,7 +3,6 @@
 They are an optimisation. A failed lease only causes duplicate work.
 """
 
-import socket
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
@@ -11,10 +10,11 @@ from pathlib import Path
 
 from filelock import SoftFileLease, Timeout
 
+from features.store._lease_holders import holder_is_dead
 from features.store._links import writable_path
 from features.store.commit import as_store_error
 from features.utils._optional_modes import acquire_lock
-from features.utils.atomic import EXPIRY_SECONDS, HEARTBEAT_SECONDS, is_alive, make_folder, temporary_name
+from features.utils.atomic import EXPIRY_SECONDS, HEARTBEAT_SECONDS, make_folder, temporary_name
 
 
 @contextmanager
@@ -48,12 +48,6 @@ def _try_acquire(path: Path) -> SoftFileLease | None:
         return None
 
 
-def _holder_is_dead(lease: str) -> bool:
-    """Return whether a lease is held by a dead process on this host. On FUSE, filelock does not remove these."""
-    owner = dict(line.split("=", 1) for line in lease.splitlines() if "=" in line)
-    return owner.get("host") == socket.gethostname() and "pid" in owner and not is_alive(owner["pid"])
-
-
 def _remove_expired(path: Path) -> bool:
     """Remove a lease that has expired or whose holder died on this host, and return whether it is gone.
 
@@ -64,7 +58,7 @@ def _remove_expired(path: Path) -> bool:
     now = path.with_name(temporary_name(path.name))
     now.touch()
     try:
-        expired = now.stat().st_mtime - path.stat().st_mtime > EXPIRY_SECONDS or _holder_is_dead(
+        expired = now.stat().st_mtime - path.stat().st_mtime > EXPIRY_SECONDS or holder_is_dead(
             path.read_text(errors="replace")
         )
         if expired:

@@ -19,8 +19,6 @@ from features.utils.quoting import quote_shell
 ALL_PROJECTS = "all"
 # Config keys that determine what is computed, as opposed to where and on which machine.
 RESULT_KEYS = ("features", "models", "learned", "only", "protocols")
-# The space before each override in a config's name.
-_OVERRIDE_START = rf" (?=(?:{'|'.join(RESULT_KEYS)})(?:\.[^=]*)?=)"
 # The config's name for a folder of the user's own videos. In the store, the dataset is named after the folder.
 FOLDER_DATASET = "folder"
 Entry = TypeVar("Entry")
@@ -90,14 +88,6 @@ def _filter_by_origin(roots: Sequence[Manifest], config: Path | str, exact: bool
         return root.origin in names or (not exact and root.origin.startswith(tuple(f"{name} " for name in names)))
 
     return [root for root in roots if root.origin and matches(root)]
-
-
-def _newest_per_config(roots: Sequence[Manifest]) -> list[Manifest]:
-    """Keep the newest manifest of each config and dataset. A generated config counts as its origin."""
-    newest: dict[tuple[str | None, ...], Manifest] = {}
-    for root in sorted(roots, key=lambda root: -root.time):
-        newest.setdefault((root.project, root.origin or root.config, *root.datasets), root)
-    return list(newest.values())
 
 
 def resolve_folder_alias(roots: Sequence[Manifest], name: str) -> str:

@@ -71,13 +71,13 @@ def abandoned_segments(store: Store, grace: float) -> list[Path]:
 
 def _has_live_lease(folder: Path) -> bool:
     """Return whether a job holds a lease on a segment folder's artifact, on a part of it or on one of its segments."""
-    from features.store.leases import _holder_is_dead
+    from features.store._lease_holders import holder_is_dead
 
     keys = {folder.name, *(key for file in folder.glob("*") for key in re.findall("[0-9a-f]{64}", file.name))}
     for lease in (folder.parent.parent / "leases").glob("[!.]*"):
         with suppress(FileNotFoundError):  # it has just been released
             is_fresh = lease.name.partition(".")[0] in keys and time.time() - lease.stat().st_mtime <= EXPIRY_SECONDS
-            if is_fresh and not _holder_is_dead(lease.read_text(errors="replace")):
+            if is_fresh and not holder_is_dead(lease.read_text(errors="replace")):
                 return True
     return False
 

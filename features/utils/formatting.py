@@ -2,7 +2,6 @@
 
 import math
 import unicodedata
-from collections.abc import Container, Iterable
 
 MIN_DIGITS, MAX_DIGITS = 3, 7  # significant digits of a score; float32 has at most 7
 BIDI_CONTROLS = frozenset("\u202a\u202b\u202c\u202d\u202e\u2066\u2067\u2068\u2069")
@@ -116,15 +115,3 @@ def seconds_unit(number: float) -> tuple[float, str]:
         if number >= divisor:
             return (3600.0, unit) if unit == "h" else (60.0, unit)
     return 1.0, "s"
-
-
-def _align_columns(rows: Iterable[Iterable[str]], right: Container[int] = ()) -> list[str]:
-    """Format rows as lines of aligned, printable cells. `right` holds the indices of the right-aligned columns.
-
-    >>> _align_columns([["kind", "videos"], ["cubes", "7"]], right=[1])
-    ['kind   videos', 'cubes       7']
-    """
-    cells = [[printable(cell) for cell in row] for row in rows]
-    widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
-    formats = [f"{'>' if index in right else '<'}{width}" for index, width in enumerate(widths)]
-    return ["  ".join(map(format, row, formats)).rstrip() for row in cells]

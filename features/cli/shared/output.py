@@ -6,7 +6,8 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from features.utils.formatting import _align_columns, printable
+from features.utils._text import align_columns
+from features.utils.formatting import printable
 
 if TYPE_CHECKING:
     from features.forensics.compare.finding import Finding
@@ -32,7 +33,7 @@ def format_table(head: Sequence[str], rows: Sequence[Sequence[Any]]) -> str:
     cells = [[str(cell) for cell in row] for row in rows]
     columns = enumerate(zip(*cells, strict=True))
     numeric = [index for index, column in columns if all(cell[:1].isdigit() for cell in column)]
-    return "\n".join(_align_columns([map(str, head), *cells], right=numeric))
+    return "\n".join(align_columns([map(str, head), *cells], right=numeric))
 
 
 def format_findings(findings: Iterable["Finding"]) -> list[str]:

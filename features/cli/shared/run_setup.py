@@ -9,6 +9,7 @@ from typing import Any
 from features.cli._short_forms.dotted_keys import apply_overrides, map_overrides
 from features.cli.shared import arguments, configs, stores
 from features.cli.shared.ignore_option import convert_regions
+from features.config.schema import read_valid_keys
 from features.errors import ConfigError
 from features.utils.paths import escape_path, expand_path
 
@@ -31,7 +32,7 @@ def _requested_features(args: argparse.Namespace) -> list[str]:
 def prepare_config(args: argparse.Namespace) -> tuple[Path, dict[str, Any] | None]:
     """Return (config file, None) to run an existing file, or (new file, its keys) for VIDEOS or overrides."""
     from features.config.defaults import default_model, read_marks, with_marks
-    from features.config.schema import _work_folder, expand_paths, read_config_keys
+    from features.config.schema import expand_paths, read_config_keys
 
     videos, changes = args.videos or args.test, configs._config_overrides(args)
     _check_options(args, videos)
@@ -193,3 +194,9 @@ def location_keys(args: argparse.Namespace, videos: Path, name: str | None, **op
         "store": [str(path.absolute()) for path in stores.store_paths(args)],
         "work": str(work.absolute()),
     }
+
+
+def _work_folder(values: Mapping[str, Any]) -> Path:
+    """Return the work folder of config keys with expanded paths. Invalid keys are left for `read_config` to report."""
+    deciding = {key: values[key] for key in ("dataset", "root", "work", "only") if key in values}
+    return read_valid_keys(deciding, typed=False)[0].work

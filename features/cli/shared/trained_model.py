@@ -10,11 +10,12 @@ def select_trained_model(library: Library, named: str | None) -> str:
     Other projects' models are used only if this project has none of that name. Raises ConfigError, listing the trained
     datasets, if there is no unique match.
     """
-    from features.config.trained import _all_projects, _training_manifests, trained_datasets
+    from features.config._trained_lookup import training_manifests, with_all_projects
+    from features.config.trained import trained_datasets
 
-    if named and (_training_manifests(library, named) or any(root.config == named for root in library.roots)):
+    if named and (training_manifests(library, named) or any(root.config == named for root in library.roots)):
         return named
-    trained = (not named and trained_datasets(library)) or trained_datasets(_all_projects(library))
+    trained = (not named and trained_datasets(library)) or trained_datasets(with_all_projects(library))
     if named is not None or len(trained) != 1:
         hint = f"available: {', '.join(trained)}" if trained else "none exists yet; start with features run VIDEOS"
         raise ConfigError(f"--model {named or 'NAME'}: expected the name of a trained model; {hint}")

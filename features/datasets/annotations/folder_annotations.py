@@ -5,13 +5,13 @@ from collections.abc import Collection, Mapping, Sequence
 
 import numpy as np
 
+from features.datasets._splits import ONE_CLASS_NOTE
 from features.datasets.annotations.video_labels import VideoLabel, merge_labels
 from features.datasets.base import Annotation, Video, _annotation_of_frames
+from features.utils._runs import find_runs
 from features.utils.formatting import format_count
-from features.utils.run_lengths import _find_runs
 
 MAX_LISTED = 5
-_ONE_CLASS_NOTE = "one-class models are trained without"
 
 
 def annotation_from(video: str, label: VideoLabel | None, frames: np.ndarray | None) -> Annotation | None:
@@ -30,7 +30,7 @@ def abnormal_runs(labels: np.ndarray) -> tuple[tuple[int, int], ...]:
     >>> abnormal_runs(np.array([1, 0, 0, 1, 1]))
     ((0, 1), (3, 5))
     """
-    return tuple((start, stop) for start, stop in _find_runs(labels == 1).tolist())
+    return tuple((start, stop) for start, stop in find_runs(labels == 1).tolist())
 
 
 def implicitly_normal(training: Sequence[Video], labelled: Collection[str]) -> list[Video]:
@@ -68,7 +68,7 @@ def one_class_note(training: Sequence[Video]) -> list[str]:
     abnormal = [video.id for video in training if video.annotation and video.annotation.abnormal]
     if not abnormal:
         return []
-    return [f"{_ONE_CLASS_NOTE} {format_count(len(abnormal), 'abnormal video')}: {format_first_few(abnormal)}"]
+    return [f"{ONE_CLASS_NOTE} {format_count(len(abnormal), 'abnormal video')}: {format_first_few(abnormal)}"]
 
 
 def format_first_few(names: Sequence[str]) -> str:

@@ -8,6 +8,7 @@ from typing import ClassVar
 
 import numpy as np
 
+from features.datasets.clip_formats._streams import equal_streams
 from features.datasets.clip_formats.base import ClipFile, CropAxis, FilesPerVideo, of_array
 from features.datasets.files import write_blocks
 from features.errors import ConfigError, SourceError
@@ -192,17 +193,10 @@ class TwoStreamFormat(FilesPerVideo):
         """Write one file per stream. Features that do not state their `streams` must hold both, in equal halves."""
         found.one_view(video, self.name)
         paths, first = [], 0
-        for stream, channels in found.streams or _equal_streams(video, ("rgb", "flow"), found.channels):
+        for stream, channels in found.streams or equal_streams(video, ("rgb", "flow"), found.channels):
             paths.append(write_npy(folder / f"{video}_{stream}.npy", _channels(found, first, channels), flat=True))
             first += channels
         return paths
-
-
-def _equal_streams(video: str, streams: Sequence[str], channels: int) -> tuple[tuple[str, int], ...]:
-    """Return `ClipFile.streams` for streams of one width. Raises ConfigError if the channels do not divide."""
-    if channels % len(streams):
-        raise ConfigError(f"{video} has {channels} channels, which cannot be two streams; choose another format")
-    return tuple((stream, channels // len(streams)) for stream in streams)
 
 
 def _open_single_file(path: Path, video: str, crop_axis: CropAxis) -> ClipFile:

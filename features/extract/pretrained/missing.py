@@ -23,7 +23,8 @@ from features.extract.pretrained.catalog import (
 )
 from features.extract.pretrained.weights import canonical_name, is_present, weights_get_all_command
 from features.recipe import Weights
-from features.utils.formatting import _align_columns, format_count, format_size, printable
+from features.utils._text import align_columns
+from features.utils.formatting import format_count, format_size, printable
 
 UNKNOWN = "unknown"
 
@@ -49,7 +50,7 @@ def weights_table(missing: Iterable[Weights]) -> str:
         (name, entry.size or UNKNOWN, entry.licence or UNKNOWN, entry.publisher or UNKNOWN)
         for name, entry in entries.items()
     ]
-    return "\n".join([*_align_columns(rows), _format_total_size(list(entries.values()))])
+    return "\n".join([*align_columns(rows), _format_total_size(list(entries.values()))])
 
 
 def download_command(missing: Iterable[Weights], folders: Sequence[Path]) -> str:

@@ -4,8 +4,8 @@ from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 
 from features._user_code.plugin_source import plugin_classes
+from features.extract.runtime._locks import INFERENCE_LOCK
 from features.extract.runtime._precision import ieee_float32
-from features.extract.runtime.devices import _inference_lock
 
 _precision = ExitStack()
 _users: list[str] = []
@@ -22,7 +22,7 @@ def own_code_on(device: str) -> Iterator[None]:
         return
     import torch
 
-    with _inference_lock:
+    with INFERENCE_LOCK:
         if not _users:
             _precision.enter_context(ieee_float32())
         _users.append(device)
@@ -30,7 +30,7 @@ def own_code_on(device: str) -> Iterator[None]:
         with torch.cuda.device(device):
             yield
     finally:
-        with _inference_lock:
+        with INFERENCE_LOCK:
             _users.remove(device)
             if not _users:
                 _precision.close()

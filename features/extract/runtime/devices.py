@@ -13,6 +13,7 @@ from typing import Literal
 from features.errors import ConfigError
 from features.extract.feature import Machine
 from features.extract.runtime._fallbacks import record_fallback
+from features.extract.runtime._locks import INFERENCE_LOCK
 from features.extract.runtime._precision import ieee_float32, warn_of_emulated_bfloat16
 from features.extract.runtime.gpu_check import DRIVER_FILES, cuda_problem, device_problem
 from features.extract.runtime.gpus import acquire_gpu
@@ -111,7 +112,6 @@ class Stopwatch:
 
 # Time that this process spends on inference, on any device.
 INFERENCE_TIMER = Stopwatch()
-_inference_lock = threading.RLock()
 
 
 @contextmanager
@@ -121,7 +121,7 @@ def deterministic_float32(precision: str = "float32") -> Iterator[None]:
     TF32 keeps only 10 mantissa bits. It is the default for convolutions, and some environments, such as NVIDIA's
     containers, enable it for all matrix multiplications. These settings are process-wide, so the block holds a lock.
     """
-    with _inference_lock, ieee_float32(allow_tf32=precision == "tf32"):
+    with INFERENCE_LOCK, ieee_float32(allow_tf32=precision == "tf32"):
         yield
 
 

@@ -8,7 +8,7 @@ from pydantic import Field
 
 from features._user_code.declarations import Declaration, lineage, literal, member, parameters_of
 from features._user_code.references import split_reference
-from features._user_code.training_code import _PASSIVE_BASES
+from features._user_code.training_code import PASSIVE_BASES
 from features.errors import ConfigError
 from features.extract._user_code import (
     Source,
@@ -124,7 +124,7 @@ def _may_have_fit(source: Source, declared: Declaration) -> bool:
     if member(source.program, declared, "fit"):
         return True
     bases = [each.node for each in lineage(source.program, declared) if not isinstance(each.node, ast.ClassDef)]
-    if any(ast.unparse(base).rpartition(".")[2] not in _PASSIVE_BASES for base in bases):
+    if any(ast.unparse(base).rpartition(".")[2] not in PASSIVE_BASES for base in bases):
         return True
     # With a library's base, such as `nn.Module`, it has always been possible to attach `fit` at run time.
     nodes = (node for each in source.dependencies.statements for node in ast.walk(each.node))

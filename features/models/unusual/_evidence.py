@@ -4,9 +4,12 @@ import numpy as np
 
 from features.models.unusual.camera_model import CameraModel
 from features.models.unusual.recipe import cue_class
-from features.models.unusual.return_period import _PRIOR_SECONDS
+from features.models.unusual.return_period import PRIOR_SAMPLES, SECONDS_PER_PEAK
 from features.models.unusual.speeds import PRIOR_SECONDS
 from features.utils.formatting import format_rough_duration
+
+MIN_EVIDENCE_SECONDS = PRIOR_SAMPLES * SECONDS_PER_PEAK  # more evidence than this outweighs a prior
+
 
 MIN_RANKING_SECONDS = 1.0  # a camera that has seen nothing still ranks its own events
 
@@ -33,7 +36,7 @@ def ranking_weight(camera: CameraModel) -> float:
     if camera.seconds or camera.traffic is None:
         return 1.0
     seen = max(MIN_RANKING_SECONDS, camera.traffic - PRIOR_SECONDS)
-    return seen / (seen + _PRIOR_SECONDS)
+    return seen / (seen + MIN_EVIDENCE_SECONDS)
 
 
 def describe_need(camera: CameraModel, name: str) -> str:

@@ -12,10 +12,11 @@ import numpy as np
 from scipy.ndimage import label
 
 from features.extract.patches.stored import quantise, unit_vectors
+from features.models.unusual._evidence import MIN_EVIDENCE_SECONDS
 from features.models.unusual.blocks import Block
 from features.models.unusual.camera_motion import MIN_CAMERA_SPEED
 from features.models.unusual.cue import Cue, CueContext, Detections, Measurements, Statistics
-from features.models.unusual.return_period import _PRIOR_SECONDS, ReturnPeriodModel
+from features.models.unusual.return_period import ReturnPeriodModel
 
 MAX_MEMORY = 2048  # tokens
 MIN_MEMORY_DISTANCE = 0.05  # a token that is closer than this to the memory adds nothing to it
@@ -32,7 +33,7 @@ class AppearanceCue(Cue):
     prior = ReturnPeriodModel(0.23, 0.058, 0.0)
     share = 0.5
     min_normal_seconds = 60.0
-    min_evidence = _PRIOR_SECONDS
+    min_evidence = MIN_EVIDENCE_SECONDS
     smoothed = False
 
     def __init__(self, statistics: Statistics, context: CueContext) -> None:

@@ -3,6 +3,7 @@
 import numpy as np
 from scipy.spatial import KDTree
 
+from features.models.unusual._evidence import MIN_EVIDENCE_SECONDS
 from features.models.unusual.cue import CueContext, Detections, Measurements, Statistics
 from features.models.unusual.kinematics import Kinematics
 from features.models.unusual.person_bank import (
@@ -13,7 +14,7 @@ from features.models.unusual.person_bank import (
     max_person_score,
 )
 from features.models.unusual.pose_cue import PoseCue
-from features.models.unusual.return_period import _PRIOR_SECONDS, ReturnPeriodModel
+from features.models.unusual.return_period import ReturnPeriodModel
 
 MAX_SAMPLES = 1000
 NEIGHBOUR_FRACTION = 0.01  # a location is usual if this fraction of the normal poses is near it
@@ -37,7 +38,7 @@ class LocationCue(PoseCue):
     prior = ReturnPeriodModel(0.2, 0.2, 300.0)
     share = 0.15
     min_normal_seconds = 120.0
-    min_evidence = _PRIOR_SECONDS
+    min_evidence = MIN_EVIDENCE_SECONDS
 
     def __init__(self, statistics: Statistics, context: CueContext) -> None:
         super().__init__(statistics, context)

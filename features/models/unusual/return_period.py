@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from features.utils.run_lengths import _find_runs
+from features.utils._runs import find_runs
 
 TAIL_QUANTILE = 0.8  # quantile of the per-second maxima at which the exponential tail starts
 TAIL_START = float(-np.log(1 - TAIL_QUANTILE))  # its log return period
@@ -13,7 +13,6 @@ TAIL_SPAN = float(np.log(3600)) - TAIL_START  # mean excesses from there to a re
 PRIOR_EXCESS = 0.1  # without a prior: the mean excess as a fraction of the tail's start
 PRIOR_SAMPLES = 3  # least weight of a prior, in peaks
 SECONDS_PER_PEAK = 10.0  # converts a prior's weight between seconds and peaks
-_PRIOR_SECONDS = PRIOR_SAMPLES * SECONDS_PER_PEAK  # more evidence than this outweighs a prior
 MIN_PRIOR_FRACTION = 0.5  # quiet footage lowers the tail's start to no less than this fraction of the prior's
 OUTLIER_EXCESSES = 3.0  # exceedances are winsorised at the second highest peak, or at this many mean excesses
 MAX_PEAK_SECONDS = 4  # a longer peak weighs no more than this
@@ -86,7 +85,7 @@ def _fit_tail(
 
 def _runs_above(series: np.ndarray, level: float) -> list[np.ndarray]:
     """Return the exceedances of each peak, which is a run of values above `level`. The highest peak comes first."""
-    edges = _find_runs(series > level)
+    edges = find_runs(series > level)
     return sorted((series[start:stop] - level for start, stop in edges), key=lambda run: -run.max())
 
 

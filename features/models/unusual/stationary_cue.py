@@ -10,11 +10,12 @@ import cv2
 import numpy as np
 from scipy.ndimage import maximum_filter
 
+from features.models.unusual._evidence import MIN_EVIDENCE_SECONDS
 from features.models.unusual.background import ABSORB_SECONDS, KERNEL, BackgroundModel
 from features.models.unusual.blocks import Block
 from features.models.unusual.camera_motion import MIN_CAMERA_SPEED
 from features.models.unusual.cue import Cue, CueContext, Detections, Measurements, Statistics
-from features.models.unusual.return_period import _PRIOR_SECONDS, ReturnPeriodModel
+from features.models.unusual.return_period import ReturnPeriodModel
 from features.models.unusual.speeds import PRIOR_SECONDS
 from features.models.unusual.static_regions import StaticRegion, find_static_regions, ramp
 
@@ -43,7 +44,7 @@ class StationaryCue(Cue):
     prior = ReturnPeriodModel(0.45, 0.28, 0.0)
     share = 0.5
     min_normal_seconds = 120.0
-    min_evidence = _PRIOR_SECONDS
+    min_evidence = MIN_EVIDENCE_SECONDS
     evidence_words = "people or vehicles passing or stopping"
     stays = True
     smoothed = False

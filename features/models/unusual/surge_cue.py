@@ -5,10 +5,11 @@ from math import exp
 
 import numpy as np
 
+from features.models.unusual._evidence import MIN_EVIDENCE_SECONDS
 from features.models.unusual.blocks import Block
 from features.models.unusual.camera_motion import MIN_CAMERA_SPEED
 from features.models.unusual.cue import Cue, CueContext, Detections, Measurements, Statistics
-from features.models.unusual.return_period import _PRIOR_SECONDS, ReturnPeriodModel
+from features.models.unusual.return_period import ReturnPeriodModel
 from features.models.unusual.speed_cue import peak_region
 from features.models.unusual.static_regions import ramp
 
@@ -29,7 +30,7 @@ class SurgeCue(Cue):
     prior = ReturnPeriodModel(0.5, 0.33, 0.0)
     share = 0.25
     min_normal_seconds = 120.0
-    min_evidence = _PRIOR_SECONDS
+    min_evidence = MIN_EVIDENCE_SECONDS
 
     def __init__(self, statistics: Statistics, context: CueContext) -> None:
         super().__init__(statistics, context)

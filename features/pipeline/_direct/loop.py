@@ -3,9 +3,9 @@
 from collections.abc import Callable
 from functools import cache
 
+from features.pipeline._reporting.report_outputs import is_report_current
 from features.pipeline.dependencies import Dependencies, JobId
 from features.pipeline.plan import Plan
-from features.pipeline.workflow import _is_report_current
 
 
 def run_in_order(plan: Plan, run_job: Callable[[str, str], bool]) -> list[JobId]:
@@ -30,6 +30,6 @@ def run_in_order(plan: Plan, run_job: Callable[[str, str], bool]) -> list[JobId]
     for rule in plan._rules:
         for batch in plan.batches.get(rule, ()):
             finish(*job_of(rule, batch.id))
-    if failed or (not plan.batches and _is_report_current(plan.config.work, plan.report, plan.config.report)):
+    if failed or (not plan.batches and is_report_current(plan.config.work, plan.report, plan.config.report)):
         return failed
     return [] if run_job("report", "report") else [("report", "report")]

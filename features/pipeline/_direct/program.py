@@ -21,28 +21,22 @@ from features.errors import FeaturesError
 from features.installation import workflow_folder
 from features.pipeline._direct.conditions import DECLINED, THREAD_VARIABLES, can_run_directly
 from features.pipeline._direct.loop import run_in_order
-from features.pipeline._planning.shared_jobs import (
-    MODEL_RULES,
-    _describe_exit,
-    _flush_streams,
-    _run_and_exit,
-    share_jobs,
-)
+from features.pipeline._planning.shared_jobs import MODEL_RULES, share_jobs
+from features.pipeline._processes.forking import MODEL_IMPORTS, describe_exit, flush_streams, run_and_exit
 from features.pipeline._reporting.report_outputs import report_path
 from features.pipeline.checks.config_errors import check_config
-from features.pipeline.job import _MODEL_IMPORTS
 from features.pipeline.job_resources import JobResources
 from features.pipeline.partial_report import only_models_failed, record_failures, write_partial_report
 from features.pipeline.plan import PLAN_VARIABLE, Plan
 from features.pipeline.planner import draft_plan, save_plan
-from features.store.codecs import _import_blosc
+from features.store._numcodecs import import_blosc
 from features.store.naming import config_name
 from features.utils._environment import ensure_user_name
 from features.utils.startup import program_imports
 from features.utils.system import _affinity_cores
 
 # What more than one job would import.
-_COMMON_IMPORTS = (*_MODEL_IMPORTS, "features.pipeline.steps.train", "features.pipeline.steps._summary")
+_COMMON_IMPORTS = (*MODEL_IMPORTS, "features.pipeline.steps.train", "features.pipeline.steps._summary")
 _STOP_SIGNALS = {signal.SIGINT, signal.SIGTERM}
 
 
@@ -54,7 +48,7 @@ def main(file: Path, cores: int) -> int:
             return DECLINED
         for name in _COMMON_IMPORTS:
             import_module(name)
-        _import_blosc()
+        import_blosc()
     failed = run_in_order(plan, partial(_run_forked, plan, cores))
     if only_models_failed(plan, failed):
         record_failures(plan, failed)
@@ -87,15 +81,15 @@ def _run_forked(plan: Plan, cores: int, rule: str, job: str) -> bool:
     output = report_path(plan.config) if rule == "report" else plan.receipt(rule, job)
     threads = 1 if rule in ("survey", "evaluate") else cores
     output.unlink(missing_ok=True)
-    _flush_streams()
+    flush_streams()
     # A signal ends this process only after the job, because the watchdog finds a job through its parent.
     signal.pthread_sigmask(signal.SIG_BLOCK, _STOP_SIGNALS)
     if not (child := os.fork()):
-        _run_and_exit(partial(_run_script, rule, output, plan._log(rule, job), threads))
+        run_and_exit(partial(_run_script, rule, output, plan._log(rule, job), threads))
     status = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
     if not (succeeded := status == 0 and output.exists()):
         output.unlink(missing_ok=True)
-        print(f"features: {rule} failed: {_describe_exit(status)}", file=sys.stderr)
+        print(f"features: {rule} failed: {describe_exit(status)}", file=sys.stderr)
     signal.pthread_sigmask(signal.SIG_UNBLOCK, _STOP_SIGNALS)
     return succeeded
 

@@ -16,8 +16,8 @@ import numpy as np
 from features.extract.feature import VideoInput, frames_per_block
 from features.extract.frames.recipe import FramesRecipe
 from features.store.digest import digest
+from features.utils._runs import find_runs
 from features.utils.atomic import atomic_write
-from features.utils.run_lengths import _find_runs
 
 CACHE_FOLDER = "frame-differences"  # in the work folder
 MIN_GRID_SIDE = 64  # frames are compared on a regular grid with at least this many pixels on its shorter side
@@ -40,7 +40,7 @@ class DifferencedVideo(VideoInput):
     def differences(self) -> np.ndarray:
         """Return each frame's mean absolute difference from the one before, float64 (frames,). The first is NaN."""
         measured = self._load()
-        gaps = _find_runs(np.isnan(measured[1:, DIFFERENCE])) + 1
+        gaps = find_runs(np.isnan(measured[1:, DIFFERENCE])) + 1
         can_seek = self.stored is not None or self.index.seekable
         for start, stop in gaps.tolist():
             fresh = self._measure(start - 1, stop) if can_seek else None

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Sequence
 
 from features.config.stages import ModelStage
 from features.datasets._holdout import HoldOut, scored_split
-from features.datasets.annotations.folder_annotations import _ONE_CLASS_NOTE
+from features.datasets._splits import ONE_CLASS_NOTE
 from features.datasets.base import Split
 from features.evaluate import _caveats
 from features.models._fusion import STANDARDISED_CAVEAT, FusionRecipe
@@ -59,7 +59,7 @@ def dataset_notes(run: Run) -> list[str]:
     return [
         note
         for note in without_unused_notes(run, run.dataset.notes())
-        if trains_one or not note.startswith(_ONE_CLASS_NOTE)
+        if trains_one or not note.startswith(ONE_CLASS_NOTE)
     ] + _length_notes(run)
 
 

@@ -1,10 +1,9 @@
 """Recognition of a run that has nothing to do, so that a command need not start Snakemake to find that out."""
 
-from features.pipeline._reporting.report_outputs import outputs_digest
+from features.pipeline._reporting.report_outputs import is_report_current, outputs_digest
 from features.pipeline.estimates.measurements import MeasuredRates
 from features.pipeline.planner import step_batches
 from features.pipeline.run import Run
-from features.pipeline.workflow import _is_report_current
 
 
 def has_all_features(run: Run) -> bool:
@@ -21,4 +20,4 @@ def is_up_to_date(run: Run) -> bool:
         return False
     if any(step_batches(run, MeasuredRates([]), settled=True, computing=False).values()):
         return False
-    return _is_report_current(run.config.work, outputs_digest(run), run.config.report)
+    return is_report_current(run.config.work, outputs_digest(run), run.config.report)

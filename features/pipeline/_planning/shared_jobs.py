@@ -5,25 +5,20 @@ each model in turn. The user's code runs only in those processes, so a model's i
 with it, and scoring has only what training stored.
 """
 
-import atexit
-import gc
-import io
 import os
 import signal
 import sys
-import threading
 import time
-import traceback
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
-from typing import NoReturn
 
 from features._user_code.references import is_reference
 from features.models.base import ModelRecipe
 from features.models.folds import FoldsRecipe
+from features.pipeline._processes.forking import describe_exit, flush_streams, run_and_exit
 from features.pipeline.job_logging import LOGGER, logged_errors, logging_to
 from features.pipeline.plan import Batch, Plan, batch_id
 from features.pipeline.receipts import Receipt, read_batch_receipts, write_receipt
@@ -112,43 +107,13 @@ def _run_forked(plan: Plan, rule: str, batch: Batch, run_model: Callable[[Batch]
     """Run one model in a child process. Returns why it failed, or ""."""
     log = plan._log(rule, batch.id)
     log.unlink(missing_ok=True)  # as Snakemake does before another attempt
-    _flush_streams()  # or the child would print their content again
+    flush_streams()  # or the child would print their content again
     if not (child := os.fork()):
-        _run_and_exit(partial(run_model, batch))
+        run_and_exit(partial(run_model, batch))
     status = _wait_for(child)
     if _has_succeeded(plan, rule, batch):
         return ""
-    return f"{(logged_errors(log) or [_describe_exit(status)])[-1]} (log: {log})"
-
-
-def _run_and_exit(work: Callable[[], None]) -> NoReturn:
-    """Do a child's work and end its process, as a program ends: with its threads, exit handlers and open files.
-
-    It skips the teardown of the inherited modules, which would copy all their memory and take longer than a model.
-    """
-    status = 1
-    try:
-        try:
-            work()
-            status = 0
-        except SystemExit as error:
-            status = error.code if isinstance(error.code, int) else 1
-        except BaseException:
-            traceback.print_exc()
-        threading._shutdown()  # type: ignore[attr-defined]  # as in multiprocessing
-        made = gc.get_objects()  # without the inherited ones, which are frozen
-        atexit._run_exitfuncs()
-        for file in (each for each in made if issubclass(type(each), io.IOBase)):
-            with suppress(OSError, ValueError):  # it is closed
-                file.flush()
-        _flush_streams()
-    finally:
-        os._exit(status)
-
-
-def _flush_streams() -> None:
-    for stream in (sys.stdout, sys.stderr):
-        stream.flush()
+    return f"{(logged_errors(log) or [describe_exit(status)])[-1]} (log: {log})"
 
 
 def _wait_for(child: int) -> int:
@@ -164,11 +129,3 @@ def _wait_for(child: int) -> int:
                 os.kill(child, signal.SIGTERM)
                 os.waitpid(child, 0)
         raise
-
-
-def _describe_exit(status: int) -> str:
-    if status == -signal.SIGKILL:
-        return "its process was killed, for example for lack of memory"
-    if status < 0:
-        return f"its process crashed ({signal.strsignal(-status)})"
-    return f"its process ended with status {status} before it had a result"

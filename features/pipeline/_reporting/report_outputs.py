@@ -2,6 +2,7 @@
 
 import hashlib
 import json
+import re
 from collections.abc import Iterable
 from dataclasses import asdict
 from pathlib import Path
@@ -13,6 +14,10 @@ from features.pipeline.run import Run
 from features.report._screen.layout import Screen
 from features.store.digest import artifact_key
 from features.utils.atomic import write_text
+
+# In that folder: the start of the summary, which a command prints while the page is being made.
+EARLY_RESULTS = "results.txt"
+
 
 OUTPUT_LIST = ".outputs.json"  # in the work folder
 EARLY_TABLE = "table.txt"  # in the progress folder: the start of the screen, before the page is made
@@ -58,3 +63,23 @@ def has_outputs(work: Path, digest: str) -> bool:
         )
     except (OSError, ValueError, LookupError, TypeError, AttributeError):
         return False
+
+
+def is_report_current(work: Path, digest: str, report: str = "page") -> bool:
+    """Return whether the report has this digest, which is "" if unknown, and all its files are in place.
+
+    `report` is the config's key. A current page comes with the table.
+    """
+    has_page = report != "page" or read_report_digest(work / "report.html") == digest
+    return bool(digest) and has_page and has_outputs(work, digest)
+
+
+def read_report_digest(page: Path) -> str:
+    """Read the content digest from the head of a report; "" if there is no report."""
+    try:
+        with page.open(encoding="utf-8") as file:
+            head = file.read(4096)
+    except FileNotFoundError:
+        return ""
+    match = re.search(r'<meta name="features-shows" content="([0-9a-f]*)">', head)
+    return match.group(1) if match else ""

@@ -18,11 +18,13 @@ from features.models._user_model.model import open_listed
 from features.models._user_model.recipe import UserClassRecipe
 from features.models.bags import sort_by_digest
 from features.models.base import Features, FrameTruth, Supervision
+from features.pipeline._training.lazy_inputs import open_stored_feature, with_absolute_paths
+from features.pipeline._training.manifest_configs import configs_of_manifest
+from features.pipeline._training.supervision import is_training_example, suits_supervision
 from features.pipeline._training.validation_videos import as_validation_video
-from features.pipeline.model_inputs import _anchored, _open_feature, open_features
-from features.pipeline.run import Run, _is_training_example, _suits_supervision
+from features.pipeline.model_inputs import open_features
+from features.pipeline.run import Run
 from features.pipeline.run_loader import build_run, open_dataset
-from features.pipeline.source_windows import _configs
 from features.pipeline.sources import lookup_videos, scan_cache_for
 from features.store.layout import kind_of
 from features.store.library import Library
@@ -55,12 +57,12 @@ def stored_inputs(
     if split == VALIDATION:
         videos = _validation_videos(metadata.split(VALIDATION), videos, manifest, dataset, model)
     names = reader.reads or {name: name for name in manifest.features[dataset] if name == kind_of(name)}
-    store = _anchored(library.store, Path.cwd()) if isinstance(library.store, Store) else library.store
+    store = with_absolute_paths(library.store, Path.cwd()) if isinstance(library.store, Store) else library.store
     inputs = []
     for video in videos:
         keys = {kind: key for kind, name in names.items() if (key := manifest.key(dataset, video.id, name))}
         if not any(_has_failed(library, dataset, video, reader, name) for name in names.values()):
-            opener = partial(open_listed, partial(_open_feature, store, keys), tuple(names))  # type: ignore[arg-type]
+            opener = partial(open_listed, partial(open_stored_feature, store, keys), tuple(names))  # type: ignore[arg-type]
             source, size = manifest.datasets[dataset][video.id], (video.frames, video.height, video.width)
             inputs.append(Features(source, *size, split, opener, id=video.id, clock=partial(np.array, video.seconds)))
     if split == "train" and reader.supervision == "videos":
@@ -134,12 +136,12 @@ def _training_videos(videos: Sequence[VideoMetadata], reader: _Reader) -> list[V
     if reader.supervision == "pixels":
         return [each for each in videos if each.split == "train"]
     if reader.manifest.place and all(each.split == "test" for each in videos):  # a labelled folder without a split
-        return [each for each, video in listed if _is_training_example(video, not reader.supervision)]
+        return [each for each, video in listed if is_training_example(video, not reader.supervision)]
     everyone = "person_labels" in (reader.reads or ())  # they tell the normal people of an anomalous video
     return [
         each
         for each, video in listed
-        if each.split == "train" and (everyone or _suits_supervision(video, reader.supervision))
+        if each.split == "train" and (everyone or suits_supervision(video, reader.supervision))
     ]
 
 
@@ -164,7 +166,7 @@ def _with_frame_labels(inputs: Sequence[Features], reader: _Reader, library: Lib
     )
     labelled = []
     for row, video in enumerate(inputs):
-        if _suits_supervision(run.videos[row], reader.supervision):
+        if suits_supervision(run.videos[row], reader.supervision):
             truth = open_features(run, row, stage, taught=True).truth if reader.supervision == "pixels" else None
             labelled.append(replace(video, annotation=run.annotation(stage, row), truth=truth))
     return labelled
@@ -177,7 +179,7 @@ def _open_run(reader: _Reader, library: Library, names: Sequence[str]) -> Run:
         raise StoreError(f"supervision {reader.supervision!r} needs the dataset and a local store; run features pull")
     (sources,) = manifest.datasets.values()
     stages = Stages({"frames": unfreeze_recipe(manifest.frozen["features"][0])}, ())
-    for config in _configs(manifest):
+    for config in configs_of_manifest(manifest):
         try:
             config = for_listing_videos(config, manifest).model_copy(update={"features": manifest.asked["features"]})
             dataset = open_dataset(config)

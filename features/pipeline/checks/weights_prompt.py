@@ -7,6 +7,7 @@ from features.extract.pretrained._on_demand import fetch_on_demand
 from features.extract.pretrained.missing import can_download, download_all, weights_table
 from features.pipeline.checks.required_weights import describe_missing_weights, required_weights
 from features.pipeline.run import Run
+from features.utils._prompt import confirm
 
 
 def get_missing_weights(run: Run, agreed: bool) -> bool:
@@ -24,12 +25,7 @@ def get_missing_weights(run: Run, agreed: bool) -> bool:
         flag = "\nOr add --get-weights to this command." if all(map(can_download, missing)) else ""
         raise WeightsUnavailable(describe_missing_weights(missing, run.config) + flag)
     print(f"These weight files are missing:\n{weights_table(missing)}", file=sys.stderr)
-    if not agreed and not _confirm(f"Download them into {run.config.weights[0]}? [y/N] "):
+    if not agreed and not confirm(f"Download them into {run.config.weights[0]}? [y/N] "):
         raise WeightsUnavailable("nothing was downloaded, so the run cannot start; to download, add --get-weights")
     download_all(missing, run.config.weights)
     return True
-
-
-def _confirm(question: str) -> bool:
-    print(question, end="", file=sys.stderr, flush=True)
-    return sys.stdin.readline().strip().lower() in ("y", "yes")

@@ -14,11 +14,11 @@ from features.evaluate.scores import Scores
 from features.pipeline._coverage.clip_shapes import with_shape_caveats
 from features.pipeline._evaluation.result_caveats import dataset_notes, seed_family
 from features.pipeline._reporting.code_changes import own_model_notes
-from features.pipeline._reporting.report_outputs import EARLY_TABLE, outputs_digest, record_outputs
+from features.pipeline._reporting.report_outputs import EARLY_RESULTS, EARLY_TABLE, outputs_digest, record_outputs
 from features.pipeline._reporting.work_rows import work_rows
 from features.pipeline.evaluation_key import evaluation_key
 from features.pipeline.failed_models import run_without_failed_models
-from features.pipeline.job import _EARLY_RESULTS, Job
+from features.pipeline.job import Job
 from features.pipeline.job_logging import LOGGER
 from features.pipeline.manifest import write_manifest
 from features.pipeline.receipts import Receipt, read_receipts
@@ -26,6 +26,7 @@ from features.pipeline.run import Run
 from features.pipeline.steps.caveats import baseline_infos, collect_caveats, ground_truth_inputs, untrained_features
 from features.pipeline.steps.repair import repairs_damaged
 from features.pipeline.steps.start_times import start_time_notes
+from features.report._alarm_clips import copy_clips
 from features.report._results.figures import FIGURE_FOLDER, remove_other_figures
 from features.report._results.text import results_lines
 from features.report._results.unscored import with_unscored_frames
@@ -33,7 +34,7 @@ from features.report._screen.content import build_screen
 from features.report._screen.layout import wrap
 from features.report._screen.table import table_lines
 from features.report.data import ModelInfo, ReportData, VideoFailure
-from features.report.event_files import EVENTS_CSV, EVENTS_JSON, OUTAGES_CSV, _copy_clips
+from features.report.event_files import EVENTS_CSV, EVENTS_JSON, OUTAGES_CSV
 from features.report.summary import format_summary
 from features.store.artifact import Artifact
 from features.utils.atomic import write_text
@@ -88,7 +89,7 @@ def _remove_page(folder: Path) -> None:
     for name in ("report.html", EVENTS_JSON, EVENTS_CSV, OUTAGES_CSV):
         (folder / name).unlink(missing_ok=True)
     remove_other_figures(folder / FIGURE_FOLDER, [])
-    _copy_clips(folder, [])
+    copy_clips(folder, [])
 
 
 def _first_model_remarks(run: Run) -> tuple[Sequence[str], bool]:
@@ -139,7 +140,7 @@ def announce_results(job: Job, results: Sequence[str], table: Sequence[str]) -> 
     text = "\n".join(map(printable, [title(job), "", *results, "", ""]))
     LOGGER.info("\n%s", text.rstrip())
     if job.progress:
-        write_text(job.progress.with_name(_EARLY_RESULTS), text)
+        write_text(job.progress.with_name(EARLY_RESULTS), text)
         write_text(job.progress.with_name(EARLY_TABLE), wrap(table) + "\n\n")
     return text
 

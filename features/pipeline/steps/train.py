@@ -21,17 +21,20 @@ from features.models._user_model.checkpoints import Checkpoints
 from features.models.base import Features, Model
 from features.models.scores import SCORES
 from features.pipeline._coverage.missed_people import warn_of_missed_people
+from features.pipeline._training.lazy_inputs import portable
 from features.pipeline._training.validation_videos import (
     VALIDATION_SOURCES,
+    as_validation_video,
     validation_digest,
     validation_sources,
     withheld_warning,
 )
 from features.pipeline.artifact_wait import artifact_lock, require_artifacts
 from features.pipeline.estimates._models import declared_seconds
+from features.pipeline.ground_truth import load_ground_truth
 from features.pipeline.job import Job
 from features.pipeline.job_logging import LOGGER
-from features.pipeline.model_inputs import _open_validation_video, open_features
+from features.pipeline.model_inputs import open_features
 from features.pipeline.part_store import PartStore
 from features.pipeline.receipts import Receipt, read_batch_receipts
 from features.pipeline.run import Run, VideoSelection
@@ -207,3 +210,9 @@ def _logging_gpu_utilisation(device: str) -> Iterator[None]:
 
 def _input_keys(run: Run, stage: ModelStage, rows: Sequence[int]) -> dict[str, list[str]]:
     return {kind: [run.keys[name][row] for row in rows] for kind, name in stage.reads.items()}
+
+
+def _open_validation_video(run: Run, row: int, stage: ModelStage) -> Features:
+    """Open a validation video's features, with all its labels, whatever the model's supervision."""
+    category = annotation.category if (annotation := run.videos[row].annotation) else ""
+    return as_validation_video(open_features(run, row, stage), category, portable(load_ground_truth(run, row)))

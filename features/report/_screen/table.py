@@ -16,7 +16,8 @@ from features.report._screen.layout import WIDTH
 from features.report.columns import MetricColumn, find_metric, metric_value
 from features.report.data import ReportData
 from features.report.results import ResultTable
-from features.utils.formatting import _align_columns, format_count, printable
+from features.utils._text import align_columns
+from features.utils.formatting import format_count, printable
 
 MAX_COMPARISONS = 3  # the summary has one for every model
 MIN_NAME_WIDTH = 24
@@ -87,7 +88,7 @@ def _rbdc(data: ReportData, table: ResultTable[ResultRow], row: ResultRow) -> st
 
 def _fit_to_width(names: Sequence[str], columns: Mapping[str, Sequence[str]]) -> list[str]:
     """Align the table. Long names continue on further lines; the last columns go if that is not enough."""
-    head, *cells = _align_columns([list(columns), *zip(*columns.values(), strict=True)])
+    head, *cells = align_columns([list(columns), *zip(*columns.values(), strict=True)])
     room = WIDTH - 2 - max(map(len, [head, *cells]))
     if room < min(MIN_NAME_WIDTH, max(map(len, names))) and len(columns) > 1:
         return _fit_to_width(names, dict(list(columns.items())[:-1]))
@@ -95,7 +96,7 @@ def _fit_to_width(names: Sequence[str], columns: Mapping[str, Sequence[str]]) ->
     for name, values in zip(names, cells, strict=True):
         start, *rest = textwrap.wrap(printable(name), max(room, MIN_NAME_WIDTH), subsequent_indent="  ") or [""]
         rows += [(start, values), *((part, "") for part in rest)]
-    return _align_columns(rows)
+    return align_columns(rows)
 
 
 def _comparisons(table: ResultTable[ResultRow], metric: MetricColumn) -> Iterator[str]:

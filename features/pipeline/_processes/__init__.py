@@ -1,0 +1,1 @@
+"""How the processes of jobs are forked, and how they end."""

@@ -1,0 +1,47 @@
+"""A model's inputs, which are opened on first use and can be passed to a data loader's workers."""
+
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import chdir
+from dataclasses import dataclass, field, replace
+from functools import lru_cache, partial
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from features.models.base import FrameTruth
+from features.store.artifact import Artifact
+from features.store.store import Store
+
+
+def open_stored_feature(store: Store, keys: Mapping[str, str], kind: str) -> Artifact:
+    return store.open(kind, keys[kind])
+
+
+@lru_cache(maxsize=1)
+def with_absolute_paths(store: Store, folder: Path) -> Store:
+    """Return the same store with absolute paths."""
+    return Store(folder / store.path, store.format, others=[folder / other.path for other in store.others])
+
+
+@dataclass(frozen=True)
+class Lazy:
+    """A function that needs the run and its working folder. It is pickled as its result."""
+
+    function: Callable[[], Any]
+    folder: Path = field(default_factory=Path.cwd)
+
+    def __call__(self) -> Any:
+        if self.folder == Path.cwd():
+            return self.function()
+        with chdir(self.folder):
+            result = self.function()
+            return iter(list(result)) if isinstance(result, Iterator) else result
+
+    def __reduce__(self) -> Any:
+        result = self()
+        return (partial, (iter, list(result))) if isinstance(result, Iterator) else (partial, (np.array, result))
+
+
+def portable(truth: FrameTruth) -> FrameTruth:
+    return replace(truth, masks=truth.masks and Lazy(truth.masks))

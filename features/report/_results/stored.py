@@ -1,0 +1,29 @@
+"""Reading an evaluation from a store."""
+
+from features.errors import StoreError
+from features.evaluate._caveats import RESULTS_ROLE
+from features.evaluate.evaluation import Evaluation
+from features.recipe import unseeded
+from features.report._results.earlier_caveats import with_missing_videos, with_recovered_caveats, with_validation
+from features.report._results.unscored import with_unscored_frames
+from features.report.data import ModelInfo, family_id
+from features.store.library import Library
+from features.store.manifest import Manifest
+
+
+def read_stored_evaluation(
+    library: Library, root: Manifest, dataset: str, key: str
+) -> tuple[Evaluation, list[ModelInfo]]:
+    """Return an evaluation and the seed families of its models. Raises StoreError if it cannot be read."""
+    with library.store.open("evaluation", key) as artifact:
+        try:
+            result = Evaluation.from_json(artifact.meta["statistics"]["result"])
+        except StoreError as error:
+            raise StoreError(f"skipping {dataset} in {root.path}: {error}; run its config again") from None
+        result = with_unscored_frames(result, artifact.meta["statistics"], root.frozen.get("members", {}))
+        has_caveats = RESULTS_ROLE in artifact.meta["inputs"]
+        counts_videos = "dataset_caveats" in artifact.meta["statistics"]
+    recipes = root.frozen.get("models", {})
+    infos = [ModelInfo(name, family_id(unseeded(recipe), root.variants(name))) for name, recipe in recipes.items()]
+    result = result if has_caveats else with_recovered_caveats(result, recipes, dataset)
+    return with_validation(result if counts_videos else with_missing_videos(result), root.asked), infos

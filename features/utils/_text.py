@@ -1,0 +1,17 @@
+"""Tables and lists in terminal text."""
+
+from collections.abc import Container, Iterable
+
+from features.utils.formatting import printable
+
+
+def align_columns(rows: Iterable[Iterable[str]], right: Container[int] = ()) -> list[str]:
+    """Format rows as lines of aligned, printable cells. `right` holds the indices of the right-aligned columns.
+
+    >>> align_columns([["kind", "videos"], ["cubes", "7"]], right=[1])
+    ['kind   videos', 'cubes       7']
+    """
+    cells = [[printable(cell) for cell in row] for row in rows]
+    widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
+    formats = [f"{'>' if index in right else '<'}{width}" for index, width in enumerate(widths)]
+    return ["  ".join(map(format, row, formats)).rstrip() for row in cells]
