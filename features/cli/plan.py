@@ -15,7 +15,7 @@ from features.cli.shared.run_setup import DEFAULT_WEIGHT_DIRS, prepare_config
 from features.config.schema import Config
 from features.pipeline._get_data.prompt import inspect_with_data
 from features.pipeline._reporting.code_changes import code_notices
-from features.pipeline._training.validation_videos import without_unused_notes
+from features.pipeline._training.validation_notes import without_unused_notes
 from features.pipeline.checks._label_lengths import label_warnings
 from features.pipeline.checks.config_errors import check_config
 from features.pipeline.checks.required_weights import describe_missing_weights, required_weights

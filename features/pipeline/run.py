@@ -9,6 +9,7 @@ import numpy as np
 
 from features.config.schema import Config
 from features.config.stages import ModelStage, Stages
+from features.datasets._holdout import scored_split
 from features.datasets._splits import VALIDATION
 from features.datasets.annotations.folder_annotations import abnormal_runs
 from features.datasets.base import Annotation, Dataset, Video
@@ -19,10 +20,9 @@ from features.pipeline._planning.recordings import build_index
 from features.pipeline._training.supervision import is_training_example, suits_supervision
 from features.pipeline._training.validation_videos import (
     find_validation_rows,
-    offered_rows,
     validation_digest,
     wants_validation,
-    withheld_rows,
+    without_copies,
 )
 from features.pipeline.sources import index_video, scan_cache_for
 from features.pipeline.videos import RunVideos, complete_rows
@@ -92,12 +92,12 @@ class Run:
     @cached_property
     def needed(self) -> dict[str, np.ndarray]:
         """Feature -> bool (videos,): True except for the videos that the config key `on_demand` leaves out."""
-        return needed_videos(self)
+        return needed_videos(self.config, self.stages, self.videos, self._rows_in_key)
 
     @cached_property
     def _metadata_digest(self) -> str:
         """The digest of the videos' names, splits and labels, which both the manifest and the report depend on."""
-        return metadata_digest(self)
+        return metadata_digest(self.videos, self.stages.recipes["frames"].digest, self._dataset_of)
 
     def missing(self, name: str) -> np.ndarray:
         """Return bool (videos,): True where this feature is needed, and the store has neither it nor a failure."""
@@ -145,19 +145,30 @@ class Run:
 
     @cached_property
     def _validation_rows(self) -> list[int]:
-        return find_validation_rows(self)
+        return find_validation_rows(self.videos, self._validation_dataset)
+
+    def _offered_rows(self, stage: ModelStage) -> list[int]:
+        """Return the rows of a model's validation videos. An optional parameter never gets test videos or copies."""
+        if not wants_validation(stage):
+            return []
+        return without_copies(self.videos, self._validation_rows, self._withheld_rows(stage))
+
+    def _withheld_rows(self, stage: ModelStage) -> list[int]:
+        """Return the rows of the test videos, if a model's validation videos are checked against them."""
+        is_checked = stage.recipe._validation == "optional" and scored_split(self.dataset) == "test"
+        return self._rows_in_splits(("test",), None) if is_checked else []
 
     def _validated_on(self, stage: ModelStage) -> VideoSelection:
         """Select a model's validation videos. Most models take none."""
         if not wants_validation(stage):
             return VideoSelection([], {})
-        return self._select_usable_videos(stage.reads.values(), offered_rows(self, stage))
+        return self._select_usable_videos(stage.reads.values(), self._offered_rows(stage))
 
     def _rows_in_key(self, stage: ModelStage) -> list[int]:
         """Return the rows of the videos that a model's key depends on: those for training and for validation."""
-        validation = offered_rows(self, stage)
+        validation = self._offered_rows(stage)
         # A new test video may turn out to be a copy of a validation video.
-        return self.training_rows(stage) + validation + (withheld_rows(self, stage) if validation else [])
+        return self.training_rows(stage) + validation + (self._withheld_rows(stage) if validation else [])
 
     def _dataset_of(self, video: Video) -> Dataset:
         """Return the dataset that has a video's labels."""
@@ -237,8 +248,12 @@ class Run:
         if stage.learned:
             return stage.learned
         if ("model", stage.label) not in self._model_keys:
-            self._model_keys["model", stage.label] = self._model_key_with(stage, validation_digest(self, stage))
+            self._model_keys["model", stage.label] = self._model_key_with(stage, self._validation_digest(stage))
         return self._model_keys["model", stage.label]
+
+    def _validation_digest(self, stage: ModelStage) -> list[str]:
+        keys = [self.keys[name] for name in stage.reads.values()]
+        return validation_digest(self.videos, self._validated_on(stage).used, keys)
 
     def _model_key_with(self, stage: ModelStage, validation: Sequence[str]) -> str:
         rows = self.trained_on(stage).used

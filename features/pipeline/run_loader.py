@@ -11,14 +11,14 @@ import numpy as np
 from features.config.event_labeler import resolve_labeler
 from features.config.schema import Config, open_store
 from features.config.stages import ModelStage, Stages
-from features.datasets._holdout import HoldOut, create_dataset, whole_dataset
+from features.datasets._holdout import HoldOut, whole_dataset
 from features.datasets._splits import VALIDATION
 from features.datasets.base import Dataset, Video
 from features.datasets.precomputed.boxes import BOXES_ROLE, in_shared_file, input_digests, with_frame_offsets
 from features.datasets.precomputed.matching import attach_precomputed, require_precomputed
-from features.datasets.sources import _INPUTS, _MissingData
+from features.datasets.sources import _MissingData
 from features.errors import ConfigError
-from features.extract.clips._crop_axis import configured_crop_axis
+from features.pipeline._planning.configured_dataset import create_configured_dataset
 from features.pipeline._training.validation_videos import (
     labelled_validation_videos,
     open_validation,
@@ -216,22 +216,7 @@ def _failures(
 
 def open_dataset(config: Config) -> Dataset:
     """Open the dataset of a config."""
-    kind = find("dataset", config.dataset_name)
-    dataset = create_dataset(kind, config._find_root(), config.work / "datasets", config.dataset_options)
-    if hasattr(whole := whole_dataset(dataset), "crop_axis"):  # it takes the length of a video from its feature file
-        whole.crop_axis = configured_crop_axis(config.features.get("clips"))
-    if hasattr(whole, "_computes_clips"):
-        whole._computes_clips = not all(_imports(config, "clips"))
-    imported = frozenset(kind for kind in _INPUTS if any(_imports(config, kind)) and kind not in config.published)
-    whole._config_inputs, whole._default_root = imported or frozenset({"videos"}), config._default_root
-    return dataset
-
-
-def _imports(config: Config, kind: str) -> list[bool]:
-    """Return whether each variant of a feature is imported. A dataset is opened before the recipes are resolved."""
-    choices = config.features.get(kind, ())
-    entries = choices if isinstance(choices, list | tuple) else [choices]
-    return [(entry if isinstance(entry, str) else entry.get("backend")) == "import" for entry in entries]
+    return create_configured_dataset(find("dataset", config.dataset_name), config, config.dataset_options)
 
 
 def list_videos(config: Config, dataset: Dataset, stages: Stages) -> list[Video]:

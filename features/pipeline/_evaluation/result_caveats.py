@@ -10,7 +10,7 @@ from features.evaluate import _caveats
 from features.models._fusion import STANDARDISED_CAVEAT, FusionRecipe
 from features.models.folds import SAME_VIDEOS, FoldsRecipe
 from features.pipeline._evaluation.evaluated import has_estimated_lengths
-from features.pipeline._training.validation_videos import validation_caveats, without_unused_notes
+from features.pipeline._training.validation_notes import validation_caveats, without_unused_notes
 from features.pipeline.run import Run
 
 # The words with which a dataset's note says that it is not the whole benchmark.

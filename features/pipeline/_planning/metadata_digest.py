@@ -2,25 +2,23 @@
 
 import hashlib
 import json
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 import numpy as np
 
-from features.datasets.base import Dataset
+from features.datasets.base import Dataset, Video
 from features.errors import DatasetError
-
-if TYPE_CHECKING:
-    from features.pipeline.run import Run
+from features.pipeline.videos import RunVideos
 
 
-def metadata_digest(run: "Run") -> str:
+def metadata_digest(videos: RunVideos, frames_digest: str, dataset_of: Callable[[Video], Dataset]) -> str:
     """Hash the frame sampling, and the name, split, annotation and frame labels of each usable video."""
-    hasher, videos = hashlib.sha256(run.stages.recipes["frames"].digest.encode()), run.videos
+    hasher = hashlib.sha256(frames_digest.encode())
     for video, source, problem, frames in zip(
         videos, videos.digests, videos.problems, videos.frames.tolist(), strict=True
     ):
         if source and not problem:
-            labels = _label_bytes(run._dataset_of(video), video.id, frames)
+            labels = _label_bytes(dataset_of(video), video.id, frames)
             row = (video.id, source, video.split, video.annotation, video.recording, len(labels))
             hasher.update(json.dumps(row, default=vars).encode() + labels)
     return hasher.hexdigest()

@@ -18,7 +18,7 @@ from features.errors import ConfigError, StoreError
 from features.extract._user_code import UserCodeRecipe, opened_store_warning, read_source
 from features.models._user_model.fit_files import OUTPUTS
 from features.pipeline._reporting.checkpoint_notices import checkpoint_notices
-from features.pipeline._training.validation_videos import validation_notices
+from features.pipeline._training.validation_notes import validation_notices
 from features.pipeline.backend_names import own_backends
 from features.pipeline.run import Run
 from features.recipe import Recipe

@@ -10,7 +10,7 @@ from features.datasets.base import Dataset, Video, _annotation_digest
 from features.errors import ConfigError
 from features.models.base import BagModelRecipe, ModelRecipe
 from features.models.folds import FoldsRecipe
-from features.pipeline._training.validation_videos import missing_validation
+from features.pipeline._training.validation_notes import missing_validation
 from features.pipeline.estimates.footage import MAX_HEADERS
 from features.pipeline.estimates.sizes import expected_frames, with_header_estimates
 from features.pipeline.run import Run

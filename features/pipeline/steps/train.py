@@ -22,13 +22,8 @@ from features.models.base import Features, Model
 from features.models.scores import SCORES
 from features.pipeline._coverage.missed_people import warn_of_missed_people
 from features.pipeline._training.lazy_inputs import portable
-from features.pipeline._training.validation_videos import (
-    VALIDATION_SOURCES,
-    as_validation_video,
-    validation_digest,
-    validation_sources,
-    withheld_warning,
-)
+from features.pipeline._training.validation_notes import validation_sources, withheld_warning
+from features.pipeline._training.validation_videos import VALIDATION_SOURCES, as_validation_video
 from features.pipeline.artifact_wait import artifact_lock, require_artifacts
 from features.pipeline.estimates._models import declared_seconds
 from features.pipeline.ground_truth import load_ground_truth
@@ -89,7 +84,7 @@ def train_model(job: Job) -> Receipt:
     if validated.total:
         _require_working_features(job, run, stage, validated)
         require_artifacts(run, validated, stage.reads.values())
-        metadata["validation"] = validation_digest(run, stage)
+        metadata["validation"] = run._validation_digest(stage)
     output = StepOutput("model", key, stage.recipe, selection, metadata, taught=bool(labels))
     receipt = _compute_output(job, run, stage, output, train)
     for folder in (resume, Checkpoints(resume).job_folder):

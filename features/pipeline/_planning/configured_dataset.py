@@ -1,0 +1,29 @@
+"""A dataset, set up for the features of a config."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from features.config.schema import Config
+from features.datasets._holdout import create_dataset, whole_dataset
+from features.datasets.base import Dataset
+from features.datasets.sources import _INPUTS
+from features.extract.clips._crop_axis import configured_crop_axis
+
+
+def create_configured_dataset(kind: type[Dataset], config: Config, options: Mapping[str, Any]) -> Dataset:
+    """Create a dataset with these options, and tell it which inputs the config's features read."""
+    dataset = create_dataset(kind, config._find_root(), config.work / "datasets", options)
+    if hasattr(whole := whole_dataset(dataset), "crop_axis"):  # it takes the length of a video from its feature file
+        whole.crop_axis = configured_crop_axis(config.features.get("clips"))
+    if hasattr(whole, "_computes_clips"):
+        whole._computes_clips = not all(_imports(config, "clips"))
+    imported = frozenset(kind for kind in _INPUTS if any(_imports(config, kind)) and kind not in config.published)
+    whole._config_inputs, whole._default_root = imported or frozenset({"videos"}), config._default_root
+    return dataset
+
+
+def _imports(config: Config, kind: str) -> list[bool]:
+    """Return whether each variant of a feature is imported. A dataset is opened before the recipes are resolved."""
+    choices = config.features.get(kind, ())
+    entries = choices if isinstance(choices, list | tuple) else [choices]
+    return [(entry if isinstance(entry, str) else entry.get("backend")) == "import" for entry in entries]
