@@ -11,6 +11,7 @@ Run this once, with the code of the release, and commit `tests/golden/releases/C
     labelled      a store of labelled videos: flow at its working size, `unusual`, AR-Net, per-video scores, baselines
     own           a project with two models of its own: a torch network and a scikit-learn pipeline on the instance
     fused         a store with a grid of a feature, two models on each of its variants, and their fusion
+    extracted     a project after `features run VIDEOS --config clips=...`, with a class without `fit` and an export
     programs      the examples, the Python blocks of the documentation, and the config files
     surface.json  commands, options, config keys, names in configs, targets, documented imports
     names.json    every importable name without an underscore, with its signature
@@ -102,6 +103,19 @@ class Speed:
     def score(self, state, video):
         return self.speeds(video) - state["mean"]
 """
+COLOUR_CODE = """\
+def embed(clips):
+    return clips.reshape(len(clips), -1, 3).mean(1)
+
+
+class Brightness:
+    reads = ("clips",)
+
+    def score(self, video):
+        return video.open("clips")["features"][:].mean((1, 2))
+"""
+EXTRACT_COMMAND = "run hall --config clips=colour.py:embed clips.stride=8 models=colour.py:Brightness"
+EXPORT_COMMAND = "export clips --format plain --out"
 # What `fit` leaves on these instances is stored with the libraries' internal attributes, which an upgrade may change.
 OWN_MODELS = """\
 import numpy as np
@@ -247,6 +261,14 @@ def keep_fused(folder: Path) -> None:
     shutil.rmtree(folder / "work")
 
 
+def keep_extracted(folder: Path) -> None:
+    """Record a project that has no config file, and its exported features."""
+    (folder / "colour.py").write_text(COLOUR_CODE, encoding="utf-8")
+    write_video(folder / "hall" / "walk.mp4", frames=32)
+    assert main(EXTRACT_COMMAND.split()) == 0
+    assert main([*EXPORT_COMMAND.split(), "npy"]) == 0
+
+
 def keep_programs(folder: Path) -> None:
     """Record the examples, configs and Python blocks. The blocks of each page form one program."""
     shutil.copytree(PROJECT / "examples", folder / "examples", ignore=shutil.ignore_patterns("__pycache__"))
@@ -369,6 +391,7 @@ PARTS: dict[str, Callable[[Path], None]] = {
     "labelled": keep_labelled,
     "own": keep_own,
     "fused": keep_fused,
+    "extracted": keep_extracted,
     "programs": keep_programs,
 }
 

@@ -1,0 +1,17 @@
+# yaml-language-server: $schema=schema.json
+# Pose-based detection on your own videos: boxes, poses, tracks, and STG-NF with the pretrained ShanghaiTech checkpoint,
+# so no training videos are needed. The detector and pose estimator are small ONNX models (docs/features/poses.md).
+#   snakemake --cores 2 --configfile config/folder-poses.yaml --config root=/my/videos weights=/data/weights
+dataset: folder
+store: store
+work: work/folder-poses
+
+features:
+  boxes: {backend: onnx, weights: onnx/yolox_nano.onnx}
+  poses: {backend: onnx, weights: onnx/ultralight_simplepose_256x192.onnx}
+  tracks: {track_activation_threshold: 0.5, high_conf_det_threshold: 0.4}
+
+models:
+  - {name: stgnf, weights: stgnf/ShanghaiTech_85_9.tar}
+
+protocols: [raw, stgnf-per-video]
