@@ -10,6 +10,10 @@
 import os
 import sys
 
+from snakemake.utils import min_version
+
+min_version("9.27")
+
 # Cluster jobs start as `python -m snakemake`, so a user's own features.py in the working directory would hide the package.
 sys.path[:] = [
     folder

@@ -9,9 +9,9 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import Any
 
-from features.cluster.options import UNKNOWN_SUBMISSION, configure_slurm_executor, read_submission_options
-from features.cluster.resources import Resources, resources_of_job, resources_of_rules, resources_of_run
-from features.config.schema import Config, has_braces
+from features.cluster.options import configure_slurm_executor
+from features.cluster.resources import Resources, resources_of_job
+from features.config.schema import has_braces
 from features.config.yaml_loader import read_yaml
 from features.errors import ConfigError, FeaturesError
 from features.extract.feature import FeatureRecipe
@@ -29,27 +29,26 @@ from features.pipeline._embedding.targets import (
 from features.pipeline._planning.dataset_batches import dataset_wide_batch
 from features.pipeline._planning.shared_jobs import share_jobs
 from features.pipeline._reporting.code_changes import code_notices
-from features.pipeline._reporting.report_outputs import is_report_current, report_path
-from features.pipeline._reporting.report_outputs import read_report_digest as read_report_digest
+from features.pipeline._reporting.report_outputs import is_report_current, read_page_digest, report_path
 from features.pipeline._snakemake.descriptions import TargetDescription
-from features.pipeline.checks.config_errors import check_config
+from features.pipeline._snakemake.drafting import config_notices, draft_for_snakemake
+from features.pipeline._snakemake.ending import exit_on_failures, report_remaining_models
+from features.pipeline._snakemake.settings import (
+    complete_rule_graph,
+    drop_metadata_without_chmod,
+    forces_stored_results,
+)
 from features.pipeline.checks.required_weights import describe_missing_weights, required_weights
-from features.pipeline.checks.trainable import UntrainableModels
 from features.pipeline.dependencies import Dependencies, JobId
 from features.pipeline.inspection import scratch_store
 from features.pipeline.job_labels import label_nodes
 from features.pipeline.job_resources import JobResources, Wildcards
-from features.pipeline.partial_report import only_models_failed, record_failures, write_partial_report
 from features.pipeline.plan import PLAN_VARIABLE, Plan, create_plan_folder, load_plan, write_plan
 from features.pipeline.planner import PlanDraft, draft_plan, save_plan
-from features.pipeline.receipts import failed_models, failed_videos
-from features.pipeline.snakemake_config import reparse_config
 from features.registry import names
 from features.store.layout import kind_of
 from features.store.naming import config_name
 from features.utils._environment import ensure_user_name
-from features.utils._optional_modes import rejects_chmod
-from features.utils.formatting import format_count
 from features.utils.startup import skip_collection_at_exit
 
 # Makes glibc's malloc use 2 MB huge pages. A network on a CPU uses more memory than the TLB covers with 4 KB pages, so
@@ -181,14 +180,12 @@ class Workflow(JobResources):
         except FeaturesError as error:
             sys.exit(f"features: {error}")
         if draft and not self._unsaved:
-            _drop_metadata_without_chmod(self._run)
+            drop_metadata_without_chmod(self._run)
         if not self._unsaved:
             configure_slurm_executor(self._run, self.plan.folder / "logs" / "slurm")
 
     def _forces_artifacts(self) -> bool:
-        settings = self._run.dag_settings
-        forced = {*settings.forcerun, *(settings.targets or {"all"} if settings.forcetargets else ())}
-        return bool((settings.forceall and not self._unsaved) or forced - {"report", self.report})
+        return forces_stored_results(self._run.dag_settings, self.report, dry=self._unsaved)
 
     def _prepare_dry_run(self, draft: PlanDraft, everything: bool) -> None:
         """Report missing weights and label the DAG's nodes. With `everything`, also plan jobs with stored results."""
@@ -244,33 +241,11 @@ class Workflow(JobResources):
 
     def end(self) -> None:
         """Exit with status 1 and one line if any video failed, or a training in a shared job. All else is done."""
-        models = self._print_failed_models()
-        if failed := failed_videos(self.plan.folder):
-            video, reason = next(iter(failed.items()))
-            sys.exit(f"features: {format_count(len(failed), 'video')} failed, all others are done; {video}: {reason}")
-        if models:
-            sys.exit(1)
+        exit_on_failures(self.plan)
 
     def end_after_failure(self) -> None:
         """Write the report without the failed models, if nothing else failed. Snakemake then exits with status 1."""
-        receipts = [Path(file) for job in self._run.scheduler.failed for file in job.output]
-        failed = [(path.parent.name, path.stem) for path in receipts]
-        if not only_models_failed(self.plan, failed):
-            return
-        record_failures(self.plan, failed)
-        try:
-            if any(self.report in job.output for job in self._run.dag.jobs):
-                write_partial_report(self.plan, self._run.resource_settings.cores or 1)
-        except FeaturesError as error:
-            print(f"features: the report could not be written: {error}", file=sys.stderr)
-        self._print_failed_models()
-
-    def _print_failed_models(self) -> bool:
-        """Print why each model failed, and return whether any did."""
-        failed = failed_models(self.plan.folder)
-        for label, reason in failed.items():
-            print(f"features: model {label} failed: {reason}", file=sys.stderr)
-        return bool(failed)
+        report_remaining_models(self.plan, self._run, self.report)
 
     def named(self, rule: str) -> Callable[..., str]:
         """Return a params function for the display name of a batch: its videos or its model."""
@@ -407,28 +382,16 @@ def _plan_workflow(
     config: Mapping[str, Any], named: str, run: Any, imported: Import | None, earlier: Sequence[Workflow]
 ) -> Workflow:
     """Draft the plan in the main process, and pass its folder to jobs. `earlier` are the Snakefile's other imports."""
-    if not run.modifier.skip_configfile:  # as a module, it gets its config from another workflow
-        config = reparse_config(config, run.configfiles, run.config_settings.config_args)
-    checked, settings = check_config(config), run.resource_settings
-    if imported:
-        checked, settings = imported.with_prefix(checked), imported.resource_settings()
-        named = imported.config_name(named, checked, [each.plan.config for each in earlier])
-    submission = read_submission_options() if settings.nodes else UNKNOWN_SUBMISSION
-    resources = resources_of_run(checked.device, settings, submission)
-    by_rule = resources_of_rules(checked.device, settings, submission)
-    checked = checked.model_copy(update={"device": resources.device})
-    draft, untrainable = _draft(checked, named, None if earlier else _preset_plan_folder(), resources, by_rule)
-    if sum(word in ("--config", "-C") for word in sys.argv) > 1:
-        print("features: Snakemake reads only the last --config; put all KEY=VALUE pairs after one", file=sys.stderr)
-    for label, reason in draft.run.stages.skipped.items():
-        print(f"features: skipping model {label}: {reason}", file=sys.stderr)
+    drafted = draft_for_snakemake(config, named, run, imported, [each.plan.config for each in earlier])
+    draft = drafted.draft
+    for note in config_notices(draft):
+        print(f"features: {note}", file=sys.stderr)
     if not earlier:
         os.environ[PLAN_VARIABLE] = str(draft.plan.folder)
     if imported:
         os.environ[imported.variable] = str(draft.plan.folder)
-    if settings.cores and resources.gpus and "gpu" not in run.global_resources:
-        run.register_resource("gpu", resources.gpus)  # or Snakemake would start more jobs than there are GPUs
-    arguments = (draft.plan, resources, run, by_rule, draft, untrainable)
+    complete_rule_graph(run)
+    arguments = (draft.plan, drafted.resources, run, drafted.by_rule, draft, drafted.untrainable)
     workflow = _ImportedWorkflow(imported, *arguments) if imported else Workflow(*arguments)
     if refusal := workflow.refusal():
         sys.exit(f"features: {refusal}")
@@ -437,31 +400,6 @@ def _plan_workflow(
     return workflow
 
 
-def _preset_plan_folder() -> Path | None:
-    """Return the folder that the caller has made for this run's plan. One that has a plan belongs to another run."""
-    folder = Path(os.environ[PLAN_VARIABLE]) if PLAN_VARIABLE in os.environ else None
-    return folder if folder and folder.is_dir() and not (folder / "plan.zip").exists() else None
-
-
-def _drop_metadata_without_chmod(run: Any) -> None:
-    """Turn off Snakemake's job metadata where it cannot set their permissions, which would stop the run.
-
-    Elsewhere they are kept, for `snakemake --report`. Only the store decides what is computed.
-    """
-    if rejects_chmod(run.persistence.path):
-        run.execution_settings.keep_metadata = False
-
-
-def _draft(
-    config: Config, named: str, folder: Path | None, resources: Resources, by_rule: Mapping[str, Resources]
-) -> tuple[PlanDraft, str]:
-    """Draft the plan. If its models are untrainable, drop them and return why: the targets may not need them."""
-    devices = {rule: each.device for rule, each in by_rule.items()}
-
-    def draft(chosen: Config) -> PlanDraft:
-        return draft_plan(chosen, resources.groups, named, folder, devices, lambda rule: by_rule.get(rule, resources))
-
-    try:
-        return draft(config), ""
-    except UntrainableModels as error:
-        return draft(config.model_copy(update={"models": ()})), str(error)
+def read_report_digest(page: Path) -> str:
+    """Read the content digest from the head of a report; "" if there is no report."""
+    return read_page_digest(page)

@@ -70,6 +70,12 @@ def test_forceall_shows_the_whole_graph_after_a_run_and_writes_nothing(finished:
     assert files() == before
 
 
+def test_the_rule_graph_has_every_stage_after_a_run(finished: Lab) -> None:
+    result = snakemake(finished, "--rulegraph")
+    rules = set(re.findall(r'label = "([^"]*)"', result.stdout))
+    assert {"index_batch", "flow_batch", "boxes_batch", "cubes_batch", "train_model", "score_model", "report"} <= rules
+
+
 def test_a_killed_training_leaves_the_other_scores_and_the_report(lab: Lab) -> None:
     plan = lab.plan(**CHAIN)
     failed = [("train", plan.batches["train"][1].id)]

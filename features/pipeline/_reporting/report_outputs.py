@@ -70,11 +70,11 @@ def is_report_current(work: Path, digest: str, report: str = "page") -> bool:
 
     `report` is the config's key. A current page comes with the table.
     """
-    has_page = report != "page" or read_report_digest(work / "report.html") == digest
+    has_page = report != "page" or read_page_digest(work / "report.html") == digest
     return bool(digest) and has_page and has_outputs(work, digest)
 
 
-def read_report_digest(page: Path) -> str:
+def read_page_digest(page: Path) -> str:
     """Read the content digest from the head of a report; "" if there is no report."""
     try:
         with page.open(encoding="utf-8") as file:

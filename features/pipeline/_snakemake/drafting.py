@@ -1,0 +1,77 @@
+"""Drafting the plan in Snakemake's main process, from its config and its resource settings."""
+
+import os
+import sys
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from features.cluster.options import UNKNOWN_SUBMISSION, read_submission_options
+from features.cluster.resources import Resources, resources_of_rules, resources_of_run
+from features.config.schema import Config
+from features.pipeline._embedding.imports import Import
+from features.pipeline.checks.config_errors import check_config
+from features.pipeline.checks.trainable import UntrainableModels
+from features.pipeline.plan import PLAN_VARIABLE
+from features.pipeline.planner import PlanDraft, draft_plan
+from features.pipeline.snakemake_config import reparse_config
+
+
+def _preset_plan_folder() -> Path | None:
+    """Return the folder that the caller has made for this run's plan. One that has a plan belongs to another run."""
+    folder = Path(os.environ[PLAN_VARIABLE]) if PLAN_VARIABLE in os.environ else None
+    return folder if folder and folder.is_dir() and not (folder / "plan.zip").exists() else None
+
+
+def _draft(
+    config: Config, named: str, folder: Path | None, resources: Resources, by_rule: Mapping[str, Resources]
+) -> tuple[PlanDraft, str]:
+    """Draft the plan. If its models are untrainable, drop them and return why: the targets may not need them."""
+    devices = {rule: each.device for rule, each in by_rule.items()}
+
+    def draft(chosen: Config) -> PlanDraft:
+        return draft_plan(chosen, resources.groups, named, folder, devices, lambda rule: by_rule.get(rule, resources))
+
+    try:
+        return draft(config), ""
+    except UntrainableModels as error:
+        return draft(config.model_copy(update={"models": ()})), str(error)
+
+
+@dataclass(frozen=True)
+class Drafted:
+    """A plan with the resources that it was made for. `untrainable` says why it lacks the config's models."""
+
+    draft: PlanDraft
+    resources: Resources
+    by_rule: Mapping[str, Resources]
+    untrainable: str
+
+
+def draft_for_snakemake(
+    config: Mapping[str, Any], named: str, run: Any, imported: Import | None, earlier: Sequence[Config]
+) -> Drafted:
+    """Check a config, and draft its plan. `earlier` are the configs of the Snakefile's other imports."""
+    if not run.modifier.skip_configfile:  # as a module, it gets its config from another workflow
+        config = reparse_config(config, run.configfiles, run.config_settings.config_args)
+    checked, settings = check_config(config), run.resource_settings
+    if imported:
+        checked, settings = imported.with_prefix(checked), imported.resource_settings()
+        named = imported.config_name(named, checked, earlier)
+    submission = read_submission_options() if settings.nodes else UNKNOWN_SUBMISSION
+    resources = resources_of_run(checked.device, settings, submission)
+    by_rule = resources_of_rules(checked.device, settings, submission)
+    checked = checked.model_copy(update={"device": resources.device})
+    draft, untrainable = _draft(checked, named, None if earlier else _preset_plan_folder(), resources, by_rule)
+    if settings.cores and resources.gpus and "gpu" not in run.global_resources:
+        run.register_resource("gpu", resources.gpus)  # or Snakemake would start more jobs than there are GPUs
+    return Drafted(draft, resources, by_rule, untrainable)
+
+
+def config_notices(draft: PlanDraft) -> Iterator[str]:
+    """Name the parts of the command line and the config that have no effect."""
+    if sum(word in ("--config", "-C") for word in sys.argv) > 1:
+        yield "Snakemake reads only the last --config; put all KEY=VALUE pairs after one"
+    for label, reason in draft.run.stages.skipped.items():
+        yield f"skipping model {label}: {reason}"
