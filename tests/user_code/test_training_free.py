@@ -88,6 +88,37 @@ def test_an_unclear_class_gets_advice(features, name, advice):
     assert status and advice in " ".join((output + errors).split())
 
 
+@pytest.mark.parametrize("report", ["table", "page"])
+def test_every_plan_and_run_names_the_untrained_models(features, report):
+    write_video(Path("videos/train/b.mp4"), 16, seed=1)
+    write_video(Path("videos/test/c.mp4"), 16, seed=2)
+    for command in ("plan", "run", "run", "plan"):
+        _, output, _ = features(command, *RUN[1:-1], f"report={report}", "models=[idea.py:Long, idea.py:Idle]")
+        assert "long: not trained, because the class has no method fit" in output and "idle: not" not in output
+
+
+def test_both_signatures_of_score_work_with_fit(features):
+    values = {
+        "video": "self.level",
+        "clip, seed": "self.level",
+        "video, scale=1": "self.level * scale",
+        "video, **options": "self.level",
+        "state, video=None": "state['level']",
+        "*arguments": "arguments[0]['level']",
+    }
+    classes = [
+        f"class S{number}(Short):\n"
+        "    def fit(self, videos):\n        self.level = 5.0\n        return {'level': 7.0}\n"
+        f"    def score(self, {parameters}):\n        return np.full(16, {value})\n"
+        for number, (parameters, value) in enumerate(values.items())
+    ]
+    Path("idea.py").write_text(IDEA + "".join(classes))
+    write_video(Path("videos/train/b.mp4"), 16, seed=1)
+    write_video(Path("videos/test/c.mp4"), 16, seed=2)
+    assert features(*RUN, f"models={[f'idea.py:S{number}' for number in range(6)]}")[0] == 0
+    assert [scores(f"s{number}")[0] for number in range(6)] == [5, 5, 5, 5, 7, 7]
+
+
 def test_only_fit_gets_class_names(features, tmp_path):
     shutil.rmtree("videos")
     for seed, name in enumerate(["train/normal/a", "train/fire/b", "test/fire/c"]):

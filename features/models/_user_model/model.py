@@ -184,7 +184,7 @@ class UserClassModel(Model[UserClassRecipe]):
 
     def _score(self, instance: Instance, state: Any, video: Features) -> UserScores:
         with instance.code.running():
-            stateless = not self.recipe.has_fit and _takes_only_video(instance.value.score)
+            stateless = _takes_only_video(instance.value.score, self.recipe.has_fit)
             result = instance.code.call(instance.value.score, *([video] if stateless else [state, video]))
         return read_result(result, video, self.recipe.reads, self._code.where)
 
@@ -193,10 +193,17 @@ class UserClassModel(Model[UserClassRecipe]):
         return replace(video, open=partial(open_listed, video.open, self.recipe.reads))
 
 
-def _takes_only_video(score: Callable[..., Any]) -> bool:
+def _takes_only_video(score: Callable[..., Any], has_fit: bool) -> bool:
     """Return whether a method is `score(video)` rather than `score(state, video)`."""
-    required = {name for name, each in inspect.signature(score).parameters.items() if each.default is each.empty}
-    return len(required - {"device", "seed"}) == 1
+    parameters = [each for name, each in inspect.signature(score).parameters.items() if name not in ("device", "seed")]
+    required = [each for each in parameters if each.default is each.empty]
+    if not has_fit and len(required) == 1:
+        return True
+    positional = [each for each in parameters if each.kind not in (each.KEYWORD_ONLY, each.VAR_KEYWORD)]
+    if len(positional) == 1:
+        return positional[0].kind is not inspect.Parameter.VAR_POSITIONAL
+    # Only the name tells `score(video, scale=1)` from `score(state, video=None)`.
+    return [each.name for each in positional if each.default is each.empty] == ["video"]
 
 
 def _advice(error: UserCodeError, tensors: Sequence[str], checked: bool) -> str:

@@ -17,6 +17,7 @@ from features.datasets.annotations.folder_annotations import format_first_few
 from features.errors import ConfigError, StoreError
 from features.extract._user_code import UserCodeRecipe, opened_store_warning, read_source
 from features.models._user_model.fit_files import OUTPUTS
+from features.models._user_model.recipe import UserClassRecipe
 from features.pipeline._reporting.checkpoint_notices import checkpoint_notices
 from features.pipeline._training.validation_notes import validation_notices
 from features.pipeline.backend_names import own_backends
@@ -34,8 +35,19 @@ _UNRECORDED_VERSION = "0.1.0"
 def code_notices(run: Run) -> list[str]:
     """Return one line for each feature or model whose code has changed since it was computed, or that resumes."""
     large_grids = large_grid_notices(stage.grid for stage in run.stages.models)
-    changes = [*_edits(run), *validation_notices(run)]
+    changes = [*untrained_model_notices(run), *_edits(run), *validation_notices(run)]
     return [*changes, *reuse_warnings(run), *checkpoint_notices(run), *_grid_notices(run), *large_grids]
+
+
+def untrained_model_notices(run: Run) -> list[str]:
+    """Name the models whose class has no `fit`. A misnamed method looks just like a training-free class."""
+    recipes = {stage.label: getattr(stage.recipe, "model", stage.recipe) for stage in run.stages.models}
+    by_class: dict[str, list[str]] = defaultdict(list)
+    for label, recipe in recipes.items():
+        if isinstance(recipe, UserClassRecipe) and not recipe.has_fit:
+            by_class[recipe.backend].append(label)
+    reason = "not trained, because the class has no method fit"
+    return [f"{format_first_few(labels)}: {reason}" for labels in by_class.values()]
 
 
 def _grid_notices(run: Run) -> list[str]:

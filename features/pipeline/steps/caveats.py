@@ -23,6 +23,7 @@ from features.pipeline._coverage.weak_poses import untracked_weak_rows
 from features.pipeline._evaluation.result_caveats import ground_truth_inputs as ground_truth_inputs
 from features.pipeline._evaluation.result_caveats import is_ground_truth as is_ground_truth
 from features.pipeline._evaluation.result_caveats import untrained_features as untrained_features
+from features.pipeline._reporting.code_changes import untrained_model_notices
 from features.pipeline.run import Run
 from features.report.data import ModelInfo
 from features.utils.formatting import format_count
@@ -53,6 +54,7 @@ def collect_caveats(run: Run) -> list[str]:
     unscored = unscored_caveats(run)
     explained = {name for stages in unscored.values() for stage in stages for name in stage.reads.values()}
     return [
+        *untrained_model_notices(run),
         *_untrained_caveats(run),
         *_ground_truth_caveats(run),
         *_no_detection_caveats(run),
