@@ -71,11 +71,12 @@ def run_workflow(config: Path, folder: Path, cores: int) -> Iterator[Sequence[Ru
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as sources:
         environment = {**os.environ, **writable_folders(Path(sources, "cache")), PLAN_VARIABLE: str(folder.absolute())}
         if (folder / DIRECT_MARKER).exists():
-            arguments = ["features.pipeline._direct.program", str(config), str(cores)]
+            # Not with `_RUN_MODULE`: the forked jobs would inherit its threshold, and pile up their garbage.
+            arguments = ["-m", "features.pipeline._direct", str(config), str(cores)]
             of_jobs = dict([HUGE_PAGES_ENV]) | environment | dict.fromkeys(THREAD_VARIABLES, "1")
-            status = yield from _run_module(arguments, of_jobs, folder, warnings)
+            status = yield from _run_python(arguments, of_jobs, folder, warnings)
         if status == DECLINED:
-            status = yield from _run_module(_snakemake_arguments(config, cores, sources), environment, folder, warnings)
+            status = yield from _run_python(_snakemake_arguments(config, cores, sources), environment, folder, warnings)
     _print_remaining_warnings(warnings, folder)
     # With failed videos or models, Snakemake exits with 1 after the report. The caller names them.
     if status and not receipt_path(folder, "report", "report").exists():
@@ -85,19 +86,19 @@ def run_workflow(config: Path, folder: Path, cores: int) -> Iterator[Sequence[Ru
 
 
 def _snakemake_arguments(config: Path, cores: int, sources: str) -> list[str]:
-    arguments = ["snakemake", "--snakefile", str(SNAKEFILE), "--configfile", str(config)]
+    arguments = ["-c", _RUN_MODULE, "snakemake", "--snakefile", str(SNAKEFILE), "--configfile", str(config)]
     arguments += ["--workflow-profile", str(SNAKEFILE.parent / "profiles" / "default")]
     arguments += ["--cores", str(cores), "--quiet", "rules", "progress", "host", "reason"]
     # Snakemake sets the permissions of its copies of the rules, which a home folder on a share may reject.
     return [*arguments, "--runtime-source-cache-path", sources]
 
 
-def _run_module(
+def _run_python(
     arguments: Sequence[str], environment: Mapping[str, str], folder: Path, warnings: WarningPrinter
 ) -> Generator[Sequence[RuleProgress], None, int]:
-    """Run `python -m ARGUMENTS`, yield the progress of the plan in `folder`, and return the exit status."""
+    """Run `python ARGUMENTS`, yield the progress of the plan in `folder`, and return the exit status."""
     # -P keeps the working directory off the import path, where a user's own features.py would hide this package.
-    command = [sys.executable, "-P", "-c", _RUN_MODULE, *arguments]
+    command = [sys.executable, "-P", *arguments]
     with (folder / LOG_NAME).open("wb") as log:
         process = subprocess.Popen(
             command, stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT, env=environment

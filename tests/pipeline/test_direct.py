@@ -10,6 +10,7 @@ import time
 from dataclasses import replace
 from pathlib import Path
 
+import h5py
 import numpy as np
 import psutil
 import pytest
@@ -61,6 +62,30 @@ class Model:
 class OnGpu(Model):
     def fit(self, videos, device):
         return {"seen": np.zeros(1)}
+"""
+OBSERVER = """
+import gc, signal, sys
+import h5py
+import numpy as np
+from threadpoolctl import threadpool_info
+
+class Observer:
+    reads = ("clips",)
+
+    def __init__(self, prefix):
+        self.prefix = prefix
+
+    def fit(self, videos):
+        global TEXT, LOG
+        TEXT, LOG = open(f"{self.prefix}.txt", "w"), h5py.File(f"{self.prefix}.h5", "w")
+        LOG["loss"] = np.arange(3)
+        handlers = [getattr(each, "__name__", each) for each in map(signal.getsignal, range(1, 32))]
+        pools = {pool["num_threads"] for pool in threadpool_info()}
+        blocked = signal.pthread_sigmask(signal.SIG_BLOCK, ())
+        print(gc.get_threshold(), gc.isenabled(), pools, handlers, blocked, sys.getrecursionlimit(), file=TEXT)
+
+    def score(self, state, video):
+        return np.zeros(video.frames)
 """
 FEATURES = {"clips": {"backend": "idea.py:embed", "length": 4}}
 
@@ -137,6 +162,22 @@ def test_a_crash_leaves_the_other_models_table_and_each_job_has_its_process_and_
     assert re.search(r"^good +\d.*^1 model failed", capsys.readouterr().out, re.M | re.S)
     scores = features.Scores(features.open("store").read_named("videos/good", "scores"))
     assert scores.frames(scores.sources[0])[:3].tolist() == [0, min(2, len(os.sched_getaffinity(0))), 2]
+
+
+@pytest.mark.integration
+def test_own_code_has_one_interpreter_state_and_its_open_files_are_completed(idea, monkeypatch):
+    def observe(*prefixes):
+        models = [{"name": "observer.py:Observer", "label": prefix, "prefix": prefix} for prefix in prefixes]
+        assert main(command(config(more=models))) == 0
+        with h5py.File(f"{prefixes[0]}.h5") as log:
+            assert log["loss"][:].tolist() == [0, 1, 2]
+        return Path(f"{prefixes[0]}.txt").read_text()
+
+    Path("observer.py").write_text(OBSERVER)
+    direct = observe("direct")
+    assert direct and observe("shared", "other") == direct and not used_snakemake()
+    monkeypatch.setenv("SNAKEMAKE_PROFILE", "none")
+    assert observe("scheduled") == direct and used_snakemake()
 
 
 @pytest.mark.slow

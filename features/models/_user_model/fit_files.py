@@ -213,6 +213,6 @@ def require_outputs(code: UserCode, outputs: Mapping[str, str]) -> dict[str, str
         )
     weights = {name: was for name, was in outputs.items() if name.endswith(WEIGHTS_SUFFIXES)}
     if changed := changed_files(weights, code.folder):  # a library may have opened it unseen
-        message = "%s: fit wrote %s, and something else has replaced it, such as another seed; score must not read it"
-        LOGGER.warning(message, code.where, changed[0])
+        cause = "something else has replaced it, such as another seed, or it was left open"
+        LOGGER.warning("%s: fit wrote %s, and %s; score must not read it", code.where, changed[0], cause)
     return read

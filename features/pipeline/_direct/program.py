@@ -1,4 +1,4 @@
-"""Plans a run, and forks a process for each of its jobs. Arguments: the config file and the number of cores.
+"""Plans a run, and forks a process for each of its jobs.
 
 It is a new process because the caller may be a notebook, with threads, torch and the user's modules. It runs none of
 the user's code itself, and its libraries start with one thread.
@@ -17,7 +17,6 @@ from types import SimpleNamespace
 
 from features.cluster.resources import _on_this_host
 from features.config.schema import read_config_keys
-from features.errors import FeaturesError
 from features.installation import workflow_folder
 from features.pipeline._direct.conditions import DECLINED, THREAD_VARIABLES, can_run_directly
 from features.pipeline._direct.loop import run_in_order
@@ -102,12 +101,3 @@ def _run_script(rule: str, output: Path, log: Path, threads: int) -> None:
     del sys.argv[1:]
     snakemake = SimpleNamespace(output=[output], log=[log], threads=threads)
     runpy.run_path(str(workflow_folder() / "scripts" / f"{rule}.py"), {"snakemake": snakemake}, "__main__")
-
-
-if __name__ == "__main__":
-    try:
-        sys.exit(main(Path(sys.argv[1]), int(sys.argv[2])))
-    except (FeaturesError, OSError) as error:
-        sys.exit(f"features: {error}")
-    except KeyboardInterrupt:
-        sys.exit(130)

@@ -1,16 +1,10 @@
 """Running a job in a forked process, which saves importing the package again."""
 
-import atexit
-import gc
-import io
-import os
+import ctypes
 import signal
 import sys
-import threading
 import traceback
 from collections.abc import Callable
-from contextlib import suppress
-from typing import NoReturn
 
 # What the process of every model in a shared job would import on first use.
 MODEL_IMPORTS = (
@@ -19,29 +13,19 @@ MODEL_IMPORTS = (
 )
 
 
-def run_and_exit(work: Callable[[], None]) -> NoReturn:
-    """Do a child's work and end its process, as a program ends: with its threads, exit handlers and open files.
-
-    It skips the teardown of the inherited modules, which would copy all their memory and take longer than a model.
-    """
+def run_and_exit(work: Callable[[], None]) -> None:
+    """Do a child's work, and end its process as any program ends, so that compiled libraries close their files."""
     status = 1
     try:
-        try:
-            work()
-            status = 0
-        except SystemExit as error:
-            status = error.code if isinstance(error.code, int) else 1
-        except BaseException:
-            traceback.print_exc()
-        threading._shutdown()  # type: ignore[attr-defined]  # as in multiprocessing
-        made = gc.get_objects()  # without the inherited ones, which are frozen
-        atexit._run_exitfuncs()
-        for file in (each for each in made if issubclass(type(each), io.IOBase)):
-            with suppress(OSError, ValueError):  # it is closed
-                file.flush()
-        flush_streams()
+        work()
+        status = 0
+    except SystemExit as error:
+        status = error.code if isinstance(error.code, int) else 1
+    except BaseException:
+        traceback.print_exc()
     finally:
-        os._exit(status)
+        # Unlike `sys.exit`, this does not unwind the parent's stack, whose clean-up would then run twice.
+        ctypes.pythonapi.Py_Exit(status)
 
 
 def flush_streams() -> None:
