@@ -130,7 +130,7 @@ def _get_named(names: list[str], folder: Path) -> list[Path]:
         f"{weights.name!r}{suggest_weights(weights.name)}" for weights in wanted if not can_download(weights)
     ]:
         raise ConfigError(f"unknown weights {', '.join(unknown)}; see `features weights ls`")
-    return download_all(wanted, [folder])
+    return download_all(wanted, [folder], replace=True)
 
 
 def download_for_config(config: "Config", folder: Path | None = None) -> list[Path]:

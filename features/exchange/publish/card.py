@@ -165,7 +165,7 @@ def _licence_and_origin(name: str) -> str:
     if entry := load_catalog().get(file):
         return f"licence {entry.licence or 'unknown'}, from {entry.place}"
     if file in (HUB_CONFIG, HUB_WEIGHTS):
-        return f"licence and origin: https://huggingface.co/{folder}"
+        return f"licence and origin: https://huggingface.co/{folder.replace('@', '/tree/')}"
     return "licence and origin unknown"
 
 

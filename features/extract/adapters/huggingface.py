@@ -6,7 +6,7 @@ A model is a folder in a `weights` directory, as created by `features weights ge
 
 import json
 import os
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import cache
 from importlib import import_module
@@ -15,17 +15,16 @@ from itertools import islice
 from pathlib import Path
 from typing import Any, ClassVar, Self, TypedDict
 
-from features import installation
 from features.errors import ConfigError, MissingWeights, PackageMissing, WeightsError
 from features.extract.feature import BackendRecipe
 from features.extract.pretrained._failed_downloads import holds_weights
+from features.extract.pretrained._hub_folders import model_folders, recorded_name, reject_branch
 from features.extract.pretrained.catalog import HUB_CONFIG, HUB_PREFIX, HUB_WEIGHTS, hub_url
 from features.extract.pretrained.checkpoints import surplus_blocks
 from features.extract.pretrained.hub_cache import (
     PREPROCESSORS,
     SHARD_INDEX,
     SHARDED_MESSAGE,
-    find_cached_model,
     read_commit,
 )
 from features.extract.pretrained.weights import (
@@ -108,6 +107,7 @@ def resolve_hub_model(what: str, parameters: Mapping[str, Any], folders: Sequenc
     if chosen not in (None, RANDOM_WEIGHTS):
         raise ConfigError(f"{what}: 'weights' is {chosen!r}; remove it to use the model's own, or set {RANDOM_WEIGHTS}")
     name = name.removeprefix(HUB_PREFIX)
+    reject_branch(name, folders)
     if missing_allowed() and _needs_download(name, folders, with_weights=not chosen):
         absent = placeholder_weights(name if Path(name).is_absolute() else HUB_PREFIX + name)
         return {"model": absent, "weights": None if chosen else absent}
@@ -123,18 +123,9 @@ def resolve_hub_model(what: str, parameters: Mapping[str, Any], folders: Sequenc
 
 def _needs_download(name: str, folders: Sequence[Path], with_weights: bool) -> bool:
     """Return whether a model is missing or partly downloaded. A sharded model counts as complete here."""
-    for folder in islice(_model_folders(name, folders), 1):
+    for folder in islice(model_folders(name, folders), 1):
         return with_weights and not holds_weights(folder / WEIGHTS) and not (folder / SHARD_INDEX).is_file()
     return True
-
-
-def _model_folders(name: str, folders: Sequence[Path]) -> Iterator[Path]:
-    """Yield every folder that has the model's config.json, in search order."""
-    yield from (
-        folder / name for folder in (*folders, installation.SHARED_WEIGHTS_DIR) if (folder / name / CONFIG).is_file()
-    )
-    if snapshot := find_cached_model(name):
-        yield snapshot
 
 
 def require_task(what: str, model: Weights, tasks: Sequence[str]) -> None:
@@ -146,12 +137,14 @@ def require_task(what: str, model: Weights, tasks: Sequence[str]) -> None:
     task = architecture.partition("For")[2]
     if architecture and task not in tasks:
         expected = " or ".join(f"...For{each}" if each else "...Model" for each in tasks[:2])
+        if task in ("ConditionalGeneration", "CausalLM"):
+            expected += ", or call it from your own function, as examples/zero_shot/ask.py does"
         raise ConfigError(f"{what}: {model.name} is a {architecture}, which is for another task; choose a {expected}")
 
 
 def find_model(name: str, folders: Sequence[Path]) -> Path:
     """Return the folder of the model OWNER/NAME. Raises MissingWeights if it is not found."""
-    for folder in _model_folders(name, folders):
+    for folder in model_folders(name, folders):
         return folder
     searched = ", ".join(map(str, folders)) or "."
     raise MissingWeights(
@@ -169,22 +162,24 @@ def has_model(name: str, folders: Sequence[Path]) -> bool:
 
 def find_recorded_weights(name: str, folders: Sequence[Path]) -> Weights:
     """Locate a model or any weights file by the name recorded in a recipe. Raises MissingWeights."""
-    model, at, _ = name.partition("@")
-    if missing_allowed() and at and _needs_download(model, folders, with_weights=False):
+    if name.endswith(f"/{WEIGHTS}"):
+        if not missing_allowed():
+            find_model(name.removesuffix(f"/{WEIGHTS}"), folders)  # its error explains how to download the whole model
+        return find_weights(name, folders)
+    # A copy of another commit may have the same files, which the caller sees from the digest.
+    model = name if any(model_folders(name, folders)) else name.partition("@")[0]
+    if missing_allowed() and "@" in name and _needs_download(model, folders, with_weights=False):
         return placeholder_weights(HUB_PREFIX + name)
-    if at or has_model(model, folders):
+    if "@" in name or has_model(model, folders):
         return _identify_model(find_model(model, folders), model)
-    if name.endswith(f"/{WEIGHTS}") and not missing_allowed():
-        find_model(name.removesuffix(f"/{WEIGHTS}"), folders)  # its error explains how to download the whole model
     return find_weights(name, folders)
 
 
 def _identify_model(folder: Path, name: str) -> Weights:
     """Identify a model by the digest of its config, preprocessor and adapter files. The name gets the commit."""
     files = [folder / file for file in (CONFIG, *PREPROCESSOR_FILES, *ADAPTER_FILES) if (folder / file).is_file()]
-    commit = revision(folder)
     return Weights(
-        name=(folder.name if Path(name).is_absolute() else name) + (f"@{commit}" if commit else ""),
+        name=recorded_name(name, folder),
         sha256=digest("hub model", {file.name: file_digest(file) for file in files}),
         path=folder.absolute(),
     )

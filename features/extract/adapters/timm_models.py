@@ -18,6 +18,7 @@ from urllib.parse import quote
 
 from features import installation
 from features.errors import ConfigError, MissingWeights, PackageMissing, WeightsError
+from features.extract.pretrained._hub_folders import model_folders, reject_branch, split_commit
 from features.extract.pretrained.catalog import HUB_CONFIG, HUB_PREFIX, HUB_WEIGHTS, hub_url
 from features.extract.pretrained.hub_cache import find_cached_model
 from features.extract.pretrained.weights import missing_allowed, weights_get_command
@@ -113,6 +114,9 @@ def find_timm_model(name: str, weights: bool, folders: Sequence[Path]) -> tuple[
                 return repo, _read_config(folder / repo / CONFIG)
     if weights and "/" in name and (snapshot := find_cached_model(name)):
         return name, _read_config(snapshot / CONFIG)
+    reject_branch(name if "/" in name else f"timm/{name}", folders)
+    if split_commit(name)[1]:
+        return _find_commit(name if "/" in name else f"timm/{name}", weights, folders)
     config = _query_config(name)
     repo = config["pretrained_cfg"].get("hf_hub_id") or ""
     if not weights or (repo and any((folder / repo / WEIGHTS).is_file() for folder in folders)):
@@ -133,6 +137,17 @@ def find_timm_model(name: str, weights: bool, folders: Sequence[Path]) -> tuple[
         f"{weights_get_command(HUB_PREFIX + repo, folders)}; or, for an untrained network, set weights: random",
         HUB_PREFIX + repo,
     )
+
+
+def _find_commit(repo: str, weights: bool, folders: Sequence[Path]) -> tuple[str, dict[str, Any]]:
+    """Do the work of `find_timm_model` for `OWNER/NAME@COMMIT`."""
+    for folder in model_folders(repo, folders):
+        if not weights or (folder / WEIGHTS).is_file():
+            return repo, _read_config(folder / CONFIG)
+    if missing_allowed() or not weights:
+        return repo, _query_config(split_commit(repo)[0].removeprefix("timm/"))
+    command = weights_get_command(HUB_PREFIX + repo, folders)
+    raise MissingWeights(f"timm: {repo} not found; run {command}", HUB_PREFIX + repo)
 
 
 def _read_config(path: Path) -> dict[str, Any]:

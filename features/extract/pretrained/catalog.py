@@ -14,9 +14,9 @@ from features.utils.urls import redact
 
 # Prefix of a Hugging Face Hub model name, as in timm.
 HUB_PREFIX = "hf-hub:"
-# The files downloaded for a Hub model; README.md states its licence. Other weight formats can contain code.
+# The files downloaded for a Hub model, besides its shards; README.md states its licence. Other formats can run code.
 HUB_CONFIG, HUB_WEIGHTS = "config.json", "model.safetensors"
-HUB_FILES = ("*.json", HUB_WEIGHTS, "*.txt", "*.model", "README.md")
+HUB_FILES = ("*.json", HUB_WEIGHTS, "*.jinja", "*.txt", "*.model", "README.md")
 
 
 class CatalogEntry(BaseModel):

@@ -52,13 +52,14 @@ CONNECTION_TRIES = 2
 DownloadProgress = Callable[[int, int], None]
 
 
-def download_weights(name: str, folder: Path) -> Path:
+def download_weights(name: str, folder: Path, replace: bool = True) -> Path:
     """Download weights by their config name, showing progress on a terminal.
 
-    `name` is a catalog file name, optionally preceded by directories, or `hf-hub:OWNER/NAME`.
+    `name` is a catalog file name, optionally preceded by directories, or `hf-hub:OWNER/NAME`. For `replace`, see
+    `download_from_hub`.
     """
     if name.startswith(HUB_PREFIX):
-        return download_from_hub(name.removeprefix(HUB_PREFIX), folder)
+        return download_from_hub(name.removeprefix(HUB_PREFIX), folder, replace)
     with _terminal_progress(name) as progress:
         return download_catalog_file(PurePath(name).name, folder / PurePath(name).parent, progress)
 
@@ -124,7 +125,7 @@ def weights_problem(path: Path, content: Path | None = None) -> str:
 def _entry_for_path(path: Path) -> CatalogEntry:
     """Return the catalog entry to verify a weights file against; it is empty for an unknown file."""
     if path.name != HUB_WEIGHTS:
-        return load_catalog().get(path.name) or CatalogEntry()
+        return load_catalog().get(path.name) or CatalogEntry(sha256=published_sha256(path))
     pinned = HUB_MODELS.get("/".join(path.parent.parts[-2:]))
     return (
         pinned

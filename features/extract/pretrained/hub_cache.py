@@ -11,11 +11,12 @@ from features.extract.pretrained.catalog import HUB_CONFIG, HUB_MODELS, HUB_WEIG
 
 SHARD_INDEX = f"{HUB_WEIGHTS}.index.json"
 SHARDED_MESSAGE = (
-    "stores its weights as several safetensors shards, but only a single file is supported; choose another model, or "
+    "has several safetensors shards, but built-in backends read a single file; use it in your own function, or "
     'merge the shards with save_pretrained(FOLDER, max_shard_size="100GB") in transformers and use that folder'
 )
 # `transformers` models define their preprocessing in one of these files; timm models use config.json.
 PREPROCESSORS = ("preprocessor_config.json", "video_preprocessor_config.json", "processor_config.json")
+_TOKENIZERS = ("tokenizer.json", "tokenizer_config.json", "vocab.json", "vocab.txt")
 COMMIT_FILE = ".commit"  # in a folder that was copied from the cache
 
 
@@ -39,8 +40,11 @@ def is_complete(folder: Path) -> bool:
     """Return whether a folder has a model's config, weights and preprocessor. Other tools often cache only some."""
     if not (folder / HUB_CONFIG).is_file() or not any((folder / file).is_file() for file in (HUB_WEIGHTS, SHARD_INDEX)):
         return False
-    is_timm = b'"architecture"' in (folder / HUB_CONFIG).read_bytes()
-    return is_timm or any((folder / file).is_file() for file in PREPROCESSORS)
+    config = (folder / HUB_CONFIG).read_bytes()
+    is_timm = b'"architecture"' in config
+    takes_images = b'"vision_config"' in config or b'"image_size"' in config
+    preprocessors = PREPROCESSORS if takes_images else (*PREPROCESSORS, *_TOKENIZERS)
+    return is_timm or any((folder / file).is_file() for file in preprocessors)
 
 
 def read_commit(folder: Path) -> str:
@@ -48,6 +52,11 @@ def read_commit(folder: Path) -> str:
     if folder.parent.name == "snapshots" and folder.parent.parent.name.startswith("models--"):
         return folder.name
     return next(iter(_read_words(_metadata_path(folder / HUB_CONFIG)) or _read_words(folder / COMMIT_FILE)), "")
+
+
+def read_file_commit(path: Path) -> str:
+    """Return the commit from which one file was downloaded to a plain folder; "" if it is unknown."""
+    return next(iter(_read_words(_metadata_path(path))), "")
 
 
 def published_sha256(path: Path) -> str:

@@ -1,21 +1,31 @@
 """Downloads of Hugging Face Hub models to a plain folder."""
 
+import glob
 import logging
 import shutil
 import sys
+from collections.abc import Iterable
 from fnmatch import fnmatch
 from pathlib import Path
 
 from features.errors import WeightsError
 from features.extract.pretrained._failed_downloads import holds_weights
-from features.extract.pretrained.catalog import HUB_FILES, HUB_MODELS, HUB_WEIGHTS, hub_url
+from features.extract.pretrained._hub_folders import (
+    has_all_weights,
+    is_sharded,
+    shard_names,
+    shard_problem,
+    split_commit,
+    warn_of_shards,
+    weight_files,
+)
+from features.extract.pretrained.catalog import HUB_CONFIG, HUB_FILES, HUB_MODELS, HUB_WEIGHTS, hub_url
 from features.extract.pretrained.hub_cache import (
     COMMIT_FILE,
-    SHARD_INDEX,
-    SHARDED_MESSAGE,
     find_cached_model,
     is_complete,
     read_commit,
+    read_file_commit,
 )
 from features.extract.pretrained.integrity import check_file
 from features.store.retry import BUSY_STATUSES, http_status
@@ -25,22 +35,29 @@ from features.utils.urls import redact
 LOGGER = logging.getLogger(__name__)
 
 
-def download_from_hub(model: str, folder: Path) -> Path:
+def download_from_hub(model: str, folder: Path, replace: bool = True) -> Path:
     """Download the missing files of `OWNER/NAME` or `OWNER/NAME@REVISION` under `folder`; return the model folder.
 
     A catalog model defaults to its pinned commit. If the Hub is unreachable, a complete copy in the folder or in the
-    client's cache (`HF_HOME`) is used.
+    client's cache (`HF_HOME`) is used. Without `replace`, a commit goes to `OWNER/NAME@COMMIT` if `OWNER/NAME` holds
+    another.
 
     Raises WeightsError if a file cannot be downloaded or the weights format is unsupported.
     """
     name, _, revision = model.partition("@")
-    model_dir = folder / name
+    model_dir, commit = folder / name, split_commit(model)[1]
+    if not replace and (model_dir / HUB_CONFIG).is_file() and not read_commit(model_dir).startswith(commit):
+        model_dir = folder / model
     make_folder(folder)
     if (model_dir / HUB_WEIGHTS).is_file() and not holds_weights(model_dir / HUB_WEIGHTS):
         (model_dir / HUB_WEIGHTS).unlink()  # or the folder would pass for a complete copy
     try:
         _download_model(name, revision, model_dir)
+    except WeightsError:
+        raise
     except Exception as error:  # the client and its HTTP library have many exception types
+        if problem := shard_problem(model_dir):
+            warn_of_shards(model_dir, problem)
         raise WeightsError(redact(f"{hub_url(name)} {_explain(error, revision)}")) from None
     for path in (model_dir, *model_dir.rglob("*")):
         inherit_permissions(path)
@@ -49,7 +66,7 @@ def download_from_hub(model: str, folder: Path) -> Path:
 
 
 def _download_model(name: str, revision: str, model_dir: Path) -> None:
-    from huggingface_hub import HfApi, snapshot_download
+    from huggingface_hub import HfApi
     from huggingface_hub.utils.tqdm import disable_progress_bars
 
     if not sys.stderr.isatty():
@@ -63,33 +80,74 @@ def _download_model(name: str, revision: str, model_dir: Path) -> None:
             raise
         LOGGER.warning("%s cannot be reached; using the local copy", hub_url(name))
         return
-    snapshot_download(name, revision=commit, local_dir=model_dir, allow_patterns=[*HUB_FILES], ignore_patterns=["*/*"])
+    published = HfApi().list_repo_files(name, revision=commit)
+    _check_update(model_dir, commit, published)
+    _download_files(name, commit, model_dir, _without_new_templates(_config_files(published), model_dir, commit))
+    # The weights come last, so an interrupted download is not complete.
+    _download_files(name, commit, model_dir, [HUB_WEIGHTS] if HUB_WEIGHTS in published else shard_names(model_dir))
+
+
+def _download_files(name: str, commit: str, model_dir: Path, files: list[str]) -> None:
+    from huggingface_hub import snapshot_download
+
+    if files:
+        snapshot_download(name, revision=commit, local_dir=model_dir, allow_patterns=list(map(glob.escape, files)))
+
+
+def _config_files(files: Iterable[str]) -> list[str]:
+    """Select what a model needs besides its weights: settings, vocabularies, chat templates and the licence."""
+    candidates = (file for file in files if "/" not in file and file != HUB_WEIGHTS)
+    return [file for file in candidates if any(fnmatch(file, pattern) for pattern in HUB_FILES)]
+
+
+def _check_update(model_dir: Path, commit: str, published: list[str]) -> None:
+    """Warn if a folder gets another commit. Raises WeightsError if the old weights would hide the new ones."""
+    single = model_dir / HUB_WEIGHTS
+    if single.is_file() and read_file_commit(single) and HUB_WEIGHTS not in published:
+        raise WeightsError(f"{single} is not part of commit {commit[:7]}; move its folder, then run the command again")
+    if (previous := read_commit(model_dir)) not in ("", commit):
+        message = "updating %s from commit %s to %s, which can change the keys of every config that uses it"
+        LOGGER.warning(message, model_dir, previous[:7], commit[:7])
+
+
+def _without_new_templates(files: list[str], model_dir: Path, commit: str) -> list[str]:
+    """Leave out the chat templates that a finished download by an earlier release lacks, since keys cover them."""
+    new = [file for file in files if file.endswith(".jinja") and not (model_dir / file).exists()]
+    commits = {read_file_commit(model_dir / file) or read_commit(model_dir) for file in weight_files(model_dir)}
+    if not new or commits != {commit} or not has_all_weights(model_dir):
+        return files
+    message = "%s is left without %s, which would change its keys; to get it, delete the folder and download it again"
+    LOGGER.warning(message, model_dir, new[0])
+    return [file for file in files if file not in new]
 
 
 def _use_local_copy(name: str, revision: str, model_dir: Path) -> bool:
     """Return whether `model_dir` holds the complete model, copying it from the client's cache if necessary."""
-    if is_complete(model_dir) and read_commit(model_dir).startswith(revision):
+    if is_complete(model_dir) and has_all_weights(model_dir) and read_commit(model_dir).startswith(revision):
         return True
     snapshot = find_cached_model(name, revision)
     # Files of two commits must not be mixed.
-    if snapshot is None or read_commit(model_dir) not in ("", snapshot.name):
+    if snapshot is None or shard_problem(snapshot) or read_commit(model_dir) not in ("", snapshot.name):
         return False
     make_folder(model_dir)
     write_text(model_dir / COMMIT_FILE, snapshot.name)
-    files = [file for file in snapshot.iterdir() if any(fnmatch(file.name, pattern) for pattern in HUB_FILES)]
     # The weights come last, so an interrupted copy is not complete.
-    for file in sorted(files, key=lambda file: file.name == HUB_WEIGHTS):
-        with atomic_write(model_dir / file.name) as temporary:
-            shutil.copyfile(file, temporary)
+    for file in (*_config_files(path.name for path in snapshot.iterdir()), *weight_files(snapshot)):
+        with atomic_write(model_dir / file) as temporary:
+            shutil.copyfile(snapshot / file, temporary)
     return True
 
 
 def _require_weights(name: str, model_dir: Path) -> None:
     """Raise WeightsError if a downloaded model's weights file is missing or fails its pinned checksum."""
     path, entry = model_dir / HUB_WEIGHTS, HUB_MODELS.get(name)
+    if problem := shard_problem(model_dir):
+        raise WeightsError(f"{hub_url(name)} {problem}; choose another commit or model")
+    if is_sharded(model_dir):
+        return
     if not path.is_file():
         pickled = f"has no {HUB_WEIGHTS}, and other weight formats can contain code; choose another model"
-        raise WeightsError(f"{hub_url(name)} {SHARDED_MESSAGE if (model_dir / SHARD_INDEX).is_file() else pickled}")
+        raise WeightsError(f"{hub_url(name)} {pickled}")
     if entry and entry.revision == read_commit(model_dir) and (result := check_file(path, entry)).status == "wrong":
         raise WeightsError(f"{path}: {result.reason}; delete it, then run the command again")
 

@@ -12,6 +12,7 @@ from typing import Any
 from pydantic import BaseModel
 
 from features.errors import Unwritable, WeightsError, WeightsUnavailable
+from features.extract.pretrained._hub_folders import split_commit
 from features.extract.pretrained.catalog import (
     HUB_CONFIG,
     HUB_PREFIX,
@@ -68,8 +69,10 @@ def offline_instructions(missing: Iterable[Weights], folders: Sequence[Path]) ->
     return printable("\n".join(lines), keep="\n")
 
 
-def download_all(missing: Iterable[Weights], folders: Sequence[Path]) -> list[Path]:
+def download_all(missing: Iterable[Weights], folders: Sequence[Path], replace: bool = False) -> list[Path]:
     """Download the files into the first folder and return their paths. One failure does not stop the others.
+
+    With `replace`, a Hub model's commit replaces any other in its folder. Otherwise both are kept.
 
     Raises:
         WeightsUnavailable: At the end, with the reason for each failure and the instructions for those files.
@@ -82,7 +85,7 @@ def download_all(missing: Iterable[Weights], folders: Sequence[Path]) -> list[Pa
             failed.append(weights)
             continue
         try:
-            paths.append(download_weights(weights.name, _first_folder(folders)))
+            paths.append(download_weights(weights.name, _first_folder(folders), replace))
         except (WeightsError, Unwritable) as error:
             failed.append(weights)
             reasons += [f"  {line}" for line in str(error).splitlines()]
@@ -121,17 +124,19 @@ def _deduplicate_weights(missing: Iterable[Weights]) -> list[Weights]:
     by_name: dict[str, Weights] = {}
     for weights in missing:
         name = _download_name(weights)
-        by_name.setdefault(canonical_name(name).partition("@")[0], weights.model_copy(update={"name": name}))
-    return list(by_name.values())
+        by_name.setdefault(canonical_name(name), weights.model_copy(update={"name": name}))
+    # A recipe names a model's config with the commit, and its weights file without.
+    pinned = {name.partition("@")[0] for name in by_name if "@" in name}
+    return [weights for name, weights in by_name.items() if name not in pinned]
 
 
 def _download_name(weights: Weights) -> str:
     """Return the name to download.
 
-    Recipes store a Hub model as `OWNER/NAME@COMMIT` or `OWNER/NAME/model.safetensors`.
+    Recipes store a Hub model as `OWNER/NAME@COMMIT` or `OWNER/NAME[@COMMIT]/model.safetensors`.
     """
-    model = re.fullmatch(rf"(\w[\w.-]*/[\w.-]+)(?:(@[0-9a-f]{{40}})|/{re.escape(HUB_WEIGHTS)})", weights.name)
-    return f"{HUB_PREFIX}{model[1]}{model[2] or ''}" if model else weights.name
+    model = re.fullmatch(rf"(\w[\w.-]*/[\w.-]+)(@[0-9a-f]{{7,40}})?(/{re.escape(HUB_WEIGHTS)})?", weights.name)
+    return f"{HUB_PREFIX}{model[1]}{model[2] or ''}" if model and (model[2] or model[3]) else weights.name
 
 
 def _catalog_entry_for(name: str) -> CatalogEntry:
@@ -153,8 +158,9 @@ def _format_total_size(entries: Sequence[CatalogEntry]) -> str:
 def _download_sources(name: str) -> list[str]:
     """Return message lines that explain where to get missing weights."""
     if name.startswith(HUB_PREFIX):
-        page = hub_url(_relative_path(name).as_posix())
-        return [f"a folder with {HUB_WEIGHTS}, {HUB_CONFIG} and the other .json, .txt and .model files of {page}"]
+        page = hub_url(name.removeprefix(HUB_PREFIX).replace("@", "/tree/"))
+        others = "the other .json, .jinja, .txt and .model files"
+        return [f"a folder with {HUB_WEIGHTS} or its shards, {HUB_CONFIG} and {others} of {page}"]
     entry = find_catalog_entry(name)
     if entry is None:
         return [f"not listed by features weights ls{suggest_weights(name)}; use your own copy, or correct the config"]
@@ -164,7 +170,11 @@ def _download_sources(name: str) -> list[str]:
 
 def _relative_path(name: str) -> PurePath:
     """Return the path of the named weights within a weights folder."""
-    return PurePath(name.removeprefix(HUB_PREFIX).partition("@")[0] if name.startswith(HUB_PREFIX) else name)
+    if not name.startswith(HUB_PREFIX):
+        return PurePath(name)
+    # A manual copy has no record of its commit, so the folder's name states it.
+    model = name.removeprefix(HUB_PREFIX)
+    return PurePath(model if split_commit(model)[1] else model.partition("@")[0])
 
 
 def _first_folder(folders: Sequence[Path]) -> Path:

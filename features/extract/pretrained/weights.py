@@ -14,11 +14,11 @@ from typing import Any
 from features import installation
 from features.errors import ConfigError, MissingWeights, WeightsError
 from features.extract.pretrained._failed_downloads import holds_weights
+from features.extract.pretrained._hub_folders import model_folders
 from features.extract.pretrained._on_demand import fetch_on_demand, promised_weights
 from features.extract.pretrained.catalog import HUB_WEIGHTS, find_catalog_entry, load_catalog, suggest_weights
 from features.extract.pretrained.checkpoints import find_state_dicts, strip_wrappers
 from features.extract.pretrained.export_advice import export_command
-from features.extract.pretrained.hub_cache import find_cached_model
 from features.extract.pretrained.torch_check import STUBS, check_torch_file, pickled_globals
 from features.extract.runtime.onnx_header import external_data_files
 from features.recipe import Weights
@@ -129,8 +129,9 @@ def _candidates(name: str, folders: Sequence[Path]) -> Iterator[tuple[str, Path]
     """Yield (name to record, path) for each candidate location, in search order."""
     for spelling, folder in product(_spellings(name), (*(folders or [Path()]), installation.SHARED_WEIGHTS_DIR)):
         yield spelling, Path(folder) / spelling
-    if name.endswith(f"/{HUB_WEIGHTS}") and (snapshot := find_cached_model(name.removesuffix(f"/{HUB_WEIGHTS}"))):
-        yield name, snapshot / HUB_WEIGHTS
+    if name.endswith(f"/{HUB_WEIGHTS}"):
+        for folder in model_folders(name.removesuffix(f"/{HUB_WEIGHTS}"), [Path(each) for each in folders]):
+            yield name, folder / HUB_WEIGHTS
 
 
 def _spellings(name: str) -> list[str]:

@@ -1,12 +1,16 @@
 """The prompt before a run that lists missing weight files and offers to download them."""
 
 import sys
+from collections.abc import Sequence
 
+from features.config.schema import Config
 from features.errors import WeightsUnavailable
 from features.extract.pretrained._on_demand import fetch_on_demand
 from features.extract.pretrained.missing import can_download, download_all, weights_table
 from features.pipeline.checks.required_weights import describe_missing_weights, required_weights
+from features.pipeline.inspection import inspect_run
 from features.pipeline.run import Run
+from features.recipe import Weights
 from features.utils._prompt import confirm
 
 
@@ -28,4 +32,16 @@ def get_missing_weights(run: Run, agreed: bool) -> bool:
     if not agreed and not confirm(f"Download them into {run.config.weights[0]}? [y/N] "):
         raise WeightsUnavailable("nothing was downloaded, so the run cannot start; to download, add --get-weights")
     download_all(missing, run.config.weights)
+    _require_found(missing, run.config)
     return True
+
+
+def _require_found(downloaded: Sequence[Weights], config: Config) -> None:
+    """Raise WeightsUnavailable if a download did not help. The run would otherwise repeat it without end."""
+    names = {weights.name for weights in downloaded}
+    for weights in required_weights(inspect_run(config), if_unindexed=True):
+        if weights.name in names:
+            raise WeightsUnavailable(
+                f"{weights.name} is still missing after its download to {config.weights[0]}; check that the files "
+                "there are those of the model that the config needs"
+            )

@@ -1,0 +1,77 @@
+"""The option `weights` of the user's own code: a file, a folder or a Hub model."""
+
+from collections.abc import Collection
+from pathlib import Path
+from typing import Any
+
+from features._user_code.opened_files import content_digest, files_in
+from features.errors import MissingWeights, WeightsError
+from features.extract.pretrained._hub_folders import (
+    has_all_weights,
+    model_folders,
+    recorded_name,
+    reject_branch,
+    shard_problem,
+    split_commit,
+    warn_of_shards,
+)
+from features.extract.pretrained.catalog import HUB_MODELS, HUB_PREFIX
+from features.extract.pretrained.weights import (
+    find_weights,
+    missing_allowed,
+    placeholder_weights,
+    weights_get_command,
+    weights_path,
+)
+from features.recipe import Weights
+
+
+def find_own_weights(name: Any, folders: Collection[Path]) -> Weights:
+    """Find a weights file, or a folder such as a downloaded model."""
+    for path in (folder / name for folder in folders or [Path()] if isinstance(name, str) and name):
+        if path.is_dir() and files_in(path):
+            recorded = path.name if Path(name).is_absolute() else name
+            return Weights(name=recorded, sha256=content_digest(path), path=path.absolute())
+        if path.is_file():
+            break
+    if isinstance(name, str) and (name.startswith(HUB_PREFIX) or split_commit(name)[0] in HUB_MODELS):
+        return _find_hub_model(name.removeprefix(HUB_PREFIX), tuple(folders))
+    return find_weights(name, tuple(folders))
+
+
+def _find_hub_model(name: str, folders: tuple[Path, ...]) -> Weights:
+    """Find a Hub model where the built-in backends do. A missing one is planned as a download."""
+    from features.extract.adapters.huggingface import find_model
+
+    reject_branch(name, folders)
+    path = next(filter(has_all_weights, model_folders(name, folders)), None)
+    if path is None:
+        _report_missing_shards(name, folders)
+        if missing_allowed():
+            return placeholder_weights(HUB_PREFIX + name)
+        path = find_model(name, folders)
+    return Weights(name=recorded_name(name, path), sha256=content_digest(path), path=path.absolute())
+
+
+def _report_missing_shards(name: str, folders: tuple[Path, ...]) -> None:
+    """Name what a partial copy lacks: in a warning while planning, and otherwise in MissingWeights."""
+    for folder in filter(shard_problem, model_folders(name, folders)):
+        if not missing_allowed():
+            command = weights_get_command(HUB_PREFIX + name, folders)
+            raise MissingWeights(f"{folder} {shard_problem(folder)}; run {command}", HUB_PREFIX + name)
+        warn_of_shards(folder, shard_problem(folder))
+
+
+def verified_path(weights: Weights) -> Path:
+    """Return the file or folder. Raises WeightsError if it has changed since planning."""
+    if weights.path is None or not weights.path.is_dir():
+        return weights_path(weights)
+    if content_digest(weights.path) != weights.sha256:
+        raise WeightsError(f"weights {weights.path} have changed since the plan was made; start the run again")
+    return weights.path
+
+
+def size_on_disk(weights: Weights | None) -> int:
+    """Return the bytes of the file or folder; 0 if it is missing."""
+    files = files_in(weights.path) if weights and weights.path else []
+    return sum(file.stat().st_size for file in files if file.is_file())

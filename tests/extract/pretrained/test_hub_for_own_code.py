@@ -1,0 +1,212 @@
+"""Hub models in the layouts of large language models, and commits in a config."""
+
+import json
+import shutil
+from pathlib import Path
+
+import pytest
+from huggingface_hub import snapshot_download
+
+from features.config.trained import relocate_weights
+from features.errors import ConfigError, MissingWeights, WeightsError
+from features.extract.adapters.huggingface import require_task, resolve_hub_model
+from features.extract.adapters.timm_models import find_timm_model
+from features.extract.clips._function import FunctionRecipe
+from features.extract.pretrained.hub_downloads import download_from_hub
+from features.extract.pretrained.missing import download_all, missing_weights, offline_instructions
+from features.extract.pretrained.weights import allow_missing_weights, find_weights
+from features.pipeline import launcher
+from features.pipeline.checks import weights_prompt
+from features.recipe import Context
+from tests.support.commands import commands
+from tests.support.in_process import in_this_process
+from tests.support.lab import write_video
+from tests.support.model_hub import running_model_hub
+
+OLD, NEW = "a" * 40, "b" * 40
+WEIGHTS = Path("weights")
+INDEX = "model.safetensors.index.json"
+SHARDS = ("model-00001-of-00002.safetensors", "model.safetensors-00002-of-00002.safetensors")
+CONFIGS = {"config.json": b'{"vision_config": {}}', "preprocessor_config.json": b"{}", "tokenizer.json": b"{}"}
+UNWANTED = dict.fromkeys(["modeling.py", "pytorch_model.bin", "consolidated.safetensors"], b"unwanted")
+
+
+def index_of(*names):
+    return {INDEX: json.dumps({"weight_map": dict(enumerate(names))}).encode()}
+
+
+SINGLE = CONFIGS | {"model.safetensors": b"old", "chat_template.jinja": b"{{ messages }}"}
+SHARDED = CONFIGS | index_of(*SHARDS) | {name: name.encode() for name in SHARDS}
+TEXT_ONLY = {"config.json": b"{}", "tokenizer_config.json": b"{}", "model.safetensors": b"text"}
+HISTORY = {OLD: SINGLE, NEW: SINGLE | {"model.safetensors": b"new"}}
+
+
+@pytest.fixture
+def hub(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("HF_HUB_CACHE", str(tmp_path / "cache"))
+    Path("idea.py").write_text("def embed(clips, weights):\n    return clips.mean((1, 2, 3))\n")
+    with running_model_hub() as hub:
+        hub.commits["lab/net"] = HISTORY
+        yield hub
+
+
+def own(name="lab/net"):
+    """Resolve the weights of an own function."""
+    recipe = FunctionRecipe.for_reference(f"{Path('idea.py').absolute()}:embed")
+    return recipe.configured({"weights": f"hf-hub:{name}"}, Context("folder", (WEIGHTS.absolute(),), {})).weights
+
+
+def built_in(name):
+    return resolve_hub_model("clips", {"model": name}, [WEIGHTS])["weights"]
+
+
+def files_of(folder):
+    return {path.name: path.read_bytes() for path in folder.glob("[!.]*")}
+
+
+def copy_by_hand(files, folder=WEIGHTS / "lab/net"):
+    folder.mkdir(parents=True)
+    for name, content in files.items():
+        (folder / name).write_bytes(content)
+
+
+@pytest.mark.parametrize("files", [SINGLE, SHARDED, TEXT_ONLY], ids=["chat", "sharded", "text"])
+@pytest.mark.parametrize("source", ["download", "cache", "cache during an outage", "copy"])
+def test_own_code_gets_the_whole_model_and_no_code(hub, files, source):
+    hub.commits["lab/net"] = {OLD: files if source == "cache" else files | UNWANTED}
+    if source.startswith("cache"):
+        snapshot_download("lab/net", cache_dir="cache")
+        hub.down = True
+    if source == "copy":
+        copy_by_hand(files)
+    elif source != "cache":
+        download_from_hub("lab/net", WEIGHTS)
+    with allow_missing_weights():
+        assert own().name == ("lab/net" if source == "copy" else f"lab/net@{OLD}")
+        assert files_of(own().path) == files
+
+
+def test_a_cached_vision_model_needs_its_preprocessor(hub):
+    snapshot_download("lab/net", cache_dir="cache", ignore_patterns=["preprocessor_config.json"])
+    with pytest.raises(MissingWeights):
+        own()
+
+
+def test_a_missing_shard_is_named_and_downloaded(hub, caplog):
+    hub.commits["lab/net"] = {OLD: SHARDED}
+    (download_from_hub("lab/net", WEIGHTS) / SHARDS[1]).unlink()
+    with pytest.raises(MissingWeights, match=f"lacks the shard {SHARDS[1]}; run features weights get hf-hub:lab/net"):
+        own()
+    with allow_missing_weights():
+        download_all(missing_weights(own()), [WEIGHTS])
+    assert SHARDS[1] in caplog.text
+    assert files_of(own().path) == SHARDED
+
+
+@pytest.mark.parametrize(
+    ("index", "message"),
+    [
+        (index_of("absent.safetensors"), "lacks the shard absent.safetensors"),
+        *((index_of(name), "not a valid list") for name in ("modeling.py", "*.safetensors", "../a.safetensors", 1)),
+        ({INDEX: b"[1"}, "not a valid list"),
+    ],
+)
+def test_an_index_can_name_only_published_shards(hub, index, message):
+    hub.commits["lab/net"] = {OLD: CONFIGS | UNWANTED | index}
+    with pytest.raises(WeightsError, match=message):
+        download_from_hub("lab/net", WEIGHTS)
+    assert files_of(WEIGHTS / "lab/net") == CONFIGS | index
+
+
+def test_a_folder_of_an_earlier_release_keeps_its_key(hub, caplog):
+    snapshot_download("lab/net", local_dir=WEIGHTS / "lab/net", ignore_patterns=["*.jinja"])
+    before = own().sha256
+    download_from_hub("lab/net", WEIGHTS)
+    assert own().sha256 == before
+    assert "left without chat_template.jinja" in caplog.text
+
+
+def test_old_weights_never_hide_the_shards_of_an_update(hub):
+    hub.commits["lab/net"] = {OLD: SINGLE, NEW: SHARDED}
+    download_from_hub(f"lab/net@{OLD}", WEIGHTS)
+    with pytest.raises(WeightsError, match="is not part of commit bbbbbbb"):
+        download_from_hub("lab/net", WEIGHTS)
+    assert files_of(own().path) == SINGLE
+
+
+@pytest.mark.parametrize("resolve", [own, built_in])
+def test_two_commits_are_kept_side_by_side(hub, resolve):
+    with allow_missing_weights():
+        download_all(missing_weights([resolve(f"lab/net@{NEW}"), resolve(f"lab/net@{OLD[:7]}")]), [WEIGHTS])
+    for name, commit in (("lab/net", NEW), (f"lab/net@{NEW[:9]}", NEW), (f"lab/net@{OLD}", OLD)):
+        path = resolve(name).path
+        assert files_of(path if path.is_dir() else path.parent) == HISTORY[commit]
+
+
+def test_a_commit_is_found_in_the_cache_and_by_its_recorded_name(hub):
+    download_from_hub("lab/net", WEIGHTS)
+    snapshot_download("lab/net", revision=OLD, cache_dir="cache")
+    fields = resolve_hub_model("clips", {"model": f"lab/net@{OLD[:7]}"}, [WEIGHTS])
+    assert (fields["model"].name, fields["weights"].path.read_bytes()) == (f"lab/net@{OLD}", b"old")
+    for each in fields.values():
+        assert relocate_weights({"name": each.name, "sha256": each.sha256}, [WEIGHTS])["path"] == each.path
+
+
+def test_timm_finds_a_commit(hub):
+    config = {"config.json": b'{"architecture": "resnet18"}'}
+    hub.commits["timm/net"] = {commit: files | config for commit, files in HISTORY.items()}
+    download_from_hub(f"timm/net@{OLD}", WEIGHTS)
+    folder, _ = find_timm_model(f"net@{OLD[:7]}", True, [WEIGHTS])
+    assert find_weights(f"{folder}/model.safetensors", [WEIGHTS]).path.read_bytes() == b"old"
+    with pytest.raises(MissingWeights, match=f"weights get hf-hub:timm/net@{NEW}"):
+        find_timm_model(f"net@{NEW}", True, [WEIGHTS])
+
+
+@pytest.mark.parametrize("changed", ["model.safetensors", "README.md"])
+def test_an_interrupted_update_is_not_the_new_commit(hub, changed):
+    hub.commits["lab/net"] = {OLD: SINGLE, NEW: SINGLE | {changed: b"new"}}
+    folder = download_from_hub(f"lab/net@{OLD}", WEIGHTS)
+    snapshot_download("lab/net", local_dir=folder, allow_patterns=["*.json"])
+    with allow_missing_weights():
+        assert download_all(missing_weights(own(f"lab/net@{NEW}")), [WEIGHTS]) == [folder]
+    assert files_of(own(f"lab/net@{NEW}").path)[changed] == b"new"
+
+
+def test_the_offline_instructions_supply_a_commit(hub):
+    with allow_missing_weights():
+        instructions = offline_instructions(missing_weights(own(f"lab/net@{OLD}")), [WEIGHTS])
+    copy_by_hand(SHARDED, Path(instructions.splitlines()[1].strip()))
+    assert files_of(own(f"lab/net@{OLD}").path) == SHARDED
+
+
+@pytest.mark.parametrize("resolve", [own, built_in, lambda name: find_timm_model(name, True, [WEIGHTS])])
+def test_a_branch_in_a_config_is_rejected(hub, resolve):
+    with allow_missing_weights(), pytest.raises(ConfigError, match="cannot name a branch or tag; replace 'main'"):
+        resolve("lab/net@main")
+
+
+@pytest.mark.parametrize("files", [SINGLE, SHARDED])
+def test_a_built_in_backend_points_to_own_functions(hub, files):
+    copy_by_hand(files | {"config.json": b'{"architectures": ["LlavaForConditionalGeneration"]}'})
+    with pytest.raises((ConfigError, WeightsError), match="your own function"):
+        require_task("clips", resolve_hub_model("clips", {"model": "lab/net"}, [WEIGHTS])["model"], [""])
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("lost", [False, True])
+def test_a_run_downloads_a_commit_once(hub, tmp_path, monkeypatch, capsys, lost):
+    downloads = []
+
+    def download_once(missing, folders):
+        assert not downloads
+        downloads.extend(download_all(missing, folders))
+        if lost:
+            shutil.rmtree(downloads[0])
+
+    monkeypatch.setattr(launcher, "run_workflow", in_this_process)
+    monkeypatch.setattr(weights_prompt, "download_all", download_once)
+    write_video(tmp_path / "videos/a.mp4", 16)
+    Path("idea.yaml").write_text(f"features: {{clips: {{backend: 'idea.py:embed', weights: 'hf-hub:lab/net@{OLD}'}}}}")
+    status, _, errors = commands(capsys)("run", "videos", "--config-file", "idea.yaml", "--get-weights")
+    assert (status, errors.count("still missing after its download")) == ((2, 1) if lost else (0, 0)), errors
