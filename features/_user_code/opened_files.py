@@ -80,6 +80,16 @@ def changed_files(recorded: Any, code_folder: Path) -> list[str]:
     return list(dict.fromkeys(map(os.path.relpath, changed)))
 
 
+def merge_opened(statistics: Iterable[Mapping[str, Any]]) -> dict[str, Any]:
+    """Merge what the segments of a video record. A file that was edited between them matches no digest afterwards."""
+    files, store = dict[str, str](), False
+    for each in statistics:
+        store = store or bool(each.get(OPENED_STORE))
+        for name, digest in each.get(OPENED_FILES, {}).items():
+            files[name] = digest if files.get(name, digest) == digest else "changed"
+    return {name: value for name, value in ((OPENED_FILES, files), (OPENED_STORE, store)) if value}
+
+
 class FileWatch:
     """Notes the files that code opens through Python. `named` are those that a library may open by itself.
 

@@ -22,7 +22,7 @@ from features.extract._user_code import (
     option_fields,
     read_source,
 )
-from features.extract.feature import BackendRecipe
+from features.extract.feature import BackendRecipe, FeatureRecipe
 from features.extract.parameters import validate_options
 from features.recipe import Context
 from features.store.artifact import ArtifactWriter
@@ -49,8 +49,9 @@ class UserFunctionRecipe(UserCodeRecipe, BackendRecipe):
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
         """Build the recipe from a config entry. The function's file is parsed, but not run."""
         what, revision = f"{cls.kind} backend {cls.backend!r}", parameters.get("version")
-        own = {name: value for name, value in parameters.items() if name in cls.settings}
-        options = {name: value for name, value in parameters.items() if name not in (*cls.settings, "version")}
+        settings = cls._settings_in(parameters)
+        own = {name: value for name, value in parameters.items() if name in settings}
+        options = {name: value for name, value in parameters.items() if name not in (*settings, "version")}
         source = None if cls.backend.startswith(IN_MEMORY) else read_source(cls.reference, options)
         declared = parameters_of(source.declared, cls.arrays) if source else None
         if source and source.declared and isinstance(source.declared.node, ast.ClassDef):
@@ -69,6 +70,23 @@ class UserFunctionRecipe(UserCodeRecipe, BackendRecipe):
         elif (declared := read_source(cls.reference, options).declared) and isinstance(declared.node, ast.FunctionDef):
             return {each.arg for each in (*declared.node.args.args, *declared.node.args.kwonlyargs)}
         return set()
+
+    @classmethod
+    def _reads_option(cls, name: str, options: Mapping[str, Any]) -> bool:
+        """Return whether the function has this parameter, or takes `**options` and has the name in its code."""
+        if name in cls.parameter_names(options):
+            return True
+        if cls.backend.startswith(IN_MEMORY):
+            return False
+        source = read_source(cls.reference, options)
+        nodes = (node for each in source.dependencies.statements for node in ast.walk(each.node))
+        mentioned = any(name in (getattr(node, "arg", None), getattr(node, "value", None)) for node in nodes)
+        return mentioned and parameters_of(source.declared, cls.arrays) is None
+
+    @classmethod
+    def _settings_in(cls, parameters: Mapping[str, Any]) -> tuple[str, ...]:
+        """Return the options that are fields of the recipe for this config entry."""
+        return cls.settings
 
     @classmethod
     def _setting_fields(cls, what: str, settings: Mapping[str, Any]) -> dict[str, Any]:
@@ -114,6 +132,8 @@ class UserFunction:
     def embed(self, inputs: np.ndarray, noun: str, channels: int) -> np.ndarray:
         """Return float32 (n, channels) for n inputs. `channels` is 0 for a video's first call."""
         values = as_numbers(result := self(inputs))
+        if _is_text(result):
+            raise self.error("text", noun, inputs, "numbers; encode it as `caption` in examples/zero_shot/ask.py does")
         if values is None or values.ndim != 2 or values.shape != (len(inputs), channels or values.shape[1] or 1):
             raise self.error(describe_value(result), noun, inputs, f"({len(inputs)}, {channels or 'channels'})")
         return as_float32(values)
@@ -130,6 +150,17 @@ class UserFunction:
             f"the function returned {returned} for {noun} of shape {inputs.shape}; expected {expected} "
             f"({self._code.where})"
         )
+
+
+def _is_text(result: Any) -> bool:
+    if isinstance(result, np.ndarray):
+        return result.dtype.kind in "SU"
+    return any(map(_is_text, result)) if isinstance(result, list | tuple) else isinstance(result, str | bytes)
+
+
+def own_functions(recipe: FeatureRecipe) -> list[UserFunctionRecipe]:
+    """Return the user's functions that a feature's jobs call."""
+    return [each for each in (recipe, *recipe.backends) if isinstance(each, UserFunctionRecipe)]
 
 
 def as_float32(values: np.ndarray) -> np.ndarray:

@@ -24,6 +24,8 @@ from features.pipeline.plan import Batch, Plan
 Wildcards = Any
 # The fraction of a host's cores that GPU jobs leave to the plan's CPU jobs.
 _FREE_FRACTION = 0.25
+# The least time for a function of the user's that no run has timed. It may call a model of any size.
+_UNMEASURED_MINUTES = 240
 # Prefixes of the modules that do not work in the conda environment `core`.
 _NETWORK_MODULES = ("torch", "timm", "open_clip", "transformers", "onnxruntime", "mmcv", "mmdet", "mmengine", "mmpose")
 
@@ -50,8 +52,9 @@ class JobResources:
         """
 
         def runtime(wildcards: Wildcards, attempt: int) -> int:
-            seconds = self.plan.batch(rule, wildcards.batch).seconds
-            requested = max(10, round(3 * seconds / 60)) if seconds else unknown
+            batch = self.plan.batch(rule, wildcards.batch)
+            shortest = _UNMEASURED_MINUTES if batch.unmeasured else 10
+            requested = max(shortest, round(3 * batch.seconds / 60)) if batch.seconds or batch.unmeasured else unknown
             return int(min(requested * attempt, self._resources(rule).minutes))
 
         return runtime
@@ -60,12 +63,13 @@ class JobResources:
         """Return a resource function for the memory in MB, which grows with each attempt up to the node's limit.
 
         A batch of the feature `kind` that feeds a GPU processes one video per core at a time. A training adds its
-        data to `megabytes`.
+        data to `megabytes`, and a function of the user's its weights.
         """
         resources = self._resources(kind)
+        weights = max((batch.weights_size for batch in self.plan.batches.get(kind, ())), default=0)
 
         def mem_mb(wildcards: Wildcards, attempt: int, threads: int) -> int:
-            needed = megabytes
+            needed = megabytes + weights
             if kind and self.gpus(kind):
                 needed += VIDEO_MEMORY_MB * (threads - 1)
             elif kind in self.plan.batches and kind in self.plan.stages.features:

@@ -48,6 +48,8 @@ class Batch:
     part          (i, n) for the i-th of n jobs that compute the segments of one long video; its `videos` is 0. The
                   group's ordinary batch waits for these jobs and joins the segments
     job           the ID of the job that this model shares with others; "" if the batch is a job of its own
+    unmeasured    whether it calls a function of the user's that no run has timed, so that `seconds` is a guess
+    weights_size  megabytes of the weights that such functions load, timed or not
     """
 
     id: str
@@ -61,6 +63,8 @@ class Batch:
     extra_memory: int = 0
     part: Sequence[int] | None = None
     job: str = ""
+    unmeasured: bool = False
+    weights_size: int = 0
 
     @property
     def _groups(self) -> Sequence[int]:

@@ -24,6 +24,8 @@ from features.cluster.resources import Resources, _on_this_host
 from features.config._origin import origin_of
 from features.config.schema import Config, open_store
 from features.config.stages import ModelStage
+from features.extract._user_function import own_functions
+from features.extract.pretrained._own_weights import size_on_disk
 from features.extract.pretrained.weights import allow_missing_weights
 from features.extract.runtime.gpus import resolves_to_gpu
 from features.pipeline._embedding.targets import recorded_plans
@@ -284,6 +286,8 @@ def _batch_maker(
     """Return a function that describes a rule's batch, given its groups and its dataset rows."""
     source_frames, frames, modelled = forecast.frames("index"), forecast.frames(rule), forecast.modelled(rule)
     extra = np.zeros(len(ids), np.int64) if rule == "index" else forecast.extra_bytes(rule)
+    functions = [] if rule == "index" else own_functions(forecast.run.stages.feature(rule))
+    weights_bytes = sum(size_on_disk(function.weights) for function in functions)
 
     def describe(groups: Sequence[int], rows: np.ndarray) -> Batch:
         """Build the batch for these videos of some groups."""
@@ -298,6 +302,8 @@ def _batch_maker(
             seconds=float(seconds[rows].sum()),
             frame_cost=float(modelled[rows].sum() / max(1, frames[rows].sum())),
             extra_memory=int(extra[rows].max() // 10**6),
+            unmeasured=bool(functions) and not forecast.measured(rule),
+            weights_size=weights_bytes // 10**6,
         )
 
     return describe

@@ -166,10 +166,12 @@ class ArtifactWriter:
         """Add the compute time and software versions of a separately computed part to this artifact's metadata.
 
         Args:
-            meta: The part's metadata. Its `software` and `seconds` are added to this artifact's.
+            meta: The part's metadata. Its `software`, `seconds` and `user_code` are added to this artifact's.
         """
         self._header["software"] = {**self._header["software"], **meta["software"]}
         self._credited_seconds += meta["seconds"]
+        if "user_code" in meta:
+            self._header["user_code"] = meta["user_code"]
 
     def statistics(self, name: str) -> ValueStatistics:
         """Return the running statistics of an array.

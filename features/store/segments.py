@@ -37,14 +37,19 @@ class SegmentFolder:
         return self.path / object_path(self.kind, segment, SUFFIXES[self.store.format]).name
 
     @contextmanager
-    def create(self, segment: str, threads: int = 1) -> Iterator[ArtifactWriter]:
-        """Yield a writer for a segment, which is committed when the block ends and discarded if it raises."""
+    def create(self, segment: str, threads: int = 1, recipe: object = None) -> Iterator[ArtifactWriter]:
+        """Yield a writer for a segment, which is committed when the block ends and discarded if it raises.
+
+        It records the user's code in `recipe`, since the job that joins the segments may never load that code.
+        """
+        from features._user_code.provenance import code_metadata  # reading a store needs no pydantic
+
         start, header = time.perf_counter(), {"software": software_versions()}
         path = writable_path(self.store.path, self.file(segment).relative_to(self.store.path))
         with new_file(Disk(), path) as file:
             writer = open_writer(file, self.store.format, segment, self.kind, header, threads)
             yield writer
-            writer.close(seconds=round(time.perf_counter() - start, 3))
+            writer.close(seconds=round(time.perf_counter() - start, 3), **code_metadata(recipe))
 
     def in_use(self, part: int) -> AbstractContextManager[bool]:
         """Keep garbage collection away while a job computes one part. The joining job holds the artifact's lease."""

@@ -6,9 +6,11 @@ from typing import Any, ClassVar
 
 from pydantic import SerializeAsAny
 
+from features._user_code.opened_files import merge_opened
 from features._user_code.references import is_reference
 from features.errors import ConfigError
 from features.extract.clips._coverage import uncropped_view
+from features.extract.clips._function import FunctionRecipe
 from features.extract.clips.backend import ClipBackendRecipe
 from features.extract.clips.clip_indices import split_into_clips
 from features.extract.clips.long_videos import clip_cuts, joined_statistics
@@ -108,20 +110,29 @@ class ClipsRecipe(FrameBasedRecipe):
 
     @property
     def segmentable(self) -> bool:
-        """Whether a network that allows segments embeds clips of a fixed length."""
+        """Whether a network that allows segments embeds clips of a fixed length, or a function is stateless."""
         source = self.source
+        if isinstance(source, FunctionRecipe):
+            return source.stateless
         return isinstance(source, NetworkRecipe) and source.segmentable and source.view.length is not None
 
     def cuts(self, video: VideoInput, machine: Machine) -> Cuts:
         """Cut between batches of clips."""
+        if isinstance(self.source, FunctionRecipe):
+            return clip_cuts(self.source.clips_of(video), 1, self.source.clips_per_call(video, machine))
         assert isinstance(self.source, NetworkRecipe)
         clips = split_into_clips(self.source.view, video)
         return clip_cuts(clips, self.source.crops, self.source.batch_size(machine, clips.length(0)))
 
     def finish_join(self, video: VideoInput, segments: Sequence[Artifact], out: ArtifactWriter) -> None:
-        """Compute the value statistics of all segments."""
-        assert isinstance(self.source, NetworkRecipe)
-        out.note(**joined_statistics(segments, len(split_into_clips(self.source.view, video))).notes())
+        """Compute the value statistics of all segments, and merge the records of what a function has opened."""
+        if isinstance(self.source, FunctionRecipe):
+            clips = self.source.clips_of(video)
+            out.note(**merge_opened([segment.meta["statistics"] for segment in segments]))
+        else:
+            assert isinstance(self.source, NetworkRecipe)
+            clips = split_into_clips(self.source.view, video)
+        out.note(**joined_statistics(segments, len(clips)).notes())
 
 
 def merge_parameters(published: Mapping[str, Any], entry: Mapping[str, Any]) -> dict[str, Any]:

@@ -16,6 +16,7 @@ from typing import NamedTuple
 import numpy as np
 
 from features.errors import Damaged, StoreError
+from features.extract._user_function import noting_opened_files
 from features.extract.checked_writer import CheckedWriter
 from features.extract.cuts import STATES, Segment, split_into_segments
 from features.extract.join import _UNVERIFIED_READS, ORIGIN, SegmentWriter, join_segments
@@ -169,9 +170,11 @@ class SegmentedExtraction:
                 kind: stack.enter_context(ArtifactExcerpt(artifact.address, frames))
                 for kind, artifact in ({} if self._cuts.stateful else whole.upstream).items()
             }
-            out = SegmentWriter(stack.enter_context(self._folder.create(_key(file), self._work.threads)))
+            writer = self._folder.create(_key(file), self._work.threads, self._work.recipe)
+            out = SegmentWriter(stack.enter_context(writer))
             index, reads = stack.enter_context(logged_reads(whole.index))
             stack.enter_context(plugins_on(self._work.machine.device, self._work.recipe))
+            stack.enter_context(noting_opened_files(out))
             extractor.extract(
                 replace(whole, index=index, segment=segment, upstream=upstream),
                 CheckedWriter(out, self._work.recipe.invariants, self._video.frame_side),
