@@ -12,6 +12,7 @@ from features.datasets.base import Recording
 from features.datasets.benchmarks.aihub import Aihub, BlockLabels, EventLabels, parse_seconds, split_of
 from features.errors import ConfigError, DatasetError
 from tests.datasets import layouts, posed_layouts
+from tests.support.paths import GOLDEN_DIR
 
 CLIP = "C021_A20_SY15_P01_S01_01DAS"
 BLOCKS = [("A19", 0, 2), ("A20", 3, 5), ("A18", 6, 7)]
@@ -209,14 +210,17 @@ def test_block_past_the_end_is_rejected(tmp_path: Path) -> None:
 
 
 @pytest.mark.shared
-def test_labels_match_the_fork(shared: Path, tmp_path: Path) -> None:
+def test_the_sample_has_its_labels(shared: Path) -> None:
     samples = shared / "data" / "pose_samples" / "constructed"
     np.testing.assert_array_equal(BlockLabels(samples / f"{CLIP}.json", "A20").read(), np.load(samples / f"{CLIP}.npy"))
-    with zipfile.ZipFile(shared / "golden" / "stgnf" / "aihub_inputs.zip") as packed:
+
+
+def test_labels_match_the_fork(tmp_path: Path) -> None:
+    with zipfile.ZipFile(GOLDEN_DIR / "stgnf" / "aihub_inputs.zip") as packed:
         packed.extractall(tmp_path)
     (tmp_path / "data" / "AIHub" / "gt").rename(tmp_path.parent / f"{tmp_path.name}-gt")
     dataset = open_dataset(tmp_path, size="1920x1080")
-    with np.load(shared / "golden" / "stgnf" / "synthetic_aihub_pipeline.npz") as golden:
+    with np.load(GOLDEN_DIR / "stgnf" / "synthetic_aihub_pipeline.npz") as golden:
         for video in dataset.videos():
             np.testing.assert_array_equal(dataset.labels(video.id), golden[f"gt_{video.id.split('/')[1]}"])
     assert len(dataset.videos()) == 5

@@ -19,6 +19,7 @@ from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.recipe import Context
 from tests.extract.conformance import FlowConformance
+from tests.support.paths import GOLDEN_DIR
 
 pytestmark = pytest.mark.integration
 
@@ -46,14 +47,14 @@ def golden(shared: Path) -> Path:
 
 
 @pytest.fixture(scope="module")
-def network(golden: Path) -> FlowNet2:
-    shapes = json.loads((golden / "flownet2_params.json").read_text())
+def network() -> FlowNet2:
+    shapes = json.loads((GOLDEN_DIR / "flownet2/flownet2_params.json").read_text())
     network = FlowNet2()
     network.load_state_dict({name: closed_form(name, shape) for name, shape in shapes.items()}, strict=True)
     return network.eval()
 
 
-@pytest.mark.shared
+@pytest.mark.integration
 def test_parameter_count_matches_the_reference(network: FlowNet2) -> None:
     assert sum(parameter.numel() for parameter in network.parameters()) == PARAMETERS
 
@@ -70,18 +71,16 @@ def test_flow_matches_the_reference(network: FlowNet2, golden: Path, align_corne
     assert np.abs(flow - expected).max() <= 1e-4 * np.abs(expected).max()
 
 
-@pytest.mark.shared
-def test_warp_and_norm_match_the_compiled_operators(golden: Path) -> None:
-    arrays = {name: torch.from_numpy(values) for name, values in np.load(golden / "ops.npz").items()}
+def test_warp_and_norm_match_the_compiled_operators() -> None:
+    arrays = {name: torch.from_numpy(values) for name, values in np.load(GOLDEN_DIR / "flownet2/ops.npz").items()}
     torch.testing.assert_close(
         warp(arrays["warp_img"], arrays["warp_flow"]), arrays["warp_bilinear"], atol=1e-4, rtol=0
     )
     torch.testing.assert_close(channel_norm(arrays["warp_img"]), arrays["norm_out"], atol=1e-4, rtol=0)
 
 
-@pytest.mark.shared
-def test_correlation_matches_the_compiled_operator(golden: Path) -> None:
-    arrays = {name: torch.from_numpy(values) for name, values in np.load(golden / "ops.npz").items()}
+def test_correlation_matches_the_compiled_operator() -> None:
+    arrays = {name: torch.from_numpy(values) for name, values in np.load(GOLDEN_DIR / "flownet2/ops.npz").items()}
     correlation = correlate(arrays["corr_a"], arrays["corr_b"])
     torch.testing.assert_close(correlation, arrays["corr_out_flownetc"], atol=1e-6, rtol=0)
 

@@ -3,7 +3,6 @@
 import json
 from collections.abc import Iterator
 from functools import lru_cache
-from pathlib import Path
 from typing import Any
 
 import numpy as np
@@ -26,8 +25,8 @@ INPUTS = ["rgb_16x112x112", "flow_16x112x112", "rgb_17x130x115"]
 LARGE = ["rgb_10x224x224", "rgb_16x224x224", "rgb_21x224x224"]
 
 
-def load_golden(name: str, folder: Path = GOLDEN) -> dict[str, np.ndarray]:
-    with np.load(folder / f"inception_{name}.npz") as arrays:
+def load_golden(name: str) -> dict[str, np.ndarray]:
+    with np.load(GOLDEN / f"inception_{name}.npz") as arrays:
         return dict(arrays)
 
 
@@ -85,11 +84,10 @@ def test_optimised_network_matches_the_reference(name: str, variant: I3dVariant)
 
 
 @pytest.mark.slow
-@pytest.mark.shared
 @pytest.mark.parametrize("variant", PORT_SETTINGS)
 @pytest.mark.parametrize("name", LARGE)
-def test_matches_the_reference_at_224_pixels(shared: Path, name: str, variant: I3dVariant) -> None:
-    golden = load_golden(name, shared / "golden/i3d")
+def test_matches_the_reference_at_224_pixels(name: str, variant: I3dVariant) -> None:
+    golden = load_golden(name)
     with torch.inference_mode():
         outputs = plain(name, variant)(make_input(name)), fast(name, variant)(make_input(name))
     for maps in outputs:
@@ -118,15 +116,14 @@ def assert_heads(maps: torch.Tensor, golden: dict[str, np.ndarray], variant: I3d
 
 
 @pytest.mark.slow
-@pytest.mark.shared
 @pytest.mark.parametrize("variant", ["slash", "port_old"])
-def test_each_step_of_a_long_clip_averages_two_positions(shared: Path, variant: I3dVariant) -> None:
+def test_each_step_of_a_long_clip_averages_two_positions(variant: I3dVariant) -> None:
     name = "rgb_64x224x224"
     with torch.inference_mode():
         maps = fast(name, variant)(make_input(name))
     steps = average_pool(maps, "steps")
     assert steps.shape == (1, 7, 1024)
-    assert_heads(maps, load_golden(name, shared / "golden/i3d"), variant, name)
+    assert_heads(maps, load_golden(name), variant, name)
     # The first and last positions are in one window and the others in two, so this differs from the global mean.
     assert difference(steps.mean(1), average_pool(maps, "mean")[:, 0]) > 0.02
 

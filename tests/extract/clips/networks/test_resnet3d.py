@@ -54,10 +54,9 @@ def test_layers_and_optimised_output_match_the_reference(name: str) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.shared
 @pytest.mark.parametrize("name", LARGE)
-def test_matches_the_reference_at_224_pixels(shared: Path, name: str) -> None:
-    check(name, shared / "golden/i3d")
+def test_matches_the_reference_at_224_pixels(name: str) -> None:
+    check(name, GOLDEN)
 
 
 @pytest.mark.slow
