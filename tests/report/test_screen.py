@@ -5,13 +5,17 @@ from dataclasses import replace
 
 import pytest
 
+from features.cli import main
 from features.evaluate.evaluation import LocalisationResult
 from features.evaluate.metrics import MetricValue
+from features.pipeline import launcher
 from features.report._screen.content import build_screen
 from features.report._screen.layout import wrap
 from features.report._screen.table import table_lines
 from features.report.data import VideoFailure, WorkStats
 from tests.report.test_results_first import report
+from tests.support.in_process import in_this_process
+from tests.support.lab import write_video
 
 
 @pytest.fixture(scope="module")
@@ -82,3 +86,16 @@ def test_warnings_stay_whole_and_failures_come_last(data):
 @pytest.mark.parametrize("unchecked", [False, True])
 def test_unchecked_footage_gets_no_all_clear(data, unchecked):
     assert build_screen(data, [], [], unchecked).format([]).endswith("Nothing failed.") != unchecked
+
+
+@pytest.mark.integration
+def test_a_labelled_run_leaves_alarms_and_cameras_to_its_files(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(launcher, "run_workflow", in_this_process)
+    for seed, (name, speed) in enumerate({"train/a": 1, "test/normal/b": 1, "test/abnormal/c": 4}.items()):
+        write_video(tmp_path / f"videos/{name}.mp4", frames=50, speed=speed, seed=seed)
+    assert main(["run", "videos"]) == 0
+    screen = capsys.readouterr().out.replace(str(tmp_path), "").lower()
+    summary = (tmp_path / "work/videos/summary.txt").read_text().lower()
+    assert "auc" in screen and "nothing failed" in screen
+    assert all(word in summary and word not in screen for word in ("alarm", "camera", "most unusual"))

@@ -31,7 +31,7 @@ from features.report._results.figures import FIGURE_FOLDER, remove_other_figures
 from features.report._results.text import results_lines
 from features.report._results.unscored import with_unscored_frames
 from features.report._screen.content import build_screen
-from features.report._screen.layout import wrap
+from features.report._screen.layout import Screen, wrap
 from features.report._screen.table import table_lines
 from features.report.data import ModelInfo, ReportData, VideoFailure
 from features.report.event_files import EVENTS_CSV, EVENTS_JSON, OUTAGES_CSV
@@ -78,7 +78,7 @@ def write_table(job: Job) -> Receipt:
     _remove_page(folder)
     write_text(folder / "summary.txt", summary)
     opening = table_lines(data, title(job)) or [title(job), *no_table]
-    screen = build_screen(data, [opening], screen_notes(run, notes, remarks), has_outages)
+    screen = last_screen(run, data, [opening], notes, remarks, has_outages)
     record_outputs(folder, "" if run.stages.failed else outputs_digest(run), [], screen)
     LOGGER.info("\n%s", summary)
     return report_receipt(job, run)
@@ -154,10 +154,24 @@ def run_notes(run: Run, receipts: Sequence[Receipt]) -> list[str]:
     return [*dataset_notes(run), *skipped, *gaps, *repairs, *start_time_notes(run), *own_model_notes(run)]
 
 
-def screen_notes(run: Run, notes: Sequence[str], remarks: Sequence[str]) -> list[str]:
-    """Put the notes on own code and the model's `remarks` first, because the screen has room for only a few."""
+def last_screen(
+    run: Run,
+    data: ReportData,
+    opening: Sequence[Sequence[str]],
+    notes: Sequence[str],
+    remarks: Sequence[str],
+    unchecked: bool,
+) -> Screen:
+    """Build the screen that ends a run. It has room for few notes, so those on own code and `remarks` come first.
+
+    With a results table, what concerns alarms and cameras is left to the files.
+    """
+    if data.evaluation.rows:
+        on_cameras = {remark for video in data.videos for remark in video.remarks}
+        hidden = (*on_cameras, *start_time_notes(run), *(remark for remark in remarks if "alarms" in remark))
+        notes, unchecked = [note for note in notes if not note.endswith(hidden)], False
     urgent = {*own_model_notes(run), *remarks}
-    return sorted(notes, key=lambda note: note not in urgent)
+    return build_screen(data, opening, sorted(notes, key=lambda note: note not in urgent), unchecked)
 
 
 def report_receipt(job: Job, run: Run) -> Receipt:

@@ -3,7 +3,6 @@
 from collections.abc import Sequence
 
 from features.evaluate._caveats import is_part_of_split
-from features.report import alarm_status
 from features.report._results.failures import failure_lines, model_lines
 from features.report._results.shared_caveats import GROUND_TRUTH_NOTICE
 from features.report._screen.layout import Screen
@@ -29,7 +28,7 @@ def build_screen(data: ReportData, opening: Sequence[Sequence[str]], notes: Sequ
 
 def _needed_notes(data: ReportData, notes: Sequence[str]) -> list[str]:
     """Return each note once, without those that the table makes redundant."""
-    if data.evaluation.rows and data.to_name:  # advice on labelling events, of which a table leaves only one
+    if data.evaluation.rows and data.to_name:  # advice on labelling events, which a table replaces
         notes = [note for note in notes if not note.endswith(data.to_name)]
     if any(is_part_of_split(caveat) for row in data.evaluation.rows for caveat in row.caveats):
         notes = [note for note in notes if not note.endswith(INCOMPLETE_BENCHMARK)]
@@ -42,20 +41,14 @@ def _first_lines(lines: Sequence[str]) -> Sequence[str]:
 
 
 def event_paragraphs(data: ReportData, table: EventTable, status: Sequence[str]) -> list[list[str]]:
-    """Shorten the summary's `status` of the alarms, and add the top events. Under a table, only headlines remain."""
-    events = [f"  {event}" for event in describe_top_events(data)]
+    """Shorten the summary's `status` of the alarms, and add the top events. A table replaces both."""
     if data.evaluation.rows:
-        return [[*(_alarm_headlines(table) if status else []), *(["Most unusual event:", events[0]] if events else [])]]
+        return []
+    events = [f"  {event}" for event in describe_top_events(data)]
     # One headline names all reasons that need more footage. The sentences on each come after it.
     named = tuple(f"Alarms for '{reason}'" for reason in table.uncalibrated)
     repeats = [line for line in status if line.startswith(named)][1:] if table.status != "off" else []
     return [[line for line in status if line not in repeats], ["Most unusual events:", *events] if events else []]
-
-
-def _alarm_headlines(table: EventTable) -> list[str]:
-    limit = "Some kinds of alarm need more normal footage." if table.uncalibrated and table.status != "off" else ""
-    alarms = f"{alarm_status.describe_alarms(table)} {limit}".strip()
-    return list(filter(None, [alarms, alarm_status.describe_outages(table)]))
 
 
 def work_line(work: Sequence[WorkStats]) -> str:
