@@ -21,19 +21,17 @@ endif
 SLURM := munge slurmctld slurmd slurm-client slurm-wlm-basic-plugins slurmdbd slurm-wlm-mysql-plugin mariadb-server \
 	bindfs fuse3
 
-# Run the checks, and then the given tests. mypy is slow, so it runs beside them, in the time that they leave idle.
-checks_and = nice $(BIN)/mypy & types=$$!; \
-	$(BIN)/ruff format --check --quiet . && $(BIN)/ruff check --quiet . \
-	&& $(BIN)/snakefmt --check --compact-diff Snakefile rules workflow examples \
-	&& $(BIN)/snakemake --lint && $(BIN)/mkdocs build && $(1); \
-	others=$$?; wait $$types || { echo "make: mypy failed; its errors are above"; exit 1; }; exit $$others
+# `test` and `test-integration` divide the tests that are not slow between them.
+QUICK := (smoke or not integration)
+# Named one by one, so that a user's own files in the checkout are left alone. Ruff's are in pyproject.toml.
+SNAKEFILES := Snakefile rules workflow examples/own_workflow
 
 BENCHMARKS := $(wildcard bench/*.py)
 
-.PHONY: help setup demo test-fast test test-full test-gpu test-slurm check format docs site lock bench clean
+.PHONY: help setup demo test-fast test test-integration test-full test-gpu test-slurm check format docs site lock bench clean
 
 help: ## list the targets
-	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 12
+	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 18
 
 setup: $(READY) ## create .venv from the lock files
 
@@ -49,11 +47,15 @@ demo: $(READY) ## run every stage on synthetic videos and write a report; needs 
 test-fast: $(READY) ## the unit tests
 	@$(PYTEST) -m "not slow and not integration"
 
-test: $(READY) ## all checks, unit tests and integration tests
-	@$(call checks_and,$(PYTEST) -m "not slow")
+test: $(READY) ## the unit tests and three end-to-end tests
+	@$(PYTEST) -m "not slow and $(QUICK)"
+	@echo "Left out: the checks and the other integration tests (.ci/run), and the slow tests (make test-full)."
 
-test-full: $(READY) ## the same, plus the slow tests
-	@$(call checks_and,$(PYTEST))
+test-integration: $(READY) ## the other integration tests
+	@$(PYTEST) -m "not slow and not $(QUICK)"
+
+test-full: check ## the checks and all tests, including the slow ones
+	@$(PYTEST)
 
 test-gpu: $(READY) ## compare each network on a GPU with its CPU result, and print throughput
 	@$(BIN)/python -m tests.compare_devices --device $(DEVICE)
@@ -63,10 +65,16 @@ test-slurm: $(READY) ## run on a local two-node SLURM cluster; needs root and De
 	@$(BIN)/python -m pytest tests/slurm
 
 check: $(READY) ## check formatting, lint, types, import layers, the workflow and the manual
-	@$(call checks_and,$(BIN)/python -m pytest -q -p no:cacheprovider tests/project/test_layers.py)
+	@$(BIN)/ruff format --check --quiet .
+	@$(BIN)/ruff check --quiet .
+	@$(BIN)/snakefmt --check --compact-diff $(SNAKEFILES)
+	@$(BIN)/snakemake --lint --configfile config/unusual.yaml --config dataset=plaza
+	@$(BIN)/mkdocs build
+	@$(BIN)/mypy
+	@$(BIN)/python -m pytest -q -p no:cacheprovider tests/project/test_layers.py
 
 format: $(READY) ## format the code
-	@$(BIN)/ruff format --quiet . && $(BIN)/ruff check --quiet --fix . && $(BIN)/snakefmt Snakefile rules workflow examples
+	@$(BIN)/ruff format --quiet . && $(BIN)/ruff check --quiet --fix . && $(BIN)/snakefmt $(SNAKEFILES)
 
 docs: $(READY) ## regenerate the tables and the rule graph in docs/, config/schema.json and envs/
 	@$(BIN)/python -m docs.tools.generate && $(BIN)/python -m docs.tools.rulegraph

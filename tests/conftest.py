@@ -49,6 +49,13 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
         return (yield)
 
 
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
+    """Count the tests that lack the external data, instead of listing them."""
+    skipped = terminalreporter.stats.get("skipped", ())
+    if count := sum("FEATURES_SHARED" in str(report.longrepr) for report in skipped):
+        terminalreporter.write_line(f"{count} of the skipped tests need external data; see docs/development/testing.md")
+
+
 @pytest.fixture(autouse=True)
 def _default_sigterm() -> None:
     """Remove the handler that commands and jobs install. A forked pool worker that inherits it can miss the signal."""

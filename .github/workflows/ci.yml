@@ -18,7 +18,7 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-latest
-    timeout-minutes: 40
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-python@v6
@@ -30,7 +30,7 @@ jobs:
 
   newest-python:
     runs-on: ubuntu-latest
-    timeout-minutes: 40
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-python@v6
@@ -38,7 +38,7 @@ jobs:
           python-version: "3.14"
           cache: pip
           cache-dependency-path: requirements/*.lock
-      - run: make test-fast
+      - run: make test test-integration
 
   test-full:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
@@ -59,7 +59,7 @@ jobs:
   wheel:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-latest
-    timeout-minutes: 40
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-python@v6
@@ -71,3 +71,6 @@ jobs:
       - run: pip check
       - run: features doctor && features run --cores 4
         working-directory: ${{ runner.temp }}
+      # Our patches of Snakemake, against its newest version.
+      - run: pip install pytest hypothesis
+      - run: python -m pytest tests/pipeline/embedding/test_module.py tests/pipeline/test_dag.py

@@ -28,6 +28,7 @@ def centred_joints(people):
     return joints / (joints.std((1, 2), keepdims=True) + 1)
 
 
+@pytest.mark.smoke
 @pytest.mark.integration
 def test_idea_gets_the_auc_of_plain_python(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)

@@ -23,7 +23,7 @@ pytestmark = pytest.mark.integration
 @pytest.mark.parametrize(
     "asked",
     [
-        pytest.param({"features": {"flow": "dis"}, "models": []}, id="one feature"),
+        pytest.param({"features": {"flow": "dis"}, "models": []}, id="one feature", marks=pytest.mark.smoke),
         pytest.param({}, id="features and a network", marks=pytest.mark.slow),
     ],
 )
@@ -54,6 +54,7 @@ def test_run_with_a_failed_video_exits_with_status_1_until_it_is_fixed(lab: Lab)
     assert snakemake(lab, "--cores", "1", asked=minimal).returncode == 0
 
 
+@pytest.mark.smoke
 def test_dry_run_is_correct_before_any_scan_and_writes_no_artifact(lab: Lab) -> None:
     result = snakemake(lab, "--dry-run")
     assert result.returncode == 0, result.stderr

@@ -9,7 +9,7 @@ import psutil
 from features.utils.system import _cgroup_folders, usable_cores
 
 WORKER_BYTES = 3 << 30  # with the processes that its tests start
-RESERVED_BYTES = 3 << 29  # for mypy, which `make test` runs beside them
+RESERVED_BYTES = 3 << 29  # for pytest's main process and the system
 
 
 def worker_count() -> int:
