@@ -3,6 +3,7 @@ site_name: VAD features
 site_description: A Snakemake pipeline and feature store for video anomaly detection
 site_dir: build/site
 strict: true
+use_directory_urls: false  # so that links work without a server
 exclude_docs: tools/
 
 validation:
@@ -63,6 +64,7 @@ nav:
       - guides/reproduce.md
       - guides/own-videos.md
       - guides/install.md
+      - guides/upgrade.md
       - guides/weights.md
       - guides/snakemake.md
       - guides/pytorch.md
