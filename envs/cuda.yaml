@@ -54,6 +54,7 @@ dependencies:
       - jupyter-core==5.9.1
       - kernels==0.19.3
       - kiwisolver==1.5.1
+      - llvmlite==0.50.0
       - markdown-it-py==4.3.0
       - markupsafe==3.0.4
       - matplotlib==3.11.2
@@ -63,6 +64,7 @@ dependencies:
       - narwhals==2.28.0
       - nbformat==5.11.1
       - networkx==3.6.1
+      - numba==0.68.1
       - numcodecs==0.16.6
       - numpy==2.4.6
       - onnx==1.23.2

@@ -37,10 +37,10 @@ features doctor --store /data/store --json
 
 READER_PACKAGES = ("numpy", "zarr", "numcodecs", "pcodec", "h5py")
 PIPELINE_PACKAGES = (
-    "av", "filelock", "jinja2", "matplotlib", "onnxruntime", "open-clip-torch", "opencv-contrib-python-headless",
-    "packaging", "pillow", "psutil", "pydantic", "pygments", "python-calamine", "PyYAML", "requests", "rfc8785", "rich",
-    "safetensors", "scikit-learn", "scipy", "snakemake", "supervision", "threadpoolctl", "timm", "torch",
-    "torchvision", "trackers",
+    "av", "filelock", "jinja2", "matplotlib", "numba", "onnxruntime", "open-clip-torch",
+    "opencv-contrib-python-headless", "packaging", "pillow", "psutil", "pydantic", "pygments", "python-calamine",
+    "PyYAML", "requests", "rfc8785", "rich", "safetensors", "scikit-learn", "scipy", "snakemake", "supervision",
+    "threadpoolctl", "timm", "torch", "torchvision", "trackers",
 )  # fmt: skip
 OPTIONAL_PACKAGES = {
     "snakemake-executor-plugin-slurm": "jobs on a SLURM cluster",
