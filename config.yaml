@@ -11,9 +11,10 @@ features:
 
 models: unusual
 
+# For one dataset only. An entry under `features` above replaces its default here; models are added.
 only:
   plaza:
-    features:
+    default_features:
       frames: {fps: 12.5, codec: jpeg}
       boxes: motion  # frame differences instead of YOLO
       poses: import  # the renderer's ground truth instead of RTMPose; both models' AUCs depend on it
@@ -26,7 +27,7 @@ only:
       # Short windows and a high learning rate for 26 seconds of training video; chosen on plaza's seeds 1 and 2.
       - {name: stgnf, seg_len: 8, seg_stride: 2, epochs: 3, batch_size: 64, learning_rate: 0.005}
   folder:  # snakemake --config dataset=folder root=/my/videos
-    features:
+    default_features:
       boxes: motion
 
 protocols: [raw, gaussian-per-video]

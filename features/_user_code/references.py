@@ -78,8 +78,9 @@ def map_references(values: Mapping[str, Any], change: Callable[[str], str]) -> d
         return named(value)
 
     changed = dict(values)
-    if isinstance(values.get("features"), Mapping):
-        changed["features"] = {kind: map_backends(kind, choice, named) for kind, choice in values["features"].items()}
+    for key in ("features", "default_features"):  # the latter in an entry of `only`
+        if isinstance(values.get(key), Mapping):
+            changed[key] = {kind: map_backends(kind, choice, named) for kind, choice in values[key].items()}
     if "models" in values:
         changed["models"] = model(values["models"])
     if isinstance(values.get("only"), Mapping):

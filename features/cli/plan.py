@@ -17,7 +17,7 @@ from features.pipeline._get_data.prompt import inspect_with_data
 from features.pipeline._reporting.code_changes import code_notices
 from features.pipeline._training.validation_notes import without_unused_notes
 from features.pipeline.checks._label_lengths import label_warnings
-from features.pipeline.checks.config_errors import check_config
+from features.pipeline.checks.config_errors import check_requested_config
 from features.pipeline.checks.required_weights import describe_missing_weights, required_weights
 from features.pipeline.estimates._advice import cheaper_choices, feature_notes, is_long_run, unread_work
 from features.pipeline.estimates.forecast import Forecast
@@ -76,13 +76,13 @@ def _planned_config(args: argparse.Namespace) -> Config:
     args = argparse.Namespace(**{**unset, "weights": DEFAULT_WEIGHT_DIRS, **vars(args)})
     if args.videos or args.normal:
         with redirect_stdout(sys.stderr):  # notices must not precede the JSON
-            return check_config(prepare_config(args)[1] or {}, typed=False)
+            return check_requested_config(prepare_config(args)[1] or {}, typed=False)
     if not args.config:
         args.config_file = configs.config_to_run(args)
     keys = configs._overridden_keys(args)
     if args.store or os.environ.get("FEATURES_STORE"):
         keys["store"] = [str(path) for path in stores.store_paths(args)]
-    return check_config(keys)
+    return check_requested_config(keys)
 
 
 def _free_store_bytes(run: Run) -> int:

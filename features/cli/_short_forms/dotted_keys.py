@@ -1,9 +1,10 @@
 """Dotted keys of --config, such as `features.clips.stride=8`, which change one value and keep those around it."""
 
+import sys
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from features._user_code.references import default_label
+from features.config._only import list_models, merge_features, model_labels, only_entry, replacement_notes
 from features.errors import ConfigError
 from features.registry import find, names, nearest
 from features.validation import require_known
@@ -52,24 +53,24 @@ def apply_overrides(config: Mapping[str, Any], changes: Mapping[str, Any]) -> di
         if nearest(head, names("feature")) and not (head in Config.model_fields or nearest(head, Config.model_fields)):
             require_known("--config", [head], names("feature"), "feature")  # the schema reports other typos
         if key.startswith(("features.", "models.")):
-            values = _with_extras(values, head)
+            values = _with_extras(values, head, changes)
         values = _with_value(values, key.split("."), 0, changes[key])
     return values
 
 
-def _with_extras(values: dict[str, Any], key: str) -> dict[str, Any]:
+def _with_extras(values: dict[str, Any], key: str, changes: Mapping[str, Any]) -> dict[str, Any]:
     """Move the `features` or `models` that `only` adds for this dataset to the top, where an override reaches them."""
-    dataset = values.get("dataset")
-    name = dataset.get("name") if isinstance(dataset, Mapping) else dataset
-    name, only = str(name or ("folder" if values.get("root") else "plaza")), values.get("only")
-    if not isinstance(only, Mapping) or not isinstance(only.get(name), Mapping) or not only[name].get(key):
+    name, rest = only_entry(values)
+    if not rest:
         return values
-    rest = dict(only[name])
-    parts = values.get(key), rest.pop(key)
-    merged: Any = [entry for part in parts for entry in _as_list(part)]
-    if key == "features":
-        merged = {kind: entry for part in parts for kind, entry in _as_mapping(part, [key], 1).items()}
-    return {**values, key: merged, "only": {**only, name: rest}}
+    if key == "models":
+        merged: Any = [*list_models(values.get(key)), *list_models(rest.pop(key, None))]
+    else:
+        for note in replacement_notes(values, overridden=[each.removeprefix("features.") for each in changes]):
+            print(f"warning: {note}", file=sys.stderr)  # the merged config no longer shows it
+        parts = values.get(key), rest.pop("default_features", None), rest.pop(key, None)
+        merged = merge_features(*(_as_mapping(part, [key], 1) for part in parts))
+    return {**values, key: merged, "only": {**values["only"], name: rest}}
 
 
 def _with_value(current: Any, path: Sequence[str], depth: int, value: Any) -> Any:
@@ -77,7 +78,7 @@ def _with_value(current: Any, path: Sequence[str], depth: int, value: Any) -> An
     if depth == len(path):
         return value
     if path[:depth] == ["models"]:
-        models = _as_list(current)
+        models = list_models(current)
         position = _model_position(models, path)
         models[position] = _with_value(models[position], path, depth + 1, value)
         return [model for model in models if model is not None]
@@ -89,14 +90,9 @@ def _with_value(current: Any, path: Sequence[str], depth: int, value: Any) -> An
     return options
 
 
-def _as_list(models: Any) -> list[Any]:
-    return list(models) if isinstance(models, list | tuple) else [models] if models else []
-
-
 def _model_position(models: Sequence[Any], path: Sequence[str]) -> int:
     """Find the model that a key selects by its label."""
-    entries = [model if isinstance(model, Mapping) else {"name": model} for model in models]
-    labels = [str(entry.get("label") or default_label(str(entry.get("name")))) for entry in entries]
+    labels = model_labels(models)
     if path[1] not in labels:
         advice = f"write models.LABEL.OPTION with one of: {', '.join(labels)}" if labels else "add models=NAME"
         raise ConfigError(f"--config {'.'.join(path)}: the config has no model {path[1]!r}; {advice}")

@@ -11,7 +11,7 @@ from features.cluster.options import UNKNOWN_SUBMISSION, read_submission_options
 from features.cluster.resources import Resources, resources_of_rules, resources_of_run
 from features.config.schema import Config
 from features.pipeline._embedding.imports import Import
-from features.pipeline.checks.config_errors import check_config
+from features.pipeline.checks.config_errors import check_requested_config
 from features.pipeline.checks.trainable import UntrainableModels
 from features.pipeline.plan import PLAN_VARIABLE
 from features.pipeline.planner import PlanDraft, draft_plan
@@ -55,7 +55,7 @@ def draft_for_snakemake(
     """Check a config, and draft its plan. `earlier` are the configs of the Snakefile's other imports."""
     if not run.modifier.skip_configfile:  # as a module, it gets its config from another workflow
         config = reparse_config(config, run.configfiles, run.config_settings.config_args)
-    checked, settings = check_config(config), run.resource_settings
+    checked, settings = check_requested_config(config), run.resource_settings
     if imported:
         checked, settings = imported.with_prefix(checked), imported.resource_settings()
         named = imported.config_name(named, checked, earlier)
