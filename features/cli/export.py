@@ -6,13 +6,18 @@ expects. Without videos, those of the latest run that has the feature are export
 """
 
 import argparse
+import logging
 import sys
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import contextmanager
+from logging.handlers import BufferingHandler
 from pathlib import Path
 
 from features.cli.shared import arguments
-from features.errors import ConfigError
+from features.errors import ConfigError, FeaturesError
 from features.registry import names
 from features.store.layout import kind_of
+from features.store.manifest import Manifest
 from features.utils.formatting import printable
 from features.validation import require_known
 
@@ -71,14 +76,44 @@ def run(args: argparse.Namespace) -> int:
     """Write the files and print what was written or lost. Return 1 if a video has nothing to export."""
     require_known("the store", [kind_of(args.what)], (*names("feature"), "scores", "labels"), "feature")
     whole = args.what == "labels" or args.layout
-    if args.what == "clips" and args.format == "npy" and not whole:
-        print("for one <video>.npy of (clips, channels), pass --format plain", file=sys.stderr)
-    if args.crop is not None and not _selects_crops(args):
-        print("--crop is ignored: it applies only to clips in a format such as rtfm", file=sys.stderr)
-    written, missing = _export_dataset(args) if whole else _export_videos(args)
+    with _deferred_notes(also_on_error=not (args.videos or whole)) as notes:
+        written, missing = _export_dataset(args, notes) if whole else _export_videos(args, notes)
     lines = [*written, *(["", "not exported", *dict.fromkeys(missing)] if missing else [])]
     print("\n".join(map(printable, lines)))
     return 1 if missing else 0
+
+
+@contextmanager
+def _deferred_notes(also_on_error: bool) -> Iterator[list[str]]:
+    """Yield a list for notes, and print them and any warnings after the block, so that an error stays one line.
+
+    If the command has chosen the run, the notes are needed `also_on_error`, since that choice may be the cause.
+    """
+    notes: list[str] = []
+    logger, warnings = logging.getLogger("features"), BufferingHandler(sys.maxsize)
+    warnings.setLevel(logging.WARNING)
+    logger.addHandler(warnings)
+    try:
+        yield notes
+    except FeaturesError:
+        if not also_on_error:
+            notes.clear()
+        raise
+    finally:
+        logger.removeHandler(warnings)
+        for line in (*notes, *(record.getMessage() for record in warnings.buffer)):
+            print(printable(line), file=sys.stderr)
+
+
+def _opening_notes(args: argparse.Namespace, datasets: Collection[str], roots: Sequence[Manifest]) -> Iterator[str]:
+    """Yield what is exported, and then the notes on the options."""
+    from features.cli._short_forms.export_heading import export_heading
+
+    yield export_heading(args.what, datasets, roots)
+    if args.what == "clips" and args.format == "npy" and not args.layout:
+        yield "for one <video>.npy of (clips, channels), pass --format plain"
+    if args.crop is not None and not _selects_crops(args):
+        yield "--crop is ignored: it applies only to clips in a format such as rtfm"
 
 
 def _selects_crops(args: argparse.Namespace) -> bool:
@@ -88,9 +123,10 @@ def _selects_crops(args: argparse.Namespace) -> bool:
     return args.what == "clips" and (bool(args.layout) or args.format not in TABLE_SUFFIXES)
 
 
-def _export_dataset(args: argparse.Namespace) -> tuple[list[str], list[str]]:
+def _export_dataset(args: argparse.Namespace, notes: list[str]) -> tuple[list[str], list[str]]:
     """Export the config's whole dataset. Return lines on what was written and on each skipped video."""
     from features.cli._short_forms.latest_run import select_dataset
+    from features.cli._short_forms.requested_runs import dataset_of
     from features.exchange.export.clips import export_for_trainer
     from features.exchange.export.cube_layouts import CUBE_TRAINERS
     from features.exchange.export.cubes import export_for_cube_trainer
@@ -100,6 +136,7 @@ def _export_dataset(args: argparse.Namespace) -> tuple[list[str], list[str]]:
     if kind_of(args.what) != args.what:
         raise ConfigError(f"--layout exports the first variant of a feature; put {args.what!r} first in the config")
     config, library = select_dataset(args)
+    notes += _opening_notes(args, [dataset_of(config)], () if args.what == "labels" else library().roots)
     if args.what == "labels" and args.layout not in CUBE_TRAINERS:
         return [export_labels(config, args.out, args.layout or "shanghaitech", args.replace)], []
     if args.what == "clips":
@@ -110,9 +147,9 @@ def _export_dataset(args: argparse.Namespace) -> tuple[list[str], list[str]]:
     return export_for_cube_trainer(library(), config, args.what, args.out, args.layout, args.replace)
 
 
-def _export_videos(args: argparse.Namespace) -> tuple[list[str], list[str]]:
+def _export_videos(args: argparse.Namespace, notes: list[str]) -> tuple[list[str], list[str]]:
     """Export the selected videos. Return lines on what was written and on each skipped video."""
-    from features.cli._short_forms.latest_run import select_videos
+    from features.cli._short_forms.latest_run import select_videos, skipped_folder_notes
     from features.exchange.export.artifacts import export_artifacts
     from features.exchange.export.clips import export_clips
     from features.exchange.export.poses import export_poses
@@ -121,6 +158,8 @@ def _export_videos(args: argparse.Namespace) -> tuple[list[str], list[str]]:
     library, videos, config = select_videos(args)
     if len({video for _, video in videos}) < len(videos):
         raise ConfigError("two of these datasets have videos with the same name; export them to separate folders")
+    notes += _opening_notes(args, dict.fromkeys(dataset for dataset, _ in videos), library.roots)
+    notes += skipped_folder_notes(args, library)
     if args.what not in ("clips", "poses") or args.format in TABLE_SUFFIXES:
         return export_artifacts(library, videos, args.what, args.out, args.format or "csv", args.replace)
     if args.what == "clips":

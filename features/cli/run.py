@@ -4,7 +4,8 @@ VIDEOS is a folder of videos or a single file. If you have videos in which nothi
 --normal and the model is trained on them. Otherwise each video is scored against all the others.
 
 With features in --config, such as clips=i3d or flow=raft, only those are computed for VIDEOS, and nothing is trained
-unless you add models=NAME. `features export` then writes them as files.
+unless you add models=NAME. `features export` then writes them as files. Frame sampling alone, such as frames.fps=5,
+adjusts the default detector.
 
 With --config-file, that config's features and models are run on VIDEOS: `chain` and `chain-small` compute optical flow,
 boxes, poses, tracks, cubes and I3D clips, and train the published models. Without VIDEOS, the config runs as it is.
@@ -15,7 +16,6 @@ locally or on a cluster.
 
 import argparse
 import json
-import shlex
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
@@ -91,7 +91,8 @@ def run(args: argparse.Namespace) -> int:
             _require_events(file, values)
         requested = _requested_features(args)
         tip = _export_tip(values) if requested and values and not values.get("models") else ""
-        origin = "" if uses_defaults(args) and not requested else config_name([args.config_file], changes)
+        sets_features = any(key.startswith("features.") for key in changes) and "features" not in changes
+        origin = "" if uses_defaults(args) and not sets_features else config_name([args.config_file], changes)
         get_data = getattr(args, "get_data", False)  # a program's namespace may lack it
         with finished_run(file, values, args.cores, args.get_weights, origin, brief=True, get_data=get_data) as status:
             events = read_events(file) if args.json else None
@@ -120,25 +121,11 @@ def _check_store_variable(file: Path, values: Mapping[str, Any] | None) -> None:
 
 
 def _export_tip(values: Mapping[str, Any]) -> str:
-    """Return a line with the command that exports the last feature. Raises ConfigError if none would be stored."""
-    from features.config.resolve import resolve
-    from features.extract.clips.recipe import ClipsRecipe
-    from features.extract.pretrained.weights import allow_missing_weights
+    """Return the lines with the commands that export the features. Raises ConfigError if none would be stored."""
+    from features.cli._short_forms.next_commands import closing_commands
     from features.pipeline.checks.config_errors import check_config
 
-    config = check_config(values, typed=False)
-    with allow_missing_weights():
-        recipes = resolve(config, config.dataset_name).features
-    if not recipes:
-        raise ConfigError(
-            "--config chooses no feature to store; add one, such as clips=i3d, or for the default detector "
-            "motion=dis models=unusual"
-        )
-    kind = list(recipes.values())[-1].kind
-    words = [kind, *(["--store", str(config.store[0])] if config.store[0] != Path("store").absolute() else [])]
-    if isinstance(clips := recipes[kind], ClipsRecipe) and clips.source.crops == 1:
-        words += ["--format", "plain"]
-    return f"To write the files, run: features export {shlex.join(words)} --out {kind}\n"
+    return "".join(f"{line}\n" for line in closing_commands(check_config(values, typed=False)))
 
 
 def _weights_tip(weights: Sequence[Path]) -> str:

@@ -132,6 +132,16 @@ class Folder(Dataset):
             video.id, self._listing.video_labels.get(video.id), self.labels(video.id)
         )
 
+    def skipped_paths(self) -> list[Path]:
+        """List the folders and videos directly under the root that the split leaves out entirely, such as `val/`."""
+        paths = self._listing.files.paths
+        listed = [
+            name for video in self._listing.videos for name in (video.id, *self._listing.aliases.get(video.id, ()))
+        ]
+        used = {name.partition("/")[0] for name in listed if name in paths}
+        skipped = (path for name, path in paths.items() if name.partition("/")[0] not in used)
+        return sorted({self.folder / path.relative_to(self.folder).parts[0] for path in skipped})
+
     def trains_on_test(self) -> bool:
         """Return whether the videos have video-level labels but no split."""
         return bool(self._listing.video_labels) and self._listing.unsplit

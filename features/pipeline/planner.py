@@ -58,6 +58,7 @@ from features.pipeline.plan import Batch, Plan, batch_id, create_plan_folder, ne
 from features.pipeline.run import Run
 from features.pipeline.segment_jobs import segment_batches, segment_job_counts
 from features.pipeline.videos import write_planned_videos
+from features.store._run_times import record_run_time
 
 JOB_SECONDS = 600.0
 MAX_GROUPS = 500
@@ -172,6 +173,8 @@ def save_plan(draft: PlanDraft) -> Plan:
     create_plan_folder(work, plan.folder)
     write_plan(plan, draft.run.videos.listed, draft.members)
     write_planned_videos(plan, draft.run.videos)
+    if not draft.stale_manifest:  # otherwise the survey writes a manifest with the time
+        record_run_time(plan.config.store[0], plan.named, draft.run.called)
     return plan
 
 

@@ -3,6 +3,7 @@
 Reading needs only NumPy, and zarr or h5py. Names come from the manifests that runs write to the store.
 """
 
+import json
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -123,7 +124,20 @@ class Library(Catalogue):
         key = self.key(dataset, video, kind) if recipe is None else self._by_recipe(dataset, video, kind, recipe)
         if key is None:
             raise NotStored(self._explain_unknown(dataset, video, kind))
-        return self._open_artifact(kind, key, f"{dataset}/{video}/{kind}")
+        name = f"{dataset}/{video}/{kind}"
+        try:
+            return self._open_artifact(kind, key, name)
+        except NotStored as error:
+            if str(error).endswith(NOT_COMPUTED_MESSAGE) and self._is_unreadable(dataset, video):
+                reason = "the video could not be read; see its run's summary.txt, and repair or remove it"
+                raise NotStored(f"no {name} in {self.store}; {reason}") from None
+            raise
+
+    def _is_unreadable(self, dataset: str, video: str) -> bool:
+        """Return whether the runs have stored metadata for other videos only. Searching it is faster than parsing."""
+        dataset = self.called(dataset)
+        facts = [root.facts.get(dataset, "") for root in self.roots_of(dataset) if video in root.datasets[dataset]]
+        return bool(facts) and all(text not in ("", "{}") and f"{json.dumps(video)}:" not in text for text in facts)
 
     def _by_recipe(self, dataset: str, video: str, kind: str, wanted: str | Mapping[str, Any]) -> str | None:
         """Return the key of the one variant that matches a recipe, or the planned key if none is stored yet.

@@ -114,7 +114,7 @@ def test_invalid_keys_get_advice(words, message):
 def test_wrong_guesses_name_the_right_command(features):
     assert "features run VIDEOS --config clips=i3d" in features("extract videos", 2)
     assert "microsoft/xclip-base-patch32" in features("run videos --config clips=xclip", 2)
-    assert "such as clips=i3d" in features("run videos --config frames.fps=5", 2)
+    assert "such as clips=i3d" in features("run videos --config clips=null", 2)
 
 
 def test_plan_takes_videos_and_writes_nothing(features):

@@ -2,28 +2,28 @@
 
 import argparse
 import os
-import sys
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from contextlib import suppress
 from functools import cache, partial
 from pathlib import Path
 
+from features.cli._short_forms.export_heading import has_result
+from features.cli._short_forms.next_commands import skipped_folder_commands
+from features.cli._short_forms.requested_runs import dataset_of, open_project, open_requested
 from features.cli.shared import configs, stores
 from features.cli.shared.arguments import DEFAULT_CONFIG
 from features.config._own_configs import own_config, own_project
 from features.config.schema import Config
-from features.config.writer import is_generated_config
-from features.errors import ConfigError
-from features.pipeline.run_loader import open_dataset
+from features.errors import ConfigError, FeaturesError
 from features.store.library import Library
 from features.store.manifest import Manifest
-from features.utils.formatting import printable
+from features.store.naming import FOLDER_DATASET
 
 
 def select_videos(args: argparse.Namespace) -> tuple[Library, list[tuple[str, str]], Callable[[], Config]]:
     """Return the library, each (dataset, video) to export, and a function that loads their config."""
     if args.videos:
-        library = stores.open_library(args)
-        names = [_dataset_name(library, name) for name in args.videos]
+        library, names = _open_named(args, args.videos)
         config = partial(_config_of_videos, args, names[0].partition("/")[0])
     elif run := _latest_run(args):
         library, names, config = _open_run(args, run), list(run.datasets), partial(_config_of, args, run)
@@ -44,7 +44,7 @@ def select_dataset(args: argparse.Namespace) -> tuple[Config, Callable[[], Libra
                 f"{' '.join(args.videos)!r}; name the dataset of a run, or omit the videos"
             )
     elif not (run := _run_in_place_of_config(args)):
-        return configs.load_config_from_args(args), partial(stores.open_library, args)
+        return configs.load_config_from_args(args), cache(partial(open_requested, args))
     library = _open_run(args, run)
     return _config_of(args, run), lambda: library
 
@@ -56,34 +56,42 @@ def _run_in_place_of_config(args: argparse.Namespace, dataset: str = "") -> Mani
         return None
     if _is_short_form(run) or not DEFAULT_CONFIG.exists():
         return run
-    is_stored = _called(configs.load_config_from_args(args)) in stores.open_library(args).datasets()
+    is_stored = dataset_of(configs.load_config_from_args(args)) in stores.open_library(args).datasets()
     return None if is_stored or args.what == "labels" else run
 
 
-def _dataset_name(library: Library, name: str) -> str:
+def _open_named(args: argparse.Namespace, typed: Sequence[str]) -> tuple[Library, list[str]]:
+    """Open the library for the videos that the user names, and return their names in the store."""
+    project = open_project(args)
+    names = [_dataset_name(args, project, name) for name in typed]
+    named = [each for each in project.datasets() if any(f"{name}/".startswith(f"{each}/") for name in names)]
+    return open_requested(args, named), names
+
+
+def _dataset_name(args: argparse.Namespace, project: Library, name: str) -> str:
     """Return the name in the store of the path that `features run` was given. A name in the store is kept."""
-    name = library.called(name.rstrip("/") or name)
-    if any(f"{name}/".startswith(f"{dataset}/") for dataset in library.datasets()):
+    name = name.rstrip("/") or name
+    if name.partition("/")[0] == FOLDER_DATASET:  # an alias, whose meaning depends on the config
+        name = stores.open_library(args).called(name)
+    name = project.called(name)
+    if any(f"{name}/".startswith(f"{dataset}/") for dataset in project.datasets()):
         return name
     folder = os.path.normpath(Path(name).absolute())
-    return next((dataset for root in library.roots if root.place == folder for dataset in root.datasets), name)
+    return next((dataset for root in project.roots if root.place == folder for dataset in root.datasets), name)
 
 
 def _latest_run(args: argparse.Namespace, name: str = "") -> Manifest | None:
     """Return the manifest of the project's latest run that has what is exported, and the named dataset, if any."""
     if not any((store / "format").exists() for store in stores.store_paths(args)):
         return None
-    library = stores.open_library(args)
-    dataset = name and _dataset_name(library, name)
+    library, names = _open_named(args, [name] if name else [])
     runs = [root for root in library.roots if _is_run(root) and (args.project or own_project(root))]
-    suitable = [root for root in runs if _has(root, args.what) and dataset in ("", *root.datasets)]
-    return max(suitable, key=lambda root: (_last_started(root), root.time), default=None)
+    return next((root for root in runs if has_result(root, args.what) and {*names} <= {*root.datasets}), None)
 
 
 def _open_run(args: argparse.Namespace, run: Manifest) -> Library:
-    """Open the library with the names of one run, and say which, since the user did not."""
-    print(printable(f"exporting from the run of {run.config}"), file=sys.stderr)
-    library = stores.open_library(args)
+    """Open the library with the names of one run."""
+    library = open_project(args)
     library.roots = [run]
     return library
 
@@ -92,11 +100,11 @@ def _config_of(args: argparse.Namespace, run: Manifest) -> Config:
     """Load the config of a run. A manifest may name any file, so only the user's own is read."""
     if (file := own_config(run)) and own_project(run) == Path.cwd():
         config = configs.load_config_from_args(argparse.Namespace(**{**vars(args), "config_file": file}))
-        if _called(config) in run.datasets:
+        if dataset_of(config) in run.datasets:
             return config
     if (
         args.config_file is not DEFAULT_CONFIG
-        and _called(config := configs.load_config_from_args(args)) in run.datasets
+        and dataset_of(config := configs.load_config_from_args(args)) in run.datasets
     ):
         return config
     raise ConfigError(
@@ -110,8 +118,12 @@ def _config_of_videos(args: argparse.Namespace, dataset: str) -> Config:
     return _config_of(args, run) if run else configs.load_config_from_args(args)
 
 
-def _called(config: Config) -> str:
-    return config.called(open_dataset(config).name)
+def skipped_folder_notes(args: argparse.Namespace, library: Library) -> list[str]:
+    """Repeat the commands for the folders that the exported run has skipped, if it had the short form."""
+    if not args.videos and _is_short_form(run := library.roots[0]):
+        with suppress(FeaturesError):  # an export needs neither the config nor the videos
+            return skipped_folder_commands(_config_of(args, run))
+    return []
 
 
 def _is_short_form(run: Manifest) -> bool:
@@ -122,13 +134,3 @@ def _is_short_form(run: Manifest) -> bool:
 def _is_run(root: Manifest) -> bool:
     """Return whether a manifest is that of a run, rather than of `features import` or `features.compute`."""
     return bool(root.frozen and root.config and len(root.datasets) == 1 and not root.config.endswith(": import}"))
-
-
-def _has(root: Manifest, what: str) -> bool:
-    return what == "labels" or bool(root.named.get(what)) or any(what in kinds for kinds in root.features.values())
-
-
-def _last_started(root: Manifest) -> float:
-    """Return the time of a run. One with nothing to do leaves its manifest, but generates its config again."""
-    file = own_config(root)
-    return max(root.time, file.stat().st_mtime if file and is_generated_config(file) else 0)

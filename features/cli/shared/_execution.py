@@ -37,12 +37,12 @@ def finished_run(
     from features.config.schema import read_config_keys
     from features.config.writer import write_config
     from features.pipeline._get_data.prompt import inspect_with_data
-    from features.pipeline.checks.config_errors import check_config
+    from features.pipeline.checks.config_errors import check_config, check_requested_config
     from features.pipeline.checks.weights_prompt import get_missing_weights
     from features.pipeline.inspection import inspect_run
 
     require_opencv()
-    config = check_config(read_config_keys(file)) if values is None else check_config(values, typed=False)
+    config = check_requested_config(read_config_keys(file) if values is None else values, typed=values is None)
     planned = inspect_with_data(config, get_data)  # before the lock, so that an invalid config creates no folder
     if values is not None:
         _check_name_unused(file, values)
@@ -62,23 +62,27 @@ def _run_locked(file: Path, planned: "Run", cores: int, get_weights: bool, brief
     from features.config._origin import origin_of
     from features.pipeline._direct.conditions import DIRECT_MARKER, can_run_directly
     from features.pipeline._planning.idle_run import has_all_features, is_up_to_date
+    from features.pipeline._reporting.job_warnings import record_plan
     from features.pipeline.checks.weights_prompt import get_missing_weights
     from features.pipeline.inspection import inspect_run
     from features.pipeline.launcher import run_workflow
     from features.pipeline.plan import new_plan_folder, receipt_path
     from features.pipeline.receipts import failed_models, failed_videos
+    from features.store._run_times import record_run_time
     from features.store.naming import config_name
 
     config, named = planned.config, config_name([file], {})
     plan = brief_plan(planned)
     print(wrap(plan.split("\n")) if brief else plan, file=sys.stderr, flush=True)
     if is_up_to_date(replace(planned, named=named, origin=origin_of(named, config.work))):
+        record_run_time(config.store[0], named, planned.called)
         _print_results(planned, brief, idle=True)
         return 0
     if not has_all_features(planned):
         _warn_of_overwritten_gpu_build(planned)
         _calibrate(planned, brief)
     folder = new_plan_folder(config.work)
+    record_plan(folder, plan)
     if can_run_directly(planned, cores):
         (folder / DIRECT_MARKER).touch()
     try:

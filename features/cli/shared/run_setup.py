@@ -23,16 +23,19 @@ def uses_defaults(args: argparse.Namespace) -> bool:
 
 def _requested_features(args: argparse.Namespace) -> list[str]:
     """Return the features of the short form, `VIDEOS --config clips=i3d`, which has no default features or model."""
+    from features.cli._short_forms.default_detector import adjusts_detector
+
     changes = configs.parse_overrides(args.config)
-    if not uses_defaults(args) or "features" in changes:
+    if not uses_defaults(args) or "features" in changes or adjusts_detector(args, changes):
         return []
     return sorted({key.split(".")[1] for key in changes if key.startswith("features.")})
 
 
 def prepare_config(args: argparse.Namespace) -> tuple[Path, dict[str, Any] | None]:
     """Return (config file, None) to run an existing file, or (new file, its keys) for VIDEOS or overrides."""
+    from features.cli._short_forms.default_detector import warn_of_replaced_detector
     from features.config.defaults import default_model, read_marks, with_marks
-    from features.config.schema import expand_paths, read_config_keys
+    from features.config.schema import expand_paths
 
     videos, changes = args.videos or args.test, configs._config_overrides(args)
     _check_options(args, videos)
@@ -44,15 +47,8 @@ def prepare_config(args: argparse.Namespace) -> tuple[Path, dict[str, Any] | Non
         file = configs.config_to_run(args)
         if not file.exists() or _is_utf8(file):  # Snakemake reads only UTF-8
             return file, None
-    if requested := _requested_features(args):
-        values = _extraction_config(args, videos, requested, bool(changes.get("models")))
-    elif uses_defaults(args):
-        values = _default_config(args, videos)
-    else:
-        values = expand_paths(
-            configs.config_file_keys(args) if args.config else read_config_keys(configs.config_to_run(args))
-        )
-        values |= _videos_for_config(args, videos, values) if videos else {}
+    requested = _requested_features(args)
+    values = _base_config(args, videos, requested, changes)
     changes = map_overrides(changes, expand_paths)
     model_options = {key: changes.pop(key) for key in list(changes) if key.startswith("models.")}
     values = apply_overrides(values, changes)
@@ -61,12 +57,33 @@ def prepare_config(args: argparse.Namespace) -> tuple[Path, dict[str, Any] | Non
     if uses_defaults(args) and not requested and "models" not in changes:
         values["models"] = [default_model(values["features"])]
         if not args.new_defaults:
-            values |= _kept_choices(values, expand_paths(configs.config_values(file)), "features" in changes)
+            values |= _kept_choices(values, _previous_config(file, values, changes), "features" in changes)
             values |= _appearance_keys(args, values)  # also for a project that keeps its features
     values = apply_overrides(values, model_options)  # last, since the model may be the default one
+    if requested:
+        warn_of_replaced_detector(args, values)
     if videos and values.get("models") and not read_marks(values):
         values["models"] = with_marks(values["models"], read_marks(configs.config_values(file)))
     return file, values | _ignore_keys(args.ignore, values, file if videos else None)
+
+
+def _base_config(
+    args: argparse.Namespace, videos: Path | None, requested: Sequence[str], changes: Mapping[str, Any]
+) -> dict[str, Any]:
+    """Return the config that the overrides apply to: that of the short form, the default detector or a file."""
+    from features.cli._short_forms.default_detector import OTHER_SAMPLING
+    from features.config.schema import expand_paths, read_config_keys
+
+    if videos and requested:
+        return _extraction_config(args, videos, requested, bool(changes.get("models")))
+    if videos and uses_defaults(args):
+        values = _default_config(args, videos)
+        if any(f"features.frames.{option}" in changes for option in OTHER_SAMPLING):
+            del values["features"]["frames"]["fps"]
+        return values
+    keys = configs.config_file_keys(args) if args.config else read_config_keys(configs.config_to_run(args))
+    values = expand_paths(keys)
+    return values | (_videos_for_config(args, videos, values) if videos else {})
 
 
 def _overrides_store(args: argparse.Namespace, changes: Mapping[str, Any]) -> bool:
@@ -111,6 +128,18 @@ def _appearance_keys(args: argparse.Namespace, values: Mapping[str, Any]) -> dic
     from features.config.defaults import with_appearance
 
     return {"features": with_appearance(values["features"])} if getattr(args, "appearance", False) else {}
+
+
+def _previous_config(file: Path, values: Mapping[str, Any], changes: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the config of a project's last run. An override of `frames` holds for one run, so it is never kept."""
+    from features.config._origin import read_origin
+    from features.config.schema import expand_paths
+
+    previous = expand_paths(configs.config_values(file))
+    overridden = any(word.startswith("features.frames") for word in (*changes, *read_origin(file).split()))
+    if overridden and isinstance(previous.get("features"), Mapping):
+        return apply_overrides(previous, {"features.frames": values["features"].get("frames")})
+    return previous
 
 
 def _kept_choices(values: Mapping[str, Any], previous: Mapping[str, Any], features_given: bool) -> dict[str, Any]:

@@ -10,7 +10,7 @@ from features.datasets.files import write_blocks
 from features.errors import NotStored, StoreError
 from features.evaluate.scores import Scores
 from features.exchange.export.contents import ArtifactContents, read_contents
-from features.exchange.export.output import check_no_overwrite, file_names, staged_export
+from features.exchange.export.output import check_no_overwrite, file_names, renaming_notes, staged_export
 from features.exchange.export.tables import Columns, require_format, write_table
 from features.exchange.view.videos import scoring_models
 from features.store.layout import kind_of
@@ -54,12 +54,12 @@ def export_artifacts(
     """Export a feature (`flow`, `flow-raft`) or the `scores` of each (dataset, video).
 
     The table is written to `<video>_<kind>` in the given format, and each array to `<video>_<array>.npy`. Returns one
-    line per file and one line per video that lacks the artifact.
+    line per file, followed by any note, and one line per video that lacks the artifact.
 
     Raises ConfigError if an existing file would be overwritten without `replace`.
     """
     require_format(format_name)
-    names = file_names([video for _, video in videos])
+    names = file_names([video for _, video in videos], together=True)
     written: list[str] = []
     missing: list[str] = []
     with staged_export(out, replace) as folder:
@@ -77,7 +77,7 @@ def export_artifacts(
             if exported.arrays and not replace:  # arrays are slow to write, so report conflicts early
                 check_no_overwrite(folder, out, [*files])
             written += [f"{out / path.name}: {summary}" for path, summary in files.items()]
-    return written, missing
+    return [*written, *renaming_notes(names)], missing
 
 
 def _write_contents(exported: ArtifactContents, video: Path, kind: str, format_name: str) -> dict[Path, str]:

@@ -20,7 +20,7 @@ from features.datasets.clip_formats.npy import TwoStreamFormat
 from features.datasets.clip_formats.sultani import SultaniFormat
 from features.datasets.clip_formats.trainers import get_trainer
 from features.errors import ConfigError, NotStored
-from features.exchange.export.output import check_no_overwrite, file_names, staged_export
+from features.exchange.export.output import check_no_overwrite, file_names, renaming_notes, staged_export
 from features.exchange.view.videos import load_index
 from features.extract.clips.segments import l2_normalise, sultani_segments
 from features.extract.clips.table import read_clips
@@ -78,7 +78,8 @@ def export_clips(
     stored, missing = _find_clips(library, videos)
     if not file_format.by_video:
         _reject_untrained(stored, f"format {file_format.name!r}")
-    names = file_names([each.video for each in stored])
+    names = file_names([each.video for each in stored], together=True)
+    notes = renaming_notes(names)
     names |= {each.video: names[each.video] + UNTRAINED_SUFFIX for each in stored if each.untrained}
     with staged_export(out, replace) as folder:
         features = ((names[each.video], clips) for each, clips in _read_clips(library, stored, crop, modality))
@@ -89,7 +90,7 @@ def export_clips(
     if isinstance(file_format, SultaniFormat) and not stored[0].segments:
         lines.append("  the rows are clips, but readers of this format expect segments; --layout sultani pools them")
     lines += [f"{note}; --format plain writes <video>.npy" for note in _name_notes(stored, file_format)]
-    return lines, missing
+    return [*lines, *notes], missing
 
 
 def _name_notes(stored: Sequence[StoredClips], file_format: ClipFormat, folder: str = "") -> list[str]:

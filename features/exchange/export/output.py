@@ -4,7 +4,8 @@ An export folder may contain unrelated files, so nothing is overwritten silently
 """
 
 import filecmp
-from collections.abc import Iterator, Sequence
+import logging
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -16,7 +17,9 @@ from features.utils.atomic import (
     remove_path,
     temporary_name,
 )
-from features.utils.formatting import format_count
+from features.utils.formatting import format_count, printable
+
+_LOGGER = logging.getLogger("features")
 
 
 @contextmanager
@@ -26,8 +29,7 @@ def staged_export(out: Path, replace: bool, whole: Sequence[Path] = ()) -> Itera
     Trainers read every file in the folders listed in `whole`, so these must be new or already identical.
 
     Raises ConfigError if an existing file would change (`check_no_overwrite`, `check_folder_unchanged`). After any
-    error, `out` is
-    unchanged.
+    error, `out` is unchanged.
     """
     if out.is_file():
         raise ConfigError(f"{out} is a file, and exports need a folder; choose another name")
@@ -46,12 +48,22 @@ def staged_export(out: Path, replace: bool, whole: Sequence[Path] = ()) -> Itera
             check_folder_unchanged(staging / folder.relative_to(out), folder)
         if not replace:
             check_no_overwrite(staging, out)
-        for path in _list_files(staging):
-            target = out / path.relative_to(staging)
+        targets = {path: out / path.relative_to(staging) for path in _list_files(staging)}
+        for path, target in targets.items():
             make_folder(target.parent)
             path.replace(target)
+        _warn_of_other_files(out, set(targets.values()))
     finally:
         remove_path(staging)
+
+
+def _warn_of_other_files(out: Path, written: set[Path]) -> None:
+    """Warn of files of the same type beside the written ones, which a loader that globs would read too."""
+    types = {(path.parent, path.suffix) for path in written}
+    beside = {path for folder in {folder for folder, _ in types} for path in folder.glob("[!.]*")} - written
+    if others := [path for path in beside if (path.parent, path.suffix) in types and path.is_file()]:
+        found = f"{out} also has {format_count(len(others), 'file')} that this export did not write, e.g. {min(others)}"
+        _LOGGER.warning("%s; to keep exports apart, use an empty folder", printable(found))
 
 
 def check_no_overwrite(made: Path, out: Path, files: Sequence[Path] = ()) -> None:
@@ -78,6 +90,12 @@ def check_folder_unchanged(made: Path, there: Path) -> None:
 
 def _list_files(folder: Path) -> list[Path]:
     return sorted(path for path in folder.rglob("*") if path.is_file())
+
+
+def renaming_notes(names: Mapping[str, str]) -> list[str]:
+    """Return a note if `file_names` has used the full IDs."""
+    video = next((video for video, name in names.items() if name != video.rsplit("/", 1)[-1]), None)
+    return [f"  some videos share a name, so file names include the folder: {video} is {names[video]}"] if video else []
 
 
 def file_names(videos: Sequence[str], together: bool = False) -> dict[str, str]:

@@ -1,5 +1,6 @@
 """The recipe of `unusual`, and the table of its cues."""
 
+import json
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from functools import cache
@@ -12,6 +13,7 @@ from features.errors import ConfigError
 from features.extract.parameters import validate_options
 from features.models.base import ModelRecipe, entry_parameters
 from features.models.smoothing import Smoothing
+from features.models.unusual._inputs import FRAMES, MOTION
 from features.models.unusual.marks import Mark
 from features.models.unusual.smoothing import smooth_measurements
 from features.recipe import Context
@@ -117,9 +119,10 @@ class UnusualRecipe(ModelRecipe):
         available = [name for name, cue in CUES.items() if cue.is_available(context.recipes)]
         entry = entry_parameters(choice)
         if not available and "use" not in entry:
+            frames, motion = (json.dumps(each).replace('"', "") for each in (FRAMES, MOTION))
             raise ConfigError(
-                "model 'unusual' needs the feature 'motion', or 'poses' and 'tracks'; add 'motion: dis' under "
-                "'features'"
+                "model 'unusual' needs the feature 'motion', or 'poses' and 'tracks'; as in the default detector, "
+                f"add 'motion: {motion}' and 'frames: {frames}' under 'features'"
             )
         recipe = validate_options(cls, "model unusual", {"use": available, **entry})
         for name in recipe.use:

@@ -14,6 +14,9 @@ from features.pipeline.job_logging import LOGGER
 from features.utils.formatting import printable
 
 FILE_NAME = "warnings.jsonl"
+PRINTED_PLAN = "plan.txt"  # beside the progress folder
+# The plan and a job both give this advice, since Snakemake and `features.compute` print no plan.
+CROP_ADVICE = "set crops: whole to use all of it"
 
 
 class _WarningHandler(logging.Handler):
@@ -43,6 +46,11 @@ def forwarding_warnings(folder: Path) -> Iterator[None]:
         LOGGER.removeHandler(handler)
 
 
+def record_plan(plan_folder: Path, text: str) -> None:
+    """Keep the plan that a command has printed, so that no warning repeats its advice."""
+    (plan_folder / PRINTED_PLAN).write_text(text, encoding="utf-8", errors="replace")
+
+
 class WarningPrinter:
     """Prints each distinct warning of a run's jobs once."""
 
@@ -51,6 +59,8 @@ class WarningPrinter:
         self._seen: set[str] = set()
         self._deferred: list[str] = []
         self._expected: tuple[str, ...] = ()
+        plan = folder.parent / PRINTED_PLAN
+        self._advised_crop = plan.exists() and CROP_ADVICE in plan.read_text(encoding="utf-8")
 
     def expect_random_weights(self) -> None:
         """Leave out the warning on random weights. The demo has them on purpose, and its last screen says so."""
@@ -59,6 +69,8 @@ class WarningPrinter:
     def print_new(self) -> None:
         """Print the warnings that have arrived, except those that the summary may repeat."""
         for deferred, message in self._read_new():
+            if self._advised_crop and message.endswith(CROP_ADVICE):
+                continue
             if message not in self._seen and not message.startswith(self._expected):
                 self._seen.add(message)
                 (self._deferred.append if deferred else _print)(message)

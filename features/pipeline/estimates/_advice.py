@@ -44,9 +44,11 @@ def is_long_run(forecast: Forecast, steps: StepsEstimate) -> bool:
 def unread_work(forecast: Forecast) -> Iterator[str]:
     """Yield the `on_demand` that skips the videos whose features nothing reads, if that saves much.
 
-    A feature that nothing reads at all was requested for its own sake, so it stays.
+    A feature that nothing reads at all was requested for its own sake, so it stays. Without models, all were.
     """
     run, wanted = forecast.run, forecast.wanted
+    if not run.stages.models:
+        return
     read = [name for name, rows in _needed_with(run, list(run.stages.features)).items() if rows.any()]
     needed = _needed_with(run, [*run.config.on_demand, *read])
     unread = {name: rows for name in read if (rows := wanted[name] & ~needed[name]).any()}
@@ -58,7 +60,7 @@ def unread_work(forecast: Forecast) -> Iterator[str]:
     # A feature that is stored for all videos, or not at all, may still be what makes another one needed.
     listed = dict.fromkeys([*run.config.on_demand, *(name for name in read if not needed[name].all())])
     yield (
-        f"{', '.join(unread)}: computed for videos that no model reads; to save about "
+        f"{', '.join(unread)}: computed for videos that no model reads; unless you export them, to save about "
         f"{format_rough_duration(seconds)} and {format_size(size)} with the same results, set "
         f"on_demand: [{', '.join(listed)}]"
     )

@@ -1,0 +1,49 @@
+"""The first line of an export, which names its dataset, network and config."""
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from pathlib import PurePath
+from typing import Any
+
+from features.store.manifest import Manifest
+
+
+def has_result(root: Manifest, what: str) -> bool:
+    """Return whether a manifest lists a feature, `scores` or `labels`."""
+    return what == "labels" or bool(root.named.get(what)) or any(what in kinds for kinds in root.features.values())
+
+
+def export_heading(what: str, datasets: Collection[str], roots: Sequence[Manifest]) -> str:
+    """Describe an export from the manifests that supply it."""
+    used = [root for root in roots if has_result(root, what) and any(name in root.datasets for name in datasets)]
+    networks = ", ".join(dict.fromkeys(name for root in used for name in _producers(root, what)))
+    runs = "; ".join(dict.fromkeys(root.origin or root.config for root in used if root.config))
+    subject = f"{what} ({networks})" if networks else what
+    return f"exporting {subject} of {', '.join(datasets)}" + (f", from the run of {runs}" if runs else "")
+
+
+def _producers(root: Manifest, what: str) -> Iterator[str]:
+    """Yield the models of `scores`, or the backends of a feature. Recipes stay data, so no plug-in is loaded."""
+    yield from (name.rpartition("/")[2] for name in root.named.get(what, ()))
+    recipes = [*filter(_is_recipe, root.frozen.get("features", []))]
+    names = root.frozen.get("names") or [recipe["kind"] for recipe in recipes]
+    for name, recipe in zip(names, recipes, strict=False):
+        if name == what:
+            yield from _backends(recipe, recipes)
+
+
+def _backends(recipe: Mapping[str, Any], features: Sequence[Any]) -> list[str]:
+    """Name the innermost recipes that are not other `features` of the run, each with its model or weights."""
+    parameters = recipe["parameters"]
+    inner = [part for part in parameters.values() if _is_recipe(part) and part not in features]
+    if inner:
+        return [name for part in inner for name in _backends(part, features)]
+    network = parameters.get("model") or parameters.get("weights")
+    if isinstance(network, Mapping):
+        network = PurePath(str(network.get("name", ""))).name
+    elif network == "random":
+        network = "random weights"
+    return [f"{recipe['backend']} with {str(network).partition('@')[0]}" if network else str(recipe["backend"])]
+
+
+def _is_recipe(value: Any) -> bool:
+    return isinstance(value, dict) and {"kind", "backend"} <= value.keys() and isinstance(value.get("parameters"), dict)

@@ -1,0 +1,146 @@
+"""The manifests that match the --config-file and --config of `features export`, latest run first."""
+
+import argparse
+import os
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from features.cli._short_forms.export_heading import has_result
+from features.cli.shared import configs, stores
+from features.cli.shared.arguments import DEFAULT_CONFIG
+from features.config._own_configs import own_config, own_project
+from features.config.schema import Config
+from features.errors import ConfigError, FeaturesError
+from features.pipeline.run_loader import open_dataset
+from features.store._config_names import newest_per_config
+from features.store._run_times import last_run_time
+from features.store.library import Library
+from features.store.manifest import Manifest
+from features.store.naming import RESULT_KEYS, config_name
+from features.utils.paths import expand_path
+
+
+def open_requested(args: argparse.Namespace, datasets: Sequence[str] = ()) -> Library:
+    """Open the library with the manifests of the stated config and dataset. `datasets` are those of named videos.
+
+    Raises ConfigError if --config selects a dataset that has not run.
+    """
+    changes = configs.parse_overrides(args.config)
+    stated = {key.partition(".")[0] for key in changes}
+    library = open_project(args)
+    roots = [_with_run_time(args, root) for root in library.roots]
+    name = config_name([args.config_file], changes)
+    has_config = args.config_file is not DEFAULT_CONFIG or not stated.isdisjoint(RESULT_KEYS)
+    has_dataset = not stated.isdisjoint(("root", "dataset"))
+    # Runs with other overrides share a generated file, so they supersede each other's manifests.
+    earlier = library.earlier_roots if has_config or has_dataset else []
+    if has_config:
+        of_config = [root for root in (*roots, *earlier) if _is_from(root, name)]
+        legacy = [root for root in roots if root.config is None]
+        # The library also resolves the paths of other projects, and explains an unknown config.
+        roots, earlier = [*of_config, *legacy] if of_config else stores.open_library(args).roots, []
+    if has_dataset:
+        roots = _of_stated_dataset(args, roots, earlier, datasets)
+    elif has_config and not datasets:
+        roots = _of_config_file(args, roots, name)
+    library.roots = newest_per_config(_without_further_overrides(roots, name) if has_config else roots)
+    return library
+
+
+def open_project(args: argparse.Namespace) -> Library:
+    """Open the library with the names of all configs."""
+    return Library(stores.open_stores(args), args.project)
+
+
+def dataset_of(config: Config) -> str:
+    """Return the name of a config's dataset in the store."""
+    return config.called(open_dataset(config).name)
+
+
+def _with_run_time(args: argparse.Namespace, root: Manifest) -> Manifest:
+    project = own_project(root)
+    return replace(root, time=last_run_time(project, stores.store_paths(args)[0], root)) if project else root
+
+
+def _is_from(root: Manifest, name: str) -> bool:
+    """Return whether a manifest is of the named config, with any further overrides."""
+    return any(f"{each} ".startswith(f"{name} ") for each in (root.config, root.origin))
+
+
+def _without_further_overrides(roots: Sequence[Manifest], name: str) -> list[Manifest]:
+    """For each dataset on which exactly this config has run, keep only the latest such run."""
+    oldest_first = sorted(roots, key=lambda root: root.time)
+    exact = {(root.project, *root.datasets): root for root in oldest_first if name in (root.config, root.origin)}
+    return [root for root in roots if exact.get((root.project, *root.datasets), root) is root]
+
+
+def _of_config_file(args: argparse.Namespace, roots: list[Manifest], name: str) -> list[Manifest]:
+    """Prefer the runs on the dataset that --config-file states, or else those without further overrides."""
+    if args.config_file is not DEFAULT_CONFIG:
+        with suppress(FeaturesError):  # the file may be gone, or leave its videos to the command line
+            stated = _of_dataset(roots, configs.load_config_from_args(args))
+            if any(has_result(root, args.what) for root in stated):
+                return stated
+    return _prefer(roots, lambda root: name in (root.config, root.origin))
+
+
+def _of_stated_dataset(
+    args: argparse.Namespace, roots: list[Manifest], earlier: list[Manifest], named: Sequence[str]
+) -> list[Manifest]:
+    """Select the manifests of the dataset in --config, unless the `named` videos belong to another one."""
+    changes, matching = configs.parse_overrides(args.config), list[Manifest]()
+    folder = Path(expand_path(str(changes["root"]))) if changes.get("root") else None
+    if args.config_file is DEFAULT_CONFIG and not any(key.startswith("dataset") for key in changes):
+        # `run VIDEOS` has not read config.yaml, whose dataset may be any other.
+        matching = [root for root in (*roots, *earlier) if root.place and _has_read(root, folder)]
+    matching = matching or _of_dataset([*roots, *earlier], configs.load_config_from_args(args))
+    matching = _prefer(matching, lambda root: any(root is current for current in roots))
+    if not matching and not named:
+        place = f"in {folder}" if folder else "of this dataset"
+        raise ConfigError(f"no run has the videos {place}; pass the same options to `features run` first")
+    return matching if {*named} <= {dataset for root in matching for dataset in root.datasets} else roots
+
+
+def _of_dataset(roots: Sequence[Manifest], config: Config) -> list[Manifest]:
+    """Select the manifests that have the name or the folder of a config's dataset, and preferably its options."""
+    name, options = "", _dataset_options(config.asked)
+    with suppress(ConfigError):  # such as the demo's dataset with the `root` of other videos
+        name = dataset_of(config)
+    found = [root for root in roots if name in root.datasets and not _is_elsewhere(root, config)]
+    if config.dataset_name in ("folder", "plaza") and not config.given_name:  # `root` may be all that is stated
+        found = found or [root for root in roots if _has_read(root, config.root)]
+    found = _prefer(found, lambda root: _dataset_options(root.asked) == options)
+    # A benchmark's manifests record no folder, but the config that `features run` generated does.
+    return _prefer(found, lambda root: not (root.origin and config.root) or _has_read(root, config.root))
+
+
+def _prefer(roots: list[Manifest], condition: Callable[[Manifest], bool]) -> list[Manifest]:
+    return [*filter(condition, roots)] or roots
+
+
+def _is_elsewhere(root: Manifest, config: Config) -> bool:
+    """Return whether a run read another folder than the config's. One that is gone may have been moved there."""
+    if config.root is None or not own_project(root):
+        return False
+    if config.dataset_name == "plaza":  # `root=DIR` does not mean the demo that ran without one
+        return "root" not in root.asked
+    return bool(root.place) and Path(root.place).exists() and not _has_read(root, config.root)
+
+
+def _has_read(root: Manifest, wanted: Path | None) -> bool:
+    """Return whether a run is known to have read the videos of a folder."""
+    folder = root.place
+    if not folder and (file := own_config(root)):
+        with suppress(FeaturesError):
+            folder = expand_path(str(configs.config_values(file).get("root") or ""))
+    return bool(folder and wanted and os.path.realpath(folder) == os.path.realpath(wanted))
+
+
+def _dataset_options(asked: Mapping[str, Any]) -> dict[str, str]:
+    """Return the options of a dataset as text, as which Snakemake passes those of --config."""
+    dataset = asked.get("dataset")
+    options = dataset if isinstance(dataset, Mapping) else {}
+    return {name: str(value).lower() for name, value in options.items() if name not in ("name", "as")}
