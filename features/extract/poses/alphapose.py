@@ -4,19 +4,21 @@ The command line is that of gen_data.py in orhir/STG-NF @edb5f32, which produced
 script, this backend checks for a failing exit status, stale results, and errors that AlphaPose only prints.
 """
 
+import math
 import re
 import shutil
 import subprocess
 import tempfile
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
+from threading import Lock
 from typing import Any, ClassVar, Literal, Self
 
 from pydantic import Field
 
 from features.datasets.formats.alphapose import AlphaPoseResults
 from features.datasets.people import NO_TRACK_ID, People
-from features.errors import ConfigError, SourceError, WeightsError
+from features.errors import ConfigError, SourceError, Transient, WeightsError
 from features.extract.feature import Machine, VideoInput
 from features.extract.parameters import RecipePart
 from features.extract.poses.alphapose_process import run_program
@@ -33,11 +35,16 @@ RESULTS = "alphapose-results.json"
 TRACKER_CONFIG = "trackers/tracker_cfg.py"
 # Matches a weights file in the tracker's config: `cfg.loadmodel = "trackers/weights/osnet_....pth"`.
 TRACKER_WEIGHTS_PATTERN = re.compile(r"""^[^#\n]*?["']([^"'\n]+\.pth)["']""", re.MULTILINE)
+_YOLO_WEIGHTS_PATTERN = re.compile(r"""^cfg\.WEIGHTS *= *["']([^"'\n]+\.weights)["']""", re.MULTILINE)
 # The network that gen_data.py uses.
 CFG = "configs/coco/resnet/256x192_res152_lr1e-3_1x-duc.yaml"
 CHECKPOINT = "pretrained_models/fast_421_res152_256x192.pth"
 # Default timeout in seconds: for loading the networks, and per frame on a slow CPU.
 START_SECONDS, FRAME_SECONDS = 900.0, 10.0
+# Its four queues together hold 26 times this many frames. The default of 1024 buffers whole videos.
+_QUEUE_SIZE = 4
+_DETECTOR_BATCH = 5  # its default `--detbatch`
+_PROGRAM_LOCK = Lock()  # each copy of the program loads three networks
 
 
 class Checkout(RecipePart):
@@ -67,6 +74,7 @@ class AlphaPoseRecipe(PoseBackendRecipe):
     uses_gpu: ClassVar[bool] = True
     third_party: ClassVar[bool] = True
     worker: ClassVar[str] = "features.extract.poses.alphapose:AlphaPose"
+    one_video_at_a_time: ClassVar[bool] = True
     _frame_seconds: ClassVar[float] = 5.0  # on a CPU: a detector of 400 MB, and a ResNet-152 for each person
 
     cfg: Weights
@@ -119,7 +127,7 @@ class AlphaPose(PoseBackend):
     def people(self, video: VideoInput) -> People:
         """Run AlphaPose on the source and return its poses, with zero-based source frame indices.
 
-        Raises SourceError if AlphaPose fails or its result does not match the video.
+        Raises Transient if AlphaPose fails, and SourceError if its result does not match the video.
         """
         seconds = self.checkout.timeout or START_SECONDS + FRAME_SECONDS * video.index.frames
         with tempfile.TemporaryDirectory(prefix="features-alphapose-") as name:
@@ -128,16 +136,16 @@ class AlphaPose(PoseBackend):
             results = folder / "results"
             results.mkdir()
             command = self.command(_source_options(video, folder / "images"), results)
-            run_program(command, self.checkout.folder, folder, seconds)
-            if not (results / RESULTS).is_file():
-                raise SourceError(f"AlphaPose reported success but wrote no {RESULTS}; check that it runs on its own")
-            people = AlphaPoseResults().read(results / RESULTS)
+            with _PROGRAM_LOCK:
+                run_program(command, self.checkout.folder, folder, seconds)
+            people = _read_results(results / RESULTS)
         return self._validate_people(people, video.index.frames)
 
     def command(self, source: Sequence[str], results: Path) -> list[str]:
         """Return the AlphaPose command line, with every path as a separate argument."""
         return [
             *(self.checkout.python, PROGRAM, "--sp", "--gpus", self.gpu),
+            *("--qsize", str(_QUEUE_SIZE)),
             *("--cfg", str(weights_path(self.recipe.cfg).absolute())),
             *("--checkpoint", str(weights_path(self.recipe.checkpoint).absolute())),
             *("--detector", self.recipe.detector),
@@ -152,7 +160,7 @@ class AlphaPose(PoseBackend):
             last = people.frames[-1]
             raise SourceError(f"AlphaPose found a person in frame {last}, but the video has {frames} frames (from 0)")
         if self.recipe.track and (people.ids == NO_TRACK_ID).any():
-            raise SourceError("AlphaPose returned untracked poses although tracking is enabled; set track: false")
+            raise Transient("AlphaPose returned untracked poses although tracking is enabled; set track: false")
         return people
 
 
@@ -171,12 +179,49 @@ def _source_options(video: VideoInput, links: Path) -> list[str]:
     """
     if video.index.reader == "none":
         raise SourceError(f"{video.path} was published without frames; use poses: import")
-    if not video.path.is_dir():
+    if video.path.is_dir():
+        links.mkdir()
+        for index, image in enumerate(list_images(video.path)):
+            (links / f"{index:08d}{image.suffix}").symlink_to(image.absolute())
+    elif _ends_within_last_batch(video):
+        _write_frames(video.path, links)
+    else:
         return ["--video", str(video.path.absolute())]
-    links.mkdir()
-    for index, image in enumerate(list_images(video.path)):
-        (links / f"{index:08d}{image.suffix}").symlink_to(image.absolute())
     return ["--indir", str(links)]
+
+
+def _ends_within_last_batch(video: VideoInput) -> bool:
+    """Return whether a file has fewer frames than its header states, but as many batches for the detector.
+
+    AlphaPose's detector then never reads the end marker, and the program waits for the missing frames without an error.
+    """
+    import cv2
+
+    stated, frames = cv2.VideoCapture(str(video.path.absolute())).get(cv2.CAP_PROP_FRAME_COUNT), video.index.frames
+    return frames < stated <= math.ceil(frames / _DETECTOR_BATCH) * _DETECTOR_BATCH
+
+
+def _write_frames(file: Path, folder: Path) -> None:
+    """Decode a video with OpenCV, as AlphaPose does, into lossless images."""
+    import cv2
+
+    folder.mkdir()
+    reader = cv2.VideoCapture(str(file.absolute()))
+    index = 0
+    while (frame := reader.read()[1]) is not None:
+        if not cv2.imwrite(str(folder / f"{index:08d}.png"), frame):
+            raise Transient(f"cannot write frames for AlphaPose to {folder}; free disk space, or set TMPDIR")
+        index += 1
+
+
+def _read_results(file: Path) -> People:
+    """Read AlphaPose's results. Raises Transient if they are missing or damaged, which is not the video's fault."""
+    if not file.is_file():
+        raise Transient(f"AlphaPose reported success but wrote no {RESULTS}; check that it runs on its own")
+    try:
+        return AlphaPoseResults().read(file)
+    except SourceError as error:
+        raise Transient(str(error)) from None
 
 
 def _missing_program(weights: Sequence[Path]) -> Weights | None:
@@ -205,15 +250,30 @@ def _find_in_checkout(name: str, folder: Path) -> Weights:
 def _implicit_files(folder: Path, detector: str, track: bool) -> tuple[Weights, ...]:
     """Return the files that affect the results but are not on the command line (see detector/apis.py and trackers).
 
-    Raises WeightsError if the tracker's config names weights that do not exist.
+    Raises WeightsError if the detector's or the tracker's weights do not exist.
     """
-    if detector == "yolo":
-        names = ["detector/yolo_cfg.py", "detector/yolo/data/yolov3-spp.weights"]
-    else:
-        file = "yolox_x" if detector == "yolox" else detector.replace("-", "_")
-        names = ["detector/yolox_cfg.py", f"detector/yolox/data/{file}.pth"]
-    files = [find_weights(name, [folder]) for name in names if (folder / name).is_file()]
+    files = _yolo_files(folder) if detector == "yolo" else _yolox_files(folder, detector)
     return (*files, *(_tracker_files(folder) if track else ()))
+
+
+def _yolo_files(folder: Path) -> Iterator[Weights]:
+    """Yield YOLOv3's config and default weights, and the weights that the config names if they are missing."""
+    config, weights = "detector/yolo_cfg.py", "detector/yolo/data/yolov3-spp.weights"
+    yield from (find_weights(name, [folder]) for name in (config, weights) if (folder / name).is_file())
+    if (folder / config).is_file():
+        named = _YOLO_WEIGHTS_PATTERN.findall((folder / config).read_text(encoding="utf-8", errors="replace"))
+        if named and not (folder / named[-1]).is_file():
+            yield _find_in_checkout(named[-1], folder)
+
+
+def _yolox_files(folder: Path, detector: str) -> Iterator[Weights]:
+    """Yield YOLOX's config and weights, whose path follows from the detector's name whatever the config says."""
+    stem = "yolox_x" if detector == "yolox" else detector.replace("-", "_")
+    config, weights = "detector/yolox_cfg.py", f"detector/yolox/data/{stem}.pth"
+    if has_config := (folder / config).is_file():
+        yield find_weights(config, [folder])
+    if has_config or (folder / weights).is_file():
+        yield _find_in_checkout(weights, folder)
 
 
 def _tracker_files(folder: Path) -> Iterator[Weights]:

@@ -1,6 +1,8 @@
 """Supervision of the AlphaPose subprocess: timeout, error detection and clean-up."""
 
+import logging
 import os
+import re
 import signal
 import subprocess
 import time
@@ -10,11 +12,19 @@ from pathlib import Path
 
 import psutil
 
-from features.errors import SourceError
+from features.errors import Transient
 from features.utils.system import wrap_kill_with_parent
+
+LOGGER = logging.getLogger(__name__)
 
 # AlphaPose's main loop catches every exception, prints it followed by this text, then hangs or exits with status 0.
 FATAL_ERROR_MARKER = "An error as above occurs when processing the images"
+# Any other exception ends only its thread. The others then wait for ever at an empty or full queue.
+_TRACEBACK = re.compile(
+    r"(?P<harmless>Exception ignored .*\n|--- Logging error ---\n)?"
+    r"Traceback \(most recent call last\):\n(?: .*\n)+.*\n?"
+)
+_PROGRESS_BAR = re.compile(r"\r *\d+%\|[^\r\n\]]*\]")  # tqdm may draw it in the middle of a traceback
 
 POLL_SECONDS = 0.5  # seconds between checks of the program's output
 TAIL_LINES = 3
@@ -23,8 +33,8 @@ TAIL_LINES = 3
 def run_program(command: Sequence[str], folder: Path, logs: Path, seconds: float) -> None:
     """Run a command in `folder` until it exits or prints a fatal error, writing its output to files in `logs`.
 
-    All of its processes are killed afterwards. Raises SourceError, with the last lines of output, if it fails or runs
-    longer than `seconds`.
+    All of its processes are killed afterwards. Raises Transient, with the last lines of output, if it fails or runs
+    longer than `seconds`: the usual cause is the installation or the machine, so the next run must try again.
     """
     name = Path(command[1]).name
     stdout, stderr = logs / "stdout", logs / "stderr"
@@ -39,24 +49,30 @@ def run_program(command: Sequence[str], folder: Path, logs: Path, seconds: float
             start_new_session=True,
         )
         try:
-            _wait(process, stdout, seconds, name)
+            status = _wait(process, stdout, stderr, seconds, name)
         finally:
             _kill_group(process)
+    if tracebacks := _tracebacks(stderr):
+        LOGGER.info("%s", tracebacks.rstrip())
     if (output := _output_before_error(stdout)) is not None:
-        raise SourceError(f"{name} failed: {_last_lines(output)}")
-    if process.returncode:
-        raise SourceError(f"{name} exited with status {process.returncode}: {_last_lines(_read_text(stderr))}")
+        raise Transient(f"{name} failed: {_last_lines(output)}")
+    if status:
+        raise Transient(f"{name} exited with status {status}: {_last_lines(tracebacks or _read_text(stderr))}")
+    if tracebacks:
+        raise Transient(f"{name} failed: {_last_lines(tracebacks)}")
 
 
-def _wait(process: subprocess.Popen[bytes], stdout: Path, seconds: float, name: str) -> None:
-    """Wait until the program exits or prints a fatal error, after which it may hang. Raises SourceError on timeout."""
+def _wait(process: subprocess.Popen[bytes], stdout: Path, stderr: Path, seconds: float, name: str) -> int | None:
+    """Return the exit status, or None if the program hangs after a fatal error. Raises Transient on timeout."""
     deadline = time.monotonic() + seconds
-    while _output_before_error(stdout) is None:
+    while True:
+        has_failed = _output_before_error(stdout) is not None or bool(_tracebacks(stderr))
         with suppress(subprocess.TimeoutExpired):
-            process.wait(POLL_SECONDS)
-            return
+            return process.wait(POLL_SECONDS)
+        if has_failed:  # the wait let it finish its message
+            return None
         if time.monotonic() > deadline:
-            raise SourceError(f"{name} did not finish within {seconds:.0f} s and was killed; increase its 'timeout'")
+            raise Transient(f"{name} did not finish within {seconds:.0f} s and was killed; increase its 'timeout'")
 
 
 def _kill_group(process: subprocess.Popen[bytes]) -> None:
@@ -85,11 +101,17 @@ def _output_before_error(stdout: Path) -> str | None:
     return output if marker else None
 
 
+def _tracebacks(stderr: Path) -> str:
+    """Return the tracebacks of uncaught exceptions in any thread; "" if there are none."""
+    text = _PROGRESS_BAR.sub("", _read_text(stderr))
+    return "".join(found[0] for found in _TRACEBACK.finditer(text) if not found["harmless"])
+
+
 def _read_text(path: Path) -> str:
-    return path.read_text(encoding="utf-8", errors="replace")
+    return path.read_bytes().decode("utf-8", errors="replace")  # keeps carriage returns
 
 
 def _last_lines(text: str) -> str:
-    """Join the last lines of output into one. Carriage returns from progress bars count as line breaks."""
-    lines = [line.strip() for line in text.replace("\r", "\n").split("\n") if line.strip()]
+    """Join the last lines of output into one, without a traceback's underlines. A carriage return ends a line."""
+    lines = [line.strip() for line in text.replace("\r", "\n").split("\n") if line.strip(" \t^~")]
     return " | ".join(lines[-TAIL_LINES:]) or "no output"

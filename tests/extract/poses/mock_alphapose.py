@@ -1,4 +1,7 @@
-"""A mock of AlphaPose's scripts/demo_inference.py, with its options, result file and failure modes.
+"""A mock of AlphaPose's scripts/demo_inference.py, with its options, threads, queues, result file and failure modes.
+
+As there, frames pass from a reader through a detector and the main thread to a writer. No thread is a daemon, and no
+queue has a timeout, so one thread's death leaves the others waiting.
 
 The first line of the cfg file selects the behaviour. A bright spot is detected as a person's nose.
 """
@@ -10,9 +13,14 @@ import re
 import subprocess
 import sys
 import time
+from itertools import islice
 from pathlib import Path
+from queue import Queue
+from threading import Thread
 
 import cv2
+
+BATCH = 5
 
 
 def options() -> argparse.Namespace:
@@ -23,6 +31,7 @@ def options() -> argparse.Namespace:
         parser.add_argument(name, default=default)
     for name in ("--sp", "--pose_track"):
         parser.add_argument(name, action="store_true")
+    parser.add_argument("--qsize", type=int, default=1024)
     return parser.parse_args()
 
 
@@ -47,15 +56,75 @@ def person(name: str, image, tracked: bool) -> dict:
     return entry | {"idx": 7 if tracked else [0.0]}
 
 
+def stated_frames(args: argparse.Namespace) -> int:
+    if args.video:
+        return int(cv2.VideoCapture(args.video).get(cv2.CAP_PROP_FRAME_COUNT))
+    return len(list(Path(args.indir).iterdir()))
+
+
+def read(args: argparse.Namespace, batches: Queue) -> None:
+    frames = images(args)
+    while batch := list(islice(frames, BATCH)):
+        batches.put(batch)
+    batches.put(None)
+
+
+def detect(args: argparse.Namespace, mode: str, batches: Queue, detected: Queue) -> None:
+    if mode == "dead thread" and not Path("repaired").exists():
+        raise RuntimeError("CUDA out of memory")
+    for _ in range(0, stated_frames(args), BATCH):
+        if (batch := batches.get()) is None:
+            detected.put(None)
+            return
+        for frame in batch:
+            detected.put(frame)
+
+
+def collect(args: argparse.Namespace, mode: str, estimated: Queue, persons: list) -> None:
+    if mode == "dead writer":
+        raise MemoryError
+    while frame := estimated.get():
+        if frame[1].max() > 128:
+            persons.append(person(*frame, args.pose_track))
+
+
+def estimate(args: argparse.Namespace, mode: str) -> list[dict]:
+    batches, detected, estimated, persons = Queue(args.qsize), Queue(10 * args.qsize), Queue(args.qsize), []
+    Thread(target=read, args=(args, batches)).start()
+    Thread(target=detect, args=(args, mode, batches, detected)).start()
+    print("Loading pose model...")
+    if mode == "dead main thread":
+        raise EOFError("Ran out of input")
+    writer = Thread(target=collect, args=(args, mode, estimated, persons))
+    writer.start()
+    for number in range(total := stated_frames(args)):
+        sys.stderr.write(f"\r{number / total:4.0%}|# | {number}/{total} [00:00<?, ?it/s]")
+        if (frame := detected.get()) is None:
+            break
+        estimated.put(frame)
+    estimated.put(None)
+    writer.join()
+    return persons
+
+
+class FailingDestructor:
+    def __del__(self):
+        raise OSError("harmless")
+
+
 def main() -> None:
     args = options()
     mode = Path(args.cfg).read_text().split("\n")[0]
     assert Path("scripts/demo_inference.py").is_file() and Path(args.checkpoint).is_file()
     Path("seen.json").write_text(json.dumps({**vars(args), "argv": sys.argv[1:]}))
-    print("Loading pose model...")
-    persons = [person(name, image, args.pose_track) for name, image in images(args) if image.max() > 128]
+    if mode == "ignored exception":
+        FailingDestructor()
+    if mode == "small gpu":
+        Path("gpu").touch(exist_ok=False)
+        time.sleep(0.5)
+        Path("gpu").unlink()
+    persons = estimate(args, mode)
     result = Path(args.outdir, "alphapose-results.json")
-    print(f"\r 50%\r100%|##| {len(persons)}", file=sys.stderr)
     if mode == "crash":
         raise RuntimeError("CUDA out of memory")
     if mode == "hang":

@@ -6,18 +6,20 @@ import signal
 import subprocess
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import cv2
 import numpy as np
 import pytest
 
-from features.errors import ConfigError, SourceError, WeightsError
+from features.errors import ConfigError, SourceError, Transient, WeightsError
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.poses import alphapose
 from features.extract.poses.alphapose import CFG, CHECKPOINT, PROGRAM, TRACKER_CONFIG, AlphaPose, AlphaPoseRecipe
 from features.extract.poses.table import COLUMNS, JOINTS
+from features.extract.pretrained.weights import allow_missing_weights
 from features.recipe import Context
 from tests.extract.boxes.boxes_conformance import ArrayVideo
 from tests.extract.poses.poses_conformance import PosesAccuracyConformance, spot_position, spots
@@ -92,6 +94,18 @@ class TestFrames:
         np.testing.assert_allclose(tables[6][0, JOINTS][:2], spot_position(6), atol=2)
         assert json.loads((checkout / "seen.json").read_text())["video"] == str(path)
 
+    def test_a_header_that_states_one_frame_too_many_does_not_hang(self, checkout, tmp_path):
+        path = tmp_path / "cut.avi"
+        writer = cv2.VideoWriter(str(path), cv2.VideoWriter_fourcc(*"MJPG"), 25, (128, 96))
+        for frame in spots(8):
+            writer.write(frame)
+        writer.release()
+        without_index = path.read_bytes().rpartition(b"idx1")[0]
+        path.write_bytes(without_index.rpartition(b"00dc")[0])
+        tables = poses(backend(checkout, timeout=60), with_path(ArrayVideo(spots(7)), path))
+        np.testing.assert_allclose(tables[6][0, JOINTS][:2], spot_position(6), atol=2)
+        assert json.loads((checkout / "seen.json").read_text())["indir"]
+
     def test_poses_follow_frame_sampling_and_scaling(self, checkout, tmp_path):
         """Every second frame, at half the size."""
         folder_video(tmp_path / "images", spots(7))
@@ -134,6 +148,12 @@ def test_the_program_runs_on_the_jobs_device(checkout, tmp_path, monkeypatch, de
     assert (arguments["cfg"], arguments["checkpoint"]) == (str(checkout / CFG), str(checkout / CHECKPOINT))
 
 
+def test_concurrent_videos_take_turns(checkout, tmp_path):
+    estimator, video = backend(checkout, "small gpu"), folder_video(tmp_path / "images", spots(2))
+    with ThreadPoolExecutor(2) as pool:
+        assert [len(tables) for tables in pool.map(poses, [estimator] * 2, [video] * 2)] == [2, 2]
+
+
 def test_unusable_gpu_is_rejected_before_starting(checkout):
     recipe(checkout, python="true").load(Machine("cuda:0"))
     with pytest.raises(ConfigError, match="device cuda:0: torch in AlphaPose's environment finds no GPU; install"):
@@ -146,7 +166,7 @@ class TestFailures:
     @pytest.mark.parametrize(
         ("mode", "message"),
         [
-            ("crash", r"demo_inference.py exited with status 1: .*\| RuntimeError: CUDA out of memory$"),
+            ("crash", r"demo_inference.py (exited with status 1|failed): .*\| RuntimeError: CUDA out of memory$"),
             ("give up", r"demo_inference.py failed: .*\| KeyError\('conv'\)$"),
             ("give up and hang", r"demo_inference.py failed: .*\| KeyError\('conv'\)$"),
             ("no file", "reported success but wrote no alphapose-results.json"),
@@ -159,6 +179,26 @@ class TestFailures:
         with pytest.raises(SourceError, match=message) as raised:
             poses(backend(checkout, mode), folder_video(tmp_path / "images", spots(2)))
         assert "\n" not in str(raised.value)
+        assert isinstance(raised.value, Transient) == (mode != "one more"), "only the video's faults are stored"
+
+    @pytest.mark.parametrize(
+        ("mode", "error"),
+        [
+            ("dead thread", "RuntimeError: CUDA out of memory"),
+            ("dead writer", "MemoryError"),
+            ("dead main thread", "EOFError: Ran out of input"),
+        ],
+    )
+    def test_a_dead_thread_ends_the_video_with_its_traceback(self, checkout, tmp_path, caplog, mode, error):
+        caplog.set_level("INFO", "features")
+        video = folder_video(tmp_path / "images", spots(1).repeat(80, axis=0))  # enough to fill the queues
+        with pytest.raises(Transient, match=rf"failed: File .*, line \d+, .* \| {error}$"):
+            poses(backend(checkout, mode, timeout=60), video)
+        assert "Traceback (most recent call last)" in caplog.text
+        assert json.loads((checkout / "seen.json").read_text())["qsize"] == 4
+
+    def test_an_ignored_exception_is_no_failure(self, checkout, tmp_path):
+        assert len(poses(backend(checkout, "ignored exception"), folder_video(tmp_path / "images", spots(2)))) == 2
 
     def test_stale_results_are_never_read(self, checkout, tmp_path):
         estimator, video = backend(checkout, "once"), folder_video(tmp_path / "images", spots(2))
@@ -168,7 +208,7 @@ class TestFailures:
 
     def test_timeout_kills_the_program_and_its_children(self, checkout, tmp_path, monkeypatch):
         monkeypatch.setattr(time, "monotonic", lambda: 3.0 if hanging_pids(checkout) else 0.0)
-        with pytest.raises(SourceError, match="did not finish within 2 s and was killed; increase its 'timeout'"):
+        with pytest.raises(Transient, match="did not finish within 2 s and was killed; increase its 'timeout'"):
             poses(backend(checkout, "hang", timeout=2), folder_video(tmp_path / "images", spots(1)))
         assert len(hanging_pids(checkout)) == 2 and all(map(has_exited, hanging_pids(checkout)))
 
@@ -263,6 +303,20 @@ class TestRecipe:
         with pytest.raises(WeightsError, match=r"weights 'trackers/weights/osnet_ain.pth' not found in .*Alpha Pose"):
             recipe(checkout)
         assert recipe(checkout, track=False).own
+
+    @pytest.mark.parametrize(
+        ("detector", "weights"), [("yolox-x", "detector/yolox/data/yolox_x.pth"), ("yolo", "elsewhere/v3.weights")]
+    )
+    def test_missing_detector_weights_are_reported_and_planned(self, checkout, detector, weights):
+        (checkout / "detector/yolox_cfg.py").touch()
+        (checkout / "detector/yolo_cfg.py").write_text("cfg.WEIGHTS = 'elsewhere/v3.weights'")
+        with pytest.raises(WeightsError, match=f"'{weights}' not found"):
+            recipe(checkout, detector=detector)
+        with allow_missing_weights():
+            assert recipe(checkout, detector=detector).own[-1].name == str(checkout / weights)
+        (checkout / weights).parent.mkdir(parents=True)
+        (checkout / weights).write_text("numbers")
+        assert all(file.path for file in recipe(checkout, detector=detector).own)
 
     @pytest.mark.parametrize("change", [{"track": False}, {"detector": "yolox-x"}])
     def test_digest_depends_on_options(self, checkout, change):
