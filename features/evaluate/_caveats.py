@@ -32,6 +32,7 @@ FAIR = (
     TRAINED_ON_TEST_VIDEOS,  # on all of them, without labels
     "pretrained on a benchmark's test videos",  # likewise
     "standardised on test videos",
+    f"cross-validated on test videos{_DETAIL}",  # no video is scored by a model that saw its labels
     f"training saw the validation videos and their labels({_DETAIL})?",  # that is how one tunes
     OPTIONS_FROM_TEST_LABELS,  # the second best would only take its place
     f"{ON_VALIDATION_VIDEOS}({_DETAIL})?",
@@ -88,6 +89,11 @@ def validation_videos(caveats: Iterable[str]) -> str:
     'validation videos (20 % held out, seed 0)'
     """
     return next((each.removeprefix("scored on ") for each in caveats if each.startswith(ON_VALIDATION_VIDEOS)), "")
+
+
+def cross_validated(folds: int | str, split: str) -> list[str]:
+    """Return the caveat on a model that trains on the other folds of the evaluated split; none for `same-videos`."""
+    return [f"cross-validated on {split} videos ({folds} folds)"] if isinstance(folds, int) else []
 
 
 def part_of_split(used: int, expected: int, split: str) -> list[str]:

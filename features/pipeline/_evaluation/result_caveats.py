@@ -45,6 +45,7 @@ def model_caveats(run: Run, stage: ModelStage, evaluated: Sequence[int]) -> tupl
     inputs = input_caveats(run, stage.reads.values())
     return (
         *_test_leak(run, stage, evaluated),
+        *_folds(run, stage),
         *stage.recipe._pretraining_caveats,
         *validation_caveats(run, stage, evaluated),
         *inputs,
@@ -118,9 +119,17 @@ def input_caveats(run: Run, names: Iterable[str]) -> tuple[str, ...]:
 
 def declared_caveats(run: Run) -> list[Sequence[str]]:
     """Return the caveats that no other input of an evaluation's key determines: by name, or by absent videos."""
-    of_models = ([*_schedule(run, stage), *_missing_training(run, stage)] for stage in run.stages.models)
+    of_models = (
+        [*_folds(run, stage), *_schedule(run, stage), *_missing_training(run, stage)] for stage in run.stages.models
+    )
     of_dataset = [str(_expected_videos(run, "test")), *_other_differences(run), *_validation(run)]
     return [ground_truth_inputs(run, run.stages.features), of_dataset, *of_models, *run.stages._grids.items()]
+
+
+def _folds(run: Run, stage: ModelStage) -> list[str]:
+    if stage.learned or not isinstance(stage.recipe, FoldsRecipe):
+        return []
+    return _caveats.cross_validated(stage.recipe.folds, scored_split(run.dataset))
 
 
 def _schedule(run: Run, stage: ModelStage) -> list[str]:

@@ -16,6 +16,7 @@ NOTES = {
     "trained without labels on the same videos": _caveats.TRAINED_ON_TEST_VIDEOS,
     "snapshot ": _caveats.SNAPSHOT_FROM_TEST_LABELS,
 }
+FOLDS_NOTE = re.compile(r"cross-validated with (\d+) folds")
 MISSING_VIDEOS = re.compile("; results are not comparable with published|could not be evaluated|the lists name")
 
 
@@ -44,6 +45,20 @@ def with_validation(evaluation: Evaluation, asked: Mapping[str, Any]) -> Evaluat
         return evaluation
     rows = (replace(row, caveats=(*row.caveats, _caveats.ON_VALIDATION_VIDEOS)) for row in evaluation.rows)
     return replace(evaluation, rows=tuple(rows))
+
+
+def with_folds(evaluation: Evaluation) -> Evaluation:
+    """Add the caveat to each row that was cross-validated, and says so only in a note."""
+    return replace(evaluation, rows=tuple(map(_with_folds, evaluation.rows)))
+
+
+def _with_folds(row: ResultRow) -> ResultRow:
+    note = next(filter(None, map(FOLDS_NOTE.match, row.notes)), None)
+    if note is None:
+        return row
+    split = "validation" if _caveats.validation_videos(row.caveats) else "test"
+    missing = [each for each in _caveats.cross_validated(int(note[1]), split) if each not in row.caveats]
+    return replace(row, caveats=(*missing, *row.caveats))
 
 
 def _recover(row: ResultRow, evaluation: Evaluation, recipe: Mapping[str, Any] | None, dataset: str) -> tuple[str, ...]:

@@ -4,7 +4,12 @@ from features.errors import StoreError
 from features.evaluate._caveats import RESULTS_ROLE
 from features.evaluate.evaluation import Evaluation
 from features.recipe import unseeded
-from features.report._results.earlier_caveats import with_missing_videos, with_recovered_caveats, with_validation
+from features.report._results.earlier_caveats import (
+    with_folds,
+    with_missing_videos,
+    with_recovered_caveats,
+    with_validation,
+)
 from features.report._results.unscored import with_unscored_frames
 from features.report.data import ModelInfo, family_id
 from features.store.library import Library
@@ -26,4 +31,5 @@ def read_stored_evaluation(
     recipes = root.frozen.get("models", {})
     infos = [ModelInfo(name, family_id(unseeded(recipe), root.variants(name))) for name, recipe in recipes.items()]
     result = result if has_caveats else with_recovered_caveats(result, recipes, dataset)
-    return with_validation(result if counts_videos else with_missing_videos(result), root.asked), infos
+    result = result if counts_videos else with_missing_videos(result)
+    return with_folds(with_validation(result, root.asked)), infos

@@ -5,6 +5,7 @@ from string import ascii_lowercase
 
 from features.evaluate._caveats import saw_test_labels
 from features.report._results.latex import escape, format_line, format_value, varied_features
+from features.report._results.networks import describe_differences
 from features.report._results.rows import FRAME_METRICS, Row, group_of
 from features.report.columns import MetricColumn
 
@@ -20,17 +21,17 @@ def format_wide(rows: Sequence[Row], metrics: Mapping[Column, MetricColumn]) -> 
     best = {column: _best([cells[column] for cells in table if column in cells], metrics[column]) for column in metrics}
     notes: dict[str, int] = {}
 
-    def cell(row: Row | None, column: Column) -> str:
-        key, winner = metrics[column].key, best[column]
+    def cell(cells: Cells, column: Column) -> str:
+        row, key, winner = cells.get(column), metrics[column].key, best[column]
         if row is None or row.get(key) is None:
             return "--"
         is_best = winner is not None and row[key] == winner[key] and _is_fair(row)
-        marks = ",".join(map(_letter, sorted(notes.setdefault(note, len(notes)) for note in _notes(row))))
+        marks = ",".join(map(_letter, sorted(notes.setdefault(note, len(notes)) for note in _notes(row, cells))))
         text = rf"\textbf{{{format_value(row, key)}}}" if is_best else format_value(row, key)
         return text + (rf"\textsuperscript{{{marks}}}" if marks else "")
 
     def line(name: str, cells: Cells) -> str:
-        return format_line([STRUT + escape(name), *(cell(cells.get(column), column) for column in metrics)])
+        return format_line([STRUT + escape(name), *(cell(cells, column) for column in metrics)])
 
     lines = [
         rf"\begin{{tabular}}{{l{'c' * len(metrics)}}}",
@@ -115,12 +116,13 @@ def _best(rows: Sequence[Row], metric: MetricColumn) -> Row | None:
     return (max if metric.more_is_better else min)(candidates, key=lambda row: row[metric.key], default=None)
 
 
-def _notes(row: Row) -> list[str]:
-    """Return a result's footnotes: what it is, and its caveats."""
+def _notes(row: Row, line: Cells) -> list[str]:
+    """Return a result's footnotes: what it is, its caveats, and the networks in which its line's results differ."""
     seeds = f"mean ± standard deviation of {row['seeds']} seeds" if row["seeds"] > 1 else "one trained model"
     return [
         seeds if row["role"] == "model" else row["model"],
         *filter(None, [varied_features(row), *row["caveat"].split("; ")]),
+        *describe_differences(row.get("networks") or {}, [each.get("networks") or {} for each in line.values()]),
     ]
 
 
