@@ -57,8 +57,8 @@ EXPERIMENTS = {
         WITH_MASKS: PED1,
         "dataset=avenue": AVENUE,
         "dataset=shanghaitech": SHANGHAITECH,
-        "'models={name: lbrspr, weights: UCSDped2_model.npy}' protocols=lbrspr-published": PED2,
     },
+    "lbrspr-released": {"": PED2},
     "stgnf": POSE_DATASETS | {"dataset=aihub": ONE_HOUR_1080P, "dataset=njust": ONE_HOUR_1080P},
     "stgnf-alphapose": POSE_DATASETS | {"dataset=aihub": ONE_HOUR_1080P},
     "lad": {

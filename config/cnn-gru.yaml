@@ -9,6 +9,7 @@ features:
   maps:
     - {backend: timm, model: resnet18, weights: resnet18-f37072fd.pth}
     - {backend: timm, model: vgg16, weights: vgg16-397923af.pth, label: vgg16}
+  motion: {backend: dis, noise_gate: true, thumbnails: 120}  # for the strongest baselines
 
 models:
   - {name: gru, folds: 4}

@@ -9,6 +9,7 @@ features:
   flow: lbrspr
   boxes: lbrspr
   cubes: lbrspr
+  motion: {backend: dis, noise_gate: true, thumbnails: 120}  # for the strongest baselines
 
 models:
   - {name: lbrspr, label: partial, use_flow: false}

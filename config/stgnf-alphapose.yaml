@@ -24,4 +24,4 @@ only:
       - {name: stgnf, label: supervised, preset: ubnormal-supervised, windows: published}
       - {name: stgnf, label: supervised-checkpoint, preset: ubnormal-supervised, weights: UBnormal_supervised_79_2.tar}
 
-protocols: [raw, stgnf-per-video]
+protocols: [stgnf-per-video, raw]  # the first is the paper's, and is printed

@@ -30,4 +30,4 @@ only:
     features:  # BoT-SORT compensates the drone's motion
       tracks: {backend: botsort, track_activation_threshold: 0.4, high_conf_det_threshold: 0.3}
 
-protocols: [raw, stgnf-per-video]
+protocols: [stgnf-per-video, raw]  # the first is the paper's, and is printed

@@ -3,7 +3,6 @@
 # Both train on the masks of test clips, so cross-validation scores each clip with a model that has not seen it.
 #   snakemake --cores 2 --configfile config/ucsdped2-places.yaml --config root=/data/UCSD_Anomaly_Dataset.v1p2 weights=/data/weights
 # To use ResNet-18 instead of MobileNetV2: maps: {backend: timm, model: resnet18.a1_in1k}
-# The documented results were measured with that ResNet-18.
 dataset: {name: ucsd, part: ped2}
 store: store
 work: work/ucsdped2-places

@@ -6,10 +6,14 @@ from typing import Any, ClassVar, Self
 from pydantic import Field
 
 from features.errors import ConfigError
+from features.extract._costs import weights_megabytes
 from features.extract.adapters import timm_models
 from features.extract.maps.recipe import MapsNetwork, MapsRecipe
 from features.extract.runtime._precision import Float32Precision
 from features.recipe import Context
+
+# CPU seconds per megabyte of weights and megapixel. Within a factor of two for ResNet-18 and VGG16.
+_MAPS_SECONDS = 0.02
 
 
 class TimmMapsRecipe(MapsRecipe):
@@ -36,6 +40,10 @@ class TimmMapsRecipe(MapsRecipe):
         if preprocessing.get("fixed_input_size"):
             raise ConfigError(f"maps: {fields['model']} has a fixed input size; choose a CNN, e.g. resnet18.a1_in1k")
         return super().configured(fields, context)
+
+    def estimated_seconds(self, height: int, width: int) -> float:
+        """Estimate the CPU seconds per frame from the sizes of the network and the frame."""
+        return _MAPS_SECONDS * weights_megabytes(self) * height * width / 1e6
 
     def network(self, device: str) -> MapsNetwork:
         """Load the network and return its last intermediate feature map with this stride."""
