@@ -287,6 +287,7 @@ DATASETS: dict[str, tuple[Tree, ...]] = {
     "ubnormal": (Tree(_ubnormal), Tree(_stgnf_ubnormal, {"size": "1280x720"})),
     "njust": (Tree(_njust, {"size": "1280x720"}),),
     "aihub": (Tree(_blocks, {"size": "1280x720"}), Tree(_events)),
+    "poselift": (Tree(_shanghaitech),),
     "trajectories": (Tree(_trajectories),),
     "ucf_crime": (Tree(_ucf_text), Tree(_ucf_json)),
     "xd_violence": (Tree(_xd),),

@@ -48,7 +48,7 @@ class AlphaPoseResults(PoseFormat):
 
         Raises SourceError if the images cannot be ordered, or for the 18 joints of `--format cmu` or `open`.
         """
-        content = read_json(path)
+        content = read_json(path, nan=True)
         if isinstance(content, dict) and _OPENPOSE.match(read_head(path)):
             raise SourceError(f"{path} has OpenPose's 18 joints; run AlphaPose without --format cmu or open")
         listed = check_entries(path, content)

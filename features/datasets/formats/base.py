@@ -1,5 +1,6 @@
 """The pose format interface, with row-by-row validation and box conversion helpers."""
 
+import math
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -121,7 +122,7 @@ class PersonRows:
     ) -> None:
         """Add one pose: 51 keypoint values, an optional score, and an optional box (x1, y1, x2, y2, score).
 
-        For a skeleton that extends COCO's, the first 17 joints are kept.
+        For a skeleton that extends COCO's, the first 17 joints are kept. A pose score of NaN counts as none.
 
         Raises SourceError for invalid values, or if the person already appears in the frame.
         """
@@ -134,7 +135,8 @@ class PersonRows:
         self._frames.append(frame)
         self._ids.append(person)
         self._keypoints.append(self._coco_joints(keypoints, where))
-        self._scores.append(np.nan if score is None else float(parse_numbers([score], 1, where, "score")[0]))
+        unscored = score is None or _is_nan(score)
+        self._scores.append(np.nan if unscored else float(parse_numbers([score], 1, where, "score")[0]))
         self._boxes.append(np.full(5, np.nan) if box is None else box)
 
     def _coco_joints(self, keypoints: Any, where: str) -> np.ndarray:
@@ -149,7 +151,7 @@ class PersonRows:
                 )
             self._extended.add(joints)
             keypoints = keypoints[:KEYPOINT_VALUES]
-        return parse_numbers(keypoints, KEYPOINT_VALUES, where, "keypoints (x, y, score of 17 joints)")
+        return parse_joints(keypoints, len(COCO17), where, "keypoints (x, y, score of 17 joints)")
 
     @property
     def remarks(self) -> tuple[str, ...]:
@@ -165,6 +167,21 @@ class PersonRows:
             return People.nobody()
         stacked = np.stack(self._keypoints), np.array(self._scores), np.stack(self._boxes)
         return make_people(np.array(self._frames), np.array(self._ids), *stacked)
+
+
+def parse_joints(keypoints: Any, joints: int, where: str, what: str) -> np.ndarray:
+    """Like `parse_numbers` for a flat list of x, y, score, but a score of NaN becomes 0.
+
+    PoseLift has such scores beside valid coordinates, which are kept.
+    """
+    if isinstance(keypoints, list | tuple):
+        keypoints = list(keypoints)
+        keypoints[2::3] = [0.0 if _is_nan(score) else score for score in keypoints[2::3]]
+    return parse_numbers(keypoints, 3 * joints, where, what)
+
+
+def _is_nan(value: Any) -> bool:
+    return type(value) is float and math.isnan(value)
 
 
 def parse_numbers(value: Any, count: int, where: str, what: str) -> np.ndarray:
@@ -190,7 +207,7 @@ def parse_numbers(value: Any, count: int, where: str, what: str) -> np.ndarray:
     except OverflowError:
         array = np.array([np.inf])
     if not np.isfinite(array).all():
-        raise SourceError(f"{where}: {what} contains a number that is not finite; download the file again")
+        raise SourceError(f"{where}: {what} contains a number that is not finite; write missing values as 0")
     check_magnitude(array, f"{where}: {what}")
     return array
 

@@ -1,7 +1,7 @@
-"""The pose pickles of CHAD and PoseLift: frame -> person -> [box XYWH, keypoints XYC].
+"""The pose pickles of CHAD: frame -> person -> [box XYWH, keypoints XYC].
 
-Neither documents whether keys are integers or strings, or whether keypoints are flat or (17, 3), so all variants are
-accepted.
+It is not documented whether keys are integers or strings, or whether keypoints are flat or (17, 3), so all variants are
+accepted. PoseLift's pickles have the same structure, but their boxes are corners, and their joints have y first.
 """
 
 import pickle
@@ -19,6 +19,7 @@ from features.datasets.formats.base import (
     PoseFormat,
     describe_value,
     fill_missing_boxes,
+    keypoint_boxes,
     xywh_to_xyxy,
     xyxy_to_xywh,
 )
@@ -52,7 +53,7 @@ class Chad(PoseFormat):
 
         Raises SourceError if the pickle contains anything but plain dicts and arrays.
         """
-        return PoseFile(read_in_subprocess(_read_people, path))
+        return read_in_subprocess(_read_poses, path)
 
     def put(self, found: People, path: Path, names: Sequence[str], remarks: list[str]) -> None:
         """Write all tracked poses. A missing box is fitted to the joints, with a warning."""
@@ -66,7 +67,7 @@ class Chad(PoseFormat):
             partial.write_bytes(pickle.dumps(content, PICKLE_PROTOCOL))
 
 
-def _read_people(path: Path) -> People:
+def _read_poses(path: Path) -> PoseFile:
     """Read the poses from a CHAD pickle, which is keyed by frame and then by person."""
     rows = PersonRows(path)
     for frame, persons in _numbered(read_plain_pickle(path), str(path), "frame").items():
@@ -77,7 +78,21 @@ def _read_people(path: Path) -> People:
                     f"{where} is {describe_value(entry)}, expected [box, keypoints]; download the file again"
                 )
             rows.add(frame, person, _flat(entry[1]), None, xywh_to_xyxy(_flat(entry[0]), where))
-    return rows.people()
+    people = rows.people()
+    return PoseFile(people, (*rows.remarks, *_misplaced_poses(people)))
+
+
+def _misplaced_poses(people: People) -> list[str]:
+    """Return a warning if the centres of most poses are outside their boxes."""
+    extents = keypoint_boxes(people.keypoints)
+    visible = extents.any(axis=1)
+    centres, boxes = (extents[visible, :2] + extents[visible, 2:]) / 2, people.boxes[visible]
+    outside = ((centres < boxes[:, :2]) | (centres > boxes[:, 2:4])).any(axis=1)
+    if 2 * outside.sum() <= len(outside):
+        return []
+    return [
+        "most poses lie outside their boxes, which were read as x, y, width, height; for PoseLift, use its JSON files"
+    ]
 
 
 def _numbered(mapping: Any, where: str, what: str) -> dict[int, Any]:

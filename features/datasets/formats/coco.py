@@ -13,7 +13,7 @@ from features.datasets.formats.base import (
     PoseFormat,
     keypoint_boxes,
     parse_index,
-    parse_numbers,
+    parse_joints,
     xywh_to_xyxy,
     xyxy_to_xywh,
 )
@@ -65,7 +65,7 @@ class Coco(PoseFormat):
 
         Raises SourceError for annotations of unlisted images, or of images whose names have no number.
         """
-        content = read_json(path)
+        content = read_json(path, nan=True)
         if isinstance(content, dict):
             return _parse_annotations(path, content, names)
         listed = check_entries(path, content)
@@ -137,7 +137,7 @@ def _in_coco_order(keypoints: Any, order: JointOrder | None, where: str) -> Any:
     if order is None or order == JointOrder():
         return keypoints
     what = f"keypoints (x, y, score of the {order.joints} joints that its category names)"
-    return order.to_coco(parse_numbers(keypoints, 3 * order.joints, where, what).tolist())
+    return order.to_coco(parse_joints(keypoints, order.joints, where, what).tolist())
 
 
 def _joint_remark(order: JointOrder | None) -> str:

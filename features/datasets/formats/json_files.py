@@ -26,17 +26,17 @@ SNIFF_BYTES = 65_536
 _NUMBERED = re.compile(r"(?P<before>.*?)(?P<number>[0-9]{1,18})(\.[A-Za-z][A-Za-z0-9]*)?", re.DOTALL)
 
 
-def read_json(path: Path) -> Any:
+def read_json(path: Path, nan: bool = False) -> Any:
     """Read a JSON file strictly.
 
     Raises SourceError if it is empty, truncated, not UTF-8 or nested too deeply, has a duplicate key, or contains a
-    non-standard number (NaN).
+    non-standard number (NaN) unless `nan` is set.
     """
     try:
         text = path.read_bytes().decode("utf-8-sig")
         if not text.strip():
             raise SourceError(f"{path} is empty; download it again (a video without people is {{}} or [])")
-        return parse_json(text)
+        return parse_json(text, nan)
     except UnicodeDecodeError as error:
         raise SourceError(f"{path} is not UTF-8 text (byte {error.start}); download it again") from None
     except RecursionError:

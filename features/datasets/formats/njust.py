@@ -44,7 +44,7 @@ class NjustFormat(PoseFormat):
         Raises SourceError for an entry without an integer `image_id` and `track_id`.
         """
         rows = PersonRows(path)
-        for number, entry in enumerate(check_entries(path, read_json(path))):
+        for number, entry in enumerate(check_entries(path, read_json(path, nan=True))):
             where = f"{path}: entry {number}"
             frame = parse_index(entry.get("image_id"), where, "image_id")
             person = parse_index(entry.get("track_id"), where, "track_id")

@@ -44,7 +44,7 @@ class TrackedPerson(PoseFormat):
 
         Raises SourceError for person or frame keys that are not integers, or are duplicated.
         """
-        content = read_json(path)
+        content = read_json(path, nan=True)
         if not isinstance(content, dict):
             raise SourceError(
                 f"{path} contains {describe_value(content)}, expected an object of people; is it another format?"

@@ -49,6 +49,7 @@ class PoseImportRecipe(PoseBackendRecipe):
                  numerically
     coordinates  for images with an EXIF orientation, whether the poses refer to the `upright` or the `stored` image;
                  `auto` assumes upright unless they fit the stored image better
+    axes         the order of a joint's coordinates in the files: `xy`, or `yx` as in PoseLift; boxes are not affected
     """
 
     backend: ClassVar[str] = "import"
@@ -65,6 +66,7 @@ class PoseImportRecipe(PoseBackendRecipe):
     counted: Literal["frames", "constant rate"] = Field("frames", exclude_if=lambda counted: counted == "frames")
     unpadded: Literal["refuse", "sort"] = "refuse"
     coordinates: Coordinates = Field("auto", exclude_if=lambda coordinates: coordinates == "auto")
+    axes: Literal["xy", "yx"] = Field("xy", exclude_if=lambda axes: axes == "xy")
 
     @field_validator("provenance")
     @classmethod
@@ -84,6 +86,7 @@ class ImportedPoses(PoseBackend):
     """Reads each video's precomputed poses and their track IDs."""
 
     recipe: PoseImportRecipe
+    _reported_unpadded = False
 
     def poses(self, video: VideoInput) -> Iterator[FramePoses]:
         """Yield float64 (k, 57) rows and int64 (k,) IDs for each frame."""
@@ -100,6 +103,8 @@ class ImportedPoses(PoseBackend):
             )
         first = 0 if file.matched else self.recipe.first_frame
         people = to_zero_based(file.people, first, path.name)
+        if self.recipe.axes == "yx":
+            people = replace(people, keypoints=people.keypoints[..., [1, 0, 2]])
         index, warning = video.index, ""
         if not (file.matched or index.rate):
             people, warning = self._map_frame_indices(
@@ -107,7 +112,10 @@ class ImportedPoses(PoseBackend):
             )
         people = self._make_upright(people, video)
         remarks = (warning, *validate_poses(people, index.frames, *index.unstretched_size, path.name))
-        for remark in filter(None, (*file.remarks, file.permuted, *remarks)):
+        # The user has asked to sort such keys, and a release has them in most of its files, so one example is enough.
+        unpadded = "" if self._reported_unpadded else file.permuted
+        self._reported_unpadded |= bool(unpadded)
+        for remark in filter(None, (*file.remarks, unpadded, *remarks)):
             REMARKS.warning("%s: %s", video.names[0], remark)
         return people
 

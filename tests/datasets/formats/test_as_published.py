@@ -100,7 +100,7 @@ def trajectories(folder: Path, video: str) -> None:
 
 
 def pickled(protocol: int) -> Writer:
-    """The READMEs of CHAD (TeCSAR-UNCC) and PoseLift: frame -> person -> [box, keypoints], as arrays."""
+    """The README of CHAD (TeCSAR-UNCC): frame -> person -> [box, keypoints], as arrays."""
 
     def write(folder: Path, video: str) -> None:
         poses = {
@@ -134,7 +134,7 @@ RELEASES: dict[str, tuple[str, Writer]] = {
     "NJUST-Anomaly": ("7", njust),
     "HR-ShanghaiTech": ("0014", trajectories),
     "CHAD": ("1_001_0", pickled(protocol=4)),
-    "PoseLift": ("2_013", pickled(protocol=2)),
+    "CHAD, protocol 2": ("2_013_1", pickled(protocol=2)),
     "COCO": ("01_0014", coco),
 }
 

@@ -75,8 +75,6 @@ RAW: list[tuple[bytes, str]] = [
     (b"  \n", "is empty"),
     (b"\xef\xbb\xbf \n", "is empty"),
     (b'{"1": {"0000": {"keypoints": [1.0, 2', "is not valid JSON, or is truncated"),
-    (b'{"1": {"0000": {"keypoints": [NaN]}}}', "it contains NaN, which is not a finite number"),
-    (b'{"1": {"0000": {"keypoints": [-Infinity]}}}', "it contains -Infinity"),
     (b'{"1": {}, "1": {}}', "'1' appears twice in one object"),
     (b'{"1": "\xff\xfe"}', "is not UTF-8 text .byte 7."),
     (b'{"1": ' + b"[" * 100_000, "is nested too deeply"),
