@@ -102,7 +102,7 @@ class PoseDataset(Dataset):
         if self.size is None:
             raise ConfigError(
                 f"dataset {self.name!r}: the video of {video_id} is missing, so its size is unknown; "
-                "set size: WIDTHxHEIGHT"
+                "set size: WIDTHxHEIGHT under 'dataset', as with --config dataset.size=1920x1080"
             )
         return self.size
 
@@ -232,7 +232,7 @@ class PoseDataset(Dataset):
                 labels = [values for name in test if (values := self.labels(name)) is not None]
                 differing = totals.compare(self.title, labels) if labels else []
                 notes += [f"{note}, so results are not comparable with published ones" for note in differing]
-        return notes
+        return list(dict.fromkeys(notes))  # releases may share their test split
 
 
 def join_clips(

@@ -1,13 +1,15 @@
 """Skeleton trajectories released by Morais et al. (CVPR 2019): HR-ShanghaiTech and HR-Avenue."""
 
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Literal
 
+import numpy as np
 from pydantic import Field
 
 from features.datasets.annotations.labels import FrameLabels, MaskFile
-from features.datasets.base import Split
+from features.datasets.base import OfficialCounts, Split
 from features.datasets.benchmarks.base_pose import PoseClip, PoseDataset, PoseDatasetOptions, join_clips
 from features.datasets.benchmarks.shanghaitech import FPS, HEIGHT, HR_TOTALS, WIDTH, camera_of
 from features.datasets.discovery.videos import find_clip_files
@@ -23,6 +25,29 @@ UNION_FOLDER = "00"
 NUM_TEST_CAMERAS = 12
 NAME = r"\d\d_\d{2,4}"
 MASK_FOLDERS = ("testing/frame_level_masks", "testing/test_frame_mask")
+# The release has skeletons of 323 of ShanghaiTech's 330 training videos.
+_SHANGHAITECH_TOTALS = (replace(HR_TOTALS, train=323), HR_TOTALS)
+# Test video -> the half-open, 0-based intervals that HR-Avenue leaves out. The released labels do not mark them; only
+# the authors' evaluation does (RomeroBarata/skeleton_based_anomaly_detection, tbad/combined_model/evaluate.py).
+_AVENUE_EXCLUDED = {
+    1: ((75, 121), (390, 437), (864, 911), (931, 1001)),
+    2: ((272, 320), (723, 764)),
+    3: ((293, 341),),
+    6: ((561, 625), (814, 1007)),
+    16: ((728, 740),),
+}
+_AVENUE_TOTALS = OfficialCounts(16, 21, frames=15324, abnormal=3209)  # 14,708 of the frames keep their label
+
+
+@dataclass(frozen=True)
+class _HrAvenueLabels(MaskFile):
+    """Avenue's frame labels, unknown (-1) in the frames that HR-Avenue leaves out."""
+
+    def read(self) -> np.ndarray:
+        labels, video = super().read(), int(self.path.stem.partition("_")[2])
+        for start, stop in _AVENUE_EXCLUDED.get(video, ()):
+            labels[start:stop] = -1
+        return labels
 
 
 class TrajectoriesOptions(PoseDatasetOptions):
@@ -33,6 +58,10 @@ class TrajectoriesOptions(PoseDatasetOptions):
     )
     masks: Path | None = Field(None, description="folder of the frame masks, if they are not under root")
     union: bool = Field(False, description="read training videos only from the folder `00`, which combines all cameras")
+    frames: Literal["all", "hr"] = Field(
+        "all",
+        description="`hr` evaluates the frames that papers use: all of HR-ShanghaiTech's, and all but 616 of Avenue's",
+    )
 
 
 class TrajectoryDataset(PoseDataset):
@@ -52,7 +81,11 @@ class TrajectoryDataset(PoseDataset):
         super().__init__(root, work, **options)
         self.name = f"hr-{self.options.part}"
         self.title = TITLES[self.options.part]
-        self.published = (HR_TOTALS,) if self.options.part == "shanghaitech" else ()
+        self._label_type: type[MaskFile] = MaskFile
+        if self.options.part == "shanghaitech":
+            self.published = _SHANGHAITECH_TOTALS
+        elif self.options.frames == "hr":
+            self.published, self._label_type = (_AVENUE_TOTALS,), _HrAvenueLabels
         self.size, self.fps = SIZE_AND_FPS[self.options.part]
         self._unmatched_masks: list[str] = []
 
@@ -71,7 +104,7 @@ class TrajectoryDataset(PoseDataset):
             if any(folders.values()):
                 masks = self._masks(base)
                 self._unmatched_masks = sorted(set(masks) - set(folders["test"]))
-                labels: dict[str, FrameLabels] = {name: MaskFile(path) for name, path in masks.items()}
+                labels: dict[str, FrameLabels] = {name: self._label_type(path) for name, path in masks.items()}
                 return join_clips(FOLDERS, {"train": {}, "test": {}}, folders, labels)
         return {}
 
@@ -89,12 +122,17 @@ class TrajectoryDataset(PoseDataset):
         return "" if camera == UNION_FOLDER else camera
 
     def notes(self) -> list[str]:
-        """Add notes on missing cameras, and on masks that have no trajectories."""
+        """Add notes on missing cameras, on Avenue's frames, and on masks that have no trajectories."""
         notes = super().notes()
         cameras = sorted({name.split("/")[1][:2] for name, clip in self.clips.items() if clip.split == "test"})
         if self.options.part == "shanghaitech" and len(cameras) < NUM_TEST_CAMERAS:
             notes.append(
                 f"test clips from cameras {', '.join(cameras)} only; published results cover {NUM_TEST_CAMERAS} cameras"
+            )
+        if self.options.part == "avenue" and self.options.frames == "all" and self.options.labels != "none":
+            notes.append(
+                "HR-Avenue's papers leave out 616 frames, so results on all frames are not comparable with published "
+                "ones; set frames: hr under 'dataset', as with --config dataset.frames=hr"
             )
         if self._unmatched_masks:
             notes.append(f"masks without trajectories are skipped: {', '.join(self._unmatched_masks)}")

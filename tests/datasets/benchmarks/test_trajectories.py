@@ -84,6 +84,26 @@ def test_avenue_has_its_own_size_and_rate(tmp_path: Path) -> None:
     assert dataset.name == "hr-avenue"
 
 
+@pytest.mark.parametrize(("frames", "known"), [("all", 5596), ("hr", 5596 - 616)])
+def test_hr_avenue_leaves_out_616_frames(tmp_path: Path, frames: str, known: int) -> None:
+    for video, length in {"01": 1439, "02": 1211, "03": 923, "06": 1283, "16": 740}.items():
+        posed_layouts.persons(tmp_path / "testing/trajectories/01" / video, (0, 2))
+        posed_layouts.frame_masks(tmp_path / "testing/frame_level_masks/01", {f"01_{video}": [1] * length})
+    dataset = open_dataset(tmp_path, part="avenue", frames=frames)
+    assert sum((dataset.labels(video.id) == 1).sum() for video in dataset.videos()) == known
+    assert any("not comparable" in note and "frames: hr" in note for note in dataset.notes()) == (frames == "all")
+    if frames == "hr":
+        assert np.flatnonzero(dataset.labels("testing/01_03") < 0).tolist() == list(range(293, 341))
+        assert dataset.official_videos() == {"train": 16, "test": 21}
+
+
+@pytest.mark.parametrize(("found", "expected"), [(322, 323), (323, 323), (330, 330)])
+def test_hr_shanghaitech_is_complete_with_323_training_videos(tmp_path: Path, found: int, expected: int) -> None:
+    for number in range(found):
+        (tmp_path / f"training/trajectories/01/01_{number:03}").mkdir(parents=True)
+    assert open_dataset(tmp_path).official_videos() == {"train": expected, "test": 101}
+
+
 def test_external_masks_in_one_folder(tree: Path) -> None:
     (tree / "HR-ShanghaiTech" / "testing" / "frame_level_masks").rename(tree / "unused")
     with pytest.raises(DatasetError, match=r"labels for 2 test clips .* found 0 .*labels: none"):

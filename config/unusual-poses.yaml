@@ -1,0 +1,19 @@
+# yaml-language-server: $schema=schema.json
+# The default detector on a benchmark's precomputed poses, by default HR-ShanghaiTech. It needs no weights and no GPU.
+#   features run --config-file unusual-poses --config root=/data/HR-ShanghaiTech
+# For HR-Avenue, add dataset.part=avenue; for PoseLift, dataset=poselift.
+dataset: trajectories
+work: work/unusual-poses/{dataset}
+
+features:
+  poses: import
+  tracks: import
+
+models: [unusual]
+
+only:
+  trajectories:
+    options: {frames: hr}
+  poselift:
+    features:
+      poses: {backend: import, provenance: poselift, unpadded: sort, axes: yx}
