@@ -176,6 +176,8 @@ class Dataset(ABC):
     headline_metric: Literal["micro_auc", "ap"] = "micro_auc"
     options: DatasetOptions
     _lists_test_videos = True
+    # Other splits of the same archive: their folder under `data` -> what it must hold to serve as the default root.
+    _shared_roots: ClassVar[Mapping[str, str]] = {}
     # Set if a config opened the dataset: which of `videos`, `poses` and `clips` it reads, and its root by default.
     _config_inputs: frozenset[str] = frozenset()
     _default_root: Path | None = None

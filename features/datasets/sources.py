@@ -68,7 +68,7 @@ class _MissingData(FeaturesError):
         for source in self.sources:
             lines.append(f"- {source}")
             if source._is_in(self.folder):
-                lines.append(f"  {source.folder or source.name} is already there; if it is incomplete, move it away")
+                lines.append(f"  {source.folder or source.name} is already there; for a fresh copy, set another 'root'")
         if self.automatic:
             names = ", ".join(source.name for source in self.automatic)
             verb = "unpack" if all((self.folder / each.name).is_file() for each in self.automatic) else "download"

@@ -77,7 +77,8 @@ def _with_training_list(error: UntrainableModels, dataset: Dataset) -> Untrainab
     if not isinstance(dataset, WeakDataset) or any(entry.split == "train" for entry in dataset.entries.values()):
         return error
     missing = dataset._missing_data(error, "lists", folder=dataset.options.lists)
-    vars(extended := _MissingTrainingList(*error.args)).update(vars(missing))
+    problem = f"dataset {dataset.name!r} has no training videos, since their list is missing or empty"
+    vars(extended := _MissingTrainingList(problem)).update(vars(missing))
     return extended if extended.sources else error
 
 

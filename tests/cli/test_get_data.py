@@ -17,7 +17,7 @@ from types import SimpleNamespace
 import pytest
 import requests
 
-from features.datasets.benchmarks import avenue, shanghaitech, ucf_crime, ucsd
+from features.datasets.benchmarks import avenue, shanghaitech, ubnormal, ucf_crime, ucsd
 from features.datasets.sources import DataSource
 from features.errors import DatasetError, NoSpace
 from features.pipeline._get_data.fetch import add_source
@@ -220,6 +220,41 @@ def test_a_missing_training_list_is_named_if_a_model_needs_it(plan):
     assert videos(plan("root=own", dataset="ucf_crime")) == 1
     errors = plan("root=own", "models=arnet", dataset="ucf_crime", features="{clips: i3d}")[2]
     assert "To download Anomaly_Train.txt, add --get-data" in errors
+
+
+@pytest.mark.parametrize("folder", [".", "UCF_Crimes/Anomaly_Detection_splits"])
+def test_an_empty_training_list_is_kept_and_the_complete_one_added(plan, publish, folder):
+    for seed, name in enumerate(("Abuse001", "Normal_Videos001", "Abuse028")):
+        write_video(Path(f"own/{name}_x264.mp4"), frames=20, seed=seed)
+    Path("own/Temporal_Anomaly_Annotation.txt").write_text("Abuse028_x264.mp4 Abuse 1 2 -1 -1\n")
+    layouts.files(Path("own", folder), "Anomaly_Train.txt")
+    publish(ucf_crime, "_TRAIN_LIST", "Abuse001_x264.mp4\nNormal_Videos001_x264.mp4\n")
+    assert videos(plan("root=own", dataset="ucf_crime")) == 1
+    words, config = ("root=own", "models=arnet"), {"dataset": "ucf_crime", "features": "{clips: i3d}"}
+    errors = plan(*words, **config)[2]
+    assert "their list is missing or empty" in errors and "another model" not in errors
+    assert videos(plan(*words, "--get-data", **config)) == 3
+    assert Path("own", folder, "Anomaly_Train.txt").read_text() == ""
+
+
+@pytest.mark.parametrize("scenes", ["own", "own/UBnormal"])
+@pytest.mark.parametrize("received", [1, 5])
+def test_some_of_ubnormals_lists_do_not_pass_for_its_split(plan, web, monkeypatch, scenes, received):
+    served = []
+    for number, source in enumerate(ubnormal._LISTS):
+        name = f"{source.name.partition('_')[0]}_scene_1_scenario_{number}"
+        write_video(Path(scenes, f"Scene1/{name}.mp4"), frames=3, seed=number)
+        Path("site", source.name).write_text(name)
+        digest = hashlib.sha256(name.encode()).hexdigest()
+        served.append(replace(source, url=f"{web.address}/{source.name}", sha256=digest))
+    monkeypatch.setattr(ubnormal, "_LISTS", served)
+    dataset, absent = "{name: ubnormal, labels: none}", Path("site", served[received].name)
+    assert "UBnormal.zip" not in plan("root=own", dataset=dataset)[2]
+    absent.rename("later")
+    assert plan("root=own", "--get-data", dataset=dataset)[0] == 2
+    assert f"has {received} of the six lists" in plan("root=own", dataset=dataset)[2]
+    Path("later").rename(absent)
+    assert videos(plan("root=own", "--get-data", dataset=dataset)) == 3
 
 
 def write_archive(kind, names, links=()):

@@ -198,7 +198,9 @@ def sort_mask_images(folder: Path, images: Iterable[tuple[int, Path]]) -> list[P
     numbered: dict[int, Path] = {}
     for number, path in images:
         if numbered.setdefault(number, path) != path:
-            raise DatasetError(f"{folder}: {numbered[number].name} and {path.name} are the same frame; remove one")
+            raise DatasetError(
+                f"{folder}: {numbered[number].name} and {path.name} are the same frame; use a folder with one of them"
+            )
     order = sorted(numbered)
     if order and order[-1] - order[0] + 1 != len(order):
         missing = next(number for number in range(order[0], order[-1]) if number not in numbered)

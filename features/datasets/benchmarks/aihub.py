@@ -3,7 +3,7 @@
 import json
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
 from typing import Any, Literal
@@ -141,9 +141,16 @@ class Aihub(PoseDataset):
         self._split_notes: list[str] = []
 
     def data_sources(self) -> Sequence[DataSource]:
-        """Return the publisher's portal."""
+        """Return the publisher's portal, and for a config that imports poses, the code that computes them."""
         note = "register there; poses are not published, so extract them from the videos"
-        return [DataSource("CCTV videos and label files", "https://aihub.or.kr", ("videos", "labels"), note=note)]
+        videos = DataSource("CCTV videos and label files", "https://aihub.or.kr", ("videos", "labels"), note=note)
+        if "poses" not in self._config_inputs:
+            return [videos]
+        note = "compute them with this code, or run --config-file stgnf --config dataset=aihub, which needs none"
+        poses = DataSource(
+            "pose/train and pose/test", "https://github.com/mininiii/STG-NF-AIHub", ("poses",), note=note
+        )
+        return [videos if "videos" in self._config_inputs else replace(videos, holds=("labels",)), poses]
 
     def find(self, root: Path) -> Mapping[str, PoseClip]:
         """Find the videos, and poses that have no video. Training clips come first, each split in natural order."""

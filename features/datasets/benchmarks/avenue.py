@@ -1,9 +1,10 @@
 """CUHK Avenue (Lu et al., ICCV 2013), from the official videos or from frames."""
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import ClassVar
 
 import numpy as np
 
@@ -96,6 +97,7 @@ class Avenue(NumberedBenchmark):
     """
 
     name = "avenue"
+    _shared_roots: ClassVar[Mapping[str, str]] = {"lad2000/Avenue": _VIDEOS.folder}
     title = "CUHK Avenue"
     layouts = (
         ClipLayout("training_videos/01.avi", "training_videos", "testing_videos", r"(\d+)", r"(\d+)", files=True),

@@ -13,6 +13,7 @@ from pydantic import Field
 from features.datasets.annotations.benchmark_labels import LabelSet, NpzMasks, array_names
 from features.datasets.annotations.labels import FrameLabels, IntervalLabels, LabelsWithMasks
 from features.datasets.base import Dataset, DatasetOptions, Split, Video
+from features.datasets.discovery._duplicates import ONE_COPY_ADVICE
 from features.datasets.discovery.file_types import is_video_name
 from features.datasets.discovery.videos import format_listing, format_ranges, is_image_folder
 from features.errors import DatasetError
@@ -271,7 +272,9 @@ def _numbered_clips(folder: Path, name: str, files: bool) -> dict[int, Path]:
             continue
         number = int(match[1])
         if number in clips:
-            raise DatasetError(f"{folder}: {clips[number].name} and {entry.name} are both clip {number}; remove one")
+            raise DatasetError(
+                f"{folder}: {clips[number].name} and {entry.name} are both clip {number}; {ONE_COPY_ADVICE}"
+            )
         if not files and not is_image_folder(entry):
             raise DatasetError(f"{entry}: the clip has no frames; unpack it again, or remove the folder")
         clips[number] = entry

@@ -11,6 +11,7 @@ videos may have frame labels too.
 import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
+from functools import cached_property
 from pathlib import Path
 from typing import Any, ClassVar, Literal, TypeVar
 
@@ -24,10 +25,11 @@ from features.datasets.benchmarks import avenue, shanghaitech, ucf_crime, ucsd
 from features.datasets.benchmarks.avenue import Avenue
 from features.datasets.benchmarks.base_numbered import FoundClips, NumberedBenchmark, find_clips
 from features.datasets.benchmarks.base_weak import WeakDataset, WeakEntry, WeakOptions
-from features.datasets.benchmarks.shanghaitech import camera_of
+from features.datasets.benchmarks.shanghaitech import ShanghaiTech, camera_of
 from features.datasets.benchmarks.ucf_crime import CLASSES as UCF_CLASSES
 from features.datasets.benchmarks.ucf_crime import _official_folder, category_of
 from features.datasets.benchmarks.ucsd import Ucsd
+from features.datasets.discovery.videos import find_videos
 from features.datasets.formats.unpickle import read_plain_pickle
 from features.datasets.sources import DataSource
 from features.errors import DatasetError
@@ -54,6 +56,13 @@ FRAME_LABELS = ("frame_label_IET.pickle", "frame_label.pickle")
 VIDEO_LABELS = ("video_label_IET.pickle", "video_label.pickle")
 # The benchmarks whose clips have other names in the lists than in their own archives.
 _RENAMED: Mapping[str, type[NumberedBenchmark]] = {"Avenue": Avenue, "UCSDPed2": Ucsd}
+# The folders under `data` into which other splits of a part's archive are downloaded.
+_ORIGINAL_ROOTS: Mapping[str, Sequence[str]] = {
+    "shanghaitech": list(ShanghaiTech._shared_roots),
+    "UCF_Crime": [ucf_crime.UcfCrime.name],
+    "Avenue": [Avenue.name],
+    "UCSDPed2": [Ucsd.name],
+}
 
 
 class Lad2000Options(WeakOptions):
@@ -97,6 +106,7 @@ class Lad2000(WeakDataset):
     def data_sources(self) -> Sequence[DataSource]:
         """Return the authors' repository, and the original archive of a part that they did not record."""
         url, note = "https://github.com/wanboyang/anomaly_detection_LAD2000", "follow the links in its README"
+        lists_note = "data_splits.zip and GTs.zip, on Baidu only; the README of commit 29baba0 has the links"
         archives = {
             "shanghaitech": shanghaitech._ARCHIVE,
             "UCF_Crime": ucf_crime._ARCHIVE,
@@ -104,11 +114,20 @@ class Lad2000(WeakDataset):
             "UCSDPed2": ucsd._ARCHIVE,
         }
         videos = archives.get(self.options.part, DataSource("the videos", url, ("videos",), note=note))
-        return [
-            replace(videos, holds=("videos",)),
-            DataSource("features_video/", url, ("clips",), note=note),
-            DataSource(f"GT/, {self.expected}", url, ("lists", "labels"), note=note),
-        ]
+        clips = DataSource("features_video/", url, ("clips",), note=note)
+        lists = DataSource(f"GT/, {self.expected}", url, ("lists", "labels"), note=lists_note)
+        if self._config_inputs == {"videos"} and self._shared_copy:
+            return [lists]
+        return [replace(videos, holds=("videos",)), clips, lists]
+
+    @cached_property
+    def _shared_copy(self) -> Path | None:
+        """The folder beside `data/lad2000` in which another dataset has this part's videos, if there is one."""
+        root = self._given_root or self._default_root
+        if root is None or self._default_root is None or not root.match(str(self._default_root)):
+            return None
+        folders = (root.parent / name for name in _ORIGINAL_ROOTS.get(self.options.part, ()))
+        return next((each for each in folders if each != self.root and each.is_dir() and find_videos(each)), None)
 
     def _data_folder(self, root: Path) -> Path:
         """Give each part a folder of its own in a new or default root, since their lists have the same names."""
@@ -123,10 +142,19 @@ class Lad2000(WeakDataset):
         return [root / "features_video" / extractor / layer / modality]
 
     def folder_of(self, entry: WeakEntry) -> str:
-        """Return a UCF-Crime video's folder in the official archive, which has some names twice."""
+        """Return a video's folder in the official archive. UCF-Crime has some names twice, and anomalib adds copies."""
+        if self.options.part == "shanghaitech":
+            return "testing/frames" if re.search(r"_\d{4}$", entry.name) else "training/videos"
         return _official_folder(entry) if self.options.part == "UCF_Crime" else ""
 
     def pictures(self, root: Path) -> Mapping[str, Path]:
+        """Return name -> video, from the root or else from another dataset's copy of the archive."""
+        own = self._videos_in(root)
+        if any(entry.name in own for entry in self.entries.values()) or self._imports_clips or not self._shared_copy:
+            return own
+        return self._videos_in(self._shared_copy)
+
+    def _videos_in(self, root: Path) -> Mapping[str, Path]:
         """Return name -> video. The clips of Avenue and Ped2 may also be in their publishers' layouts."""
         named, names = super().pictures(root), [entry.name for entry in self.entries.values()]
         # Imported features keep their keys when the original archive is unpacked beside them.
@@ -240,6 +268,8 @@ class Lad2000(WeakDataset):
         notes = super().notes()
         if self._imports_clips:
             notes.append(f"features: {self.options.extractor}, {self.options.modality}")
+        elif (copy := self._shared_copy) and any(copy in video.path.parents for video in self.videos()):
+            notes.append(f"the videos are those in data/{copy.name}")
         if self.options.normal_class == "folder":
             notes.append("for class accuracy, normal videos have the anomaly class of their folder, as published")
         abnormal = [

@@ -56,7 +56,7 @@ class Njust(PoseDataset):
             if files and missing:
                 raise self._missing_data(
                     f"dataset {self.name!r}: {split}/{folder} has {len(files)} of the {len(numbers)} clips of "
-                    f"{split} (missing: {format_ranges(missing)}); add them, or remove the others"
+                    f"{split} (missing: {format_ranges(missing)}); add them, or set another 'root'"
                 )
 
 

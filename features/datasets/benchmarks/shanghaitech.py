@@ -33,7 +33,7 @@ VIDEO_FOLDERS: Mapping[Split, Sequence[Sequence[str]]] = {
         ("testing/videos",),
     ),
 }
-# STG-NF's layout, then that of GEPC and PoseLift.
+# STG-NF's layout, then that of GEPC.
 POSE_FOLDERS: Mapping[Split, Sequence[str]] = {
     "train": ("pose/train", "pose/training/tracked_person"),
     "test": ("pose/test", "pose/testing/tracked_person"),
@@ -84,6 +84,10 @@ class ShanghaiTech(PoseDataset):
     published = (TOTALS,)
     size, fps = (HEIGHT, WIDTH), FPS
     left_out: ClassVar[frozenset[str]] = frozenset()
+    _shared_roots: ClassVar[Mapping[str, str]] = {
+        **dict.fromkeys(("shanghaitech", "shanghaitech-hr", "shanghaitech-weak"), "."),
+        "lad2000/shanghaitech": _ARCHIVE.folder,
+    }
 
     def data_sources(self) -> Sequence[DataSource]:
         """Return the official archive, and STG-NF's poses."""

@@ -22,6 +22,7 @@ from features.datasets.benchmarks.shanghaitech import (
     HEIGHT,
     VIDEO_FOLDERS,
     WIDTH,
+    ShanghaiTech,
     camera_of,
     find_first_videos,
 )
@@ -75,6 +76,7 @@ class ShanghaiTechWeak(WeakDataset):
     # list.
     published = OfficialCounts(238, 199, frames=141870, abnormal=7962)
     size, fps = (HEIGHT, WIDTH), FPS
+    _shared_roots = ShanghaiTech._shared_roots
 
     def data_sources(self) -> Sequence[DataSource]:
         """Return the official archive, which also has the masks, a page of features, and the missing lists."""

@@ -48,12 +48,28 @@ LIST_FOLDERS = (".", "scripts", "gt")
 _ARCHIVE = DataSource(
     "UBnormal.zip",
     "https://drive.google.com/file/d/1KbfdyasribAMbbKoBU1iywAhtoAt9QI0",
-    ("videos", "lists", "labels"),
+    ("videos", "labels"),
     folder="UBnormal",
     size=16_037_804_331,
     terms="CC BY-NC-ND 4.0",
     note="the link is from the README of lilygeorgescu/UBnormal",
 )
+_LISTS_URL = "https://raw.githubusercontent.com/lilygeorgescu/UBnormal/8c77642bb72615988ace0451b94ec42f8953a525/scripts"
+# In the order of download. One test list is first and the other last, so that an interruption shows.
+_LIST_DIGESTS = {
+    "normal_test_video_names.txt": "c5adc274b9551773d9c6ebf61e92b56749e69b3a5e6e02de3149303bf44291f8",
+    "normal_training_video_names.txt": "329813830c3fe5765ac35bb31a691b7ec69eb9c963174d14e643898aed59dd1e",
+    "abnormal_training_video_names.txt": "79bd655775a6a5c24dfa04220f969ebc11790dc293bdea441bbc74f5dd55f145",
+    "normal_validation_video_names.txt": "3112a825a325c900f5616c43837c7178bc087290eee35b9d544c61a332c85324",
+    "abnormal_validation_video_names.txt": "9de909b5aa35b99f372829efb57326586b99367752c3c150946ed587bc27d580",
+    "abnormal_test_video_names.txt": "da4f0655ebfbcbb3123e320d20a97ffbeb81288fcc0a3c784bb9036133877035",
+}
+_LISTS = [
+    DataSource(name, f"{_LISTS_URL}/{name}", ("lists",), sha256=digest, terms=_ARCHIVE.terms)
+    for name, digest in _LIST_DIGESTS.items()
+]
+# The authors' five sample videos are 720 pixels high, and 1080 to 1280 wide.
+_DEFAULT_SIZE = (720, 1280)
 SOURCE_ARRAYS = "frame arrays of STG-NF"
 # Counted in the split lists of lilygeorgescu/UBnormal and the ground truth of orhir/STG-NF @edb5f32.
 TOTALS = OfficialCounts(186, 211, frames=92640, abnormal=49650)
@@ -174,11 +190,16 @@ class UBnormal(PoseDataset):
         self.published = ((SUPERVISED_TOTALS if self.options.supervised else TOTALS),) if test else ()
         self._source, self._unlisted = "", 0
         self._scenes = SceneFiles()
+        self._assumes_size = False
 
     def data_sources(self) -> Sequence[DataSource]:
-        """Return the official archive, and STG-NF's poses. Supervised training on those needs the archive's masks."""
+        """Return the official archive and lists, and STG-NF's poses, whose folders define the split without lists.
+
+        Supervised training on those poses needs the archive's masks.
+        """
         only_masks = self.options.supervised and self._config_inputs == {"poses"}
-        return replace(_ARCHIVE, holds=("lists", "labels")) if only_masks else _ARCHIVE, _STGNF_POSES
+        lists = [] if "poses" in self._config_inputs else _LISTS
+        return replace(_ARCHIVE, holds=("labels",)) if only_masks else _ARCHIVE, *lists, _STGNF_POSES
 
     def find(self, root: Path) -> Mapping[str, PoseClip]:
         """Find the clips in the first base folder that has any: training clips, then scored clips, by name."""
@@ -209,22 +230,40 @@ class UBnormal(PoseDataset):
     def _parts(self, base: Path) -> dict[str, UBnormalSplit]:
         """Return clip name -> official split for existing clips, from the lists or else STG-NF's folders.
 
-        Raises DatasetError if there is neither.
+        Raises DatasetError if there is neither, or if only some of the lists were downloaded.
         """
         scenes = self._scenes
         listed = read_lists([self.options.lists] if self.options.lists else [base / name for name in LIST_FOLDERS])
+        if not (listed or scenes.parts or self.options.lists):
+            listed = read_lists([self.folder / name for name in LIST_FOLDERS])
         names = {*scenes.videos, *scenes.poses}
         parts = {name: part for name, part in {**scenes.parts, **listed}.items() if name in names}
         self._unlisted = len(names) - len(parts)
         if not parts:
             raise self._missing_data(
                 f"dataset {self.name!r}: found {len(names)} videos under {base}, but no list such as "
-                "normal_training_video_names.txt that defines the split; add the six lists from the archive's "
-                "scripts, or set lists: FOLDER",
+                "normal_training_video_names.txt that defines the split; add the six lists from the authors' "
+                "repository, or set lists: FOLDER",
                 "lists",
+                "poses",
                 folder=self.options.lists,
             )
+        if self._unlisted and not self.options.lists and listed == read_lists([self.folder]):
+            self._require_all_lists(base)
         return parts
+
+    def _require_all_lists(self, base: Path) -> None:
+        """Raise DatasetError if the root has only some lists, which would pass for a smaller split."""
+        present = [source._is_in(self.folder) for source in _LISTS]
+        # Beside the scenes, a user may have put only the lists of the splits that they want.
+        interrupted = present[0] and not present[-1]
+        if any(present) and not all(present) and (interrupted or base != self.folder):
+            raise self._missing_data(
+                f"dataset {self.name!r}: {self.folder} has {sum(present)} of the six lists, which leaves "
+                f"{format_count(self._unlisted, 'video')} without a split; add the others, or set lists: FOLDER to use "
+                "only these",
+                "lists",
+            )
 
     def _labels_of(self, names: Sequence[str]) -> dict[str, FrameLabels]:
         """Return the scored clips' labels from one source: the first complete one, or else the most complete."""
@@ -260,17 +299,14 @@ class UBnormal(PoseDataset):
         return len(list_instance_masks(clip.files["masks"])) if "masks" in clip.files else super().recorded_frames(clip)
 
     def picture_size(self, video_id: str) -> tuple[int, int]:
-        """Return the size of the instance masks, or else the option `size`. Raises DatasetError without either."""
+        """Return the size of the instance masks, or else the option `size`, or else 1280x720."""
         name = video_id.split("/", 1)[1]
         masks = list_instance_masks(self._scenes.annotations[name]) if name in self._scenes.annotations else []
         if masks:
             return read_mask_size(masks[0])
         if self.size is None:
-            raise DatasetError(
-                f"dataset {self.name!r}: {name} has neither a video nor instance masks, so its size is unknown; "
-                "set size: 1280x720"
-            )
-        return self.size
+            self._assumes_size = True
+        return self.size or _DEFAULT_SIZE
 
     def camera(self, video_id: str) -> str:
         """Return a clip's scene number. Each scene is rendered from one viewpoint."""
@@ -278,10 +314,14 @@ class UBnormal(PoseDataset):
         return match[1] if match else ""
 
     def notes(self) -> list[str]:
-        """Add notes on which labels are used, and on skipped videos."""
+        """Add notes on which labels are used, on an assumed frame size, and on skipped videos."""
         notes = super().notes()
         if self._source and self.options.labels != "none":
             notes.append(f"labels: {'abnormal objects of the archive' if self._source == 'tracks' else SOURCE_ARRAYS}")
+        if self._assumes_size:
+            notes.append(
+                "clips without a video or masks count as 1280x720, though widths vary; dataset.size sets another"
+            )
         if self._unlisted:
             notes.append(f"skipped {format_count(self._unlisted, 'video')} not named in any list")
         return notes

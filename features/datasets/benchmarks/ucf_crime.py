@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, ClassVar
 
@@ -27,6 +28,8 @@ NAME = r"[A-Za-z]+(?:_[A-Za-z]+)*_?\d+_x264"
 NORMAL_NAME = "Normal_Videos"
 # The authors' list, RTFM's, and UR-DMU's and VadCLIP's (one line for each of ten crops).
 TRAIN_LISTS = ("Anomaly_Train.txt", "ucf-i3d.list", "UCF_Train.list", "ucf_CLIP_rgb.csv")
+# The name of the downloaded list if an empty file has its own, since a download replaces nothing.
+_SPARE_TRAIN_LIST = "Anomaly_Train_complete.txt"
 # Files with frame counts come first (JSON, MIST's, UR-DMU's), then the authors' original and later file.
 ANNOTATIONS = (
     *("test_annotation.json", "Temporal_Anomaly_Annotation_New.txt", "UCF_Annotation.txt"),
@@ -98,13 +101,16 @@ class UcfCrime(WeakDataset):
     # Frame count from MIST's list, equal to that of henrryzh1/UR-DMU @40cfdf5. Abnormal frames use `official` counting.
     published = OfficialCounts(1610, 290, frames=1111808, abnormal=84338)
     size, fps = (240, 320), 30.0
+    _shared_roots: ClassVar[Mapping[str, str]] = {"lad2000/UCF_Crime": _ARCHIVE.folder}
 
     def data_sources(self) -> Sequence[DataSource]:
         """Return the archive, a page of features, and those lists of which the user has no variant."""
         folders = [self.options.lists] if self.options.lists else self.list_folders(self.root) if self.root else ()
+        name_is_taken = self.root is not None and _TRAIN_LIST._is_in(self.root)
+        train_list = replace(_TRAIN_LIST, name=_SPARE_TRAIN_LIST) if name_is_taken else _TRAIN_LIST
         # The annotation is last: without the training list, it would pass for a dataset of test videos.
-        lists = {_TRAIN_LIST: TRAIN_LISTS, _ANNOTATION: ANNOTATIONS}
-        return [_ARCHIVE, _FEATURES, *(source for source, names in lists.items() if not first_file(folders, names))]
+        lists = {train_list: _find_train_list(folders), _ANNOTATION: first_file(folders, ANNOTATIONS)}
+        return [_ARCHIVE, _FEATURES, *(source for source, path in lists.items() if path is None)]
 
     def list_folders(self, root: Path) -> Sequence[Path]:
         """Return the default list folders and those of the authors' archives."""
@@ -124,7 +130,7 @@ class UcfCrime(WeakDataset):
 
     def listed(self, places: Sequence[Path]) -> Sequence[WeakEntry]:
         """Read the training videos from a list, if there is one, and the test videos from an annotation file."""
-        train, test = first_file(places, TRAIN_LISTS), first_file(places, ANNOTATIONS)
+        train, test = _find_train_list(places), first_file(places, ANNOTATIONS)
         if test is None:
             return []
         training = [] if train is None else read_names(train, NAME)
@@ -149,10 +155,22 @@ class UcfCrime(WeakDataset):
         return Annotation(category, to_half_open(intervals, self.options.counting) or None)
 
     def notes(self) -> list[str]:
-        """Add a note if intervals are not counted in the official way."""
+        """Add notes if the training list is missing, or intervals are not counted in the official way."""
+        notes = super().notes()
+        if not any(entry.split == "train" for entry in self.entries.values()):
+            notes.append(
+                f"only test videos are listed, since {TRAIN_LISTS[0]} is missing, or empty as in the authors' "
+                f"archive; for the training videos, save {_TRAIN_LIST.url} in {self.options.lists or 'the root'}"
+            )
         if self.options.counting == "official" or self.options.labels == "none":
-            return super().notes()
-        return [*super().notes(), f"intervals are counted as {self.options.counting!r}, not in the official way"]
+            return notes
+        return [*notes, f"intervals are counted as {self.options.counting!r}, not in the official way"]
+
+
+def _find_train_list(folders: Sequence[Path]) -> Path | None:
+    """Return the first training list that has content. The one in the authors' archives has 0 bytes."""
+    paths = (folder / name for name in (*TRAIN_LISTS, _SPARE_TRAIN_LIST) for folder in folders)
+    return next((path for path in paths if path.is_file() and path.stat().st_size), None)
 
 
 def _official_folder(entry: WeakEntry) -> str:

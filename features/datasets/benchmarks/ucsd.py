@@ -1,10 +1,10 @@
 """UCSD Ped1 and Ped2 (Mahadevan et al., CVPR 2010), from the archive UCSD_Anomaly_Dataset.v1p2 or re-encoded."""
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Literal
+from typing import Any, ClassVar, Literal
 
 import numpy as np
 from PIL import Image
@@ -122,6 +122,7 @@ class Ucsd(NumberedBenchmark):
     """
 
     name = "ucsd"
+    _shared_roots: ClassVar[Mapping[str, str]] = {"lad2000/UCSDPed2": _ARCHIVE.folder}
     offers = UcsdOptions
     options: UcsdOptions
     layouts = (

@@ -7,6 +7,9 @@ from features.utils.formatting import format_count
 
 Name = TypeVar("Name", bound=Hashable)
 
+# A benchmark's folder may be a lab's shared copy, so the remedy must leave it as it is.
+ONE_COPY_ADVICE = "set 'root' to a folder that holds, or links to, only one of them"
+
 
 def choose_names(
     duplicates: Iterable[Sequence[Name]],

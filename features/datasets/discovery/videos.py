@@ -11,7 +11,7 @@ from itertools import compress
 from pathlib import Path
 from typing import Any
 
-from features.datasets.discovery._duplicates import choose_names, duplicate_notes
+from features.datasets.discovery._duplicates import ONE_COPY_ADVICE, choose_names, duplicate_notes
 from features.datasets.discovery._ids import video_id_of
 from features.datasets.discovery._links import LinkGuard, Visit, visit_root
 from features.datasets.discovery.file_types import COMMON_VIDEO_SUFFIXES, is_video, is_video_name, without_suffix
@@ -100,7 +100,7 @@ def find_clip_videos(folders: Iterable[Path], name: str) -> dict[str, Path]:
     ]
     for entry in entries:
         if entry.is_dir() and not is_image_folder(entry):
-            raise DatasetError(f"{entry}: the clip has no frames; unpack it again, or remove the folder")
+            raise DatasetError(f"{entry}: the clip has no frames; unpack it again, or rename the folder to skip it")
     return _by_clip((_name_of(entry, entry.is_dir()), entry) for entry in entries)
 
 
@@ -114,7 +114,7 @@ def _by_clip(pairs: Iterable[tuple[str, Path]]) -> dict[str, Path]:
     clips: dict[str, Path] = {}
     for name, path in pairs:
         if clips.setdefault(name, path) != path:
-            raise DatasetError(f"{clips[name]} and {path} are both clip {name}; remove one")
+            raise DatasetError(f"{clips[name]} and {path} are both clip {name}; {ONE_COPY_ADVICE}")
     return clips
 
 
@@ -299,16 +299,17 @@ def videos_by_name(root: Path, meant: Mapping[str, str] | None = None) -> dict[s
     if duplicates:
         one, other = sorted(chosen[duplicates[0]])[:2]
         others = f" (and {format_count(len(duplicates) - 1, 'more duplicate name')})" if len(duplicates) > 1 else ""
-        raise DatasetError(f"{one} and {other} are both video {duplicates[0]}; remove one{others}")
+        raise DatasetError(f"{one} and {other} are both video {duplicates[0]}{others}; {ONE_COPY_ADVICE}")
     return {name: paths[0] for name, paths in chosen.items()}
 
 
 def _best_matches(paths: Sequence[Path], folder: str) -> Sequence[Path]:
-    """Return the paths whose folders share the most words with `folder`."""
+    """Return the paths whose folders share the most words with `folder`; of those, the ones in `folder` itself."""
     if len(paths) < 2 or not folder:
         return paths
     words = [len(_split_words(folder) & _split_words(str(path.parent))) for path in paths]
-    return [path for path, number in zip(paths, words, strict=True) if number == max(words)]
+    best = [path for path, number in zip(paths, words, strict=True) if number == max(words)]
+    return [path for path in best if f"/{path.parent.as_posix()}".endswith(f"/{folder}")] or best
 
 
 def _split_words(text: str) -> set[str]:

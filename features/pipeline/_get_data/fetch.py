@@ -37,7 +37,7 @@ def add_source(source: DataSource, root: Path) -> None:
 def _verified(source: DataSource, path: Path) -> Path:
     if source._is_pinned and file_digest(path) != source.sha256:
         raise DatasetError(
-            f"{path} does not have the published SHA-256; move it away to download it again, or unpack it yourself"
+            f"{path} does not have the published SHA-256; rename it to download it again, or unpack it yourself"
         )
     return path
 

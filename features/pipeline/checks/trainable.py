@@ -88,7 +88,8 @@ def _missing_videos(run: Run, recipe: ModelRecipe, splits: Sequence[str]) -> str
     if "train" not in splits:
         return "is trained on the test videos, but there are none; " + ("put videos into test/" if own else "add them")
     if recipe.taught:
-        remedy = f"{LABEL_VIDEOS_ADVICE}, and the videos to score into test/" if own else OTHER_DATASET_ADVICE
+        for_benchmark = "add the training split" if run.dataset.classes else OTHER_DATASET_ADVICE
+        remedy = f"{LABEL_VIDEOS_ADVICE}, and the videos to score into test/" if own else for_benchmark
         return f"needs normal and abnormal training videos, but there are no training videos; {remedy}"
     problem = "all training videos are labelled abnormal" if present else "there are none"
     remedy = "put normal videos into train/ and the videos to score into test/" if own else "add the training split"

@@ -107,7 +107,7 @@ def test_ambiguous_duplicates_are_reported_once(tmp_path: Path) -> None:
         tmp_path / "Temporal_Anomaly_Annotation.txt", f"{ARSON}.mp4 Arson 5 10 -1 -1", "Abuse028_x264 Abuse 5 10 -1 -1"
     )
     layouts.files(tmp_path, *(f"{disk}/{name}.mp4" for disk in "ab" for name in (ARSON, "Abuse028_x264")))
-    with pytest.raises(DatasetError, match=r"are both video .*; remove one \(and 1 more duplicate name\)"):
+    with pytest.raises(DatasetError, match=r"are both video .* \(and 1 more duplicate name\); set 'root'"):
         UcfCrime(tmp_path, tmp_path / "work").videos()
 
 

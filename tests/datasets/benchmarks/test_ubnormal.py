@@ -126,10 +126,18 @@ def test_stgnf_arrays_are_inverted(tree: Path) -> None:
 
 
 def test_clips_without_videos_use_the_size_option(tree: Path) -> None:
-    with pytest.raises(DatasetError, match="its size is unknown; set size: 1280x720"):
-        open_dataset(tree).videos()
-    recordings = [video.recording for video in open_dataset(tree, size="1280x720").videos()]
-    assert recordings == [Recording(frames, 720, 1280, 30.0) for frames in (5, 4, 3)]
+    for options, width in (({}, 1280), ({"size": "1080x720"}, 1080)):
+        dataset = open_dataset(tree, **options)
+        assert any("count as 1280x720" in note for note in dataset.notes()) == (not options)
+        assert [video.recording for video in dataset.videos()] == [Recording(n, 720, width, 30.0) for n in (5, 4, 3)]
+
+
+@pytest.mark.parametrize(("kept", "videos"), [(("test",), 2), (("test", "training"), 3)])
+def test_the_lists_of_some_splits_may_be_beside_the_scenes(archive: Path, kept: tuple[str], videos: int) -> None:
+    for split in kept:
+        for path in list(archive.glob(f"scripts/*_{split}_*")):
+            path.rename(archive / path.name)
+    assert len(open_dataset(archive).videos()) == videos
 
 
 def test_size_comes_from_instance_masks(tree: Path) -> None:

@@ -143,7 +143,7 @@ def test_segment_archives_become_a_dataset(tree: Path) -> None:
 def test_duplicate_video_names_are_rejected(tree: Path) -> None:
     layouts.files(tree / "a", f"{ARREST}.mp4")
     layouts.files(tree / "b", f"{ARREST}.mp4")
-    with pytest.raises(DatasetError, match=f"are both video {ARREST}; remove one"):
+    with pytest.raises(DatasetError, match=f"are both video {ARREST}; set 'root'"):
         open_dataset(tree).videos()
 
 
