@@ -20,7 +20,7 @@ COMMANDS = [
         "detectors",
         "small_people",
     ),
-    *("xclip", "lbrspr_released", "summary lbrspr-no-flow"),
+    *("xclip", "smolvlm", "lbrspr_released", "summary lbrspr-no-flow"),
     *("false_alarms shanghaitech", "false_alarms avenue", "quiet_cameras", "large_store"),
     *("unusual ped2", "unusual shanghaitech", "unusual skeletons", "unusual plaza", "unusual plaza --no-networks"),
 ]
