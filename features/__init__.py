@@ -44,7 +44,8 @@ def _load_export(name: str) -> Any:
         return import_module("importlib.metadata").version("vad-features")
     if name in _LAZY_EXPORTS:
         return getattr(import_module(_LAZY_EXPORTS[name]), name)
-    raise AttributeError(f"module 'features' has no attribute {name!r}", name=name)
+    advice = "; use features.run(CONFIG).rows, or the command features runs --csv" if name == "runs" else ""
+    raise AttributeError(f"module 'features' has no attribute {name!r}{advice}", name=name)
 
 
 if not TYPE_CHECKING:  # type checkers would otherwise accept any attribute

@@ -122,7 +122,8 @@ class Windows(Dataset[Window]):
             self._files = [{kind: video.locations(kind) for kind in self.kinds} for video in given]
         elif given is None and isinstance(dataset, str) and kinds is not None:
             library = _open_library(store)
-            self.videos, self.kinds = _videos_of_split(library, dataset, split), tuple(kinds)
+            self.kinds = tuple(kinds)
+            self.videos = _videos_of_split(library, dataset, split, () if recipes else self.kinds)
             self._locate(library, dataset, recipes or {}, root, reader)
         else:
             raise TypeError("expected Windows(store, dataset, kinds), or Windows(videos, kinds) in a model")
@@ -245,7 +246,7 @@ class Bags(Dataset[dict[str, Any]]):
             self.videos, self._files = [*given], [video.locations(kind) for video in given]
         elif isinstance(dataset, str) and isinstance(kind, str):
             library = _open_library(store)
-            self.videos = _videos_of_split(library, dataset, split)
+            self.videos = _videos_of_split(library, dataset, split, () if recipe else (kind,))
             self._files = [
                 artifact_locations(library, library.read(dataset, each.id, kind, recipe)) for each in self.videos
             ]
@@ -298,9 +299,9 @@ def _video_label(video: VideoMetadata) -> int:
     return 1 if (video.labels == 1).any() else int(video.labels.min(initial=0))
 
 
-def _videos_of_split(library: Library, dataset: str, split: str | None) -> list[VideoMetadata]:
+def _videos_of_split(library: Library, dataset: str, split: str | None, kinds: Sequence[str]) -> list[VideoMetadata]:
     """Return the videos of a split, or all. Raises ConfigError for a split in the wrong case, such as `Test`."""
-    info = library.dataset(dataset)
+    info = library.dataset(dataset, kinds)
     videos = info.videos if split is None else info.split(split)
     if not videos and split not in (None, "train", "test"):
         problem = f"{dataset} has no split {split!r}; available: train, test, or None for all videos"

@@ -1,13 +1,17 @@
 """Render a video as a clip or stills, with a model's alarms and scores, or with one or all of its features."""
 
 import argparse
+import sys
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from features.cli.shared import arguments, stores
-from features.errors import ConfigError
+from features.errors import ConfigError, NotStored
+from features.utils.formatting import printable
 
 if TYPE_CHECKING:
+    from features.datasets.base import Video
     from features.store.library import Library
 
 EXAMPLE = """
@@ -25,7 +29,11 @@ IMAGE_KINDS = ("cubes", "clips")  # kinds rendered as a single image
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Add the command's options."""
-    parser.add_argument("video", metavar="DATASET/VIDEO", help="video to render, as listed by `features ls`")
+    parser.add_argument(
+        "video",
+        metavar="DATASET/VIDEO",
+        help="video to render, as listed by `features ls` or passed to features.compute",
+    )
     parser.add_argument(
         "--kind",
         choices=KINDS,
@@ -50,8 +58,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Write the clip or image and print its path."""
-    library = stores.open_library(args)
-    dataset, video = stores.split_video_name(library, args.video)
+    library, dataset, video = _find_video(args)
     kind = args.kind or _default_kind(library, dataset, video, args.model)
     suffix = ".png" if kind in IMAGE_KINDS else ".mp4"
     out = args.out or Path(f"{dataset}-{video.replace('/', '-')}-{kind}{suffix}")
@@ -73,9 +80,26 @@ def run(args: argparse.Namespace) -> int:
         from features.exchange.view.overlays import OverlayRequest
 
         drawing = OverlayRequest(library, dataset, video, kind, args.frames, args.joints, args.model)
-        drawing.write(out, lambda: stores.find_source_video(args, dataset, video))
+        drawing.write(out, lambda: _source_video(args, library, dataset, video))
     print(out)
     return 0
+
+
+def _find_video(args: argparse.Namespace) -> tuple["Library", str, str]:
+    """Return the library, dataset and video for a name, or else for a path that `features.compute` has read."""
+    from features.pipeline.compute_manifest import find_computed
+
+    library = stores.open_library(args)
+    with suppress(NotStored):
+        dataset, video = stores.split_video_name(library, args.video)
+        if video in library.videos(dataset):
+            return library, dataset, video
+    found = find_computed(library, Path(args.video), args.kind)
+    if found is None:  # the usual errors list the names that exist
+        return library, *stores.split_video_name(library, args.video)
+    computed, dataset, _ = found
+    print(printable(f"from features.compute: {dataset}, with {', '.join(computed.kinds(dataset))}"), file=sys.stderr)
+    return found
 
 
 def _source_numbers(library: "Library", dataset: str, video: str) -> list[int] | None:
@@ -90,6 +114,17 @@ def _source_numbers(library: "Library", dataset: str, video: str) -> list[int] |
     seconds = library.dataset(dataset)[video].seconds
     nearest = np.rint(np.interp(seconds, index.seconds, np.arange(index.frames))).astype(np.int64)
     return [int(number) for number in index.whole[nearest]]
+
+
+def _source_video(args: argparse.Namespace, library: "Library", dataset: str, video: str) -> "Video":
+    """Find the video's file. `features.compute` has no config to ask, but names a video by its path."""
+    from features.datasets.base import Video
+    from features.pipeline.compute_manifest import PROJECT
+
+    path = Path("/", video)
+    if not args.source and library.roots_of(dataset)[0].project == PROJECT and path.exists():
+        return Video(video, path, "test")
+    return stores.find_source_video(args, dataset, video)
 
 
 def _default_kind(library: "Library", dataset: str, video: str, model: str | None) -> str:

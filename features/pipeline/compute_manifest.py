@@ -9,6 +9,7 @@ from features.pipeline.ground_truth import video_metadata_json
 from features.pipeline.manifest import recipes_digest
 from features.pipeline.run import Run
 from features.store.digest import digest
+from features.store.library import Library
 from features.store.manifest import Manifest, new_manifest
 
 # These manifests get their own project. If the caller's folder became a project, it would no longer see the names of
@@ -19,7 +20,7 @@ RETRY_SECONDS = 0.05
 
 def add_to_manifest(run: Run) -> None:
     """Add a run's only video to the user's manifest for its recipes. Raises StoreError if that is not writable."""
-    video, store = run.videos[0].path.resolve().as_posix().lstrip("/"), run.store
+    video, store = _video_id(run.videos[0].path), run.store
     empty = new_manifest(Path(PROJECT), {}, {}, {}, "features.compute", recipes=recipes_digest(run.stages))
     dataset = f"{PROJECT}-{digest('manifest', [empty.owner, empty.recipes])[:8]}"
     empty = replace(empty, project=PROJECT, path=PROJECT, datasets={dataset: {}})
@@ -38,6 +39,20 @@ def add_to_manifest(run: Run) -> None:
                 store.write_root(empty.name, _with_video(current(), dataset, video, run))
                 return
         time.sleep(RETRY_SECONDS)
+
+
+def find_computed(library: Library, path: Path, kind: str | None) -> tuple[Library, str, str] | None:
+    """Return the library, dataset and ID of a computed video, in the newest manifest that has `kind`, or else any."""
+    if not path.exists() or PROJECT not in library.projects():
+        return None
+    computed, video = Library(library.store, PROJECT), _video_id(path)
+    datasets = [name for root in computed.roots for name, videos in root.datasets.items() if video in videos]
+    datasets = [name for name in datasets if kind in computed.kinds(name)] or datasets
+    return (computed, datasets[0], video) if datasets else None
+
+
+def _video_id(path: Path) -> str:
+    return path.resolve().as_posix().lstrip("/")
 
 
 def _with_video(manifest: Manifest, dataset: str, video: str, run: Run) -> Manifest:

@@ -139,10 +139,21 @@ def draw_boxes(frame: np.ndarray, boxes: np.ndarray, labels: Sequence[str] = (),
 
 
 def flow_to_rgb(flow: np.ndarray, limit: float | None = None) -> np.ndarray:
-    """Colour-code flow (h, w, 2) as RGB uint8 (h, w, 3): hue is direction, white is no motion, grey is NaN.
+    """Colour-code the flow of one frame: hue is direction, white is no motion, grey is NaN.
 
-    Colours saturate at a magnitude of `limit` pixels, which defaults to `flow_limit`.
+    Args:
+        flow: x and y in pixels, (2, h, w) as in the store, or (h, w, 2).
+        limit: The magnitude at which colours saturate. Defaults to the 99th percentile, but at least 0.5 pixels.
+
+    Returns:
+        An RGB image, uint8 (h, w, 3).
+
+    Raises:
+        ValueError: `flow` is not one frame.
     """
+    if flow.ndim != 3:
+        raise ValueError(f"flow has the shape {flow.shape}; pass one frame, (2, h, w) or (h, w, 2)")
+    flow = _components_last(flow)
     magnitude = np.hypot(flow[..., 0], flow[..., 1])
     finite = np.isfinite(magnitude)
     top = flow_limit(flow) if limit is None else limit
@@ -155,10 +166,17 @@ def flow_to_rgb(flow: np.ndarray, limit: float | None = None) -> np.ndarray:
 
 
 def flow_limit(flow: np.ndarray) -> float:
-    """Return the 99th percentile of flow magnitudes (..., 2), but at least 0.5 pixels so that noise stays pale."""
+    """Return the 99th percentile of flow magnitudes, but at least 0.5 pixels so that noise stays pale."""
+    flow = _components_last(flow)
     magnitude = np.hypot(flow[..., 0], flow[..., 1])
     finite = magnitude[np.isfinite(magnitude)]
     return max(0.5, float(np.percentile(finite, 99))) if finite.size else 0.5
+
+
+def _components_last(flow: np.ndarray) -> np.ndarray:
+    """Convert the store's (..., 2, h, w) to (..., h, w, 2). Flow that already ends in two components is kept."""
+    flow = np.asarray(flow)
+    return np.moveaxis(flow, -3, -1) if flow.shape[-1] != 2 and flow.shape[-3:-2] == (2,) else flow
 
 
 def wheel_legend(size: int, limit: float) -> np.ndarray:

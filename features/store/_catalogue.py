@@ -1,7 +1,7 @@
 """The names of a `Library`: its datasets, videos and features, and their keys. No artifact is opened here."""
 
 import json
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from functools import cached_property
 
 from features.errors import NotStored, StoreError
@@ -90,11 +90,12 @@ class Catalogue(SelectedManifests):
         )
         return NotStored(f"no dataset {dataset!r} in {self.store}{naming._suggestions(dataset, self.datasets())}{hint}")
 
-    def dataset(self, name: str) -> DatasetMetadata:
+    def dataset(self, name: str, kinds: Collection[str] = ()) -> DatasetMetadata:
         """Read the metadata of a dataset's videos: split, category, frame labels, size and timestamps.
 
         Args:
             name: Dataset name.
+            kinds: Feature names. If some of the selected configs have them all, the others are ignored.
 
         Returns:
             A mapping from video ID to metadata, in dataset order.
@@ -108,6 +109,7 @@ class Catalogue(SelectedManifests):
         manifests = [root for root in self.roots_of(name) if root.facts.get(name)]
         if not manifests:
             raise NotStored(f"no video metadata is stored for {name}; run its config again")
+        manifests = [root for root in manifests if {*kinds} <= {*root.features.get(name, ())}] or manifests
         if other := next((root for root in manifests if root.facts[name] != manifests[0].facts[name]), None):
             raise naming.ambiguity_error(f"the split or the frame sampling of {name!r}", [manifests[0], other])
         try:

@@ -44,6 +44,7 @@ __all__ = ["Artifact", "ArtifactWriter", "LazyArray", "open_writer", "read_artif
 FORMAT_VERSION = 1
 # Written only for artifacts with a `read_size`, which a reader of version 1 would ignore.
 RESIZED_FORMAT_VERSION = 2
+_MAX_DISPLAYED = 10  # arrays; a model may have hundreds
 
 
 class _ArrayBuffer:
@@ -302,6 +303,26 @@ class Artifact:
     def __repr__(self) -> str:
         return f"Artifact({redact(str(self.address))!r})"
 
+    def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
+        """List the arrays in IPython."""
+        if self._closed:
+            printer.text(f"{self!r}, closed")
+            return
+        names = self._readable_names
+        printer.text(f"Artifact {self.kind} {self.key[:12]}{' (untrained network)' if self.untrained else ''}")
+        for name in names[:_MAX_DISPLAYED]:
+            array = self[name]
+            printer.text(f"\n    [{name!r}]  {array.dtype} {array.shape} {array.units}".rstrip())
+        if len(names) > _MAX_DISPLAYED:
+            printer.text(f"\n    and {len(names) - _MAX_DISPLAYED} more in .names")
+
+    if not TYPE_CHECKING:  # type checkers would otherwise accept any attribute
+
+        def __getattr__(self, name: str) -> Any:
+            if name in ("shape", "dtype", "ndim"):
+                raise AttributeError(f"an artifact holds the arrays in its .names; use artifact[NAME].{name}")
+            return object.__getattribute__(self, name)
+
     def __enter__(self) -> Self:
         return self
 
@@ -378,6 +399,11 @@ class Artifact:
         """The array names, in the order in which they were written."""
         return tuple(self.meta["leaves"])
 
+    @property
+    def _readable_names(self) -> tuple[str, ...]:
+        """The stored arrays, and the one that is decoded from them."""
+        return ("frames", *self.names) if self.kind == "frames" and "data" in self.names else self.names
+
     def __getitem__(self, name: str) -> LazyArray:
         """Open an array in physical units.
 
@@ -437,9 +463,11 @@ class Artifact:
     def _lazy(self, name: str, raw: bool) -> LazyArray:
         """Return a lazy view of an array: its stored values if `raw`, otherwise physical ones."""
         if name not in self.names:
-            if name == self.kind == "frames" and "data" in self.names and not raw:
+            available = self.names if raw else self._readable_names
+            if name in available:
                 return JpegFrames(self, name, raw)
-            raise KeyError(f"{self.kind} has no array {name!r}; available: {', '.join(self.names)}")
+            advice = "" if isinstance(name, str) else "; choose one before its rows, as in artifact[NAME][3]"
+            raise KeyError(f"{self.kind} has no array {name!r}; available: {', '.join(available)}{advice}")
         array = LazyArray(self, name, raw)
         # The version is tested first, because reading the spec of a remote array costs a request.
         may_be_resized = not raw and self.meta.get("format_version") == RESIZED_FORMAT_VERSION

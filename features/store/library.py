@@ -7,7 +7,7 @@ import json
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from features.errors import NotStored, StoreError
 from features.store import naming
@@ -71,6 +71,13 @@ class Library(Catalogue):
 
     def __repr__(self) -> str:
         return f"Library({str(self.store)!r})"
+
+    if not TYPE_CHECKING:  # type checkers would otherwise accept any attribute
+
+        def __getattr__(self, name: str) -> Any:
+            if name == "runs":
+                raise AttributeError("a Library has no 'runs'; use features.run(CONFIG).rows, or features runs --csv")
+            return object.__getattribute__(self, name)
 
     def variants(self, dataset: str, video: str, kind: str) -> list[Variant]:
         """List the stored variants of a video's feature, including those from earlier versions of a config.

@@ -1,8 +1,8 @@
 """Ragged tables with named columns and any number of rows per frame, used for boxes, poses and tracks."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
@@ -20,7 +20,8 @@ _CHUNK_ROWS = 65_536
 class Table:
     """An in-memory ragged table, such as the boxes of all frames of a video. Returned by `Artifact.table`.
 
-    `len(table)` is the total number of rows.
+    `len(table)` is the total number of rows. Iterating yields each row as a dict of its `frame` and its columns, so
+    `pandas.DataFrame(table)` works.
 
     Attributes:
         values: The rows of all frames, (n, columns). float32, or float64 for values imported from precomputed files.
@@ -39,6 +40,14 @@ class Table:
 
     def __len__(self) -> int:
         return len(self.values)
+
+    def __iter__(self) -> Iterator[dict[str, float]]:
+        for frame, row in zip(self.frame_numbers().tolist(), self.values, strict=True):
+            yield {"frame": frame, **dict(zip(self.columns, row.tolist(), strict=True))}
+
+    def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
+        """Summarise the table in IPython."""
+        printer.text(f"Table of {len(self):,} rows in {self.frames:,} frames: {', '.join(self.columns)}")
 
     def frame(self, i: int) -> Array:
         """Select the rows of one frame.
