@@ -86,7 +86,7 @@ def test_slow_features_are_not_calibrated_and_get_a_cheaper_choice(tmp_path, mon
     run = inspect_run(Lab(tmp_path).config(features=features, models=[]))
     monkeypatch.setattr(calibration.subprocess, "run", lambda *_, **__: pytest.fail("started a measurement"))
     assert not calibration.measure_speeds(run)
-    assert re.search(r"flow takes about \d+ hours; .* set flow: dis", brief_plan(run))
+    assert re.search(r"set variant: tsn\n.*flow takes about \d+ hours; .* set flow: dis", brief_plan(run))
 
 
 @pytest.mark.parametrize("models", [[], ["stgnf"]])

@@ -90,10 +90,10 @@ def follow(line, config):
         setting, _, places = step.partition(" under ")
         if step == "remove all flow settings":
             del features["flow"]
-        elif places or not settings(setting).keys() & {*names("feature"), "published"}:
+        elif places or not settings(setting).keys() & set(names("feature")):
             for name in (places or subject).split(" and "):
                 add_options(features, name, settings(setting))
-        elif not step.startswith("published"):
+        else:
             features |= settings(setting)
     return config.model_copy(update={"features": features})
 
@@ -109,10 +109,10 @@ def test_every_advised_setting_resolves(name, advise):
         assert resolve(follow(line, config), open_dataset(config).name).frozen() != stages.frozen()
 
 
-def test_two_stream_clips_get_three_remedies_for_tvl1(advise):
+def test_two_stream_clips_get_two_remedies_for_tvl1(advise):
     text = "\n".join(advise(load_config(find_config_file("lad")))[1])
     assert "set flow: dis, and flow: {backend: dis} under clips and clips-flow\n" in text
-    assert "set stream: rgb under clips and clips-flow" in text and "run denseflow, and set flow: import" in text
+    assert "set stream: rgb under clips and clips-flow" in text and "variant: tsn" not in text
 
 
 def test_a_cheaper_flow_keeps_the_papers_pairing(advise):

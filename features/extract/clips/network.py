@@ -11,6 +11,7 @@ import numpy as np
 from features.errors import ConfigError, MissingWeights, SourceError
 from features.extract._costs import CLIP_SECONDS
 from features.extract.clips._coverage import crop_note
+from features.extract.clips._flow_scale import flow_scale_note
 from features.extract.clips.backend import ClipBackend, ClipBackendRecipe
 from features.extract.clips.batches import clip_batches, prefetch
 from features.extract.clips.clip_indices import ClipIndices, split_into_clips
@@ -152,8 +153,8 @@ class NetworkRecipe(ClipBackendRecipe):
         return float(CLIP_SECONDS * frames / 16 * pixels * clips * self.crops * len(view.streams))
 
     def plan_notes(self, height: int, width: int) -> tuple[str, ...]:
-        """Note a centre crop that discards much of the frame."""
-        return crop_note(self.view, height, width)
+        """Note a centre crop that discards much of the frame, and flow vectors that are too long."""
+        return crop_note(self.view, height, width) + flow_scale_note(self.view, height, width)
 
     def batch_size(self, machine: Machine, length: int) -> int:
         """Return the number of crops per forward pass for clips of this length."""

@@ -57,6 +57,7 @@ class ClipPreset:
     source   where the settings come from
     remark   caveats for comparisons with the authors' precomputed features
     missing  why the features cannot be computed, or "" if they can
+    flow_side  the longer side of the frames on which the authors computed and quantised flow, if it is known
     """
 
     backend: str
@@ -66,6 +67,7 @@ class ClipPreset:
     network: Mapping[str, Any] = field(default_factory=dict)
     vectors: Mapping[str, Any] = field(default_factory=lambda: TVL1)
     missing: str = ""
+    flow_side: int | None = None
 
 
 PRESETS: dict[str, ClipPreset] = {
@@ -89,7 +91,8 @@ PRESETS: dict[str, ClipPreset] = {
     "piergiaj": ClipPreset(
         "i3d",
         source="piergiaj/pytorch-i3d @05783d1, charades_dataset_full.py, extract_features.py",
-        remark="up to 1600 frames are one input, with an embedding every 8 frames; the authors used 24 fps",
+        remark="up to 1600 frames are one input, with an embedding every 8 frames; the authors used 24 fps, and "
+        "Charades' frames, whose longer side is 320",
         view={
             "length": None,
             "stride": None,
@@ -100,13 +103,16 @@ PRESETS: dict[str, ClipPreset] = {
             "flow": STORED_FLOW | {"resize": {"rule": "at-least", "size": 224, "filter": "cv2-bilinear"}},
         },
         network={"variant": "slash", "pooling": "steps"},
+        flow_side=320,  # the README of Charades gives this size for RGB, and says that flow was computed likewise
     ),
     "arnet-released": ClipPreset(
         "i3d",
         source="wanboyang/anomly_feature.pytorch @0336965",
-        remark="keeps the original's defects (raw 0..255 values, flow x in place of y), but not its JPEG step",
+        remark="keeps the original's defects (raw 0..255 values, flow x in place of y), but not its JPEG step; the "
+        "authors computed flow at 320 x 240 (thread 9)",
         view={**ARNET, **RAW, "flow": STORED_FLOW | {"components": "xx", "mean": 0.0, "std": 1.0}},
         network={"variant": "port_old"},
+        flow_side=320,
     ),
     "arnet-fixed": ClipPreset(
         "i3d",
@@ -114,6 +120,7 @@ PRESETS: dict[str, ClipPreset] = {
         remark="values in -1..1 and flow x, y; differs from the released features and was never published",
         view={**ARNET, **PLUS_MINUS_ONE, "flow": STORED_FLOW},
         network={"variant": "port_old"},
+        flow_side=320,
     ),
     "rtfm": ClipPreset(
         "resnet50-i3d",

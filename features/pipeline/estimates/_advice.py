@@ -11,7 +11,7 @@ from features.extract.runtime._precision import cpu_has_bfloat16
 from features.extract.runtime.gpus import resolves_to_gpu
 from features.models.arnet.recipe import ArNetRecipe
 from features.models.folds import FoldsRecipe
-from features.pipeline.estimates._cheaper_features import cheaper_setting, flow_alternatives
+from features.pipeline.estimates._cheaper_features import cheaper_setting, faster_variant, flow_alternatives
 from features.pipeline.estimates.forecast import Forecast
 from features.pipeline.estimates.sizes import feature_bytes, sampled_sizes
 from features.pipeline.estimates.steps import StepsEstimate
@@ -80,6 +80,7 @@ def cheaper_choices(forecast: Forecast, steps: StepsEstimate) -> Iterator[str]:
     parts = sorted(_parts(forecast, steps), reverse=True)
     slowest = [part for rank, part in enumerate(parts) if part.seconds > TRIAL_SECONDS * (2 if rank else 0.25)]
     for part in slowest:
+        yield from faster_variant(forecast.run, part.name)
         if part.rounding:
             yield f"{part.name}: for a run that may be quicker and differs only in rounding, set {part.rounding}"
     for part in slowest:

@@ -10,6 +10,7 @@ from features.config.resolve import resolve
 from features.errors import FeaturesError
 from features.extract._costs import LOWER_FRAME_RATE
 from features.extract.clips.network import NetworkRecipe
+from features.extract.flow.tvl1 import Tvl1Recipe
 from features.extract.pretrained.weights import allow_missing_weights
 from features.pipeline.run import Run
 
@@ -32,16 +33,21 @@ def cheaper_setting(run: Run, name: str) -> str:
     return choice if entry is None or _resolves(run, entry[1], entry[2]) else ""
 
 
+def faster_variant(run: Run, name: str) -> Iterator[str]:
+    """Yield the advice to use a fast variant, if the feature `name` is OpenCV's TV-L1."""
+    recipe = run.stages.features.get(name)
+    if type(recipe) is Tvl1Recipe and recipe.variant == "opencv":  # a subclass may have its own algorithm
+        yield f"{name}: for TV-L1 that is about 20 times as fast, set variant: tsn"
+
+
 def flow_alternatives(run: Run, name: str) -> Iterator[str]:
-    """Yield the ways to avoid computing the feature `name`, if it is the flow of a two-stream network."""
+    """Yield the way to avoid computing the feature `name`, if it is the flow of a two-stream network."""
     stages, streams = run.stages, _flow_streams(run, name)
     if not streams:
         return
     readers = [each for each in stages.features if name in stages.reads(each).values()]
     if len(readers) == len(streams) and not any(name in model.reads.values() for model in stages.models):
         yield f"{name}: to do without it, set stream: rgb under {' and '.join(streams)}, and remove all flow settings"
-    if (program := getattr(stages.feature(name), "_gpu_program", "")) and _resolves(run, "flow", "import"):
-        yield f"{name}: to compute it on a GPU, run {program}, and set flow: import, and published: {{flow: FOLDER}}"
 
 
 def _flow_streams(run: Run, name: str) -> dict[str, NetworkRecipe]:

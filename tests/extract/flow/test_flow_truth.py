@@ -22,6 +22,8 @@ BOUNDS = [
     ({"backend": "dis", "quality": "fast"}, 0.25, 1.7),
     ({"backend": "dis", "quality": "medium"}, 0.2, 1.2),
     ({"backend": "tvl1"}, 0.15, 1.0),
+    ({"backend": "tvl1", "variant": "tsn"}, 0.08, 0.8),
+    ({"backend": "tvl1", "variant": "denseflow"}, 0.08, 0.8),
     pytest.param("raft-small", 0.2, 2.2, marks=pytest.mark.shared),
 ]
 
@@ -33,7 +35,9 @@ def frame(truth, number):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("choice", "everywhere", "moving"), BOUNDS, ids=["ultrafast", "fast", "medium", "tvl1", "raft-small"]
+    ("choice", "everywhere", "moving"),
+    BOUNDS,
+    ids=["ultrafast", "fast", "medium", "tvl1", "tsn", "denseflow", "raft-small"],
 )
 def test_end_point_error_is_within_bounds(tmp_path, request, record_property, choice, everywhere, moving):
     folders = () if isinstance(choice, dict) else (request.getfixturevalue("shared") / "weights",)
