@@ -85,7 +85,7 @@ def _compile_variant(variant: str) -> Any:
         from features.extract.flow._tvl1.pyramid import VARIANTS
     except ImportError as error:  # numba rejects a NumPy that is newer than itself
         raise _numba_error(variant, f"does not load ({' '.join(str(error).split())})") from None
-    blank = np.zeros((Tvl1Backend.min_side, Tvl1Backend.min_side), np.uint8)
+    blank = np.zeros((32, 32), np.uint8)  # has several levels, so every kernel runs
     VARIANTS[variant].calc(blank, blank)
     return VARIANTS[variant]
 

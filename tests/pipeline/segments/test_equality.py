@@ -161,6 +161,12 @@ def test_flow_stored_at_its_working_size(tmp_path: Path, monkeypatch: pytest.Mon
     assert seen["flow"] and seen["cubes"]
 
 
+@pytest.mark.parametrize("variant", ["tsn", "denseflow"])
+def test_compiled_tvl1(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, variant: str) -> None:
+    monkeypatch.setattr(f"{__name__}.random_features", lambda rng: {"flow": {"backend": "tvl1", "variant": variant}})
+    assert compare_all(tmp_path, 0, ["h264.mp4"])["flow"]
+
+
 def test_elastic_cubes_in_segments_shorter_than_their_context(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     class ManySegments(random.Random):
         def randint(self, a: int, b: int) -> int:

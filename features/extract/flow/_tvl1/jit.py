@@ -11,7 +11,7 @@ from typing import Any, TypeVar, cast
 import numpy as np
 from llvmlite import ir
 from numba import njit, types
-from numba.extending import intrinsic
+from numba.extending import intrinsic, register_jitable
 
 FunctionT = TypeVar("FunctionT", bound=Callable[..., Any])
 Float4 = tuple[np.float32, np.float32, np.float32, np.float32]
@@ -22,13 +22,13 @@ OPTIONS = {"error_model": "numpy", "no_cfunc_wrapper": True}
 
 
 def kernel(function: FunctionT) -> FunctionT:
-    """Compile a function at its first call. It releases the GIL."""
+    """Compile a function at its first call. It releases the GIL, so threads scale if calls are few and long."""
     return cast(FunctionT, njit(nogil=True, **OPTIONS)(function))
 
 
 def inlined(function: FunctionT) -> FunctionT:
     """Compile a function into the kernels that call it."""
-    return cast(FunctionT, njit(forceinline=True, **OPTIONS)(function))
+    return cast(FunctionT, register_jitable(forceinline=True, **OPTIONS)(function))
 
 
 @inlined

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 import cv2
 import numpy as np
 
+from features.extract.flow._tvl1.jit import inlined, kernel
 from features.extract.flow._tvl1.solver import refine_flow
 
 MAX_LEVELS = 5
@@ -38,8 +39,10 @@ class PyramidTvl1:
     def upscale_flow(self, flow: np.ndarray, height: int, width: int) -> np.ndarray:
         """Convert flow (2, rows, columns) to the size and the pixels of the next finer level."""
         _, rows, columns = flow.shape
-        wide = resample(flow * np.float32(self.zoom), -1, width, columns / width)
-        return resample(wide, -2, height, rows / height)
+        finer = np.empty((2, height, width), np.float32)
+        for plane, out in zip(np.multiply(flow, self.zoom, order="C"), finer, strict=True):
+            resample(plane, out, rows / height, columns / width)
+        return finer
 
 
 def downscale_gaussian(image: np.ndarray) -> np.ndarray:
@@ -49,24 +52,32 @@ def downscale_gaussian(image: np.ndarray) -> np.ndarray:
 
 def downscale_bilinear(image: np.ndarray) -> np.ndarray:
     """Shrink an image to 0.8 of its size without blurring, as OpenCV 4 does."""
-    height, width = (round(side / BILINEAR_ZOOM) for side in image.shape)
-    short = resample(image.astype(np.float32, copy=False), -2, height, BILINEAR_ZOOM)
-    return resample(short, -1, width, BILINEAR_ZOOM)
+    smaller = np.empty([round(side / BILINEAR_ZOOM) for side in image.shape], np.float32)
+    resample(np.ascontiguousarray(image, np.float32), smaller, BILINEAR_ZOOM, BILINEAR_ZOOM)
+    return smaller
 
 
-def resample(images: np.ndarray, axis: int, length: int, step: float) -> np.ndarray:
-    """Interpolate the rows (axis -2) or columns (-1) linearly, at `length` positions that are `step` apart.
+@kernel
+def resample(image: np.ndarray, out: np.ndarray, step_y: float, step_x: float) -> None:
+    """Fill `out` by bilinear interpolation, reading its pixel i at i * step.
 
     The first pixels coincide, as in OpenCV's CUDA resize. `cv2.resize` aligns the images' edges instead.
     """
-    fraction, whole = np.modf(np.arange(length, dtype=np.float32) * np.float32(step))
-    index = whole.astype(np.intp)
-    before: np.ndarray = images.take(index, axis, mode="clip")
-    rise = images.take(index + 1, axis, mode="clip")
-    rise -= before  # in place, since fresh memory costs more than the arithmetic
-    rise *= fraction if axis == -1 else fraction[:, None]
-    before += rise
-    return before
+    for y in range(out.shape[0]):
+        top, bottom, down = linear_taps(y, step_y, image.shape[0])
+        for x in range(out.shape[1]):
+            left, right, across = linear_taps(x, step_x, image.shape[1])
+            at_left = image[top, left] + (image[bottom, left] - image[top, left]) * down
+            at_right = image[top, right] + (image[bottom, right] - image[top, right]) * down
+            out[y, x] = at_left + (at_right - at_left) * across
+
+
+@inlined
+def linear_taps(pixel: int, step: float, length: int) -> tuple[np.uint64, np.uint64, np.float32]:
+    """Return the indices on both sides of pixel * step, and the weight of the second."""
+    position = np.float32(pixel) * np.float32(step)
+    before = int(position)
+    return np.uint64(before), np.uint64(min(before + 1, length - 1)), position - np.float32(before)
 
 
 VARIANTS = {"tsn": PyramidTvl1(downscale_gaussian, 2.0), "denseflow": PyramidTvl1(downscale_bilinear, BILINEAR_ZOOM)}

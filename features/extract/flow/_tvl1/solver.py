@@ -28,14 +28,16 @@ def refine_flow(i0: np.ndarray, i1: np.ndarray, flow: np.ndarray) -> np.ndarray:
     u = np.zeros((height, 2, width + 1), np.float32)
     px = np.zeros((height, 2, width + 1), np.float32)
     py = np.zeros((height + 1, 2, width), np.float32)
+    change = np.zeros(width, np.float32)
     u[:, :, :width] = flow.swapaxes(0, 1)
     data_term = DataTerm(i0, i1)
     for _ in range(WARPS):
-        minimise(u, px, py, data_term.linearise(u))
+        minimise(u, px, py, data_term.linearise(u), change)
     return u[:, :, :width].swapaxes(0, 1)
 
 
-def minimise(u: np.ndarray, px: np.ndarray, py: np.ndarray, data: np.ndarray) -> None:
+@kernel
+def minimise(u: np.ndarray, px: np.ndarray, py: np.ndarray, data: np.ndarray, change: np.ndarray) -> None:
     """Iterate until equation 5 holds.
 
     OpenCV's CUDA code tests it only after an even number of iterations, and skips the next k tests after a change of
@@ -43,18 +45,27 @@ def minimise(u: np.ndarray, px: np.ndarray, py: np.ndarray, data: np.ndarray) ->
     """
     height, _, width = data.shape
     tolerance = EPSILON**2 * height * width
-    remaining, count = MAX_ITERATIONS, 2
+    remaining, excess = MAX_ITERATIONS, 0.0
     while remaining:
-        change = np.zeros(width, np.float32)
+        count = min(2 * int(excess / 2) + 2, remaining)
         iterate(u, px, py, data, change, count)
-        excess = float(change.sum(dtype=np.float64)) / tolerance
+        excess = drain(change) / tolerance
         if excess <= 1:
             return
         remaining -= count
-        count = min(2 * int(excess / 2) + 2, remaining)
 
 
-@kernel
+@inlined
+def drain(change: np.ndarray) -> float:
+    """Return the sum of `change`, and reset it."""
+    total = 0.0
+    for x in range(len(change)):
+        total += change[x]
+        change[x] = 0
+    return total
+
+
+@inlined
 def iterate(u: np.ndarray, px: np.ndarray, py: np.ndarray, data: np.ndarray, change: np.ndarray, count: int) -> None:
     """Run `count` iterations, and add the last one's squared change of u to `change`.
 

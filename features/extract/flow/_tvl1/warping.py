@@ -1,6 +1,5 @@
 """Bicubic warping of the second image, and the linearised residual that it gives (equation 1)."""
 
-import cv2
 import numpy as np
 
 from features.extract.flow._tvl1.jit import HALF, ONE, ZERO, Float4, add_scaled, clip, inlined, kernel
@@ -17,7 +16,9 @@ class DataTerm:
 
     def __init__(self, i0: np.ndarray, i1: np.ndarray) -> None:
         height, width = i0.shape
-        self._i0, self._texture = i0, make_texture(i1)
+        self._i0 = i0
+        self._texture = np.empty((height + 2 * BORDER, width + 2 * BORDER), TEXEL)
+        fill_texture(i1, self._texture)
         self._planes = np.empty((height, 4, width), np.float32)
         self._taps = np.empty((2, width), np.uint32)
         self._weights = np.empty((2, 4, width), np.float32)
@@ -29,12 +30,26 @@ class DataTerm:
         return self._planes
 
 
-def make_texture(image: np.ndarray) -> np.ndarray:
-    """Interleave an image with its central differences, as `TEXEL`s inside a replicated `BORDER`."""
-    dx = cv2.Sobel(image, -1, 1, 0, ksize=1, scale=0.5, borderType=cv2.BORDER_REPLICATE)
-    dy = cv2.Sobel(image, -1, 0, 1, ksize=1, scale=0.5, borderType=cv2.BORDER_REPLICATE)
-    grey, dx, dy = (cv2.copyMakeBorder(plane, *[BORDER] * 4, cv2.BORDER_REPLICATE) for plane in (image, dx, dy))
-    return np.asarray(cv2.merge([grey, dx, dy, grey])).view(TEXEL)[:, :, 0]
+@kernel
+def fill_texture(image: np.ndarray, texture: np.ndarray) -> None:
+    """Interleave an image with its central differences, inside a replicated `BORDER`."""
+    height, width = image.shape
+    for row in range(height + 2 * BORDER):
+        above, y, below = neighbours(row - BORDER, height)
+        for column in range(width + 2 * BORDER):
+            left, x, right = neighbours(column - BORDER, width)
+            texel = texture[row, column]
+            texel.grey = image[y, x]
+            texel.dx = HALF * (image[y, right] - image[y, left])
+            texel.dy = HALF * (image[below, x] - image[above, x])
+            texel.padding = ZERO
+
+
+@inlined
+def neighbours(index: int, length: int) -> tuple[np.uint64, np.uint64, np.uint64]:
+    """Return the nearest valid index between its valid neighbours. Unsigned indices need no test for negatives."""
+    index = min(max(index, 0), length - 1)
+    return np.uint64(max(index - 1, 0)), np.uint64(index), np.uint64(min(index + 1, length - 1))
 
 
 @kernel
