@@ -24,6 +24,9 @@ only:
   ucf_crime:
     models: [{name: lad, unknown: abnormal}, arnet]
   avenue: &folds  # only the test videos have anomalies
-    models: [{name: lad, folds: 2}, {name: arnet, folds: 2}]
+    features:
+      motion: {backend: dis, noise_gate: true, thumbnails: 120}  # for the strongest baselines
+    models: &two_folds [{name: lad, folds: 2}, {name: arnet, folds: 2}]
   ucsd: *folds
-  shanghaitech: *folds
+  shanghaitech:
+    models: *two_folds

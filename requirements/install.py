@@ -42,7 +42,7 @@ def main(build: str) -> int:
     if build not in BUILDS:
         print(f"unknown build TORCH={build}; use one of {', '.join(BUILDS)}", file=sys.stderr)
         return 2
-    first = "setting up .venv (first run only): 600 MB to download, 2.3 GB on disk, a few minutes"
+    first = "setting up .venv (first run only): 660 MB to download, 2.5 GB on disk, a few minutes"
     print("updating .venv" if is_installed("vad-features") else first, flush=True)
     error = (
         install_lock("base")

@@ -21,7 +21,7 @@ from features.recipe import Context
 from features.utils._packages import OPENCV, TVL1, require_opencv
 
 PACKAGE = OPENCV
-# CPU seconds per megapixel on videos from fixed cameras, as measured by `bench/tvl1.py`.
+# CPU seconds per megapixel on videos from fixed cameras. `bench/tvl1.py` measures them.
 _OPENCV_SECONDS = 8.0
 _NUMBA_SECONDS = {"tsn": 0.4, "denseflow": 0.7}
 
