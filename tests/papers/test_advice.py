@@ -90,6 +90,7 @@ def follow(line, config):
         setting, _, places = step.partition(" under ")
         if step == "remove all flow settings":
             del features["flow"]
+            features["clips"] = tuple({key: each[key] for key in each if key != "flow"} for each in features["clips"])
         elif places or not settings(setting).keys() & set(names("feature")):
             for name in (places or subject).split(" and "):
                 add_options(features, name, settings(setting))
