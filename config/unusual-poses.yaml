@@ -6,7 +6,6 @@ dataset: trajectories
 work: work/unusual-poses/{dataset}
 
 features:
-  poses: import
   tracks: import
 
 models: [unusual]
@@ -14,6 +13,8 @@ models: [unusual]
 only:
   trajectories:
     options: {frames: hr}
+    default_features:
+      poses: import
   poselift:
-    features:
+    default_features:
       poses: {backend: import, provenance: poselift, unpadded: sort, axes: yx}

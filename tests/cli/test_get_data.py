@@ -308,3 +308,9 @@ class TestArchives:
         monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=3))
         with pytest.raises(NoSpace, match="are free"):
             add_source(OWN, ROOT)
+
+
+def test_a_shared_folder_is_named(plan):
+    write_video(Path("data/shanghaitech/training/videos/01_001.avi"), frames=3)
+    assert videos(result := plan(dataset="shanghaitech-hr")) == 1 and "using data/shanghaitech," in result[2]
+    assert "using" not in plan(dataset="shanghaitech")[2]

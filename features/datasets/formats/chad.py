@@ -83,16 +83,19 @@ def _read_poses(path: Path) -> PoseFile:
 
 
 def _misplaced_poses(people: People) -> list[str]:
-    """Return a warning if the centres of most poses are outside their boxes."""
+    """Return a warning if the centres of most poses are outside their boxes, or fit PoseLift's convention better."""
     extents = keypoint_boxes(people.keypoints)
     visible = extents.any(axis=1)
     centres, boxes = (extents[visible, :2] + extents[visible, 2:]) / 2, people.boxes[visible]
     outside = ((centres < boxes[:, :2]) | (centres > boxes[:, 2:4])).any(axis=1)
+    # Corners that are read as a size give a box so large that it may hold the transposed pose by chance.
+    offsets = np.linalg.norm(centres - (boxes[:, :2] + boxes[:, 2:4]) / 2, axis=1)
+    offsets_as_poselift = np.linalg.norm(centres[:, ::-1] - boxes[:, 2:4] / 2, axis=1)
+    could_be_corners = (boxes[:, 2:4] > 2 * boxes[:, :2]).all(axis=1)
+    outside |= could_be_corners & (2 * offsets_as_poselift < offsets)
     if 2 * outside.sum() <= len(outside):
         return []
-    return [
-        "most poses lie outside their boxes, which were read as x, y, width, height; for PoseLift, use its JSON files"
-    ]
+    return ["most poses lie outside their boxes (x, y, width, height) or off-centre; for PoseLift, use its JSON files"]
 
 
 def _numbered(mapping: Any, where: str, what: str) -> dict[int, Any]:

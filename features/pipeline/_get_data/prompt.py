@@ -13,6 +13,8 @@ from features.utils.formatting import printable
 
 def inspect_with_data(config: Config, agreed: bool) -> Run:
     """Inspect a run, after adding the files that its dataset lacks. It prompts unless the user has `agreed`."""
+    if config.root is None and (root := config._find_root()) not in (None, config._default_root):
+        print(f"using {root}, the folder of another split of this dataset's archive", file=sys.stderr)
     while True:  # a file that has been added is not offered again
         try:
             return inspect_run(config)

@@ -75,9 +75,13 @@ def test_other_values_must_be_finite(tmp_path, name, change):
         detect(path).read(path)
 
 
-@pytest.mark.parametrize(("box", "warnings"), [([90, 890, 30, 30], 0), ([890, 90, 920, 120], 1)])
-def test_a_pickle_whose_poses_are_outside_their_boxes_gets_a_warning(tmp_path, box, warnings):
-    (path := tmp_path / "1_1.pkl").write_bytes(pickle.dumps({0: {1: [box, np.array(JOINTS)]}}))
+@pytest.mark.parametrize(
+    ("box", "shift", "warnings"),
+    [([90, 890, 30, 30], 0, 0), ([890, 90, 920, 120], 0, 1), ([890, 890, 920, 920], 800, 1)],
+)
+def test_a_pickle_whose_poses_are_outside_their_boxes_gets_a_warning(tmp_path, box, shift, warnings):
+    joints = np.reshape(JOINTS, (17, 3)) + np.array([shift, 0, 0])
+    (path := tmp_path / "1_1.pkl").write_bytes(pickle.dumps({0: {1: [box, joints]}}))
     assert ["use its JSON files" in remark for remark in detect(path).load(path).remarks] == [True] * warnings
 
 
