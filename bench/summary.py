@@ -2,6 +2,7 @@
 
     python -m bench.summary --folder /tmp/kept   # everything; resumes if it is interrupted
     python -m bench.summary events plaza         # measure only these again, and print the whole table
+    python -m bench.summary stgnf --poses /data  # /data has HR-ShanghaiTech, HR-Avenue and PoseLift
 
 The default detector runs without networks. Each LBR-SPR part takes hours; `--epochs` shortens only `lbrspr`.
 Needs external data (docs/development/testing.md). Updates bench/results/summary.json.
@@ -19,8 +20,8 @@ import numpy as np
 from scipy import stats
 
 from bench import events, unusual
-from bench._support import lbrspr, published
-from bench._support.comparison import compare, compare_with_window_speed, format_interval, read_evaluation
+from bench._support import lbrspr, pose_benchmarks, published
+from bench._support.comparison import compare_with_window_speed, format_interval
 from bench._support.machine import RESULTS, save, shared
 from features.evaluate.scores import Scores
 from features.models.unusual.smoothing import smooth_measurements
@@ -28,11 +29,9 @@ from features.models.unusual.smoothing import smooth_measurements
 DATASETS = {
     "ped2": "UCSD Ped2, all clips",
     "shanghaitech": "ShanghaiTech, 3 clips",
-    "skeletons": "HR-ShanghaiTech skeletons, 5 cameras",
-    "avenue": "HR-Avenue skeletons, 10 of 21 videos",
     "plaza": "plaza (the demo), from pixels",
 }
-PARTS = ("events", *DATASETS, *published.EXPERIMENTS)
+PARTS = ("events", *DATASETS, *pose_benchmarks.RUNS, *published.EXPERIMENTS)
 VARIANTS = {"lbrspr-no-flow": "mode test without flow", "lbrspr-merge": "mode merge without flow"}
 # Only where the test set and the metric are the same. The manual gives the sources.
 PUBLISHED = {
@@ -41,6 +40,7 @@ PUBLISHED = {
     "lbrspr-no-flow": "about 93 (estimated by bench.lbrspr_released)",
     "attributes, published": "99.1",
     "arnet": "91.2",
+    "stgnf-poselift": "67.5",
 }
 
 
@@ -69,6 +69,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("parts", nargs="*", metavar="NAME", help=f"default: {' '.join(PARTS)}")
     parser.add_argument("--folder", type=Path, help="keep the stores in this folder")
+    parser.add_argument("--poses", type=Path, help="the folder with HR-ShanghaiTech, HR-Avenue and PoseLift")
     lbrspr.add_arguments(parser)
     args = parser.parse_args()
     if unknown := set(args.parts) - set(PARTS):
@@ -90,6 +91,8 @@ def measure(part: str, folder: Path, args: argparse.Namespace) -> Iterator[Row]:
     """Run one part of the table."""
     if part == "events":
         return event_rows(folder)
+    if part in pose_benchmarks.RUNS:
+        return pose_rows(part, folder.parent, args)
     return dataset_rows(part, folder, args.cores) if part in DATASETS else published_rows(part, folder, args)
 
 
@@ -125,13 +128,22 @@ def dataset_rows(name: str, folder: Path, cores: int) -> Iterator[Row]:
     case = unusual.CASES[name]
     config = case.runs(networks=False)[0]
     library, work = unusual.run_videos(case.videos, case.normal, folder, cores, config)
-    if "motion" in config.features:
-        (found,) = compare_with_window_speed(library, "raw", smooth_measurements)
-    else:
-        (found,) = compare(read_evaluation(library), "raw")
+    (found,) = compare_with_window_speed(library, "raw", smooth_measurements)
     model = unusual._system_rows(library, unusual.cpu_seconds(work), config)[0]
     ms = "" if model.ms is None else f"{model.ms:.{0 if model.ms > 5 else 1}f}"
     yield Row(DATASETS[name], "default", published=PUBLISHED.get(name, ""), ms=ms, **found.cells())
+
+
+def pose_rows(name: str, folder: Path, args: argparse.Namespace) -> Iterator[Row]:
+    """Yield the micro AUC of a config's models on a pose benchmark, beside that of the best baseline."""
+    title, reference = pose_benchmarks.RUNS[name].title, PUBLISHED.get(name, "")
+    for found in pose_benchmarks.measure(name, args.poses, folder, args.cores):
+        yield Row(title, found.model, published=reference, seeds=format_seeds(found.aucs), **found.cells())
+
+
+def format_seeds(aucs: Sequence[float]) -> str:
+    """Format the result of each seed, if there are several."""
+    return ", ".join(f"{auc:.1f}" for auc in aucs) if len(aucs) > 1 else ""
 
 
 def published_rows(name: str, folder: Path, args: argparse.Namespace) -> Iterator[Row]:
@@ -143,10 +155,9 @@ def published_rows(name: str, folder: Path, args: argparse.Namespace) -> Iterato
         title = f"LBR-SPR, {args.epochs} of {lbrspr.EPOCHS} epochs"
         title += "" if args.precision == "float32" else f" in {args.precision}"
     for found in published.measure(experiment, folder, args.cores):
-        seeds = ", ".join(f"{auc:.1f}" for auc in found.aucs) if len(found.aucs) > 1 else ""
         reference = PUBLISHED.get(name if name == "lbrspr-no-flow" else found.model, "")
         model = f"{found.model}, {VARIANTS[name]}" if name in VARIANTS else title or found.model
-        yield Row(experiment.data, model, published=reference, seeds=seeds, **found.cells())
+        yield Row(experiment.data, model, published=reference, seeds=format_seeds(found.aucs), **found.cells())
 
 
 if __name__ == "__main__":

@@ -1,25 +1,22 @@
 """The published systems, each from a shipped config and with its whole training schedule. Part of `bench.summary`."""
 
-import shutil
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from bench._support import lbrspr, unusual_videos
+from bench._support import lbrspr
 from bench._support.comparison import Comparison, compare, compare_with_window_speed, read_evaluation
-from bench._support.machine import ped2_folder, shared
-from bench.unusual import ALL, PROJECT, run
+from bench._support.machine import shared
+from bench.unusual import PROJECT, run
 from examples.segments_from_npz import shanghaitech_weak
 from features.config.defaults import DEFAULT_MOTION
 from features.config.schema import read_config_keys
 from features.config.writer import write_config
-from features.extract.pretrained.downloads import download_weights
 from features.store.library import Library
 
-DETECTOR, BACKBONE, CHECKPOINT = "onnx/yolox_nano.onnx", "mobilenet_v2_imagenet.pt", "stgnf/ShanghaiTech_85_9.tar"
+DETECTOR, BACKBONE = "onnx/yolox_nano.onnx", "mobilenet_v2_imagenet.pt"
 OBJECTS = {"look": {"preset": "mobilenet", "weights": BACKBONE, "side": 128}}
-STGNF_SEEDS = [29, 0, 1]  # 29 is that of the reference checkpoint
 
 
 @dataclass(frozen=True)
@@ -29,7 +26,6 @@ class Experiment:
     root      prepares the dataset in a folder, and returns its root
     features  added to those of the config, or replacing them; with `motion`, the window speed is a baseline
     also      further protocols, whose rows name them
-    downloads  weights that come from their publisher, not from the external data
     """
 
     data: str
@@ -40,13 +36,6 @@ class Experiment:
     models: list[dict[str, Any]]
     features: Mapping[str, Any]
     also: tuple[str, ...] = ()
-    downloads: tuple[str, ...] = ()
-
-
-def write_skeletons(folder: Path) -> Path:
-    """Write the HR-ShanghaiTech skeletons of five cameras."""
-    shutil.rmtree(folder, ignore_errors=True)
-    return Path(unusual_videos.skeletons(folder, ALL)["root"])
 
 
 def write_segments(folder: Path) -> Path:
@@ -113,19 +102,6 @@ EXPERIMENTS = {
         read_config_keys(PROJECT / "config" / "ucsdped2-aivad.yaml")["models"],
         {"motion": DEFAULT_MOTION, "objects": OBJECTS},
     ),
-    "stgnf": Experiment(
-        "HR-ShanghaiTech skeletons, 5 cameras",
-        "hr-shanghaitech",
-        write_skeletons,
-        (CHECKPOINT,),
-        "stgnf-per-video",
-        [
-            {"name": "stgnf", "label": "published", "windows": "published", "fill": True, "seeds": STGNF_SEEDS},
-            {"name": "stgnf", "label": "sound", "windows": "sound", "seeds": STGNF_SEEDS},
-            {"name": "stgnf", "label": "checkpoint", "weights": CHECKPOINT, "fill": True},
-        ],
-        {},
-    ),
     "arnet": Experiment(
         "ShanghaiTech, weakly supervised split",
         "shanghaitech-weak",
@@ -135,16 +111,6 @@ EXPERIMENTS = {
         [{"name": "arnet", "precision": "bfloat16"}],  # one seed takes half an hour
         {},
     ),
-    "gru": Experiment(
-        "UCSD Ped2, test clips 1 to 8",
-        "ucsdped2-places",
-        lambda folder: ped2_folder(),
-        (DETECTOR,),
-        "raw",
-        [{"name": "gru", "folds": 4, "seeds": [0, 1, 2]}, {"name": "cells", "folds": 4}],
-        {"motion": DEFAULT_MOTION, "maps": {"backend": "timm", "model": "resnet18.a1_in1k"}},
-        downloads=("hf-hub:timm/resnet18.a1_in1k",),
-    ),
 }
 
 
@@ -153,9 +119,6 @@ def measure(experiment: Experiment, folder: Path, cores: int) -> list[Comparison
     keys = read_config_keys(PROJECT / "config" / f"{experiment.config}.yaml")
     root, work = experiment.root(folder / experiment.config), folder / "work" / experiment.config
     weights = [str(shared("weights", needs=experiment.weights))] if experiment.weights else []
-    for name in experiment.downloads:
-        download_weights(name, folder / "weights")
-    weights.append(str(folder / "weights"))
     paths = {"root": str(root), "weights": weights, "store": str(folder / "store"), "work": str(work)}
     features = {**keys["features"], **experiment.features}
     protocols = list(dict.fromkeys([*keys["protocols"], experiment.protocol, *experiment.also]))

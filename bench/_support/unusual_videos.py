@@ -103,7 +103,7 @@ def avenue(folder: Path, seconds: float) -> Keys:
     """Prepare the precomputed skeletons of HR-Avenue, always with all its training videos."""
     with tarfile.open(shared("data", "hr_avenue_skeletons", "HR-Avenue.tar.xz")) as archive:
         archive.extractall(folder, filter="data")
-    return {"dataset": {"name": "trajectories", "part": "avenue"}, "root": str(folder / "HR-Avenue")}
+    return {"dataset": {"name": "trajectories", "part": "avenue", "frames": "hr"}, "root": str(folder / "HR-Avenue")}
 
 
 def skeleton_archives() -> Path:

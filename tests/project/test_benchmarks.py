@@ -16,7 +16,7 @@ COMMANDS = [
         "summary aivad",
         "summary stgnf",
         "summary arnet",
-        "summary gru",
+        "summary poselift",
         "detectors",
         "small_people",
     ),
