@@ -20,6 +20,7 @@ from features.registry import names
 
 pytestmark = pytest.mark.integration
 SLOW = 1e6  # seconds
+NOTHING_TO_SHORTEN = ("hr-shanghaitech-checkpoint", "unusual-poses")  # imported poses, and no training schedule
 OTHER_FEATURES = {
     "published objects": {"flow": "hf2vad", "boxes": "hf2vad", "objects": {"rules": "published", "look": "mobilenet"}},
     "imported flow": {"flow": "import", "clips": "arnet-released"},
@@ -104,7 +105,7 @@ def test_every_advised_setting_resolves(name, advise):
     shipped = name in config_names()
     config = load_config(find_config_file(name)) if shipped else read_config({"features": OTHER_FEATURES[name]})
     stages, lines = advise(config)
-    assert lines
+    assert bool(lines) == (name not in NOTHING_TO_SHORTEN)
     for line in lines:
         print(line)
         assert resolve(follow(line, config), open_dataset(config).name).frozen() != stages.frozen()
