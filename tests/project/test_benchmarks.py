@@ -21,7 +21,7 @@ COMMANDS = [
         "small_people",
     ),
     *("xclip", "smolvlm", "lbrspr_released", "summary lbrspr-no-flow"),
-    *("false_alarms shanghaitech", "false_alarms avenue", "quiet_cameras", "large_store"),
+    *("false_alarms shanghaitech", "false_alarms avenue", "quiet_cameras", "large_store", "tvl1"),
     *("unusual ped2", "unusual shanghaitech", "unusual skeletons", "unusual plaza", "unusual plaza --no-networks"),
 ]
 
