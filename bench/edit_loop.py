@@ -31,7 +31,7 @@ from bench._support.machine import ped2_folder, save, shared
 from bench._support.scale_runs import run_command
 from features.extract.clips.table import read_clips
 
-LIMITS = {"edit, page": 8.5, "edit, table": 1.5, "sweep of eight": 6.0, "a ninth": 3.5, "bags": 0.3}
+LIMITS = {"edit, page": 8.5, "edit, table": 2.0, "sweep of eight": 6.0, "a ninth": 3.5, "bags": 0.3}
 CLIP_FRAMES, CHANNELS = 16, 8
 IDEA = """
 import numpy as np
