@@ -21,6 +21,7 @@ def test_the_top_level_exports_are_listed_and_resolve():
     assert [getattr(features, name).__name__ for name in READING_API] == list(READING_API)
 
 
+@pytest.mark.integration
 def test_the_api_for_reading_and_plug_ins_imports_no_torch():
     code = "import sys, features.plugin; from features import *; print('torch' in sys.modules)"
     assert subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout == "False\n"

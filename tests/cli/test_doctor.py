@@ -84,6 +84,7 @@ def test_reports_partition_limits_and_preemption_modes(
     assert messages["partition day"].endswith("0 GPUs; preempted jobs are requeued")
 
 
+@pytest.mark.integration
 def test_a_real_frame_is_decoded(monkeypatch: pytest.MonkeyPatch) -> None:
     assert doctor.check_decoding().state == "ok"
     monkeypatch.setattr("features.video.self_test.DecoderLimits", lambda threads: DecoderLimits(worker="absent"))

@@ -184,6 +184,7 @@ fetch.add_source({ucsd._ARCHIVE!r}, pathlib.Path("{ROOT}"))
     assert videos(plan("--get-data")) == 2 and entries() == [TOP] and len(web.asked) == 1
 
 
+@pytest.mark.integration
 def test_only_the_missing_labels_are_added(plan, publish, web):
     write_video(Path("own/testing_videos/01.avi"), frames=3)
     layouts.vol_label(Path("made/ground_truth_demo/testing_label_mask/1_label.mat"), [0, 1, 1])

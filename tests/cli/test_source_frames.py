@@ -28,6 +28,7 @@ def write_frames(folder: Path) -> None:
         cv2.imwrite(str(folder / f"{number:04}.png"), frame)
 
 
+@pytest.mark.integration
 def test_a_sampled_folder_of_images(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -364,6 +364,7 @@ def test_natural_order_is_the_order_of_numbers(numbers: list[int]) -> None:
     assert sorted(ids, key=natural_sort_key) == [f"cam {number}/x" for number in sorted(numbers)]
 
 
+@pytest.mark.integration
 @given(st.lists(st.from_regex(r"(a|b|a )[0-9]{1,2}(/[0-9]{1,2})?", fullmatch=True), unique=True))
 def test_natural_sort_handles_equal_and_unequal_digit_counts(names: list[str]) -> None:
     assert natural_sorted(names) == sorted(names, key=natural_sort_key)

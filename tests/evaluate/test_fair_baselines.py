@@ -43,6 +43,7 @@ def by_place(training: list[np.ndarray], motion: np.ndarray, view: np.ndarray = 
     return PlaceBaseline(videos, read).scores(MotionVideo("test"), fps)  # type: ignore[arg-type]
 
 
+@pytest.mark.integration
 def test_a_video_that_is_fast_throughout_stands_out_against_the_training_footage() -> None:
     walking, running = passing(*[(NEAR, 0.2)] * 300), passing(*[(NEAR, 0.8)] * 300)
     assert np.median(by_place([walking], running)) > 3.5 * np.median(by_place([walking], walking))

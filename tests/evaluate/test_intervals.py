@@ -150,6 +150,7 @@ def test_if_only_the_seeds_vary_the_lead_has_welchs_interval():
     assert intervals.of(list("012"), [list("34567")]).leads["3"] == pytest.approx(tuple(expected))
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(("abnormal", "least"), [(4, 0.88), (8, 0.92)])
 def test_the_interval_covers_with_few_abnormal_videos(abnormal, least):
     rng, covered = np.random.default_rng(0), []

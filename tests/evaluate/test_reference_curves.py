@@ -39,6 +39,7 @@ def test_scores_that_are_not_finite_are_rejected(value):
         auc(LabelledFrames(np.array([0, 1, 0]), np.array([0.0, value, 1.0])))
 
 
+@pytest.mark.integration
 def test_an_evaluation_imports_neither_scikit_learn_nor_scipy_stats():
     program = """
 import sys

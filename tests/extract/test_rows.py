@@ -79,6 +79,7 @@ def test_a_known_file_is_read_without_opening_it_and_damage_is_named(tmp_path):
         cache.read(Artifact(clips.address), "features", 0, 1)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("shape", [(3, 10, 2048), (410, 10, 1024), (3, 1, 768), (2, 1, 300_000)])
 def test_small_chunks_keep_the_digest_of_large_ones(tmp_path, shape):
     clips = stored(tmp_path / "small", "clips", lambda out: write_clips(out, shape))

@@ -60,6 +60,7 @@ def run_match(video: IndexedVideo, weights: Path, features: np.ndarray) -> Match
     return match_recipe({"v": ClipSet("v", features)}, {"v": video}, [weights], Machine(), 4)
 
 
+@pytest.mark.integration
 def test_row_count_excludes_presets_and_the_recipe_is_found(video: IndexedVideo, weights: Path) -> None:
     result = run_match(video, weights, precompute(video, weights, "vadclip")[:, [6]])
     best, *others = result.ranking
@@ -81,6 +82,7 @@ def test_changes_are_found_one_after_the_other(
     assert best.found and {"frame 7 of each clip", "squeezed to 340x256"} < {*best.name.split(", ")}
 
 
+@pytest.mark.integration
 def test_unusual_row_count_determines_the_clip_length(video: IndexedVideo, weights: Path) -> None:
     every = {"length": 64, "stride": 64, "shown": (0,)}
     result = run_match(video, weights, precompute(video, weights, "cliptsa", **every))

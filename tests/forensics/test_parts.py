@@ -156,6 +156,7 @@ class TestChannels:
         ) is not None and not correlation.same
         assert correlate_channels(one, other[..., :9]) is None
 
+    @pytest.mark.integration
     def test_concatenated_streams(self) -> None:
         wide = np.concatenate([features(synthetic_video(1)), features(synthetic_video(1), checkpoint=1)], axis=2)
         assert find_matching_half(wide, features(synthetic_video(2), checkpoint=1)) == channel_halves(512)[1]

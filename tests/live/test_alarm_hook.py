@@ -31,6 +31,7 @@ def test_failure_is_one_line_and_the_next_alarm_still_runs() -> None:
     assert messages == [f"--run: the command failed with status 3 at alarm {number}" for number in (1, 2)]
 
 
+@pytest.mark.integration
 def test_hanging_command_is_killed_with_its_children(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(alarm_hook, "TIMEOUT_SECONDS", 0.3)
     messages: list[str] = []

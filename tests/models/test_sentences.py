@@ -122,6 +122,7 @@ class TestSupportedClips:
         with pytest.raises(ConfigError, match="the clips use 'i3d'; set clips: vadclip"):
             SentencesRecipe.resolve({}, context({"preset": "urdmu", "weights": "random"}))
 
+    @pytest.mark.integration
     def test_hub_model_needs_a_text_encoder(self, tmp_path: Path, store: Store) -> None:
         saved(tmp_path, "siglip")
         saved(tmp_path, "dinov2")

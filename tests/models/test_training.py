@@ -26,6 +26,7 @@ def line() -> nn.Linear:
     return build_seeded(0, lambda: nn.Linear(3, 1))
 
 
+@pytest.mark.integration
 def test_losses_and_their_terms_are_averaged_over_100_steps(tmp_path: Path) -> None:
     network, lines = line(), []
     trained = train_steps(

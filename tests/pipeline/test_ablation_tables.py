@@ -43,6 +43,7 @@ def runs(project, capsys, monkeypatch):
     return lambda *words: commands(capsys)("runs", *words)[1]
 
 
+@pytest.mark.integration
 def test_varied_options_reach_every_table(runs):
     expected = {"v": {"clips.crop_axis": "first"}, "v-second": {"clips.crop_axis": "second"}}
     rows = [row for row in csv.DictReader(io.StringIO(runs("--model", "v", "--csv"))) if row["role"] == "model"]

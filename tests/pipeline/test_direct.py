@@ -120,6 +120,7 @@ def used_snakemake():
     return (latest_plan() / "benchmarks").exists()
 
 
+@pytest.mark.integration
 def test_which_runs_qualify(idea, monkeypatch, project):
     def qualifies(**changes):
         return can_run_directly(inspect_run(idea.config(**config("good", **changes))), 2)

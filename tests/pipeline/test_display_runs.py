@@ -59,6 +59,7 @@ def run_imports(lab: Lab, box: list[int], joint: list[int], flow_size: tuple[int
     return *imported, vector, _read_source_poses(library, "videos", "test/clip", lambda: lab.config(**config))
 
 
+@pytest.mark.integration
 def test_imports_are_stretched_with_the_frames_and_exported_unchanged(empty: Lab) -> None:
     anamorphic(empty.videos / "test/clip.mp4")
     *imported, exported = run_imports(empty, [4, 6, 20, 40], [10, 30], (48, 32))
@@ -66,6 +67,7 @@ def test_imports_are_stretched_with_the_frames_and_exported_unchanged(empty: Lab
     assert exported.keypoints[0, 0, :2].tolist() == [10, 30]
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     "orientation, options, given, flow_size, expected",
     [
@@ -99,6 +101,7 @@ def test_masks_of_the_stored_images_are_rotated(tmp_path: Path) -> None:
         np.testing.assert_array_equal(list(masks()), [upright])
 
 
+@pytest.mark.integration
 def test_public_datasets_keep_their_pixels_and_keys(empty: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     path = anamorphic(empty.videos / "test/clip.mp4")
 

@@ -68,6 +68,7 @@ def table_of(summary):
     return summary.partition("\n\nMost unusual")[0].partition("\n\nNothing failed")[0]
 
 
+@pytest.mark.integration
 def test_an_edit_encodes_no_overview_and_evaluates_no_other_model(idea, monkeypatch):
     run(70, 30)
     encoded, measured, encode, measure = [], [], encoding._encode_previews, evaluation._measure
@@ -88,6 +89,7 @@ def test_an_edit_encodes_no_overview_and_evaluates_no_other_model(idea, monkeypa
     assert len(clips()) == 2 and all(set(np.diff(spec.numbers)) == {1} for spec in clips())  # the new events
 
 
+@pytest.mark.integration
 def test_an_event_that_the_overview_skips_gets_a_clip(idea, monkeypatch):
     monkeypatch.setattr(previews, "MAX_OVERVIEW_FRAMES", 1)
     run(70, 30)
@@ -95,6 +97,7 @@ def test_an_event_that_the_overview_skips_gets_a_clip(idea, monkeypatch):
     assert 'class="film excerpt"' not in page and page.count("<video ") == 6
 
 
+@pytest.mark.integration
 def test_table_replaces_the_page_and_a_later_page_is_written(idea, capsys):
     run(70, 30)
     assert all(Path("work", name).exists() for name in PAGE_FILES)
@@ -136,6 +139,7 @@ def test_table_says_what_it_cannot_give(idea, capsys):
     assert run(70, report="table") == 0 and "There is no table" in capsys.readouterr().out
 
 
+@pytest.mark.integration
 def test_the_table_is_printed_before_the_page_is_made_and_only_once(idea, monkeypatch, capsys):
     early = []
 

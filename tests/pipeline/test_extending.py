@@ -52,6 +52,7 @@ def listed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
     return lab
 
 
+@pytest.mark.integration
 @pytest.mark.usefixtures("examples")
 def test_plugin_dataset_backend_feature_and_model_run_end_to_end(project: Path, listed: Lab) -> None:
     config = yaml.safe_load(block(project, "yaml"))

@@ -43,6 +43,7 @@ def lab(tmp_path, monkeypatch):
     return Lab(tmp_path)
 
 
+@pytest.mark.integration
 def test_it_is_the_weighted_sum_of_the_current_members(lab):
     weights = {"a": 1, "b": -0.5}
     fusions = [fusion(weights), fusion(weights, label="raw", standardise=False)]
@@ -56,6 +57,7 @@ def test_it_is_the_weighted_sum_of_the_current_members(lab):
     assert not lab.plan(**KEYS, models=plan.config.models).batches
 
 
+@pytest.mark.integration
 def test_seeds_share_a_row_with_the_members_caveats_and_it_scores_another_dataset(lab):
     lab.run(**KEYS, models=[member("a", 0, seeds=[0, 1]), member("b", 1, seeds=[1, 0]), fusion({"a": 1, "b": 1})])
     library = features.open("store")

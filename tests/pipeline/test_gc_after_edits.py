@@ -40,6 +40,7 @@ def unused(changed=False):
     return {each.key for each in find_unused(Store("store"), grace=-1, changed=changed).artifacts}
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("seed", "steps"), [(0, 5), *(pytest.param(seed, 10, marks=pytest.mark.slow) for seed in (1, 2, 3))]
 )
@@ -62,6 +63,7 @@ def test_no_edit_or_pull_releases_an_artifact(run, seed, steps):
     assert stored() - unused(changed=True) == stored("empty")
 
 
+@pytest.mark.integration
 def test_tuning_keeps_the_test_results_and_a_second_pin_keeps_the_first(run):
     for dataset in (DATASET, TUNING):
         run(dataset=dataset)
@@ -70,6 +72,7 @@ def test_tuning_keeps_the_test_results_and_a_second_pin_keeps_the_first(run):
     assert not unused(changed=True)
 
 
+@pytest.mark.integration
 def test_an_edit_of_the_training_config_keeps_the_results_of_those_that_use_its_model(run):
     for dataset in (DATASET, {**DATASET, "holdout": 0.3}):
         keys = {**FIRST, "dataset": dataset, "features": CLIPS, "report": "table"}
@@ -79,6 +82,7 @@ def test_an_edit_of_the_training_config_keeps_the_results_of_those_that_use_its_
     assert not unused()
 
 
+@pytest.mark.integration
 def test_other_videos_under_an_equal_config_are_kept_if_pulled_and_released_if_replaced(run):
     run()
     own = stored()

@@ -101,6 +101,7 @@ def test_no_content_has_changed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch)
     assert contents(tmp_path) == json.loads(CONTENTS.read_text())
 
 
+@pytest.mark.integration
 def test_no_key_has_changed(tmp_path: Path) -> None:
     assert dict(all_keys(tmp_path)) == json.loads(KEYS.read_text())
 

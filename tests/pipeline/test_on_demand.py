@@ -12,6 +12,7 @@ TEST_VIDEOS = ["test/fußgänger", "test/läufer"]
 LBRSPR = {"name": "lbrspr", "epochs": 1, "batch": 8}
 
 
+@pytest.mark.integration
 def test_training_videos_get_no_flow_and_cubes_and_the_results_are_the_same(lab: Lab) -> None:  # noqa: F811
     done = computed(lab.run(on_demand=["flow", "cubes"]))
     assert done["flow"] == done["cubes"] == TEST_VIDEOS and len(done["boxes"]) == 4

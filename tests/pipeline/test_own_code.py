@@ -89,6 +89,7 @@ def notices(lab, **changes):
     return code_notices(inspect_run(lab.config(**{**CONFIG, **changes})))
 
 
+@pytest.mark.integration
 def test_values_and_keys_are_those_of_compute(idea):
     run(idea)
     library = features.open("store")
@@ -104,6 +105,7 @@ def test_values_and_keys_are_those_of_compute(idea):
     assert Windows(library, "videos", ["clips"], length=8)[0]["clips"]["features"].shape == (2, 1, 3)
 
 
+@pytest.mark.integration
 def test_only_what_depends_on_an_edit_is_recomputed(idea):
     assert steps(idea) == {"clips", "train", "score"}
     edit("class Distance:", 'class Distance:  # mine\n    """New."""')
@@ -144,6 +146,7 @@ def test_edit_after_planning_is_not_stored_under_the_old_key(idea):
         plan.stages.recipes["clips"].load(Machine())
 
 
+@pytest.mark.integration
 def test_planning_runs_no_code_and_imports_no_torch(idea):
     edit("import numpy as np", "import numpy as np\nimport torch\nraise SystemExit(3)")
     Path("idea.yaml").write_text(yaml.safe_dump({**CONFIG, "root": "videos"}))
@@ -187,6 +190,7 @@ class Random(Base):
 """
 
 
+@pytest.mark.integration
 def test_seeds_labels_and_any_arrays(idea):
     for number, category in enumerate(["normal", "abnormal"]):
         (idea.videos / "train" / category).mkdir()
@@ -233,6 +237,7 @@ class Greedy(Distance):
 """
 
 
+@pytest.mark.integration
 def test_failing_models_store_nothing_and_leave_the_others(idea):
     Path("bad.py").write_text(FAILING)
     names = ("Raises", "Wild", "Short", "Pickles", "Greedy")
@@ -306,6 +311,7 @@ def test_file_that_computes_on_import_is_stopped(idea):
         features.compute(VIDEO, clips=CLIPS)
 
 
+@pytest.mark.integration
 def test_store_runs_none_of_its_code(idea, tmp_path):
     Path("idea.yaml").write_text(yaml.safe_dump(CONFIG))
     edit("import numpy as np", "import numpy as np\nopen('imported', 'w').close()")

@@ -57,6 +57,7 @@ def test_labelled_folders_without_a_split_are_trained_on_and_scored(lab: Lab) ->
     assert all(map(run.training_note, run.stages.models))
 
 
+@pytest.mark.integration
 def test_a_normal_folder_without_a_split_gives_a_threshold(lab: Lab) -> None:
     for seed, video in enumerate(("normal/a", "abnormal/b")):
         write_video(lab.videos / f"{video}.mp4", 8, seed=seed)

@@ -102,6 +102,7 @@ def jobs(lab, asked, resources=ONE_HOST, seconds=(), **settings):
     return [[batch.name for batch in workflow.plan._batches_of_job("train", Path(each).stem)] for each in receipts]
 
 
+@pytest.mark.integration
 def test_untimed_models_share_a_job_only_if_they_would_run_in_turn(idea):
     asked, apart = config("", "", ""), [["m0"], ["m1"], ["m2"]]
     assert jobs(idea, asked) == [["m0", "m1", "m2"]]

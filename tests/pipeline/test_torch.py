@@ -30,6 +30,7 @@ def store(template: Lab) -> str:
     return str(template.folder / "store")
 
 
+@pytest.mark.integration
 def test_store_holds_the_video_metadata(finished: Lab) -> None:
     (finished.videos / "labels/test").mkdir(parents=True)
     np.save(finished.videos / "labels/test/läufer.npy", np.repeat([0, 1, -1], [4, 8, 2]).astype(np.int8))
@@ -119,6 +120,7 @@ def test_a_full_disk_is_one_line_and_leaves_nothing(
     assert [path for path in tmp_path.rglob("*") if path.is_file()] == []
 
 
+@pytest.mark.integration
 def test_jpeg_frames_are_returned_decoded(finished: Lab) -> None:
     finished.run(features={"frames": "jpeg"}, models=[])
     store = finished.folder / "store"
@@ -225,6 +227,7 @@ def test_the_tutorial_trains_on_a_store_without_the_pipeline(store: str, project
     assert "epoch 2: loss" in result.stdout and "no labels, so the AUC is undefined" in result.stdout
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("reader", ["pyav", *(["decord"] if find_spec("decord") else [])])
 def test_frames_that_are_not_stored_are_decoded(finished: Lab, reader: Any) -> None:
     sampled = {"fps": 20, "max_side": 48}
@@ -237,6 +240,7 @@ def test_frames_that_are_not_stored_are_decoded(finished: Lab, reader: Any) -> N
     assert all(torch.equal(frames, stored[number]["frames"]) for number, frames in enumerate(decoded))
 
 
+@pytest.mark.integration
 def test_frames_of_a_published_store_have_its_sampling(finished, monkeypatch):
     finished.run(features={"frames": {"fps": 20, "max_side": 48}, "flow": "dis"}, models=[])
     store, published = finished.folder / "store", finished.folder / "published"

@@ -88,6 +88,7 @@ def rows_of(project, config):
     return manifest_rows(library, next(root for root in library.roots if root.config == config))
 
 
+@pytest.mark.integration
 def test_validation_rows_have_the_video_level_auc_and_no_frame_metric(project):
     store = Library(Store(project.folder / "store"))
     manifest = next(root for root in store.roots if root.config == "tune.yaml")

@@ -104,6 +104,7 @@ def campus(tmp_path: Path) -> Callable[..., Lab]:
     return run
 
 
+@pytest.mark.integration
 def test_recordings_carry_timestamps_and_cameras_in_training_and_scoring(campus: Callable[..., Lab]) -> None:
     lab = campus("train/01_001", "train/01_002", "train/02_001", "test/01_0014", "test/03_0031")
     scores, model = open_artifact(lab, "scores"), open_artifact(lab, "model")

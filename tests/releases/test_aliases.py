@@ -101,6 +101,7 @@ def test_a_star_import_gives_every_name_that_it_gave_in_2d91940():
     assert lost == {"features.store.artifact": {"FORMAT_VERSION"}}  # its `__all__` omitted this name then, too
 
 
+@pytest.mark.integration
 def test_a_submodule_of_a_moved_package_is_loaded_once():
     program = "import features.datasets.plaza.camera as old; print(old.__name__)"
     assert run_python("-c", program) == "features.plaza.camera\n"

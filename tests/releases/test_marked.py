@@ -26,6 +26,7 @@ def test_the_store_opens() -> None:
         assert motion.names and len(scores["scores"][:]) == 30
 
 
+@pytest.mark.integration
 def test_a_second_run_keeps_the_mark_and_reuses_the_features(features: Run) -> None:
     status, _, errors = features("run", "yard", "--normal", "normal", "--cores", 1)
     assert status == 0, errors

@@ -20,6 +20,7 @@ from tests.report.sample import WORK, sample
 from tests.support.lab import Lab, do
 
 
+@pytest.mark.integration
 def test_a_failed_model_is_named_and_its_page_is_written_again(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     plan = Lab(tmp_path).film().plan(features={"motion": "dis"}, models=["unusual"])

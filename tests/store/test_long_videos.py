@@ -57,6 +57,7 @@ def rewrite(path, change, start=0):
         writer.close()
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("start", [0, 2**32 - 200_000], ids=["zip", "partly zip64"])
 def test_every_chunk_is_found_without_parsing(path, start):
     rewrite(path, list, start)

@@ -52,6 +52,7 @@ def rows(capsys):
     return {row["model"]: row for row in csv.DictReader(table(capsys, "--csv").splitlines()) if row["role"] == "model"}
 
 
+@pytest.mark.integration
 def test_a_model_that_got_the_test_labels_and_its_fusion_are_not_ranked(lab, capsys):
     write(MEMO)
     Path("videos/test").rename("videos/val")
@@ -75,6 +76,7 @@ def test_another_release_writes_the_summary_again(lab, monkeypatch):
     assert plan.report != before and not plan.batches
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("arrange", [shutil.move, shutil.copytree])
 def test_an_optional_validation_never_gets_test_videos(lab, caplog, arrange):
     write(MEMO.replace("validation):", "validation=None):"))
@@ -85,6 +87,7 @@ def test_an_optional_validation_never_gets_test_videos(lab, caplog, arrange):
     assert not notices(lab, **CONFIG)
 
 
+@pytest.mark.integration
 def test_filling_an_optional_validation_is_announced(lab):
     write(MEMO)
     edit("validation):", "validation=None):")
@@ -108,6 +111,7 @@ def labelled_with_classes():
         video.rename(video.parent / folder / video.name)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     "options",
     [{"seeds": [0, 3, 12]}, pytest.param({"seed": 12, "folds": 2}, marks=pytest.mark.slow)],

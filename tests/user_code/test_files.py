@@ -105,6 +105,7 @@ def test_a_function_may_change_its_working_folder(lab):
     assert value("import os\nos.chdir('data')", "float(Path('k.txt').read_text())") == 2 and Path.cwd() == lab.folder
 
 
+@pytest.mark.integration
 def test_files_and_version_of_a_class(lab):
     write(lab.folder, {"k.txt": "2"})
     Path("idea.py").write_text(HEAD + "class Model(Base):\n    def __init__(self): self.k = np.loadtxt('k.txt')")
@@ -133,6 +134,7 @@ def test_training_is_not_done_if_every_model_failed(lab):
     assert [each.rule for each in rule_progress(plan) if each.failed] == ["train"]
 
 
+@pytest.mark.integration
 def test_a_model_that_reads_frames_gets_them(lab):
     source = "class Model:\n    reads = 'frames'\n    def fit(self, videos): pass\n    def score(self, state, video):\n"
     Path("idea.py").write_text(HEAD + source + "        return video.open('frames')['frames'][:].std((1, 2, 3))")
@@ -143,6 +145,7 @@ def test_a_model_that_reads_frames_gets_them(lab):
         resolve(lab.config(**CONFIG | {"features": {"frames": {"codec": "none"}}}), "folder")
 
 
+@pytest.mark.integration
 def test_trained_models_from_files_of_one_name_score_with_their_own(lab):
     sources = {f"{name}/idea.py": HEAD + f"class Model(Base): name = {name!r}" for name in "ab"}
     write(lab.folder, sources)

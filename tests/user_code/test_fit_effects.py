@@ -170,6 +170,7 @@ def inputs(lab, split):
     return sort_by_digest([open_features(opened, row, opened.stages.model("model")) for row in rows])
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("source", WORKING.values(), ids=WORKING)
 def test_scores_are_those_of_a_plain_script(lab, source, caplog):
     Path("idea.py").write_text(HEAD + source)
@@ -205,12 +206,14 @@ def test_what_cannot_be_stored_stops_the_model(lab, source, message):
     assert message in error and "(idea.py, line" in error
 
 
+@pytest.mark.integration
 def test_a_checkpoint_that_another_seed_replaced_is_not_used(lab):
     Path("idea.py").write_text(HEAD + WORKING["checkpoint"].replace(".mean(0)", ".mean(0) + np.random.rand()"))
     errors = run(lab, **CONFIG | {"models": [{"name": "idea.py:Model", "seeds": [0, 1]}]})[1]
     assert list(errors) == ["model 0"] and errors["model 0"].startswith("score reads best.npy, which fit wrote")
 
 
+@pytest.mark.integration
 def test_unseeded_values_of_the_constructor_carry_over(lab):
     source = "class Model(Base):\n    def __init__(self): self.mean = np.random.default_rng().random(3)\n"
     Path("idea.py").write_text(HEAD + source + "    def fit(self, videos): return {'mean': self.mean}")
@@ -222,6 +225,7 @@ def test_unseeded_values_of_the_constructor_carry_over(lab):
     )
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("method", ["spawn", pytest.param("forkserver", marks=pytest.mark.slow)])
 def test_videos_and_own_functions_reach_worker_processes(lab, method):
     source = f"""

@@ -140,6 +140,7 @@ def test_a_filter_option_reaches_a_parameter_of_its_name(idea):
     assert not len(features.compute(VIDEO, boxes={"backend": "idea.py:detect", "min_area": 2000})["boxes"]["boxes"])
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("kind", ENTRIES)
 def test_one_mechanism(idea, kind, caplog):
     Path("net.pt").write_text("1")
@@ -222,6 +223,7 @@ def test_a_wrong_result_is_explained(idea, kind, result, message):
     assert "\n" not in str(raised.value) and "own.py" in str(raised.value)
 
 
+@pytest.mark.integration
 def test_an_edit_recomputes_what_depends_on_it(idea):
     assert steps(idea, **CONFIG) == {"flow", "boxes", "objects", "train", "score"}
     for old, new, name in (
@@ -236,6 +238,7 @@ def test_an_edit_recomputes_what_depends_on_it(idea):
     assert "boxes failed on" in run(idea, **CONFIG)[1]["bright"]
 
 
+@pytest.mark.integration
 def test_code_may_import_a_module_of_this_package_first(idea):
     edit("import cv2", "import cv2\nfrom features.plugin import Features")
     code = f"import features; print(features.compute({VIDEO!r}, boxes='idea.py:detect')['boxes']['boxes'].shape)"
@@ -254,6 +257,7 @@ def test_references_start_from_the_folder_of_the_config(tmp_path):
         resolve_labeler(read_config({"names": {"backend": "idea.py:detect"}}))
 
 
+@pytest.mark.integration
 def test_store_runs_none_of_its_functions(idea):
     config = {"features": FEATURES, "models": [{"name": "attributes"}]}
     Path("idea.yaml").write_text(yaml.safe_dump(config))

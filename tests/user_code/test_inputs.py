@@ -60,6 +60,7 @@ def train(lab, *names, **features):
     return run(lab, features={"clips": CLIPS, **features}, models=[f"idea.py:{name}" for name in names])[1]
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("resampled", [{}, {"frames": {"fps": 12.5}}])
 def test_inputs_are_those_of_the_jobs(lab, describe, resampled):
     write_video(lab.videos / "train/fight.mp4", seed=3)

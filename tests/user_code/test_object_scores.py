@@ -69,6 +69,7 @@ def library(project):
     return features.open(project.folder / "store")
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_frame_has_the_highest_score_of_its_rows(project, library, kind):
     run = inspect_run(project.config(**CONFIG))

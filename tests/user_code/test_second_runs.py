@@ -96,6 +96,7 @@ def results_in_empty_store(lab, keys, folder):
         return results(Lab(folder), keys)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 4))])
 def test_random_edits_kills_and_resumes_give_the_results_of_an_empty_store(loop, tmp_path_factory, seed):
     rng, code, options = random.Random(seed), {"* 1": "* 1", "+ 0": "+ 0"}, {"settings": "rate.txt", "version": 0}
@@ -118,6 +119,7 @@ def test_random_edits_kills_and_resumes_give_the_results_of_an_empty_store(loop,
         assert results(loop, keys) == results_in_empty_store(loop, keys, tmp_path_factory.mktemp("empty"))
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("epoch", [2, 4])
 def test_checkpoints_of_other_settings_are_set_aside(loop, caplog, epoch):
     assert kill(loop, epoch, CONFIG) and notices(loop, **CONFIG)[0].startswith("model: resuming from work/checkpoints/")
@@ -128,6 +130,7 @@ def test_checkpoints_of_other_settings_are_set_aside(loop, caplog, epoch):
     assert "B from 1 abandoned training" in notices(loop, **CONFIG)[0]
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("repository", [".git", pytest.param("bare", marks=pytest.mark.slow)])
 def test_a_commit_does_not_restart_a_training_that_logs_it(loop, caplog, repository):
     write_files(loop.folder, {f"{repository}/{name}": "1" for name in ("HEAD", "refs/heads/main", "objects/a")})
@@ -141,6 +144,7 @@ def test_a_commit_does_not_restart_a_training_that_logs_it(loop, caplog, reposit
     assert not notices(loop, **CONFIG)
 
 
+@pytest.mark.integration
 def test_the_advice_on_starting_again_keeps_the_old_work(loop, caplog, monkeypatch):
     edit("os._exit(9)\n            np.save", "raise RuntimeError\n            np.save")
     for epoch, rate in (("2", "1"), ("1", "10")):
@@ -156,6 +160,7 @@ def test_the_advice_on_starting_again_keeps_the_old_work(loop, caplog, monkeypat
     assert steps(loop, **CONFIG) and weight(loop, CONFIG) == 4 * 1 + 4 * 10 and len(statistics(loop)["history"]) == 8
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("hashed_bytes", "content"),
     [(100, "2"), *(pytest.param(*each, marks=pytest.mark.slow) for each in [(0, "2"), (100, "1")])],
@@ -196,12 +201,14 @@ def test_a_file_that_joins_the_key_is_not_called_changed(loop, monkeypatch):
     assert notices(loop, **config(settings="rate.txt")) == ["model: the key now covers rate.txt; training again"]
 
 
+@pytest.mark.integration
 def test_a_finished_fit_is_counted_after_its_checkpoints_are_deleted(loop):
     assert kill(loop, 4, CONFIG)
     shutil.rmtree(next(Path("work/checkpoints").glob("*/last.npy")).parent)
     assert ".job; delete those" in notices(loop, **config(sign=2))[-1]
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("reading", "file"),
     [
@@ -217,12 +224,14 @@ def test_a_file_without_a_digest_that_changes_between_attempts_is_named(loop, ca
     assert steps(loop, **CONFIG) and f"reads {file}, which is newer than its checkpoints" in caplog.text
 
 
+@pytest.mark.integration
 def test_a_damaged_result_of_fit_is_computed_again(loop):
     assert kill(loop, 4, CONFIG)
     os.truncate(next(Path("work").rglob("finished.npz")), 100)
     assert steps(loop, **CONFIG) and weight(loop, CONFIG) == 8
 
 
+@pytest.mark.integration
 def test_a_damaged_checkpoint_is_named(loop):
     assert kill(loop, 2, CONFIG)
     os.truncate(next(Path("work/checkpoints").glob("*/last.npy")), 130)
@@ -230,6 +239,7 @@ def test_a_damaged_checkpoint_is_named(loop):
     assert steps(loop, **CONFIG) and weight(loop, CONFIG) == 8 and len(statistics(loop)["history"]) == 8
 
 
+@pytest.mark.integration
 def test_files_that_fit_writes_do_not_prevent_resuming(loop, caplog):
     Path("epochs.txt").write_text("")
     edit("np.save(last", "(f := Path('epochs.txt')).write_text(f.read_text() + str(epoch)); np.save(last")
@@ -237,6 +247,7 @@ def test_files_that_fit_writes_do_not_prevent_resuming(loop, caplog):
     assert Path("epochs.txt").read_text() == "0123" and "epochs.txt" not in caplog.text
 
 
+@pytest.mark.integration
 def test_a_file_that_is_edited_during_fit_is_noticed(loop):
     edit(
         "        last =",
@@ -281,6 +292,7 @@ class Model(Base):
 GRID = config(grid={"sign": [1, 2, -1]})
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("saving", "loading"),
     [
@@ -298,17 +310,20 @@ def test_an_edited_score_does_not_read_the_file_of_another_model(lab, caplog, sa
     assert all("which fit wrote and something else has replaced" in each for each in errors.values())
 
 
+@pytest.mark.integration
 def test_a_file_that_score_does_not_read_may_be_replaced(lab):
     write(BEST.format("np.save('best.npy', self.sign)", "self.sign").replace("typo", "rows"))
     assert steps(lab, **GRID) == {"clips", "train", "score"}
 
 
+@pytest.mark.integration
 def test_the_summary_names_models_that_scored_with_one_file(lab):
     write(BEST.format("np.save('best.npy', 1)", "np.load('best.npy')").replace("typo", "rows"))
     lab.run(**GRID, report="table")
     assert "scored with the same best.npy" in Path("work/summary.txt").read_text()
 
 
+@pytest.mark.integration
 def test_an_unchecked_score_is_told_to_raise_the_version(lab):
     write(WORKING["rebuilt from the state"].replace("return self.distance", "return typo"))
     run(lab, **CONFIG)
@@ -349,6 +364,7 @@ def test_code_that_opens_the_store_is_named_in_every_run(lab, caplog, before, op
     assert "opens a store itself" in warning and ("'fusion'" in warning) == ("Model" in warning)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("epoch", [2, 4])
 def test_a_store_that_only_an_earlier_attempt_opened_is_named(loop, caplog, epoch):
     edit("        first, w =", "        import features; last.exists() or features.open('store')\n        first, w =")
@@ -400,6 +416,7 @@ def test_a_failing_score_names_the_tensors_that_became_arrays(lab):
     assert "arrive as NumPy arrays (state['bank'])" in run(lab, **CONFIG)[1]["model"]
 
 
+@pytest.mark.integration
 def test_a_package_from_pip_target_is_a_library_until_it_is_edited(lab):
     source = "CACHE = {}\ndef twice(x): return CACHE.setdefault(type(x), lambda x: 2 * x)(x)\n"
     digest = base64.urlsafe_b64encode(hashlib.sha256(source.encode()).digest()).decode().rstrip("=")

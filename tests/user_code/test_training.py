@@ -43,6 +43,7 @@ def statistics(lab, **changes):
     return stored(lab, "model", "model", **CONFIG | changes).meta["statistics"]
 
 
+@pytest.mark.integration
 def test_logged_values_reach_the_log_the_progress_bar_and_the_model(lab, caplog, tmp_path):
     write("""
 class Model(Base):
@@ -117,6 +118,7 @@ class Model(Base):
 """
 
 
+@pytest.mark.integration
 def test_fit_resumes_from_its_checkpoints_with_one_history(lab, monkeypatch, caplog):
     write(RESUMING)
     for stop in "35":
@@ -155,6 +157,7 @@ class Model(Base):
 """
 
 
+@pytest.mark.integration
 def test_nested_state_comes_back_as_it_was_returned(lab, caplog):
     write(TORCH + NESTED.replace('__import__("collections")', "collections").replace("\n", "\nimport collections\n", 1))
     assert run(lab, **CONFIG)[1] == {} and "WARNING" not in caplog.text
@@ -165,6 +168,7 @@ def test_nested_state_comes_back_as_it_was_returned(lab, caplog):
     assert Path("state.txt").read_text() == repr(state | top_level)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     "value", ["stack(videos).mean(0)", "(1, stack(videos).mean(0))", "[{0: stack(videos).mean(0)}]"]
 )
@@ -254,6 +258,7 @@ def test_a_call_of_score_that_the_key_cannot_see_stops_fit(lab):
     assert "fit calls score in a way that its key cannot follow" in run(lab, **CONFIG)[1]["model"]
 
 
+@pytest.mark.integration
 def test_a_model_is_the_same_whichever_score_it_was_trained_with(lab):
     source = "FILL = np.nan\nclass Model(Base):\n    def score(self, state, video):\n        return typo + FILL\n"
     write(source)
@@ -271,6 +276,7 @@ def test_a_model_is_the_same_whichever_score_it_was_trained_with(lab):
     np.testing.assert_array_equal(stored(lab, "scores", "model", **elsewhere)["scores"][:], first)
 
 
+@pytest.mark.integration
 def test_new_videos_are_scored_with_the_edited_score(lab):
     write("class Model(Base): pass")
     Path("idea.yaml").write_text(yaml.safe_dump(CONFIG))
@@ -283,6 +289,7 @@ def test_new_videos_are_scored_with_the_edited_score(lab):
     assert "idea.py has changed since" in run(lab, **new | {"root": "videos/train"})[1]["model"]
 
 
+@pytest.mark.integration
 def test_a_crash_in_score_does_not_lose_the_training(lab):
     write(COUNTED + "class Model(Counted):\n    def score(self, state, video):\n        os._exit(9)\n")
     job = multiprocessing.get_context("fork").Process(target=run, args=(lab,), kwargs=CONFIG)
@@ -293,6 +300,7 @@ def test_a_crash_in_score_does_not_lose_the_training(lab):
     assert scores(lab).std() > 0 and not list(Path("work/checkpoints").iterdir())
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("error", ["RuntimeError('context has already been set')", "MemoryError"])
 def test_a_constructor_that_works_once_in_a_process_does_not_lose_the_training(lab, monkeypatch, error):
     source = f"""
@@ -321,6 +329,7 @@ class Model(Trained):
     np.testing.assert_array_equal(scores(lab), expected)
 
 
+@pytest.mark.integration
 def test_state_that_is_not_restored_is_never_used_silently(lab, caplog):
     write(STOPPING["cache"][0])
     assert "score depends on something that fit changed" in run(lab, **CONFIG)[1]["model"]

@@ -53,6 +53,7 @@ def summary():
     return Path("work/summary.txt").read_text()
 
 
+@pytest.mark.integration
 def test_the_tuned_model_is_the_tested_one_and_only_tuning_has_a_caveat(idea):
     add_validation_folder()
     expected = [("val/b", 1, 6), ("val/normal/a", 0, 0)]
@@ -67,6 +68,7 @@ def test_the_tuned_model_is_the_tested_one_and_only_tuning_has_a_caveat(idea):
     assert "train" not in computed(idea.run(**CONFIG, report="table")) and "training saw the test videos" in summary()
 
 
+@pytest.mark.integration
 def test_validation_labels_join_only_the_key_of_a_model_that_gets_them(idea):
     add_validation_folder()
     keys = {"features": CONFIG["features"] | {"frames": {"every": 2}}, "on_demand": ["clips"], "batch": 1}
@@ -82,6 +84,7 @@ def test_validation_labels_join_only_the_key_of_a_model_that_gets_them(idea):
         steps(idea, **both)
 
 
+@pytest.mark.integration
 def test_held_out_videos_validate_and_are_not_trained_on(idea):
     for seed in (30, 31):
         write_video(Path(f"videos/train/abnormal/{seed}.mp4"), seed=seed)
@@ -104,6 +107,7 @@ def test_a_one_class_dataset_validates_on_normal_videos(idea):
         idea.plan(**CONFIG, dataset=dataset | TUNING)
 
 
+@pytest.mark.integration
 def test_without_validation_videos_only_a_required_parameter_stops_planning(idea):
     with pytest.raises(ConfigError, match=r"needs labelled validation videos for fit.*val/.*holdout: 0.2"):
         idea.plan(**CONFIG)

@@ -168,6 +168,7 @@ def test_invalid_pid_is_not_alive(number: str) -> None:
     assert not is_alive(number) and is_alive(str(os.getpid()))
 
 
+@pytest.mark.integration
 def test_only_known_modules_rename_files(project: Path) -> None:
     """Atomic writes are implemented in one place. `x.replace(y)` with one argument renames a file."""
     package = project / "features"

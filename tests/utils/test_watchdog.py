@@ -33,6 +33,7 @@ def is_alive(process):
         return False
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGTERM])
 def test_jobs_end_when_only_the_command_is_killed(tmp_path, number):
     with subprocess.Popen([sys.executable, "-c", LAUNCHER, tmp_path], stdout=subprocess.PIPE, text=True) as command:

@@ -40,6 +40,7 @@ def assert_damage_is_found(path: Path, rng: random.Random, copies: int) -> None:
             assert index == make_index(damaged), damaged.name
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("name", REGULAR)
 def test_a_confirmed_index_equals_the_decoded_one(name: str, tmp_path: Path) -> None:
     path, rng = VIDEOS[name](tmp_path / name), random.Random(name)
@@ -54,6 +55,7 @@ def test_damage_is_found_in_many_files(name: str, tmp_path: Path) -> None:
     assert_damage_is_found(VIDEOS[name](tmp_path / name), random.Random(f"damaged {name}"), 40)
 
 
+@pytest.mark.integration
 def test_unusual_files_are_never_confirmed_wrongly(tmp_path: Path) -> None:
     for path in sorted(CASES.iterdir()):
         if index := confirmed(path, tmp_path, random.Random(0)):

@@ -48,6 +48,7 @@ def library(computed: Path) -> Library:
     return Library(computed / "store")
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("kind", "files"),
     [

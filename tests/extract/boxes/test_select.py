@@ -107,6 +107,7 @@ def test_drop_covered_is_idempotent(table):
     np.testing.assert_array_equal(drop_covered(once, 0.6), once)
 
 
+@pytest.mark.integration
 @given(tables(), st.randoms(use_true_random=False))
 def test_the_order_of_detections_does_not_matter(table, random):
     order = list(range(len(table)))

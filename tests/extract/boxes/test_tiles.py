@@ -100,6 +100,7 @@ def test_tiles_cover_the_frame_and_overlap_by_a_fifth():
             assert (ends[:-1] - starts[1:] >= side / 5).all()
 
 
+@pytest.mark.integration
 def test_a_person_of_any_size_gets_exactly_one_box_anywhere():
     """Some fit into the overlap of the tiles, some only into the whole frame, and some into neither."""
     random = np.random.default_rng(0)

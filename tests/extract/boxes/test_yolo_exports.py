@@ -195,6 +195,7 @@ def test_an_ultralytics_checkpoint_gets_the_export_command(tmp_path, feature, en
         feature.resolve(entry, context(tmp_path))
 
 
+@pytest.mark.integration
 def test_planning_reads_the_header_without_a_runtime(tmp_path):
     save_network(tmp_path / "net.onnx", V8, metadata=DETECT, external=True)
     code = """if True:

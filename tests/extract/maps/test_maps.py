@@ -58,6 +58,7 @@ def test_mobilenet_stops_at_the_last_layer_of_a_stride(stride: int) -> None:
     assert recipe.network("cpu")(np.zeros((1, 3, 64, 64))).shape[1:] == last == (CHANNELS[stride], *last[1:])
 
 
+@pytest.mark.integration
 def test_fixed_input_size_network_is_rejected() -> None:
     with pytest.raises(ConfigError, match="maps: vit_tiny_patch16_224 has a fixed input size"):
         make_recipe(backend="timm", model="vit_tiny_patch16_224", stride=8)

@@ -75,6 +75,7 @@ def reference_quarter_shift(maps: np.ndarray) -> np.ndarray:
     return joints
 
 
+@pytest.mark.integration
 @given(arrays(np.float32, (2, 2, 5, 4), elements=st.integers(-3, 9).map(float)))
 def test_vectorised_decoding_matches_the_loop(maps):
     np.testing.assert_allclose(quarter(maps), reference_quarter_shift(maps), atol=1e-6)

@@ -75,6 +75,7 @@ def test_gpus_are_counted_without_torch(
     assert gpus.gpu_files(tmp_path) == []
 
 
+@pytest.mark.integration
 def test_a_job_without_a_network_does_not_load_torch() -> None:
     code = "import sys; from features.extract.runtime.devices import configure_machine; configure_machine('cpu', 1)\n"
     code += "print('torch' in sys.modules)"

@@ -135,6 +135,7 @@ print("restored")
 """
 
 
+@pytest.mark.integration
 def test_any_tf32_setting_is_overridden_and_restored():
     result = subprocess.run([sys.executable, "-c", TF32_SCRIPT], capture_output=True, text=True, check=False)
     assert result.stdout == "restored\n", result.stderr

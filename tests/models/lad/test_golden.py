@@ -19,6 +19,7 @@ def network(steps: int, channels: int, classes: int) -> LadNetwork:
     return built
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(("steps", "channels", "classes"), [(5, 2048, 14), (5, 1024, 14), (10, 2048, 2)])
 def test_outputs_losses_and_gradients_match_the_reference(steps: int, channels: int, classes: int) -> None:
     tag = f"AED_T_{steps}_{channels}_{classes}"

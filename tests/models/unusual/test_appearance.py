@@ -65,6 +65,7 @@ def test_the_memory_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
     assert AppearanceCue.merge(one, other)["memory"].shape == (50, 64)
 
 
+@pytest.mark.integration
 def test_results_do_not_depend_on_the_cuts_or_the_distant_past() -> None:
     block, cue = footage(90, slice(80, None)), AppearanceCue({}, CueContext(0))
     expected = AppearanceCue({}, CueContext(0)).measure(block).amounts

@@ -84,6 +84,7 @@ def test_a_bag_keeps_its_age_when_people_pass_and_the_exposure_changes():
     assert measure(StationaryCue, block(images)).objects.values[-1] == 12.5
 
 
+@pytest.mark.integration
 def test_an_object_is_absorbed_and_leaves_no_trace():
     images = left_bag(145)
     images[at(135)] = SCENE

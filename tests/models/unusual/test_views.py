@@ -147,6 +147,7 @@ def test_a_model_without_thumbnails_recognises_by_the_background() -> None:
     assert states(*blocks) == [("ok", 4), ("covered", 6), ("ok", 4)]
 
 
+@pytest.mark.integration
 def test_outages_are_dated_exactly_and_end_however_the_video_is_cut() -> None:
     images = walk(4) + still(COVER, 6) + walk(4)
     images += [images[-1]] * 14 + walk(2) + still(scene(1), 11) + walk(3, SAME_CAMERA["tilted"][0])

@@ -55,6 +55,7 @@ def test_each_change_of_the_videos_gives_new_receipts_once(lab):
         before = after
 
 
+@pytest.mark.integration
 def test_a_return_to_stored_parameters_is_a_change_and_another_feature_is_not(lab):
     first, second, third = run(lab), run(lab, **OTHER_FLOW), run(lab)
     assert third not in (first, second)

@@ -98,6 +98,7 @@ def test_reference_is_a_name_or_a_key_prefix(store: Store, reference: str, name:
     assert Library(store.path).locate(reference)[1] == key_of(name)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     "reference, message",
     [("ffff0000", "no artifact 'ffff0000'"), ("ped3/Test/Test001/flow", "did you mean 'ped2'"), ("..", "no artifact")],

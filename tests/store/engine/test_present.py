@@ -65,6 +65,7 @@ def test_unrecognised_files_are_ignored(store: Store, name: str) -> None:
     assert not store.present("flow", [key_of(1)]).any()
 
 
+@pytest.mark.integration
 def test_incomplete_copy_reports_its_missing_artifacts(store: Store, tmp_path: Path) -> None:
     """Like an interrupted `rsync -a`: folder timestamps are preserved, but some files are missing."""
     for number in range(3000):

@@ -236,6 +236,7 @@ def false_alarms(write: Write, count: int) -> list[object]:
     ]
 
 
+@pytest.mark.integration
 def test_no_false_positives_on_50_intact_artifacts(write: Write) -> None:
     assert false_alarms(write, 50) == []
 

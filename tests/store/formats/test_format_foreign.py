@@ -47,6 +47,7 @@ def test_zarr_python_reads_flow_its_scale_and_the_metadata(sound: Path, flow: np
         assert sorted(group.array_keys()) == ["flow", "seconds"]
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("form", ["zarr"])
 def test_zarr_python_reads_a_split_row(write: Write) -> None:
     rows = (np.arange(2161 * 4400) % 991).astype(np.int16).reshape(1, 2161, 4400)
@@ -98,6 +99,7 @@ def test_only_filters_of_plain_hdf5_are_used(write: Write) -> None:
     }
 
 
+@pytest.mark.integration
 def test_reading_needs_no_package_of_the_pipeline(sound: Path) -> None:
     heavy = ["torch", "snakemake", "cv2", "pydantic", "rfc8785", "filelock", "scipy", "sklearn", "zarr"]
     code = (

@@ -47,6 +47,7 @@ def test_only_the_chunks_that_are_needed_are_read(sound: Path) -> None:
         assert damage.value.key == KEY
 
 
+@pytest.mark.integration
 def test_row_split_into_chunks_is_read_in_full(write: Write) -> None:
     rows = (np.arange(2161 * 4400) % 991).astype(np.int16).reshape(1, 2161, 4400)
     with read_artifact(write([(ArraySpec("a", "int16", (2161, 4400)), rows)])) as artifact:
