@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from features.cli.shared import arguments, output, stores
 from features.errors import ConfigError, StoreError
+from features.utils._text import and_more
 from features.utils.formatting import format_count, printable
 
 if TYPE_CHECKING:
@@ -95,7 +96,7 @@ def _format_diffs(diffs: Mapping[str, "DiffResult"]) -> str:
         if name not in both:
             only.setdefault(diff.verdict, []).append(name)
     for side, names in only.items():
-        more = f" and {len(names) - MAX_LISTED_VIDEOS} more" if len(names) > MAX_LISTED_VIDEOS else ""
+        more = and_more(names, MAX_LISTED_VIDEOS)
         lines.append(
             printable(
                 f"{format_count(len(names), 'video')} {ONLY_IN} {side}: {', '.join(names[:MAX_LISTED_VIDEOS])}{more}"

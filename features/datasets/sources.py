@@ -97,7 +97,3 @@ def _with_sources(
     useful = [each for each in wanted if set(lacks) & set(_INPUTS) or not set(each.holds) & set(_INPUTS)]
     extended.automatic = [source for source in useful if writable and source._can_be_added(folder)]
     return extended
-
-
-def _github_file(repository: str, commit: str, path: str) -> str:
-    return f"https://raw.githubusercontent.com/{repository}/{commit}/{path}"

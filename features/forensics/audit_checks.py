@@ -8,6 +8,7 @@ import numpy as np
 
 from features.evaluate.metrics import LabelledFrames, auc
 from features.forensics.score_layout import ScoreLayout
+from features.utils._text import and_more
 from features.utils.formatting import format_count, format_percent
 
 CheckState = Literal["pass", "note", "fail"]
@@ -209,5 +210,5 @@ def check_normalisation(scores: Mapping[str, np.ndarray]) -> AuditCheck:
 def format_names(names: Iterable[str]) -> str:
     """Format the first few names and the number of remaining ones."""
     listed = list(names)
-    more = f" and {len(listed) - MAX_LISTED_NAMES} more" if len(listed) > MAX_LISTED_NAMES else ""
+    more = and_more(listed, MAX_LISTED_NAMES)
     return ", ".join(listed[:MAX_LISTED_NAMES]) + more

@@ -21,6 +21,7 @@ from features.datasets.base import Video
 from features.errors import ConfigError, StoreError
 from features.pipeline._planning.recordings import index_rate
 from features.pipeline.plan import SHARD_SIZE, Plan
+from features.utils._text import and_more
 from features.utils.atomic import atomic_write, write_text
 from features.video.index import VideoIndex
 
@@ -144,7 +145,7 @@ def merge_index_results(plan: Plan) -> None:
     videos.refuse_doubles()
     unindexed = np.flatnonzero(videos.usable & ~videos.known)
     if len(unindexed):
-        others = f" and {len(unindexed) - 1} more" if len(unindexed) > 1 else ""
+        others = and_more(unindexed, 1)
         raise StoreError(f"indexing did not finish for {videos[unindexed[0]].id}{others}; run snakemake again")
     _write_video_shards(plan.folder / "videos.zip", videos)
 

@@ -33,6 +33,7 @@ from features.store.invariants import Invariant, find_stored_violations
 from features.store.layout import SUFFIXES
 from features.store.manifest import parse_manifest
 from features.store.store import parse_failure
+from features.utils._text import and_more
 from features.utils.timeout import ProcessTimeout
 
 Depth = Literal["structure", "share", "everything"]
@@ -178,7 +179,7 @@ def _array_differences(artifact: Artifact, name: str, entry: Mapping[str, Any]) 
         yield name, "the scale, units, names or block checksums do not match the digest"
     missing = artifact.reader.missing(name)
     if missing:
-        more = f" and {len(missing) - 1:,} more" if len(missing) > 1 else ""
+        more = and_more(missing, 1)
         yield name, f"missing from the file: {missing[0]}{more}"
 
 

@@ -1,6 +1,6 @@
 """Tables and lists in terminal text."""
 
-from collections.abc import Container, Iterable
+from collections.abc import Container, Iterable, Sized
 
 from features.utils.formatting import printable
 
@@ -15,3 +15,12 @@ def align_columns(rows: Iterable[Iterable[str]], right: Container[int] = ()) -> 
     widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
     formats = [f"{'>' if index in right else '<'}{width}" for index, width in enumerate(widths)]
     return ["  ".join(map(format, row, formats)).rstrip() for row in cells]
+
+
+def and_more(items: Sized, shown: int) -> str:
+    """Return the end of a list of which only the first items are shown; "" if those are all.
+
+    >>> and_more("abcde", 3)
+    ' and 2 more'
+    """
+    return f" and {len(items) - shown:,} more" if len(items) > shown else ""

@@ -9,6 +9,7 @@ from features.datasets._splits import ONE_CLASS_NOTE
 from features.datasets.annotations.video_labels import VideoLabel, merge_labels
 from features.datasets.base import Annotation, Video, _annotation_of_frames
 from features.utils._runs import find_runs
+from features.utils._text import and_more
 from features.utils.formatting import format_count
 
 MAX_LISTED = 5
@@ -73,5 +74,5 @@ def one_class_note(training: Sequence[Video]) -> list[str]:
 
 def format_first_few(names: Sequence[str]) -> str:
     """Format the first few names, followed by the number of remaining ones."""
-    more = f" and {len(names) - MAX_LISTED:,} more" if len(names) > MAX_LISTED else ""
+    more = and_more(names, MAX_LISTED)
     return ", ".join(names[:MAX_LISTED]) + more

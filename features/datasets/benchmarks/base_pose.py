@@ -16,23 +16,12 @@ from features.datasets.discovery.videos import format_listing
 from features.datasets.files import cached_count
 from features.datasets.formats import detect
 from features.datasets.formats.trajectories import csv_files
-from features.datasets.sources import DataSource
 from features.errors import ConfigError, DatasetError
+from features.utils._text import and_more
 from features.utils.formatting import format_count
 
 # STG-NF loads only files with this suffix (orhir/STG-NF @edb5f32, dataset.py).
 TRACKED_PERSON_SUFFIX = "_alphapose_tracked_person.json"
-# The link is in STG-NF's README. The digest is from a third party's record of a download.
-_STGNF_POSES = DataSource(
-    "stgnf-data.zip",
-    "https://drive.google.com/file/d/1o9h3Kh6zovW4FIHpNBGnYIRSbGCu-qPt",
-    ("poses", "labels"),
-    folder="data",
-    size=1_333_217_246,
-    sha256="b4ecd5b7b7d79ecd09b45a56295b8dd70914154ce7b1f1fb211bef2d5be0bb02",
-    terms="its repository is CC BY-NC 4.0",
-    note="STG-NF's poses, with a third party's copy of the labels; save it under this name",
-)
 
 
 class PoseDatasetOptions(DatasetOptions):
@@ -255,4 +244,4 @@ def join_clips(
 
 def _first_few(names: Sequence[str]) -> str:
     """Format up to three names and the count of the rest, for a message."""
-    return ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
+    return ", ".join(names[:3]) + and_more(names, 3)

@@ -21,7 +21,8 @@ from pydantic import Field
 from features.datasets.annotations.clip_labels import labels_to_intervals
 from features.datasets.annotations.video_lists import first_file, read_lines
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, Split
-from features.datasets.benchmarks import avenue, shanghaitech, ucf_crime, ucsd
+from features.datasets.benchmarks import avenue, ucf_crime, ucsd
+from features.datasets.benchmarks._downloads import SHANGHAITECH_ARCHIVE
 from features.datasets.benchmarks.avenue import Avenue
 from features.datasets.benchmarks.base_numbered import FoundClips, NumberedBenchmark, find_clips
 from features.datasets.benchmarks.base_weak import WeakDataset, WeakEntry, WeakOptions
@@ -108,7 +109,7 @@ class Lad2000(WeakDataset):
         url, note = "https://github.com/wanboyang/anomaly_detection_LAD2000", "follow the links in its README"
         lists_note = "data_splits.zip and GTs.zip, on Baidu only; the README of commit 29baba0 has the links"
         archives = {
-            "shanghaitech": shanghaitech._ARCHIVE,
+            "shanghaitech": SHANGHAITECH_ARCHIVE,
             "UCF_Crime": ucf_crime._ARCHIVE,
             "Avenue": avenue._VIDEOS,
             "UCSDPed2": ucsd._ARCHIVE,

@@ -9,8 +9,8 @@ from pydantic import Field
 
 from features.datasets.annotations.labels import FrameLabels, MaskFile, PixelMaskFile
 from features.datasets.base import OfficialCounts, Split
+from features.datasets.benchmarks._downloads import SHANGHAITECH_ARCHIVE, STGNF_POSES
 from features.datasets.benchmarks.base_pose import (
-    _STGNF_POSES,
     TRACKED_PERSON_SUFFIX,
     PoseClip,
     PoseDataset,
@@ -48,15 +48,6 @@ NOT_HUMAN = frozenset(("01_0130", "01_0135", "01_0136", "06_0144", "06_0145", "1
 # Counted in the 107 frame masks, with and without these six clips.
 TOTALS = OfficialCounts(330, 107, frames=40791, abnormal=17326)
 HR_TOTALS = OfficialCounts(330, 101, frames=38697, abnormal=16122)
-_ARCHIVE = DataSource(
-    "shanghaitech.tar.gz",
-    "https://svip-lab.github.io/dataset/campus_dataset.html",
-    ("videos", "labels"),
-    folder="shanghaitech",
-    size=7_000_000_000,
-    terms="reportedly BSD-2-Clause",
-    note="use a browser; if it comes in parts, join them with cat",
-)
 
 
 class ShanghaiTechOptions(PoseDatasetOptions):
@@ -86,12 +77,12 @@ class ShanghaiTech(PoseDataset):
     left_out: ClassVar[frozenset[str]] = frozenset()
     _shared_roots: ClassVar[Mapping[str, str]] = {
         **dict.fromkeys(("shanghaitech", "shanghaitech-hr", "shanghaitech-weak"), "."),
-        "lad2000/shanghaitech": _ARCHIVE.folder,
+        "lad2000/shanghaitech": SHANGHAITECH_ARCHIVE.folder,
     }
 
     def data_sources(self) -> Sequence[DataSource]:
         """Return the official archive, and STG-NF's poses."""
-        return _ARCHIVE, _STGNF_POSES
+        return SHANGHAITECH_ARCHIVE, STGNF_POSES
 
     def find(self, root: Path) -> Mapping[str, PoseClip]:
         """Find the clips in the first base folder that has any."""

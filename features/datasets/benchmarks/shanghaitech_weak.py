@@ -12,9 +12,9 @@ from features.datasets.annotations.clip_labels import labels_to_intervals
 from features.datasets.annotations.labels import MaskFile
 from features.datasets.annotations.video_lists import first_file, parse_integers, read_json, read_rows
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, OfficialCounts, Split
+from features.datasets.benchmarks._downloads import SHANGHAITECH_ARCHIVE, github_file
 from features.datasets.benchmarks.base_weak import WeakDataset, WeakEntry, WeakOptions, optional_frame_count
 from features.datasets.benchmarks.shanghaitech import (
-    _ARCHIVE,
     BASES,
     CLIP_NAME,
     FPS,
@@ -27,7 +27,7 @@ from features.datasets.benchmarks.shanghaitech import (
     find_first_videos,
 )
 from features.datasets.discovery.videos import find_clip_files
-from features.datasets.sources import DataSource, _github_file
+from features.datasets.sources import DataSource
 from features.errors import DatasetError
 from features.utils.safe_read import reading
 
@@ -80,7 +80,11 @@ class ShanghaiTechWeak(WeakDataset):
 
     def data_sources(self) -> Sequence[DataSource]:
         """Return the official archive, which also has the masks, a page of features, and the missing lists."""
-        archive = replace(_ARCHIVE, holds=("labels",)) if self._config_inputs == {"clips"} else _ARCHIVE
+        archive = (
+            replace(SHANGHAITECH_ARCHIVE, holds=("labels",))
+            if self._config_inputs == {"clips"}
+            else SHANGHAITECH_ARCHIVE
+        )
         folders = self.list_folders(self.root) if self.root else ()
         return [archive, _FEATURES, *(_list_source(split) for split in LISTS if not first_file(folders, LISTS[split]))]
 
@@ -140,7 +144,7 @@ class ShanghaiTechWeak(WeakDataset):
 
 def _list_source(split: Split) -> DataSource:
     name = f"SH_{split.title()}.txt"
-    url = _github_file(*_LIST_REPOSITORY, f"ShanghaiTech_new_split/{name}")
+    url = github_file(*_LIST_REPOSITORY, f"ShanghaiTech_new_split/{name}")
     return DataSource(name, url, ("lists",), sha256=_LIST_DIGESTS[split])
 
 

@@ -21,13 +21,8 @@ from features.datasets.annotations.object_masks import (
 )
 from features.datasets.annotations.video_lists import read_lines
 from features.datasets.base import ABNORMAL, Annotation, OfficialCounts
-from features.datasets.benchmarks.base_pose import (
-    _STGNF_POSES,
-    TRACKED_PERSON_SUFFIX,
-    PoseClip,
-    PoseDataset,
-    SizedOptions,
-)
+from features.datasets.benchmarks._downloads import STGNF_POSES
+from features.datasets.benchmarks.base_pose import TRACKED_PERSON_SUFFIX, PoseClip, PoseDataset, SizedOptions
 from features.datasets.discovery.videos import find_clip_files, find_clip_videos
 from features.datasets.sources import DataSource
 from features.errors import DatasetError
@@ -199,7 +194,7 @@ class UBnormal(PoseDataset):
         """
         only_masks = self.options.supervised and self._config_inputs == {"poses"}
         lists = [] if "poses" in self._config_inputs else _LISTS
-        return replace(_ARCHIVE, holds=("labels",)) if only_masks else _ARCHIVE, *lists, _STGNF_POSES
+        return replace(_ARCHIVE, holds=("labels",)) if only_masks else _ARCHIVE, *lists, STGNF_POSES
 
     def find(self, root: Path) -> Mapping[str, PoseClip]:
         """Find the clips in the first base folder that has any: training clips, then scored clips, by name."""

@@ -18,8 +18,9 @@ from features.datasets.annotations.video_lists import (
     read_rows,
 )
 from features.datasets.base import NORMAL, Annotation, OfficialCounts
+from features.datasets.benchmarks._downloads import github_file
 from features.datasets.benchmarks.base_weak import WeakDataset, WeakEntry, WeakOptions, optional_frame_count
-from features.datasets.sources import _UNPACKING, DataSource, _github_file
+from features.datasets.sources import _UNPACKING, DataSource
 from features.errors import DatasetError
 from features.utils.safe_read import reading
 
@@ -65,13 +66,13 @@ _FEATURES = DataSource(
 )
 _TRAIN_LIST = DataSource(
     TRAIN_LISTS[0],
-    _github_file(*_REPOSITORY, TRAIN_LISTS[0]),
+    github_file(*_REPOSITORY, TRAIN_LISTS[0]),
     ("lists",),
     sha256="ea91e03de7581bfa6b139e663ebb7511ab1651c33427f85741d3f497a2027744",
 )
 _ANNOTATION = DataSource(
     ANNOTATIONS[3],
-    _github_file(*_REPOSITORY, ANNOTATIONS[3]),
+    github_file(*_REPOSITORY, ANNOTATIONS[3]),
     ("lists", "labels"),
     sha256="3b9542413f2ed9e94f73bf0488c151b3d7d595a8d2ad30f524e9243a2ae2a17c",
 )

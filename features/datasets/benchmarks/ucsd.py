@@ -20,9 +20,10 @@ from features.datasets.annotations.benchmark_labels import (
 )
 from features.datasets.annotations.labels import PixelLabels, sort_mask_images
 from features.datasets.base import Split
+from features.datasets.benchmarks._downloads import github_file
 from features.datasets.benchmarks.base_numbered import BenchmarkOptions, BenchmarkTotals, ClipLayout, NumberedBenchmark
 from features.datasets.discovery.videos import is_image_folder
-from features.datasets.sources import DataSource, _github_file
+from features.datasets.sources import DataSource
 from features.errors import DatasetError
 from features.utils.safe_read import reading
 from features.video.source import is_image_name
@@ -56,7 +57,7 @@ _ARCHIVE = DataSource(
 )
 _PED1_MASKS = DataSource(
     "UCSD_Ped1.tar.gz",
-    _github_file("sudhir5595/Anomaly_Detection", "0b7e298038d747065b3444ee91fdb9e586fe65e5", "UCSD_Ped1.tar.gz"),
+    github_file("sudhir5595/Anomaly_Detection", "0b7e298038d747065b3444ee91fdb9e586fe65e5", "UCSD_Ped1.tar.gz"),
     ("labels",),
     folder="UCSD_Ped1",
     size=2_648_590,

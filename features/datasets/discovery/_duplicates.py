@@ -3,6 +3,7 @@
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from typing import TypeVar
 
+from features.utils._text import and_more
 from features.utils.formatting import format_count
 
 Name = TypeVar("Name", bound=Hashable)
@@ -37,5 +38,5 @@ def duplicate_notes(chosen: Iterable[tuple[object, Sequence[object]]]) -> list[s
     if not pairs:
         return []
     named = ", ".join(f"{name} (read as {kept})" for name, kept in pairs[:3])
-    more = f" and {len(pairs) - 3:,} more" if len(pairs) > 3 else ""
+    more = and_more(pairs, 3)
     return [f"skipped {format_count(len(pairs), 'duplicate')} due to linked folders: {named}{more}"]

@@ -16,6 +16,7 @@ from features.datasets.discovery._ids import video_id_of
 from features.datasets.discovery.file_types import is_video_name
 from features.datasets.discovery.videos import NO_MEDIA
 from features.errors import DatasetError
+from features.utils._text import and_more
 from features.utils.atomic import atomic_write, make_folder
 from features.utils.formatting import format_count
 
@@ -55,7 +56,7 @@ def separate_videos(
 
 
 def _first(names: Collection[str]) -> str:
-    return min(names) + (f" and {len(names) - 1:,} more" if len(names) > 1 else "")
+    return min(names) + and_more(names, 1)
 
 
 def _groups_of(path: Path) -> FrameGroups | None:

@@ -17,6 +17,7 @@ from features.datasets.discovery._links import LinkGuard, Visit, visit_root
 from features.datasets.discovery.file_types import COMMON_VIDEO_SUFFIXES, is_video, is_video_name, without_suffix
 from features.datasets.discovery.sidecars import are_derived_from_frames, are_numbered, find_sidecars, is_sidecar_name
 from features.errors import DatasetError, SourceError
+from features.utils._text import and_more
 from features.utils.formatting import format_count
 from features.video.frame_names import find_video_prefixes, natural_sort_key
 from features.video.source import FLOW_IMAGE_PATTERN, is_image_name, list_frames
@@ -67,7 +68,7 @@ def skipped_image_notes(videos: Iterable[Path]) -> list[str]:
 
 def _and_more(items: Collection[Any]) -> str:
     """Return " and N more" for a message that names only the first item."""
-    return f" and {len(items) - 1:,} more" if len(items) > 1 else ""
+    return and_more(items, 1)
 
 
 def is_image_folder(folder: Path) -> bool:
@@ -349,7 +350,7 @@ def videos_by_id(
 def format_listing(folder: Path, most: int = 8) -> str:
     """Format the first entries of a folder for messages: `Train, Test and 3 more`."""
     names = sorted(entry.name for entry in folder.iterdir() if not entry.name.startswith("."))
-    more = f" and {len(names) - most} more" if len(names) > most else ""
+    more = and_more(names, most)
     return ", ".join(names[:most]) + more if names else "nothing"
 
 

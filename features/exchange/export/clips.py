@@ -28,6 +28,7 @@ from features.extract.clips.view import stream_names
 from features.pipeline.run_loader import open_dataset
 from features.store.artifact import Artifact
 from features.store.library import Library
+from features.utils._text import and_more
 from features.utils.formatting import format_count
 
 CLIP_FRAMES = 16
@@ -121,7 +122,7 @@ def _final_paths(files: Mapping[str, Sequence[Path]], folder: Path, out: Path) -
 
 
 def _summary_line(stored: StoredClips, paths: Sequence[Path]) -> str:
-    others = f" and {len(paths) - 1} more" if len(paths) > 1 else ""
+    others = and_more(paths, 1)
     return f"{paths[0]}{others}: {stored.rows} {'segments' if stored.segments else 'clips'}"
 
 

@@ -13,6 +13,7 @@ from features.errors import ConfigError
 from features.extract.pretrained._failed_downloads import holds_weights
 from features.extract.pretrained.catalog import HUB_CONFIG, HUB_WEIGHTS, hub_url
 from features.extract.pretrained.hub_cache import SHARD_INDEX, find_cached_model, read_commit, read_file_commit
+from features.utils._text import and_more
 from features.utils.formatting import printable
 
 LOGGER = logging.getLogger(__name__)
@@ -95,7 +96,7 @@ def shard_problem(folder: Path) -> str:
     if not (names := shard_names(folder)):
         return f"should have several safetensors shards, but its {SHARD_INDEX} is not a valid list of them"
     missing = [name for name in names if not (folder / name).is_file() or not (folder / name).stat().st_size]
-    others = f" and {len(missing) - 1} more" if len(missing) > 1 else ""
+    others = and_more(missing, 1)
     return f"lacks the shard {missing[0]}{others}" if missing else ""
 
 

@@ -25,6 +25,7 @@ from features.errors import Newer, UserCodeError
 from features.extract._user_code import UserCode
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
+from features.utils._text import and_more
 from features.utils.formatting import format_size
 
 LOGGER = logging.getLogger(__name__)
@@ -237,7 +238,7 @@ class FitCheck:
                 "%s: score must not rely on what fit changed in %s, which is not restored; the training did not check "
                 "this score, so raise 'version' if in doubt",
                 code.where,
-                ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else ""),
+                ", ".join(names[:3]) + and_more(names, 3),
             )
 
 

@@ -25,6 +25,7 @@ from features.pipeline.run import Run
 from features.recipe import Recipe
 from features.store.manifest import Manifest, project_id
 from features.store.provenance import read_metadata
+from features.utils._text import and_more
 
 # Reading an artifact's metadata takes 3 ms, so only this many of each feature are checked.
 CHECKED_ARTIFACTS = 32
@@ -79,7 +80,7 @@ def _opened_file_warnings(run: Run) -> Iterator[str]:
                 elif OPENED_STORE not in facts and metadata["software"].get("features") == _UNRECORDED_VERSION:
                     unrecorded[recipe.reference] = recipe
         if changed:
-            files = ", ".join([*changed][:3]) + (f" and {len(changed) - 3} more" if len(changed) > 3 else "")
+            files = ", ".join([*changed][:3]) + and_more(changed, 3)
             yield (
                 f"{name}: {files} changed since {recipe.backend} read it, and the stored results are reused; to "
                 "recompute them, list it in the option 'files', or raise 'version'"

@@ -3,11 +3,14 @@
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import PurePosixPath
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from features.errors import StoreError
 from features.report.runs import StoredRun
 from features.store.store import Store
+
+if TYPE_CHECKING:
+    from features.store.remote import RemoteStore
 
 # The parameters that select a network or its input. Others, such as thresholds, often differ between datasets.
 NETWORK_PARAMETERS = ("model", "detector", "checkpoint", "weights", "flow_weights", "provenance")
@@ -25,7 +28,7 @@ class Component(NamedTuple):
 Networks = dict[str, list[Component]]  # by `model` or a feature's kind
 
 
-def find_networks(store: Store, run: StoredRun) -> Networks:
+def find_networks(store: "Store | RemoteStore", run: StoredRun) -> Networks:
     """Return the components of a run's model, and of the features that its scores depend on."""
     label = run.models[0]
     members = run.root.frozen.get("members", {}).get(label, {}).values()
@@ -52,7 +55,7 @@ def _distinct_name(component: Component, others: Sequence[Component]) -> str:
     return f"{component.name} ({component.digest[:DIGEST_DIGITS]})" if is_ambiguous else component.name
 
 
-def _recipes(store: Store, run: StoredRun, model: str) -> list[Any]:
+def _recipes(store: "Store | RemoteStore", run: StoredRun, model: str) -> list[Any]:
     """Return the recipes of a model and of its features: all of its config's, if the store cannot tell which."""
     features = run.root.features_of(model)
     if key := run.root.named.get("scores", {}).get(f"{run.dataset}/{model}"):
@@ -61,7 +64,7 @@ def _recipes(store: Store, run: StoredRun, model: str) -> list[Any]:
     return [run.root.frozen.get("models", {}).get(model), *features.values()]
 
 
-def _input_kinds(store: Store, kind: str, key: str, candidates: Sequence[str]) -> Iterator[str]:
+def _input_kinds(store: "Store | RemoteStore", kind: str, key: str, candidates: Sequence[str]) -> Iterator[str]:
     """Yield the kinds of an artifact's direct and indirect inputs. Asking its recipe would import plug-ins."""
     with store.open(kind, key) as artifact:
         inputs = artifact.meta["inputs"]
