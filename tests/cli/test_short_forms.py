@@ -20,7 +20,7 @@ from features.pipeline import launcher
 from tests.support.commands import commands
 from tests.support.in_process import in_this_process
 from tests.support.lab import write_video
-from tests.support.paths import PROJECT
+from tests.support.shipped import demo_config
 
 CLIPS = "clips=idea.py:embed"
 
@@ -30,7 +30,7 @@ def checkout(tmp_path, monkeypatch):
     """A folder with the demo's config, as in a checkout."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(launcher, "run_workflow", in_this_process)
-    shutil.copy(PROJECT / "config.yaml", tmp_path)
+    shutil.copy(demo_config(), tmp_path)
     Path("idea.py").write_text("def embed(clips):\n    return clips.mean((2, 3, 4))\n")
     Path("videos").mkdir()
 

@@ -8,6 +8,7 @@ from features.errors import ConfigError
 from features.extract.pretrained.missing import can_download, missing_weights
 from features.extract.pretrained.weights import allow_missing_weights
 from features.pipeline.run_loader import open_dataset
+from tests.support.shipped import demo_config, shipped_configs
 
 
 @pytest.mark.parametrize(
@@ -41,7 +42,7 @@ def test_invalid_config_is_rejected_with_the_key_and_a_suggestion(values: dict, 
 
 
 def test_the_default_config_is_the_demo(project: Path) -> None:
-    config = load_config(project / "config.yaml")
+    config = load_config(demo_config())
     assert (config.dataset_name, config.root, config.format) == ("plaza", None, "zarr")
 
 
@@ -118,7 +119,7 @@ def test_missing_file_is_reported(tmp_path: Path) -> None:
 @pytest.mark.shared
 def test_every_shipped_config_can_be_planned(project: Path, shared: Path) -> None:
     weights = (shared / "weights", shared / "data" / "ucsdped2")
-    for path in (project / "config").glob("*.yaml"):
+    for path in shipped_configs():
         config = load_config(path, root=None if path.name == "config.yaml" else shared, weights=weights)
         with allow_missing_weights():
             stages = resolve(config, open_dataset(config).name)
@@ -129,5 +130,5 @@ def test_every_shipped_config_can_be_planned(project: Path, shared: Path) -> Non
 
 
 def test_every_shipped_config_is_valid(project: Path) -> None:
-    for path in (project / "config").glob("*.yaml"):
+    for path in shipped_configs():
         load_config(path)

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from features.cli import COMMANDS
 from tests.support.paths import PROJECT
+from tests.support.shipped import shipped_configs
 
 PAGES = [PROJECT / "README.md", *sorted((PROJECT / "docs").rglob("*.md"))]
 # Code blocks without a language contain commands. Program output goes in `text` blocks.
@@ -77,7 +78,7 @@ def _in_help() -> Iterator[Example]:
 
 
 def _in_files() -> Iterator[Example]:
-    for path in [*sorted(PROJECT.glob("config/*.yaml")), *sorted(PROJECT.glob("examples/**/*"))]:
+    for path in [*shipped_configs(), *sorted(PROJECT.glob("examples/**/*"))]:
         if path.suffix in (".py", ".yaml") or path.name == "Snakefile":
             text = path.read_text(encoding="utf-8")
             yield from (Example(_place(path, text, match.start()), match[1]) for match in PROGRAM.finditer(text))

@@ -32,6 +32,7 @@ from tests.docs.documented import PROJECT
 from tests.papers import trees as raw_trees
 from tests.support.hub_folders import saved
 from tests.support.lab import do_all, write_video
+from tests.support.shipped import demo_config
 
 FRAMES, SIZE, PUBLISHED = 12, (72, 96), (240, 360)
 # Files of a fresh clone. Everything else in the project folder is created here.
@@ -167,7 +168,7 @@ def make_project(folder: Path) -> None:
     make_own(folder)
     for name in CLONED:
         Path(name).symlink_to(PROJECT / name)
-    demo = (PROJECT / "config.yaml").read_text(encoding="utf-8")
+    demo = demo_config().read_text(encoding="utf-8")
     assert "\ndataset: plaza\n" in demo
     Path("config.yaml").write_text(demo.replace("dataset: plaza", "dataset: {name: plaza, clips: 1, size: 160x120}"))
     run("config.yaml")

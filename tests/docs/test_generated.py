@@ -16,6 +16,7 @@ from docs.tools.rulegraph import drawn_edges, workflow_edges
 from features.config.schema import Config
 from features.registry import BUILTIN
 from tests.support.paths import PROJECT
+from tests.support.shipped import demo_config, shipped_configs
 
 PAGES = [
     PROJECT / "README.md",
@@ -23,7 +24,7 @@ PAGES = [
     PROJECT / "CHANGELOG.md",
     *sorted((PROJECT / "docs").rglob("*.md")),
 ]
-CONFIGS = [PROJECT / "config.yaml", *sorted((PROJECT / "config").glob("*.yaml"))]
+CONFIGS = [demo_config(), *shipped_configs()]
 
 
 def anchors(page: Path) -> set[str]:

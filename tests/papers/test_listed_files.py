@@ -16,13 +16,10 @@ from tests.papers.downloads import deliver
 from tests.papers.trees import TREES
 from tests.support.commands import commands
 from tests.support.paths import PROJECT
+from tests.support.shipped import shipped_configs
 
 pytestmark = pytest.mark.integration
-SHIPPED = [
-    (path.stem,)
-    for path in (PROJECT / "config").glob("*.yaml")
-    if read_config_keys(path)["dataset"] not in ("folder", "plaza")
-]
+SHIPPED = [(path.stem,) for path in shipped_configs() if read_config_keys(path)["dataset"] not in ("folder", "plaza")]
 GUIDE = [
     shlex.split(row["command"]) for row in json.loads((PROJECT / "bench/results/reproduce.json").read_text())["rows"]
 ]

@@ -22,13 +22,14 @@ from tests.releases.keep import VIDEOS_CONFIG
 from tests.releases.samples import RELEASES, install_sample, release_samples
 from tests.support.commands import Run
 from tests.support.lab import Lab, computed
+from tests.support.shipped import demo_config
 
 
 @pytest.fixture(params=release_samples("videos"))
 def lab(request: pytest.FixtureRequest, project: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
     """A project with two videos and a broken one. Its dataset is named `folder`, or `videos` after its folder."""
     monkeypatch.chdir(install_sample(request.param, tmp_path))
-    shutil.copy(project / "config.yaml", tmp_path)
+    shutil.copy(demo_config(), tmp_path)
     return Lab(tmp_path)
 
 

@@ -26,6 +26,7 @@ from features.report.footage import Footage
 from features.store.library import Library
 from tests.support.lab import Lab, write_video
 from tests.support.pages import Page
+from tests.support.shipped import demo_config
 
 pytestmark = pytest.mark.integration
 
@@ -120,7 +121,7 @@ def test_the_summary_of_the_demo_names_its_ground_truth_and_the_real_chain(chain
 
 
 def test_the_demo_needs_no_weights_and_no_model_reads_its_untrained_feature(project):
-    values = yaml.safe_load((project / "config.yaml").read_text(encoding="utf-8"))
+    values = yaml.safe_load(demo_config().read_text(encoding="utf-8"))
     stages = resolve(read_config(values), "plaza")
     assert {"frames", "flow", "boxes", "poses", "tracks", "cubes", "clips"} <= stages.features.keys()
     assert "sha256" not in str(stages.frozen())

@@ -10,7 +10,7 @@ from features.pipeline import launcher
 from tests.support.commands import commands
 from tests.support.in_process import in_this_process
 from tests.support.lab import write_video
-from tests.support.paths import PROJECT
+from tests.support.shipped import demo_config
 
 NETWORKS = "def one(clips):\n    return clips.mean((1, 2, 3))\n\n\ndef two(clips):\n    return clips.std((1, 2, 3))\n"
 
@@ -20,7 +20,7 @@ def typed(tmp_path, monkeypatch, capsys):
     """A function that runs the words after `features`, checks the status, and returns stderr followed by stdout."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(launcher, "run_workflow", in_this_process)
-    shutil.copy(PROJECT / "config.yaml", tmp_path)
+    shutil.copy(demo_config(), tmp_path)
     Path("idea.py").write_text(NETWORKS)
 
     def command(line, status=0):
