@@ -107,6 +107,7 @@ nav:
       - reference/cli.md
       - reference/config.md
       - reference/api.md
+      - reference/plugin-api.md
       - reference/datasets.md
       - reference/metrics.md
       - reference/store-format.md
