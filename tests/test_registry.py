@@ -45,10 +45,10 @@ def install(monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[[str, str, str
 
     def add(group: str, name: str, value: str) -> None:
         installed.append(EntryPoint(name, value, f"features.{group}"))
-        registry.plugin_entries.cache_clear()
+        registry._plugin_entries.cache_clear()
 
     yield add
-    registry.plugin_entries.cache_clear()
+    registry._plugin_entries.cache_clear()
 
 
 def test_an_entry_point_adds_a_backend_that_a_config_can_name(install: Callable[[str, str, str], None]) -> None:

@@ -6,7 +6,7 @@ from pathlib import Path
 from types import FrameType
 
 from features.errors import Transient, UserCodeError
-from features.utils._plugins import plugin_packages
+from features.registry import _plugin_packages
 
 
 class FailedInUserCode(Transient):
@@ -37,4 +37,4 @@ def original_traceback(error: UserCodeError) -> str:
 
 
 def _is_in_plugin(frame: FrameType) -> bool:
-    return str(frame.f_globals.get("__name__")).partition(".")[0] in plugin_packages()
+    return str(frame.f_globals.get("__name__")).partition(".")[0] in _plugin_packages()

@@ -202,7 +202,7 @@ def test_the_masks_of_ped1_are_a_third_partys_copy(plan, archive, publish):
 def test_poses_are_found_beside_the_videos(plan, publish):
     write_video(Path("own/shanghaitech/training/videos/01_001.avi"), frames=3)
     posed_layouts.tracked(Path("made/data/ShanghaiTech/pose/train"), {"01_001": [0, 1]})
-    publish(shanghaitech, "_STGNF_POSES")
+    publish(shanghaitech, "STGNF_POSES")
     assert videos(plan("root=own", "--get-data", dataset="shanghaitech", features="{poses: import}")) == 1
 
 

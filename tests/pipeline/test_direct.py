@@ -133,7 +133,7 @@ def test_which_runs_qualify(idea, monkeypatch, project):
         patch.setenv("SNAKEMAKE_PROFILE", "slurm")
         assert not qualifies()
     with monkeypatch.context() as patch:
-        patch.setattr(conditions, "plugin_packages", lambda: {"tests"})
+        patch.setattr(conditions, "_plugin_packages", lambda: {"tests"})
         assert not qualifies()
     with monkeypatch.context() as patch:
         patch.setattr(conditions, "workflow_folder", Path.cwd)

@@ -36,9 +36,9 @@ def examples(project: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> 
     """Install a package with the page's entry points."""
     groups = tomllib.loads(block(project, "toml"))["project"]["entry-points"]
     monkeypatch.syspath_prepend(install(tmp_path / "installed", groups))
-    registry.plugin_entries.cache_clear()
+    registry._plugin_entries.cache_clear()
     yield
-    registry.plugin_entries.cache_clear()
+    registry._plugin_entries.cache_clear()
 
 
 @pytest.fixture

@@ -133,5 +133,5 @@ def test_an_invalid_entry_gets_one_line(entry, message):
 
 def test_a_plug_in_of_that_name_keeps_it(monkeypatch):
     plugins = {"features.model": {"fusion": registry.BUILTIN["model"]["arnet"]}}
-    monkeypatch.setattr(registry, "plugin_entries", lambda: plugins)
+    monkeypatch.setattr(registry, "_plugin_entries", lambda: plugins)
     assert fused("fusion") == {}

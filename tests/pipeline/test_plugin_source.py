@@ -36,7 +36,7 @@ def compute(lab, monkeypatch):
     folder = install(lab.folder / "installed", {"features.clips": {"level": "level_plugin:LevelRecipe"}})
     monkeypatch.syspath_prepend(folder)
     monkeypatch.setattr(sys, "dont_write_bytecode", True)
-    registry.plugin_entries.cache_clear()
+    registry._plugin_entries.cache_clear()
 
     def in_a_new_process(source):
         Path(folder, "level_plugin.py").write_text(source)
@@ -45,7 +45,7 @@ def compute(lab, monkeypatch):
 
     yield in_a_new_process
     sys.modules.pop("level_plugin", None)
-    registry.plugin_entries.cache_clear()
+    registry._plugin_entries.cache_clear()
 
 
 def test_changed_source_keeps_the_key_and_warns(compute, caplog):

@@ -58,9 +58,9 @@ def _listeners(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None
     names = {"listener": f"{__name__}:FlowListenerRecipe", "pose-listener": f"{__name__}:PoseListenerRecipe"}
     monkeypatch.syspath_prepend(install(tmp_path / "installed", {"features.model": names}))
     monkeypatch.chdir(tmp_path)
-    registry.plugin_entries.cache_clear()
+    registry._plugin_entries.cache_clear()
     yield
-    registry.plugin_entries.cache_clear()
+    registry._plugin_entries.cache_clear()
 
 
 def open_artifact(lab: Lab, kind: str) -> Artifact:

@@ -202,11 +202,11 @@ def test_plug_ins_run(examples: Path, tmp_path: Path, monkeypatch: pytest.Monkey
     (lab.videos / "videos.csv").write_text("path,split,frames,first,last\nwalk.mp4,train,14,,\nrun.mp4,test,14,3,9\n")
     monkeypatch.syspath_prepend(install(tmp_path / "installed", PLUG_INS))
     monkeypatch.syspath_prepend(examples)
-    registry.plugin_entries.cache_clear()
+    registry._plugin_entries.cache_clear()
     try:
         plan = lab.run(dataset="listed", features={"flow": "farneback", "speed": "percentile"}, models=["usual"])
     finally:
-        registry.plugin_entries.cache_clear()
+        registry._plugin_entries.cache_clear()
         for name in (path.stem for path in examples.glob("*.py")):
             sys.modules.pop(name, None)
     assert {"flow", "speed", "train", "score", "evaluate"} <= set(computed(plan))

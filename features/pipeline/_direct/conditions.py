@@ -8,7 +8,7 @@ from features.config.yaml_loader import read_yaml
 from features.installation import workflow_folder
 from features.pipeline._planning.idle_run import has_all_features
 from features.pipeline.run import Run
-from features.utils._plugins import plugin_packages
+from features.registry import _plugin_packages
 
 DIRECT_MARKER = "direct"  # in a new plan folder: makes the launcher try the program
 DECLINED = 75  # the program's exit status if it leaves the run to Snakemake
@@ -25,7 +25,7 @@ def can_run_directly(run: Run, cores: int) -> bool:
     """Return whether a run lacks no feature, needs no GPU, and has neither plug-ins nor options for Snakemake."""
     return (
         sys.platform == "linux"  # the system libraries of macOS may crash in a forked process
-        and plugin_packages().isdisjoint(sys.modules)  # the jobs would share whatever a plug-in has opened
+        and _plugin_packages().isdisjoint(sys.modules)  # the jobs would share whatever a plug-in has opened
         and has_all_features(run)
         and not _needs_gpu(run, cores)
         and not _has_snakemake_options()
