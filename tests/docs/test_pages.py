@@ -287,7 +287,7 @@ def check_reading_example(project: Path) -> None:
 def test_documented_weights_are_in_the_catalog() -> None:
     """Weights are requested by catalog name or through an existing config."""
     asked = [each.words[3:] for each in commands() if each.text.startswith("features weights get ")]
-    configs = {words[1] for words in asked if words[0] == "--for"} - {"CONFIG"}
+    configs = {words[1] for words in asked if words[0] == "--for"} - {"CONFIG", "config.yaml"}
     files = {word for words in asked if words[0] != "--for" for word in words if not word.startswith(("--", "hf-hub:"))}
     assert files and files <= load_catalog().keys()
     assert all((PROJECT / "config" / f"{config}.yaml").is_file() for config in configs)

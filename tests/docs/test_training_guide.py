@@ -36,7 +36,7 @@ def test_object_model_runs_on_a_video_without_objects():
 
 def test_frame_predictor_leaves_its_first_map_unscored():
     exec(block("class Still"), scope := {})
-    maps = scope["Still"]().score(None, SimpleNamespace(open=lambda _: {"frames": np.ones((3, 8, 8, 3), np.uint8)}))
+    maps = scope["Still"]().score(SimpleNamespace(open=lambda _: {"frames": np.ones((3, 8, 8, 3), np.uint8)}))
     assert maps.shape == (3, 2, 2) and np.isnan(maps[0]).all() and not maps[1:].any()
 
 

@@ -161,7 +161,8 @@ def test_the_table_is_printed_before_the_page_is_made_and_only_once(idea, monkey
     monkeypatch.setattr(launcher, "run_workflow", workflow)
     assert run(70, 30) == 0
     screen = early[0] + capsys.readouterr().out
-    assert early == [f"{table_of(screen)}\n\n"] and "\nm0  " in early[0] and screen.count("Micro AUC") == 1
+    table = screen.partition("labels for 2 of 4 videos")[0]
+    assert early == [table] and "\nm0  " in early[0] and screen.count("Micro AUC") == 1
     assert screen.endswith("\nEvents: work/events.csv\nReport: work/report.html\nNothing failed.\n")
     assert len(screen.splitlines()) <= 25 and max(map(len, screen.splitlines())) <= 100
 
