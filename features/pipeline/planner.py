@@ -24,6 +24,7 @@ from features.cluster.resources import Resources, _on_this_host
 from features.config._origin import origin_of
 from features.config.schema import Config, open_store
 from features.config.stages import ModelStage
+from features.datasets.base import Dataset
 from features.extract._user_function import own_functions
 from features.extract.pretrained._own_weights import size_on_disk
 from features.extract.pretrained.weights import allow_missing_weights
@@ -362,7 +363,7 @@ def step_batches(
     everything = run.config.plan == "all"
     frames = cache(lambda: expected_frames(with_header_estimates(run.videos), run.stages.sampling))
     steps: dict[str, list[Batch]] = {"prepare": [], "survey": [], "train": [], "score": [], "evaluate": []}
-    if everything or not run.dataset.ready():
+    if not run.dataset.ready() or (everything and _generates_videos(run.dataset)):
         steps["prepare"] = [dataset_wide_batch("prepare", run.dataset.name)]
     for stage in run.stages.models:
         scored = settled and run.store.has("scores", run.scores_key(stage))
@@ -385,6 +386,10 @@ def step_batches(
     if has_work or not is_manifest_current(previous, build_manifest(run, evaluation)):
         steps["survey"] = [dataset_wide_batch("survey", run.dataset.name)]
     return steps
+
+
+def _generates_videos(dataset: Dataset) -> bool:
+    return type(getattr(dataset, "whole", dataset)).prepare is not Dataset.prepare  # a hold-out wraps its `whole`
 
 
 def _reads(run: Run) -> dict[str, list[str]]:

@@ -74,6 +74,7 @@ def test_the_rule_graph_has_every_stage_after_a_run(finished: Lab) -> None:
     result = snakemake(finished, "--rulegraph")
     rules = set(re.findall(r'label = "([^"]*)"', result.stdout))
     assert {"index_batch", "flow_batch", "boxes_batch", "cubes_batch", "train_model", "score_model", "report"} <= rules
+    assert "prepare" not in rules, "only a synthetic dataset renders its videos"
 
 
 def test_a_killed_training_leaves_the_other_scores_and_the_report(lab: Lab) -> None:
