@@ -18,11 +18,13 @@ MAX_SUSPECT = 0.1  # fraction of a video's rows
 MAX_FRACTION = 1.5  # fractions exceed 1 where a person crosses the border
 MAX_NAMED_VIDEOS = 5
 SAMPLED_POSES = 1000  # per video, since every report repeats the check
+OUTSIDE = "Their centres are outside the frame; if they are from another resolution, scale them to the video's"
+TRANSPOSED = "They fit with x and y swapped; the option axes of poses, xy or yx, says which comes first"
 # In the order of the tests: fractions may be reversed too, and reversed corners may be outside.
 CAUSES = (
     "They look like fractions of the frame; convert them to pixels, and boxes to x1, y1, x2, y2",
     "Their corners are reversed, as with x, y, width, height; convert them to x1, y1, x2, y2",
-    "Their centres are outside the frame; if they are from another resolution, scale them to the video's",
+    OUTSIDE,
 )
 
 
@@ -39,13 +41,22 @@ def coordinate_warnings(run: Run) -> Iterator[str]:
         by_cause: dict[str, list[str]] = {}
         for row in np.flatnonzero(run.present[name]).tolist():
             height, width = run.index(row).unstretched_size
-            causes = (likely_cause(corners, height, width) for corners in _read_corners(run, name, row))
-            if cause := next(filter(None, causes), ""):
+            if cause := _cause_in_video(run, name, row):
                 by_cause.setdefault(cause, []).append(f"{run.videos[row].id} ({width} x {height})")
         for cause, videos in by_cause.items():
             more = len(videos) - MAX_NAMED_VIDEOS
             rest = f" and {format_count(more, 'more video')}" if more > 0 else ""
             yield f"Imported {name} do not fit the frames of {', '.join(videos[:MAX_NAMED_VIDEOS])}{rest}. {cause}."
+
+
+def _cause_in_video(run: Run, name: str, row: int) -> str:
+    height, width = run.index(row).unstretched_size
+    first, *others = _read_corners(run, name, row)
+    if cause := likely_cause(first, height, width):
+        # If no joint leaves the transposed frame, the axes are a likelier cause than the resolution.
+        fits_transposed = ((first >= 0) & (first <= (height, width, height, width))).all()
+        return TRANSPOSED if run.stages.features[name].kind == POSES and cause == OUTSIDE and fits_transposed else cause
+    return next(filter(None, (likely_cause(corners, height, width) for corners in others)), "")
 
 
 def likely_cause(corners: np.ndarray, height: int, width: int) -> str:

@@ -99,6 +99,17 @@ def test_axes_are_swapped_on_request(run, axes, nose):
         assert read_people(poses).keypoints[0, 0].tolist() == nose
 
 
+@pytest.mark.integration
+@pytest.mark.parametrize(("axes", "warnings"), [("xy", 1), ("yx", 0)])
+def test_transposed_poses_are_not_taken_for_another_resolution(run, axes, warnings):
+    (folder := Path("data/poselift/pose/train")).mkdir(parents=True)
+    poses = {"1": {"0": {"keypoints": [500.0, 1700.0, 0.9] * 17, "scores": 1.0}}}
+    (folder / f"02_92{posed_layouts.ENDING}").write_text(json.dumps(poses))
+    run(f"poses.axes={axes}", "models=[]")
+    summary = " ".join(Path("work/poselift/summary.txt").read_text().split())
+    assert summary.count("They fit with x and y swapped") == warnings and "resolution" not in summary
+
+
 @pytest.mark.shared
 @pytest.mark.integration
 def test_frame_scores_equal_those_of_the_reference_code(shared, run):
