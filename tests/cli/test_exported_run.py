@@ -93,7 +93,7 @@ def test_the_first_line_names_the_dataset_and_the_network(typed):
     typed("run A --config clips=idea.py:missing flow=dis", 2)
     for options in ("--format npy", "A/normal", "--layout cliptsa"):
         assert typed(f"export clips {options} --out out").startswith("exporting clips (idea.py:one) of A, from the run")
-    assert typed("export flow --out out").startswith("exporting flow (dis) of A")
+    assert typed("export flow --out out").startswith("exporting flow (dis) of A, from the run of --config feat")
 
 
 def test_leftover_files_are_named_and_kept(typed):

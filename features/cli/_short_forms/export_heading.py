@@ -4,6 +4,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from pathlib import PurePath
 from typing import Any
 
+from features.cli.shared.arguments import DEFAULT_CONFIG
 from features.store.manifest import Manifest
 
 
@@ -16,9 +17,15 @@ def export_heading(what: str, datasets: Collection[str], roots: Sequence[Manifes
     """Describe an export from the manifests that supply it."""
     used = [root for root in roots if has_result(root, what) and any(name in root.datasets for name in datasets)]
     networks = ", ".join(dict.fromkeys(name for root in used for name in _producers(root, what)))
-    runs = "; ".join(dict.fromkeys(root.origin or root.config for root in used if root.config))
+    runs = "; ".join(dict.fromkeys(_as_typed(root.origin or root.config) for root in used if root.config))
     subject = f"{what} ({networks})" if networks else what
     return f"exporting {subject} of {', '.join(datasets)}" + (f", from the run of {runs}" if runs else "")
+
+
+def _as_typed(config: str) -> str:
+    """Leave out the default file before overrides: `run VIDEOS --config clips=i3d` has not read it."""
+    overrides = config.removeprefix(f"{DEFAULT_CONFIG} ")
+    return config if overrides == config else f"--config {overrides}"
 
 
 def _producers(root: Manifest, what: str) -> Iterator[str]:
