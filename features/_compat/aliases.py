@@ -4006,7 +4006,7 @@ NAMES: dict[str, dict[str, str]] = {
         "as_stored": "to_stored",
     },
     "features.store.artifact": {
-        "open_source": "_open_reader",
+        "open_source": "features.store._readers:open_reader",
     },
     "features.store.checksums": {
         "USER_BLOCK": "USER_BLOCK_SIZE",

@@ -10,7 +10,9 @@ from typing import Any
 
 import numpy as np
 
+from features.cli._short_forms.dotted_keys import apply_overrides, locate_code
 from features.cli.shared import arguments, configs, output, stores
+from features.cli.shared._data_option import add_get_data
 from features.cli.shared.run_setup import DEFAULT_WEIGHT_DIRS, prepare_config
 from features.config.schema import Config
 from features.pipeline._get_data.prompt import inspect_with_data
@@ -41,7 +43,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("videos", nargs="?", type=Path, metavar="VIDEOS", help="video file or folder, as for `run`")
     parser.add_argument("--normal", type=Path, metavar="VIDEOS", help="normal training videos, as for `run`")
     parser.add_argument("--name", help="dataset name for VIDEOS (default: the folder name)")
-    arguments._add_get_data(parser)
+    add_get_data(parser)
     arguments.add_config(parser)
     arguments.add_store(parser)
     arguments.add_json(parser)
@@ -79,7 +81,8 @@ def _planned_config(args: argparse.Namespace) -> Config:
             return check_requested_config(prepare_config(args)[1] or {}, typed=False)
     if not args.config:
         args.config_file = configs.config_to_run(args)
-    keys = configs._overridden_keys(args)
+    keys = configs.config_file_keys(args)
+    keys = apply_overrides(keys, locate_code(configs.parse_overrides(args.config), args.config_file))
     if args.store or os.environ.get("FEATURES_STORE"):
         keys["store"] = [str(path) for path in stores.store_paths(args)]
     return check_requested_config(keys)

@@ -11,13 +11,15 @@ from typing import Annotated, Any, ClassVar, Literal, TypeVar
 import numpy as np
 from pydantic import BaseModel, BeforeValidator, ConfigDict, ValidationError
 
+from features.datasets._annotation_digest import annotation_digest
+from features.datasets._missing_files import INPUTS, with_sources
 from features.datasets._seconds import seconds_hint
 from features.datasets.annotations.labels import FrameLabels, IntervalLabels
 from features.datasets.files import cached_array
-from features.datasets.sources import _INPUTS, DataSource, _with_sources
+from features.datasets.sources import DataSource
 from features.errors import ConfigError, DatasetError, FeaturesError
 from features.registry import nearest
-from features.store.digest import digest, file_digest
+from features.store.digest import file_digest
 from features.utils._runs import find_runs
 from features.utils.formatting import format_count
 from features.validation import describe_first_error, reject_booleans, require_known
@@ -230,11 +232,11 @@ class Dataset(ABC):
         if self._default_root is None:
             return error
         declared = self.data_sources()
-        inputs = self._config_inputs & {content for source in declared for content in source.holds} or set(_INPUTS)
-        needed = [each for each in declared if inputs & set(each.holds) or not set(each.holds) & set(_INPUTS)]
+        inputs = self._config_inputs & {content for source in declared for content in source.holds} or set(INPUTS)
+        needed = [each for each in declared if inputs & set(each.holds) or not set(each.holds) & set(INPUTS)]
         where = folder or self._data_folder(self.root or self._default_root)
         writable = folder is None and not where.is_file()
-        return _with_sources(error, needed, lacks or (*inputs, "lists", "labels"), where, writable)
+        return with_sources(error, needed, lacks or (*inputs, "lists", "labels"), where, writable)
 
     def _data_folder(self, root: Path) -> Path:
         """Return the folder in which missing files belong."""
@@ -387,7 +389,7 @@ class Dataset(ABC):
         if self.labels(video_id) is not None:
             return hashlib.sha256(self._ground_truth_bytes(video_id)).hexdigest()
         annotation = self._frame_annotation(video_id)
-        return "" if annotation is None else _annotation_digest(annotation.runs or ())
+        return "" if annotation is None else annotation_digest(annotation.runs or ())
 
     def _frame_annotation(self, video_id: str) -> Annotation | None:
         """Return the annotation from which `labels_for` derives the labels of a video for which `labels` has none."""
@@ -425,11 +427,6 @@ def _annotation_of_frames(labels: np.ndarray | None) -> Annotation | None:
     if runs:
         return Annotation(ABNORMAL, runs if complete else None)
     return Annotation(NORMAL) if complete else None
-
-
-def _annotation_digest(runs: Sequence[tuple[int, int]] = ()) -> str:
-    """Return the `Video.truth` of a video that has only these abnormal intervals, and no label or mask file."""
-    return digest("abnormal intervals", [list(run) for run in runs])
 
 
 def _file_digests(files: Sequence[Path]) -> np.ndarray:

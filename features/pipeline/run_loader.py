@@ -12,11 +12,11 @@ from features.config.event_labeler import resolve_labeler
 from features.config.schema import Config, open_store
 from features.config.stages import ModelStage, Stages
 from features.datasets._holdout import HoldOut, whole_dataset
+from features.datasets._missing_files import MissingData
 from features.datasets._splits import VALIDATION
 from features.datasets.base import Dataset, Video
 from features.datasets.precomputed.boxes import BOXES_ROLE, in_shared_file, input_digests, with_frame_offsets
 from features.datasets.precomputed.matching import attach_precomputed, require_precomputed
-from features.datasets.sources import _MissingData
 from features.errors import ConfigError
 from features.pipeline._planning.configured_dataset import create_configured_dataset
 from features.pipeline._training.validation_videos import (
@@ -66,7 +66,7 @@ def open_run(config: Config, named: str = "") -> Run:
         raise _with_training_list(error, whole_dataset(dataset)) from None
 
 
-class _MissingTrainingList(_MissingData, UntrainableModels):
+class _MissingTrainingList(MissingData, UntrainableModels):
     """A benchmark lists only test videos. Their features can still be computed."""
 
 

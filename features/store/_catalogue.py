@@ -7,6 +7,7 @@ from functools import cached_property
 from features.errors import NotStored, StoreError
 from features.store import naming
 from features.store._selected_manifests import SelectedManifests
+from features.store._unknown_names import suggest_names
 from features.store.manifest import Manifest, project_of
 from features.store.video_metadata import DatasetMetadata
 
@@ -88,7 +89,7 @@ class Catalogue(SelectedManifests):
         hint = (
             "; to include other projects, pass --project all (in Python, project='all')" if has_other_projects else ""
         )
-        return NotStored(f"no dataset {dataset!r} in {self.store}{naming._suggestions(dataset, self.datasets())}{hint}")
+        return NotStored(f"no dataset {dataset!r} in {self.store}{suggest_names(dataset, self.datasets())}{hint}")
 
     def dataset(self, name: str, kinds: Collection[str] = ()) -> DatasetMetadata:
         """Read the metadata of a dataset's videos: split, category, frame labels, size and timestamps.
@@ -213,9 +214,9 @@ class Catalogue(SelectedManifests):
         """Return an error message that explains why a video has no feature of this kind."""
         videos, kinds = self.videos(dataset), self.kinds(dataset)
         if video not in videos:
-            return f"no video {video!r} in {dataset}{naming._suggestions(video, videos)}"
+            return f"no video {video!r} in {dataset}{suggest_names(video, videos)}"
         if kind not in kinds:
-            return f"no kind {kind!r} in {dataset}{naming._suggestions(kind, kinds)}"
+            return f"no kind {kind!r} in {dataset}{suggest_names(kind, kinds)}"
         return f"no {kind} of {dataset}/{video} is planned; add it to the project's config"
 
 

@@ -6,7 +6,8 @@ from pathlib import Path
 
 from features.errors import StoreError
 from features.store import naming
-from features.store._config_names import newest_per_config
+from features.store._config_names import filter_by_origin, newest_per_config
+from features.store._unknown_names import suggest_names
 from features.store.linked import StorePaths, open_stores
 from features.store.manifest import Manifest, is_pin, is_superseded, project_id, project_of, read_manifests
 from features.store.remote import RemoteStore
@@ -41,9 +42,7 @@ class SelectedManifests:
         for candidate in (str(project), project_id(Path(project).resolve())):
             if candidate in project_ids:
                 return candidate
-        raise StoreError(
-            f"no project {str(project)!r} in {self.store}{naming._suggestions(str(project), self.projects())}"
-        )
+        raise StoreError(f"no project {str(project)!r} in {self.store}{suggest_names(str(project), self.projects())}")
 
     @cached_property
     def roots(self) -> list[Manifest]:
@@ -54,7 +53,7 @@ class SelectedManifests:
         """
         if self._named_roots or self._config is None:
             return self._named_roots
-        exact = naming._filter_by_origin(self._generated_roots, self._config, exact=True)
+        exact = filter_by_origin(self._generated_roots, self._config, exact=True)
         return newest_per_config(exact or self._generated_roots)
 
     @cached_property
@@ -73,7 +72,7 @@ class SelectedManifests:
         """The manifests of all versions of the configs that were generated from the selected one, newest first."""
         if self._config is None:
             return []
-        return naming._filter_by_origin(read_manifests(self._read_manifest, self._selected_names()), self._config)
+        return filter_by_origin(read_manifests(self._read_manifest, self._selected_names()), self._config)
 
     @cached_property
     def earlier_roots(self) -> list[Manifest]:

@@ -22,6 +22,7 @@ import numpy as np
 
 from features.errors import Damaged, Newer, StoreError
 from features.store._jpeg_frames import JpegFrames
+from features.store._readers import open_reader
 from features.store.arrays import Array, ArraySpec, ValueStatistics, chunk_shape, to_stored
 from features.store.checksums import LeafHasher, artifact_digest
 from features.store.layout import SUFFIXES, parse_artifact_name
@@ -261,20 +262,6 @@ def open_writer(
     raise StoreError(f"unknown format {format!r}; available: {', '.join(SUFFIXES)}")
 
 
-def _open_reader(address: str | Path) -> "FormatReader":
-    """Open the reader that matches the file's suffix."""
-    name = str(address)
-    if name.endswith(SUFFIXES["zarr"]):
-        from features.store.zarr_zip import ZarrReader
-
-        return ZarrReader(address)
-    if name.endswith(SUFFIXES["hdf5"]):
-        from features.store.hdf5 import Hdf5Reader
-
-        return Hdf5Reader(address)
-    raise StoreError(f"{name} is not an artifact; expected a name that ends in {' or '.join(SUFFIXES.values())}")
-
-
 class Artifact:
     """The arrays and metadata stored under one key, such as the optical flow of one video.
 
@@ -346,7 +333,7 @@ class Artifact:
         if self._reader is None or self._pid != os.getpid():
             self._close_reader()
             with self.naming_damage():
-                self._reader, self._pid = _open_reader(self.address), os.getpid()
+                self._reader, self._pid = open_reader(self.address), os.getpid()
                 self._check(self._reader.metadata)
             if self._small_caches and hasattr(self._reader, "_limit_caches"):
                 self._reader._limit_caches()

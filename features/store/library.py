@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 from features.errors import NotStored, StoreError
 from features.store import naming
 from features.store._catalogue import Catalogue
+from features.store._unknown_names import suggest_names
 from features.store.artifact import Artifact
 from features.store.layout import kind_of
 from features.store.ranges import is_remote
@@ -179,7 +180,7 @@ class Library(Catalogue):
         """
         key = self.named_key(name, kind)
         if key is None:
-            raise NotStored(f"no {kind} {name!r} in {self.store}{naming._suggestions(name, self.names(kind))}")
+            raise NotStored(f"no {kind} {name!r} in {self.store}{suggest_names(name, self.names(kind))}")
         return self._open_artifact(kind, key, f"{name}/{kind}")
 
     def inputs(self, dataset: str, split: str, model: str | None = None, supervision: str | None = None) -> list[Any]:

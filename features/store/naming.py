@@ -4,15 +4,14 @@ A name that refers to different things in two configs is ambiguous. The resultin
 """
 
 import json
-import os
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, TypeVar
 
 from features.errors import StoreError
-from features.registry import nearest
 from features.store.manifest import Manifest, project_id
+from features.utils._local_paths import relative_if_inside
 from features.utils.quoting import quote_shell
 
 # The `project` value that selects all projects.
@@ -33,7 +32,7 @@ def config_name(files: Iterable[Path | str], changes: Mapping[str, Any]) -> str:
     overrides = [f"{key}={_as_text(changes[key])}" for key in RESULT_KEYS if key in changes]
     dotted = sorted(key for key in changes if "." in key and key.partition(".")[0] in RESULT_KEYS)
     overrides += [f"{key}={_as_text(changes[key])}" for key in dotted]
-    return " ".join([", ".join(_relative(Path.cwd(), file) for file in files), *overrides])
+    return " ".join([", ".join(relative_if_inside(Path.cwd(), file) for file in files), *overrides])
 
 
 def _as_text(value: Any) -> str:
@@ -43,12 +42,6 @@ def _as_text(value: Any) -> str:
     if isinstance(value, list | tuple):
         return "[" + ", ".join(map(_as_text, value)) + "]"
     return value if isinstance(value, str) else json.dumps(value)
-
-
-def _relative(folder: Path, file: Path | str) -> str:
-    """Return the path relative to `folder` if it is inside it, and the absolute path otherwise."""
-    path = Path(os.path.normpath(Path(file).absolute()))
-    return str(path.relative_to(folder) if path.is_relative_to(folder) else path)
 
 
 def current_project(projects: Iterable[str]) -> str | None:
@@ -67,7 +60,9 @@ def filter_by_config(roots: Sequence[Manifest], config: Path | str) -> list[Mani
     configs have manifests.
     """
     names = {
-        root.config: (str(config), _relative(Path(root.path), config)) for root in roots if root.config is not None
+        root.config: (str(config), relative_if_inside(Path(root.path), config))
+        for root in roots
+        if root.config is not None
     }
     exact = [name for name, wanted in names.items() if name in wanted]
     selected = exact or [
@@ -78,16 +73,6 @@ def filter_by_config(roots: Sequence[Manifest], config: Path | str) -> list[Mani
             f"the store has no manifest for the config {str(config)!r}; run it first; available: {', '.join(names)}"
         )
     return [root for root in roots if root.config in (None, *selected)]
-
-
-def _filter_by_origin(roots: Sequence[Manifest], config: Path | str, exact: bool = False) -> list[Manifest]:
-    """Select the manifests whose config was generated from `config`: with any further overrides, unless `exact`."""
-
-    def matches(root: Manifest) -> bool:
-        names = (str(config), _relative(Path(root.path), config))
-        return root.origin in names or (not exact and root.origin.startswith(tuple(f"{name} " for name in names)))
-
-    return [root for root in roots if root.origin and matches(root)]
 
 
 def resolve_folder_alias(roots: Sequence[Manifest], name: str) -> str:
@@ -193,10 +178,3 @@ def _has_field(recipe: Any, name: str, value: Any) -> bool:
         recipe_matches(recipe[name], value) if isinstance(value, Mapping) else recipe[name] == value
     )
     return here or any(_has_field(entry, name, value) for entry in recipe.values())
-
-
-def _suggestions(name: str, available: Iterable[str]) -> str:
-    """Format the end of an unknown-name message: the closest match and the first eight available names."""
-    names = list(available)
-    shown = ", ".join(names[:8]) + (", ..." if len(names) > 8 else "")
-    return f"{nearest(name, names)}; available: {shown or 'none'}"

@@ -1,4 +1,4 @@
-"""Rejection of a URL where a local path is expected. It would become a folder named after the host and the password."""
+"""Local paths: their short form, and rejection of a URL, which would become a folder named after its password."""
 
 import os
 import re
@@ -27,3 +27,9 @@ def _as_url(path: str) -> str:
     if not match or (not match[2] and os.path.exists(Path(path))):  # noqa: PTH110 - never raises, e.g. if too long
         return ""
     return f"{match[1]}://{path[match.end() :]}"
+
+
+def relative_if_inside(folder: Path, file: Path | str) -> str:
+    """Return the path relative to `folder` if it is inside it, and the absolute path otherwise."""
+    path = Path(os.path.normpath(Path(file).absolute()))
+    return str(path.relative_to(folder) if path.is_relative_to(folder) else path)

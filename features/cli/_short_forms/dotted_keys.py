@@ -2,8 +2,11 @@
 
 import sys
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
+from pathlib import Path
 from typing import Any
 
+from features._user_code.references import anchor_override, map_references
 from features.config._only import list_models, merge_features, model_labels, only_entry, replacement_notes
 from features.errors import ConfigError
 from features.registry import find, names, nearest
@@ -35,6 +38,12 @@ def map_overrides(changes: Mapping[str, Any], change: Callable[[Mapping[str, Any
             value = value[name]
         mapped[key] = value
     return mapped
+
+
+def locate_code(changes: Mapping[str, Any], config_file: Path) -> dict[str, Any]:
+    """Look for each `FILE.py:NAME` of the overrides beside the config file, then in this folder."""
+    locate = partial(anchor_override, config=Path(config_file))
+    return map_overrides(changes, partial(map_references, change=locate))
 
 
 def apply_overrides(config: Mapping[str, Any], changes: Mapping[str, Any]) -> dict[str, Any]:

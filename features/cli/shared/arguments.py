@@ -17,12 +17,6 @@ def add_store(parser: argparse.ArgumentParser) -> None:
     )
 
 
-def _add_get_data(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument(
-        "--get-data", action="store_true", help="download and unpack a benchmark's missing files without asking"
-    )
-
-
 def add_json(parser: argparse.ArgumentParser) -> None:
     """Add the --json option."""
     parser.add_argument("--json", action="store_true", help="print the result as JSON")

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from features.cli._short_forms.dotted_keys import apply_overrides, map_overrides
+from features.cli._short_forms.dotted_keys import apply_overrides, locate_code, map_overrides
 from features.cli.shared import arguments, configs, stores
 from features.cli.shared.ignore_option import convert_regions
 from features.config.schema import read_valid_keys
@@ -37,7 +37,7 @@ def prepare_config(args: argparse.Namespace) -> tuple[Path, dict[str, Any] | Non
     from features.config.defaults import default_model, read_marks, with_marks
     from features.config.schema import expand_paths
 
-    videos, changes = args.videos or args.test, configs._config_overrides(args)
+    videos, changes = args.videos or args.test, locate_code(configs.parse_overrides(args.config), args.config_file)
     _check_options(args, videos)
     if args.weights != DEFAULT_WEIGHT_DIRS and not uses_defaults(args):
         changes = {"weights": [escape_path(str(folder.absolute())) for folder in args.weights], **changes}

@@ -8,6 +8,7 @@ from typing import Any, ClassVar
 
 from pydantic import Field
 
+from features.datasets._missing_files import UNPACKING
 from features.datasets.annotations.clip_labels import IntervalConvention, to_half_open
 from features.datasets.annotations.video_lists import (
     MAX_FRAMES,
@@ -20,7 +21,7 @@ from features.datasets.annotations.video_lists import (
 from features.datasets.base import NORMAL, Annotation, OfficialCounts
 from features.datasets.benchmarks._downloads import github_file
 from features.datasets.benchmarks.base_weak import WeakDataset, WeakEntry, WeakOptions, optional_frame_count
-from features.datasets.sources import _UNPACKING, DataSource
+from features.datasets.sources import DataSource
 from features.errors import DatasetError
 from features.utils.safe_read import reading
 
@@ -121,7 +122,7 @@ class UcfCrime(WeakDataset):
             for name in ARCHIVE_LIST_FOLDERS
             for prefix in depths
             for path in sorted(root.glob(f"{prefix}{name}"))
-            if not path.relative_to(root).parts[0].endswith(_UNPACKING)
+            if not path.relative_to(root).parts[0].endswith(UNPACKING)
         ]
         return [*super().list_folders(root), *unpacked]
 

@@ -8,11 +8,12 @@ import logging
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import cache
+from pathlib import Path
 from typing import Annotated, Any, Literal, TypeVar
 
 from pydantic import Field
 
-from features.utils.system import _CPU_INFO
+_CPU_INFO = Path("/proc/cpuinfo")
 
 ValueT = TypeVar("ValueT")
 CUDNN_FLAGS = {"enabled": True, "benchmark": False, "deterministic": True}

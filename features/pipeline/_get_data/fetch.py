@@ -5,7 +5,8 @@ import shutil
 import sys
 from pathlib import Path
 
-from features.datasets.sources import _UNPACKING, DataSource
+from features.datasets._missing_files import UNPACKING
+from features.datasets.sources import DataSource
 from features.errors import DatasetError, WeightsError
 from features.extract.pretrained.downloads import _download_url, _terminal_progress
 from features.pipeline._get_data.archives import require_space, unpack
@@ -75,7 +76,7 @@ def _download(source: DataSource, partial: Path) -> Path:
 def _unpack_into(source: DataSource, archive: Path, root: Path) -> None:
     """Unpack in a hidden folder, since datasets accept a subset. It is in `root`, which may be a mount point."""
     _report(f"unpacking {source.name}")
-    staging = root / f".{source.name}{_UNPACKING}"
+    staging = root / f".{source.name}{UNPACKING}"
     if staging.is_symlink():
         staging.unlink()
     elif staging.exists():  # from a killed run

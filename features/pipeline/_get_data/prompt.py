@@ -3,7 +3,7 @@
 import sys
 
 from features.config.schema import Config
-from features.datasets.sources import _MissingData
+from features.datasets._missing_files import MissingData
 from features.errors import DatasetError
 from features.pipeline.inspection import inspect_run
 from features.pipeline.run import Run
@@ -18,7 +18,7 @@ def inspect_with_data(config: Config, agreed: bool) -> Run:
     while True:  # a file that has been added is not offered again
         try:
             return inspect_run(config)
-        except _MissingData as missing:
+        except MissingData as missing:
             if not missing.automatic or not (agreed or (sys.stdin.isatty() and sys.stderr.isatty())):
                 raise
             sources, folder = missing.automatic, missing.folder

@@ -5,8 +5,8 @@ from typing import Any
 
 from features.config.schema import Config
 from features.datasets._holdout import create_dataset, whole_dataset
+from features.datasets._missing_files import INPUTS
 from features.datasets.base import Dataset
-from features.datasets.sources import _INPUTS
 from features.extract.clips._crop_axis import configured_crop_axis
 
 
@@ -17,7 +17,7 @@ def create_configured_dataset(kind: type[Dataset], config: Config, options: Mapp
         whole.crop_axis = configured_crop_axis(config.features.get("clips"))
     if hasattr(whole, "_computes_clips"):
         whole._computes_clips = not all(_imports(config, "clips"))
-    imported = frozenset(kind for kind in _INPUTS if any(_imports(config, kind)) and kind not in config.published)
+    imported = frozenset(kind for kind in INPUTS if any(_imports(config, kind)) and kind not in config.published)
     whole._config_inputs, whole._default_root = imported or frozenset({"videos"}), config._default_root
     return dataset
 

@@ -118,7 +118,7 @@ def test_a_still_video_has_nothing_unusual(store: Store, tmp_path: Path, video: 
 
 
 def test_missing_motion_feature_is_named() -> None:
-    with pytest.raises(ConfigError, match="motion: {backend: dis, noise_gate: true"):
+    with pytest.raises(ConfigError, match=r"motion: \{backend: dis, noise_gate: true"):
         UnusualRecipe.resolve({"name": "unusual"}, Context("folder", (), {}))
 
 
