@@ -89,6 +89,13 @@ def test_slow_features_are_not_calibrated_and_get_a_cheaper_choice(tmp_path, mon
     assert re.search(r"set variant: tsn\n.*flow takes about \d+ hours; .* set flow: dis", brief_plan(run))
 
 
+@pytest.mark.parametrize(("variant", "advised"), [("opencv", True), ("tsn", False)])
+def test_the_fast_tvl1_is_advised_for_a_short_run_too(tmp_path, variant, advised):
+    write_video(tmp_path / "videos/test/a.mp4")
+    run = inspect_run(Lab(tmp_path).config(features={"flow": {"backend": "tvl1", "variant": variant}}, models=[]))
+    assert ("set variant: tsn" in brief_plan(run)) == advised
+
+
 @pytest.mark.parametrize("models", [[], ["stgnf"]])
 def test_a_lower_frame_rate_is_not_advised_to_a_model_of_tracks(tmp_path, monkeypatch, models):
     monkeypatch.setattr("features.pipeline.estimates._advice._feature_seconds", lambda _: {"boxes": 1e6})

@@ -34,6 +34,7 @@ def feature_notes(forecast: Forecast) -> Iterator[str]:
             by_count = sizes[np.argsort(-np.bincount(size_index.ravel()), kind="stable")].tolist()
             notes = next(filter(None, (recipe.plan_notes(height, width) for height, width in by_count)), ())
             yield from (f"{name}: {note}" for note in notes)
+            yield from faster_variant(forecast.run, name)
 
 
 def is_long_run(forecast: Forecast, steps: StepsEstimate) -> bool:
@@ -80,7 +81,6 @@ def cheaper_choices(forecast: Forecast, steps: StepsEstimate) -> Iterator[str]:
     parts = sorted(_parts(forecast, steps), reverse=True)
     slowest = [part for rank, part in enumerate(parts) if part.seconds > TRIAL_SECONDS * (2 if rank else 0.25)]
     for part in slowest:
-        yield from faster_variant(forecast.run, part.name)
         if part.rounding:
             yield f"{part.name}: for a run that may be quicker and differs only in rounding, set {part.rounding}"
     for part in slowest:

@@ -35,6 +35,8 @@ def cheaper_setting(run: Run, name: str) -> str:
 
 def faster_variant(run: Run, name: str) -> Iterator[str]:
     """Yield the advice to use a fast variant, if the feature `name` is OpenCV's TV-L1."""
+    if run.config.learned:  # its recipes are those of the training run
+        return
     recipe = run.stages.features.get(name)
     if type(recipe) is Tvl1Recipe and recipe.variant == "opencv":  # a subclass may have its own algorithm
         yield f"{name}: for TV-L1 that is about 20 times as fast, set variant: tsn"
