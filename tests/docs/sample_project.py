@@ -102,8 +102,19 @@ def make_data(data: Path) -> None:
         np.save(data / name / "01_001.npy", np.ones((3, 4), np.float32))  # RTFM has one extra clip
     add_normal_training_video(data / "XD-Violence")
     raw_trees.lad2000(data / "LAD2000-videos", FRAMES)
+    make_pose_benchmarks(data)
     make_ucsd(data)
     make_weights(data)
+
+
+def make_pose_benchmarks(data: Path) -> None:
+    """Create one training and one test clip each of HR-Avenue and PoseLift."""
+    posed_layouts.persons(data / "HR-Avenue/training/trajectories/01/01_001", (0, 6))
+    posed_layouts.persons(data / "HR-Avenue/testing/trajectories/01/0004", (0, 2))
+    posed_layouts.frame_masks(data / "HR-Avenue/testing/frame_level_masks/01", {"01_0004": [0, 1, 1]})
+    posed_layouts.tracked(data / "PoseLift/pose/train", {"02_92": [0, 1]})
+    posed_layouts.tracked(data / "PoseLift/pose/test", {"01_0222": [0, 1]})
+    posed_layouts.frame_masks(data / "PoseLift/gt/test_frame_mask", {"01_0222": [0, 1, 1]})
 
 
 def add_normal_training_video(xd_violence: Path) -> None:

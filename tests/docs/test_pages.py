@@ -51,6 +51,7 @@ SKIPPED_COMMANDS = {
         f"features run --config-file {paper}": "it needs raw videos; tests/papers/test_configs.py plans it"
         for paper in ("lbrspr --config", "stgnf", "lad", "cnn-gru --config")
     },
+    "snakemake --cores 4 --configfile config/lbrspr-released": "its plan reads the weights, which are stubs here",
     "features runs --protocol lbrspr-merge": "it needs a run of the config lbrspr",
     "source ": "it is about the user's own shell",
     "mkdir store && chgrp ": "it needs a group of users",
@@ -93,6 +94,7 @@ REPLACEMENTS = {
     r"^flow-raft$": "flow",
     r"\.gif$": ".png",  # GIFs are slow to encode
     r"^STORE$": "store",
+    r"^VIDEOS$": "elsewhere/my/videos",
     r"^SCORE$": "1.5",
     r"^COMMAND$": "ls",
     r"^(PUBLISHED|ADDRESS)$": "elsewhere/hub/ped2-flow",
@@ -305,6 +307,7 @@ DATA = "elsewhere/data"
 # The docs show config fragments. These settings complete them, by dataset or by imported feature.
 ROOTS = {
     "lad2000": f"{DATA}/LAD2000",
+    "poselift": f"{DATA}/PoseLift",
     "shanghaitech-weak": f"{DATA}/ShanghaiTech-I3D",
     "ubnormal": f"{DATA}/UBnormal",
     "ucsd": f"{DATA}/ucsd",
@@ -342,7 +345,7 @@ def complete_config(part: dict[str, Any]) -> dict[str, Any]:
         chosen = {"poses": "import", **chosen}
     for kind in [kind for kind, around in IMPORTED.items() if is_imported(chosen.get(kind)) and "dataset" not in part]:
         part = {**IMPORTED[kind], **part}
-    values = {"dataset": "ucsd", "weights": f"{DATA}/weights", **part}
+    values = {"dataset": "folder" if "root" in part else "ucsd", "weights": f"{DATA}/weights", **part}
     name = values["dataset"] if isinstance(values["dataset"], str) else values["dataset"]["name"]
     around = FEATURES if name in ("ucsd", "njust") else {}  # the other datasets have no frames here
     return {"root": ROOTS.get(name), **values, "features": {**around, **chosen}}
