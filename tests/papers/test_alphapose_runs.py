@@ -38,6 +38,7 @@ def test_a_repair_takes_effect_in_the_next_run(data, capsys, monkeypatch):
     settings = [*write_tree(data, "avenue"), f"poses.python={sys.executable}", "models=[]", "report=table"]
     words, features = ["--config-file", "stgnf-alphapose", "--config", *settings], commands(capsys)
     assert json.loads(features("plan", "--json", *words)[1])["missing_weights"] == [str(YOLOX.absolute())]
+    assert "did you mean" not in features("plan", *words)[1]
     lines(YOLOX, "numbers")
     status, out, err = features("run", *words)
     assert status != 0 and "CUDA out of memory" in " ".join((out + err).split())

@@ -163,7 +163,9 @@ def _download_sources(name: str) -> list[str]:
         return [f"a folder with {HUB_WEIGHTS} or its shards, {HUB_CONFIG} and {others} of {page}"]
     entry = find_catalog_entry(name)
     if entry is None:
-        return [f"not listed by features weights ls{suggest_weights(name)}; use your own copy, or correct the config"]
+        # A program reads the file at a full path, and cannot use one with a similar name: mmdet's for AlphaPose's.
+        similar = "" if PurePath(name).is_absolute() else suggest_weights(name)
+        return [f"not listed by features weights ls{similar}; use your own copy, or correct the config"]
     mirrors = (entry.model_copy(update={"url": url}).place for url in entry.mirrors)
     return [f"from {entry.place}", *(f"or {mirror} (unverified mirror)" for mirror in mirrors)]
 
