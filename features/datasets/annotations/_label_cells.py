@@ -10,6 +10,7 @@ import numpy as np
 from features.datasets.annotations.frame_columns import ABNORMAL
 from features.errors import DatasetError
 from features.utils._label_words import cell_meanings, stated_meanings
+from features.utils._text import and_more
 from features.utils.tables import COLUMN_KINDS, LABEL, NUMERIC_CELL, ColumnKind, Sheet
 
 NUMBERS = {"normal": "0", "abnormal": "1", "unknown": "-1", "missing": "nan"}
@@ -79,6 +80,5 @@ def unused_column_notes(unused: Mapping[Path, Sequence[str]]) -> list[str]:
         if columns:
             files[", ".join(columns)].append(path)
     return [
-        f"columns of {paths[0]}{f' and {len(paths) - 1:,} more' if paths[1:] else ''} that are ignored: {columns}"
-        for columns, paths in files.items()
+        f"columns of {paths[0]}{and_more(paths, 1)} that are ignored: {columns}" for columns, paths in files.items()
     ]
