@@ -50,7 +50,8 @@ EXPERIMENTS = {
     "unusual": Experiment("unusual", "unusual", ("frames", "motion")),
     "cells": Experiment("ucsdped2-places", {"name": "cells", "folds": 4}, ("flow", "cells")),
     "resnet18": Experiment("cnn-gru", GRU, ("motion",), "resnet18.tv_in1k"),
-    # Leaving out the normal training clips halves VGG16's time. ResNet-18 shows what that does to the result.
+    "vgg16": Experiment("cnn-gru", GRU, ("motion",), "vgg16.tv_in1k"),
+    # Without the normal training clips, which have no masks, and take half of the time.
     "resnet18-test-clips": Experiment("cnn-gru", GRU, ("motion",), "resnet18.tv_in1k", training_clips=False),
     "vgg16-test-clips": Experiment("cnn-gru", GRU, ("motion",), "vgg16.tv_in1k", training_clips=False),
 }

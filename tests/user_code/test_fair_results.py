@@ -122,7 +122,9 @@ def test_unscored_frames_are_a_caveat_in_every_table(lab, capsys, options):
     margin = {"name": "idea.py:Model", "label": "margin", "seed": 2, "only": "fer"}
     lab.run(**fused() | {"models": [*fused(**options)["models"], margin]})
     caveat, found = "24 of 28 frames unscored", rows(capsys)
-    assert found["model"]["caveat"] == caveat and caveat in found["fusion"]["caveat"]
+    folds = "cross-validated on test videos (2 folds); " if "folds" in options else ""
+    assert found["model"]["caveat"] == folds + caveat
+    assert caveat in found["fusion"]["caveat"] and folds in found["fusion"]["caveat"]
     assert not found["base"]["caveat"] and not found["margin"]["caveat"]
     assert all(caveat in table(capsys, *flags) for flags in ([], ["--json"], ["--latex"], ["--latex", "--wide"]))
     assert caveat in Path("work/summary.txt").read_text()
