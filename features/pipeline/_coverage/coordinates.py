@@ -54,7 +54,8 @@ def _cause_in_video(run: Run, name: str, row: int) -> str:
     first, *others = _read_corners(run, name, row)
     if cause := likely_cause(first, height, width):
         # If no joint leaves the transposed frame, the axes are a likelier cause than the resolution.
-        fits_transposed = ((first >= 0) & (first <= (height, width, height, width))).all()
+        inside = (first >= 0) & (first <= (height, width, height, width))
+        fits_transposed = inside[np.isfinite(first)].all()  # a pose may have no detected joint
         return TRANSPOSED if run.stages.features[name].kind == POSES and cause == OUTSIDE and fits_transposed else cause
     return next(filter(None, (likely_cause(corners, height, width) for corners in others)), "")
 

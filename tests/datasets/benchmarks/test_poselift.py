@@ -103,7 +103,7 @@ def test_axes_are_swapped_on_request(run, axes, nose):
 @pytest.mark.parametrize(("axes", "warnings"), [("xy", 1), ("yx", 0)])
 def test_transposed_poses_are_not_taken_for_another_resolution(run, axes, warnings):
     (folder := Path("data/poselift/pose/train")).mkdir(parents=True)
-    poses = {"1": {"0": {"keypoints": [500.0, 1700.0, 0.9] * 17, "scores": 1.0}}}
+    poses = {"1": {str(frame): {"keypoints": [500, 1700, score] * 17} for frame, score in enumerate([0.9, np.nan])}}
     (folder / f"02_92{posed_layouts.ENDING}").write_text(json.dumps(poses))
     run(f"poses.axes={axes}", "models=[]")
     summary = " ".join(Path("work/poselift/summary.txt").read_text().split())
