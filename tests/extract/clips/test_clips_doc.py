@@ -29,5 +29,6 @@ def test_every_presets_weights_are_documented(text: str, context: Context, prese
     assert files and all(f"`{name}`" in text for name in files)
 
 
-def test_every_reference_is_documented(text: str) -> None:
+def test_every_reference_is_documented(project: Path) -> None:
+    text = (project / "docs/development/testing.md").read_text(encoding="utf-8")
     assert all(f"| `{name}` | `{reference.weights}` |" in text for name, reference in REFERENCES.items())
