@@ -16,10 +16,9 @@ from contextlib import suppress
 from pathlib import Path
 from typing import BinaryIO
 
-from features.utils._affinity import affinity_cores
-
 CGROUPS = Path("/sys/fs/cgroup")
 OWN_CGROUPS = Path("/proc/self/cgroup")
+_CPU_INFO = Path("/proc/cpuinfo")
 NVIDIA_GPUS = Path("/proc/driver/nvidia/gpus")  # one folder per GPU, on Linux only
 # Each library starts one thread per core unless told otherwise. OpenBLAS reserves up to 140 MB for each of them.
 THREAD_VARIABLES = (
@@ -46,7 +45,11 @@ EXEC_WITH_PARENT = (
 
 def usable_cores() -> int:
     """Return the number of logical cores that this process may use, within its CPU affinity and cgroup quota."""
-    return max(1, min([affinity_cores(), *(math.ceil(quota) for quota in _cpu_quotas())]))
+    return max(1, min([_affinity_cores(), *(math.ceil(quota) for quota in _cpu_quotas())]))
+
+
+def _affinity_cores() -> int:
+    return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
 
 
 def _cpu_quotas() -> Iterator[float]:

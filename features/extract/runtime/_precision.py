@@ -8,12 +8,11 @@ import logging
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import cache
-from pathlib import Path
 from typing import Annotated, Any, Literal, TypeVar
 
 from pydantic import Field
 
-_CPU_INFO = Path("/proc/cpuinfo")
+from features.utils.system import _CPU_INFO
 
 ValueT = TypeVar("ValueT")
 CUDNN_FLAGS = {"enabled": True, "benchmark": False, "deterministic": True}

@@ -30,9 +30,9 @@ from features.pipeline.plan import PLAN_VARIABLE, Plan
 from features.pipeline.planner import draft_plan, save_plan
 from features.store._numcodecs import import_blosc
 from features.store.naming import config_name
-from features.utils._affinity import affinity_cores
 from features.utils._environment import ensure_user_name
 from features.utils.startup import program_imports
+from features.utils.system import _affinity_cores
 
 # What more than one job would import.
 _COMMON_IMPORTS = (*MODEL_IMPORTS, "features.pipeline.steps.train", "features.pipeline.steps._summary")
@@ -97,7 +97,7 @@ def _run_script(rule: str, output: Path, log: Path, threads: int) -> None:
     signal.pthread_sigmask(signal.SIG_UNBLOCK, _STOP_SIGNALS)
     os.environ.update(dict.fromkeys(THREAD_VARIABLES, str(threads)))
     if threads > 1:  # BLAS has read its variable already. It would have used at most one thread per core
-        import_module("threadpoolctl").threadpool_limits(min(threads, affinity_cores()))
+        import_module("threadpoolctl").threadpool_limits(min(threads, _affinity_cores()))
     del sys.argv[1:]
     snakemake = SimpleNamespace(output=[output], log=[log], threads=threads)
     runpy.run_path(str(workflow_folder() / "scripts" / f"{rule}.py"), {"snakemake": snakemake}, "__main__")
