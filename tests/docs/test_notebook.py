@@ -105,7 +105,8 @@ def test_a_table_becomes_a_data_frame():
         (lambda _: features.open("store").runs(), AttributeError, "features.run(CONFIG).rows"),
     ],
 )
-def test_an_error_says_what_works(clip, attempt, error, advice):
+def test_an_error_says_what_works(clip, monkeypatch, attempt, error, advice):
+    monkeypatch.delitem(vars(features), "runs", raising=False)  # the tests of aliases import an old module of this name
     with pytest.raises(error, match=re.escape(advice)):
         attempt(clip)
 
