@@ -24,7 +24,7 @@ from features.cluster.resources import Resources, _on_this_host
 from features.config._origin import origin_of
 from features.config.schema import Config, open_store
 from features.config.stages import ModelStage
-from features.datasets._holdout import HoldOut
+from features.datasets._holdout import whole_dataset
 from features.datasets.base import Dataset
 from features.extract._user_function import own_functions
 from features.extract.pretrained._own_weights import size_on_disk
@@ -390,7 +390,7 @@ def step_batches(
 
 
 def _generates_videos(dataset: Dataset) -> bool:
-    return type(dataset.whole if isinstance(dataset, HoldOut) else dataset).prepare is not Dataset.prepare
+    return type(whole_dataset(dataset)).prepare is not Dataset.prepare
 
 
 def _reads(run: Run) -> dict[str, list[str]]:
