@@ -1,4 +1,4 @@
-"""Generate the tables in docs/, config/schema.json and the conda environments in envs/.
+"""Generate the tables in docs/, config/schema.json, the conda environments in envs/ and the defaults that keys omit.
 
 A page marks a table with `<!-- generated: make docs, NAME -->` and `<!-- end -->`. NAME is a key of `TABLES`, or
 `options of SELECTOR` (see `docs.tools.options.option_table`), which may end with `beyond OTHER` to leave out the
@@ -18,6 +18,7 @@ from typing import Any, Literal, get_args, get_origin
 from pydantic.fields import FieldInfo
 
 from docs.tools import presets
+from docs.tools.omitted_defaults import defaults_table
 from docs.tools.options import NESTED_CLASSES, describe_options, further_options, option_table, select_classes
 from features.cli import GROUPS
 from features.config.schema import Config
@@ -75,6 +76,7 @@ def generate_files() -> dict[Path, str]:
             if GENERATED_BLOCK.search(path.read_text(encoding="utf-8"))
         },
         PROJECT / "config/schema.json": json.dumps(config_schema(), indent=2) + "\n",
+        PROJECT / "features/store/_omitted_defaults.json": defaults_table(),
         PROJECT / "envs/core.yaml": conda_environment("The packages that every job needs.", "base"),
         PROJECT / "envs/torch.yaml": conda_environment(
             "The core packages plus torch (CPU), mmdet and mmpose.", "base", "torch-cpu", "openmmlab"

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from features._user_code.references import is_reference
-from features.registry import find, names
+from features.store._omitted_defaults import restore_defaults
 from features.store.manifest import Manifest
 
 
@@ -43,16 +43,9 @@ def _options(recipe: Mapping[str, Any]) -> dict[str, Any]:
     if is_reference(recipe["backend"]):
         weights = {"weights": _plain(parameters["weights"])} if parameters.get("weights") else {}
         return {**parameters.get("options", {}), **weights}
-    parameters = _defaults(recipe["backend"]) | parameters
+    complete = restore_defaults(recipe)["parameters"]
+    parameters = {name: value for name, value in complete.items() if value != []} | parameters
     return {name: _plain(value) for name, value in parameters.items() if name != "seed"}
-
-
-def _defaults(backend: str) -> dict[str, Any]:
-    """Return the plain defaults that a built-in recipe leaves out of its key. Reading a store imports no plug-in."""
-    fields = find("model", backend).model_fields if names("model").get(backend, "").startswith("features.") else {}
-    plain = (str, int, float, type(None))
-    optional = {name: each for name, each in fields.items() if isinstance(each.default, plain)}
-    return {name: each.default for name, each in optional.items() if each.exclude_if and each.exclude_if(each.default)}
 
 
 def _plain(value: Any) -> Any:
