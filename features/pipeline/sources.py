@@ -5,6 +5,7 @@ A source is the video itself. In a pose-only dataset it is a recording: the pose
 
 from collections.abc import Collection, Sequence
 from dataclasses import replace
+from pathlib import Path
 
 import numpy as np
 
@@ -35,15 +36,26 @@ def scan_cache_for(config: Config, store: Store) -> ScanCache:
 
 def lookup_videos(scans: ScanCache, listed: Sequence[Video], roles: Sequence[str]) -> RunVideos:
     """Look up videos and their precomputed files of these roles in the scan cache, without reading them."""
-    role_paths = [(role, row, files_of(video.files, role)) for role in roles for row, video in enumerate(listed)]
-    count, sidecars = len(listed), [path for *_, paths in role_paths for path in paths]
+    count, paths = len(listed), [video.path for video in listed]
+
+    def position_of(path: Path, row: int) -> int:
+        """Add a precomputed file to `paths`, unless it is the video's recording, which saves a `stat` call."""
+        if listed[row].recording is not None and path == listed[row].path:
+            return row
+        paths.append(path)
+        return len(paths) - 1
+
+    positions = [
+        (role, row, [position_of(path, row) for path in files_of(video.files, role)])
+        for role in roles
+        for row, video in enumerate(listed)
+    ]
     # Precomputed files are never decoded as frames, even inside a video's image folder.
-    as_stored = [video.recording is not None for video in listed] + [True] * len(sidecars)
-    cached = scans.lookup([video.path for video in listed] + sidecars, as_stored=as_stored)
+    as_stored = [video.recording is not None for video in listed] + [True] * (len(paths) - count)
+    cached = scans.lookup(paths, as_stored=as_stored)
     files = {role: [NO_FILE_DIGEST] * count for role in roles}
-    sidecar_digests = iter(cached.digests[count:])
-    for role, row, paths in role_paths:
-        files[role][row] = _combine_digests([next(sidecar_digests) for _ in paths])
+    for role, row, own in positions:
+        files[role][row] = _combine_digests([cached.digests[position] for position in own])
     videos = RunVideos(
         listed,
         list(cached.digests[:count]),

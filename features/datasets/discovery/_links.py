@@ -9,6 +9,7 @@ import stat
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import NamedTuple
 
 
 @dataclass(frozen=True)
@@ -77,19 +78,32 @@ def _names(folder: Path) -> set[str]:
     return {entry.name for entry in folder.iterdir()}
 
 
-def entries_below(root: Path, descend: Callable[[Path], bool] = lambda _: True) -> Iterator[tuple[Path, bool]]:
-    """Yield every entry under a folder, and whether it was reached through a link to a folder.
+class Entry(NamedTuple):
+    """A file or folder. `linked` is whether it was reached through a link to a folder."""
 
-    Only subfolders for which `descend` is true are entered.
-    """
+    path: Path
+    is_folder: bool
+    linked: bool
+
+
+def entries_below(root: Path, descend: Callable[[Path], bool] = lambda _: True) -> Iterator[Entry]:
+    """Yield every entry under a folder. Only subfolders for which `descend` is true are entered."""
     guard, pending = LinkGuard(), [visit_root(root)]
     while pending:
         visit = pending.pop()
-        for path in sorted(visit.path.iterdir()):
-            yield path, visit.linked
-            # `Path.is_dir` raises for a link into a folder that cannot be read.
-            if os.path.isdir(path) and descend(path) and (inner := guard.enter(visit, path)):  # noqa: PTH112
+        with os.scandir(visit.path) as listing:
+            found = sorted((entry.name, is_folder_entry(entry)) for entry in listing)
+        for name, is_folder in found:
+            path = visit.path / name
+            yield Entry(path, is_folder, visit.linked)
+            if is_folder and descend(path) and (inner := guard.enter(visit, path)):
                 pending.append(inner)
+
+
+def is_folder_entry(entry: os.DirEntry[str]) -> bool:
+    """Return whether an entry is a folder or a link to one. Only a link needs a `stat` call."""
+    # `entry.is_dir` raises for a link to itself, or into a folder that cannot be read.
+    return os.path.isdir(entry) if entry.is_symlink() else entry.is_dir()  # noqa: PTH112
 
 
 def files_once(root: Path, wanted: Callable[[Path], bool] | None = None) -> list[Path]:
@@ -98,8 +112,8 @@ def files_once(root: Path, wanted: Callable[[Path], bool] | None = None) -> list
     An entry in a linked folder is listed if it is `wanted`; by default, if it has no other name under `root`.
     """
     entries = list(entries_below(root, lambda path: os.access(path, os.R_OK | os.X_OK))) if root.is_dir() else []
-    paths = [path for path, linked in entries if not linked]
-    linked = sorted(path for path, linked in entries if linked)
+    paths = [entry.path for entry in entries if not entry.linked]
+    linked = sorted(entry.path for entry in entries if entry.linked)
     if wanted is not None:
         return sorted([*paths, *filter(wanted, linked)])
     real_root = root.resolve()

@@ -7,6 +7,7 @@ import json
 import re
 from pathlib import Path
 
+from features.datasets._file_facts import FileFacts
 from features.datasets.formats.coco_categories import PERSON, person_categories
 from features.datasets.formats.json_files import read_head
 from features.datasets.formats.skeletons import EXTENDED_SKELETONS, JointOrder
@@ -20,6 +21,18 @@ _KEYPOINTS = re.compile(r'"keypoints"\s*:\s*\[\s*([-\d][^\]]*)\]')
 
 def was_misread(path: Path) -> bool:
     """Return whether a pose file has extra joints, another joint order or person category, or CVAT track IDs."""
+    return _was_misread_cached(path, FileFacts(None))
+
+
+def _was_misread_cached(path: Path, facts: FileFacts) -> bool:
+    try:
+        return facts.get([path], lambda: _inspect(path))
+    except OSError:  # the reader reports it
+        return False
+
+
+def _inspect(path: Path) -> bool:
+    """Implement `was_misread`. Raises OSError if the file cannot be read."""
     try:
         start = read_head(path)
         if not start.lstrip().startswith(("{", "[")):
@@ -29,7 +42,7 @@ def was_misread(path: Path) -> bool:
         category = _CATEGORY_ID.search(start)
         if _COCO_SECTION.search(start) or (category and float(category[1]) == 0):
             return _is_unusual_coco(path.read_text("utf-8-sig"))
-    except (OSError, ValueError, TypeError, AttributeError, RecursionError):
+    except (ValueError, TypeError, AttributeError, RecursionError):
         pass  # the reader reports damaged files
     return False
 

@@ -15,9 +15,10 @@ from typing import Any
 
 import numpy as np
 
+from features.datasets._file_facts import FileFacts
 from features.datasets.base import Split, Video
 from features.datasets.formats.base import MAX_COORDINATE
-from features.datasets.formats.corrections import was_misread
+from features.datasets.formats.corrections import _was_misread_cached
 from features.datasets.formats.unpickle import read_plain_pickle
 from features.errors import ConfigError, DatasetError, SourceError
 from features.store.digest import digest
@@ -104,14 +105,19 @@ def in_shared_file(video: Video) -> bool:
     return BOXES_ROLE in video.files
 
 
-def input_digests(videos: Sequence[Video], files: Mapping[str, Sequence[str]]) -> dict[str, Sequence[str]]:
-    """Return role -> input digest of each video, given its file digests; "" where the offset is unknown."""
-    return {
-        role: [input_digest(video, role, content) for video, content in zip(videos, digests, strict=True)]
-        if role in (BOXES_ROLE, POSES_ROLE)
-        else digests
-        for role, digests in files.items()
-    }
+def input_digests(
+    videos: Sequence[Video], files: Mapping[str, Sequence[str]], work: Path | None = None
+) -> dict[str, Sequence[str]]:
+    """Return role -> input digest of each video, given its file digests; "" where the offset is unknown.
+
+    What has to be read from pose files is cached in the folder `work`, if one is given.
+    """
+    inputs = dict(files)
+    with FileFacts(work and work / "pose_corrections.cache") as facts:
+        for role in files.keys() & {BOXES_ROLE, POSES_ROLE}:
+            contents = zip(videos, files[role], strict=True)
+            inputs[role] = [_input_digest(video, role, content, facts) for video, content in contents]
+    return inputs
 
 
 def video_input_digests(video: Video, files: Mapping[str, str]) -> dict[str, str]:
@@ -124,9 +130,13 @@ def input_digest(video: Video, role: str, content: str) -> str:
 
     A pose file that released versions misread gets a different digest, so that their artifacts are not reused.
     """
+    return _input_digest(video, role, content, FileFacts(None))
+
+
+def _input_digest(video: Video, role: str, content: str, facts: FileFacts) -> str:
     if content and role == POSES_ROLE:
         path = video.files.get(role, video.path if video.recording else None)
-        return digest("corrected poses", content) if path and was_misread(path) else content
+        return digest("corrected poses", content) if path and _was_misread_cached(path, facts) else content
     if not content or role != BOXES_ROLE or not in_shared_file(video):
         return content
     return digest("frames in a row", [content, video.before[role]]) if role in video.before else ""

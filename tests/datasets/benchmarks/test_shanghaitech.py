@@ -114,13 +114,6 @@ def test_clip_without_persons_is_still_scored(poses: Path) -> None:
     assert {video.id: video.recording for video in open_dataset(poses).videos()}["testing/01_0130"].frames == 2
 
 
-def test_pose_file_lengths_are_cached(poses: Path) -> None:
-    assert open_dataset(poses).videos()[0].recording.frames == 8
-    for cached in (poses / "work" / "pose_frames").glob("*.npy"):
-        np.save(cached, np.array([99]))
-    assert open_dataset(poses).videos()[0].recording.frames == 99
-
-
 def test_pose_files_are_attached_to_videos(official: Path) -> None:
     posed_layouts.tracked(official / "pose" / "test", {"01_0014": [0]})
     files = {video.id: video.files for video in open_dataset(official).videos()}

@@ -119,11 +119,10 @@ def test_videos_are_found_in_any_folder_and_set_label_length(tree: Path) -> None
     assert dataset.labels_for(video.id, 32).sum() == 8
 
 
-def test_segment_counts_of_text_files_are_cached(tree: Path) -> None:
+def test_text_files_give_a_length(tree: Path) -> None:
     (tree / "clips" / "Abuse001_x264.npy").unlink()
     lines(tree / "clips" / "Abuse001_x264_C.txt", *["0.100000 0.200000 "] * 32)
     assert by_id(open_dataset(tree))["train/Abuse001_x264"].recording.frames == 512
-    assert len(list((tree / "work" / "clip_counts").iterdir())) == 1
 
 
 def test_segment_archives_become_a_dataset(tree: Path) -> None:
