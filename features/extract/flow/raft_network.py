@@ -22,6 +22,7 @@ import torch
 from torch import Tensor, nn
 from torch.nn import functional
 
+from features.errors import WeightsError
 from features.extract.feature import Machine
 from features.extract.flow.backend import PairBackend
 from features.extract.flow.raft import RaftRecipe
@@ -80,9 +81,9 @@ class Raft(nn.Module):
         # Any: torchvision's modules have no types for their attributes.
         self.model: Any = {"small": models.raft_small, "large": models.raft_large}[size](weights=None)
         if weights is not None:
-            load_parameters(
-                self.model, to_torchvision_names(load_state_dict(weights)), weights.name, f"a RAFT {size} network"
-            )
+            parameters = to_torchvision_names(load_state_dict(weights))
+            _reject_other_size(parameters, size, weights.name)
+            load_parameters(self.model, parameters, weights.name, f"a RAFT {size} network")
         self.model.to(memory_format=torch.channels_last)
         block = self.model.update_block
         units = [block.recurrent_block.convgru1, block.recurrent_block.convgru2]
@@ -239,6 +240,16 @@ _RULES = (
 def to_torchvision_names(parameters: Mapping[str, ValueT]) -> dict[str, ValueT]:
     """Rename the authors' parameter names to torchvision's. Names that are already torchvision's are unchanged."""
     return {rename_parameter(name, _RULES): entry for name, entry in parameters.items() if ".norm3." not in name}
+
+
+def _reject_other_size(parameters: Mapping[str, Any], size: str, name: str) -> None:
+    """Raise WeightsError if these are the weights of the other size. RAFT small has one GRU, and RAFT large two."""
+    grus = sum(f"update_block.recurrent_block.convgru{number}.convz.weight" in parameters for number in (1, 2))
+    found, preset = ("small", "raft-small") if grus == 1 else ("large", "raft")
+    if grus and found != size:
+        raise WeightsError(
+            f"{name} is not a RAFT {size} network, but a {found} one; set preset: {preset}, or model: {found}"
+        )
 
 
 class RaftBackend(PairBackend):

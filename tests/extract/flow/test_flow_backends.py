@@ -84,8 +84,10 @@ def test_memory_limit_splits_the_batch_without_changing_the_flow(tmp_path, monke
     np.testing.assert_allclose(backend.pairs(frames[:-1], frames[1:]), together, atol=1e-4)
 
 
-def test_weights_of_another_network_are_rejected(tmp_path):
-    weights_context = random_weights(tmp_path, "small")
-    recipe = FlowRecipe.resolve({"backend": "raft", "model": "large", "weights": "small.pth"}, weights_context)
-    with pytest.raises(WeightsError, match=r"small\.pth is not a RAFT large network"):
+@pytest.mark.parametrize(("size", "wrong", "right"), [("small", "raft", "raft-small"), ("large", "raft-small", "raft")])
+def test_weights_of_the_other_size_are_rejected_with_their_preset(tmp_path, size, wrong, right):
+    weights_context = random_weights(tmp_path, size)
+    recipe = FlowRecipe.resolve({"preset": wrong, "weights": f"{size}.pth"}, weights_context)
+    with pytest.raises(WeightsError, match=rf"{size}\.pth is not a RAFT \w+ network, .*; set preset: {right},"):
         recipe.load(Machine())
+    FlowRecipe.resolve({"preset": right, "weights": f"{size}.pth"}, weights_context).load(Machine())
