@@ -202,12 +202,15 @@ class TestExportPoses:
     def test_export_uses_source_frames_and_pixels(self, project: Path, features: Run) -> None:
         frames = "features: {frames: {every: 2, max_side: 48}}"
         (project / "config.yaml").write_text(CONFIG.replace("}", f", {frames}}}"))
-        features("import", "poses", "published")
-        features("export", "poses", "videos/test/2", "--out", "out")
-        people = pose_format("tracked-person").read(Path("out/2_alphapose_tracked_person.json"))
         whole = walkers(2)
+        whole.boxes[:] = 2, 4, 64, 70, 0.5
+        pose_format("alphapose").write(whole, project / "published" / "2.json")
+        features("import", "poses", "published")
+        features("export", "poses", "videos/test/2", "--format", "alphapose", "--out", "out")
+        people = pose_format("alphapose").read(next(Path("out").rglob("*.json")))
         assert people.frames.tolist() == [frame for frame in range(0, FRAMES, 2) for _ in range(2)]
         np.testing.assert_allclose(people.keypoints, whole.keypoints[whole.frames % 2 == 0])
+        np.testing.assert_allclose(people.boxes[:, :4], whole.boxes[whole.frames % 2 == 0, :4])
 
     def test_formats_that_need_ids_reject_poses_without_tracks(self, project: Path, features: Run) -> None:
         people = walkers(2)

@@ -109,10 +109,11 @@ def test_spread_is_not_advised_for_an_estimated_length(typed):
 
 
 @pytest.mark.integration
-def test_an_export_follows_the_stride_of_the_import_command(typed):
-    write_features(32)
+@pytest.mark.parametrize("length", [32, 96])
+def test_an_export_follows_the_stride_of_the_import_command(typed, length):
+    write_features(32, length)
     configure()
-    typed("import clips data/clips --length 32 --stride 32")
+    typed(f"import clips data/clips --length {length} --stride 32")
     typed("export clips --layout lagovad --out out")
     listed = json.loads(next(Path("out").rglob("*test*.json")).read_text())
     assert listed[0]["anomaly_span"] == [[320 / 640, 448 / 640]]

@@ -12,10 +12,16 @@ from features.extract.poses.top_down import crop_regions, crop_to_frame
 STRIDE = (4.0, 4.0)
 
 
-def gaussians(centres: np.ndarray, sigma: float = 2.0, height: int = 64, width: int = 48) -> np.ndarray:
-    """Return float32 (n, 1, height, width) Gaussians with peak 1 at `centres` (n, 2), in cells."""
+def gaussians(
+    centres: np.ndarray, sigma: float = 2.0, height: int = 64, width: int = 48, tilt: float = 0.0
+) -> np.ndarray:
+    """Return float32 (n, 1, height, width) Gaussians with peak 1 at `centres` (n, 2), in cells.
+
+    With a `tilt`, from -1 to 1, they are elongated along a diagonal.
+    """
     rows, columns = np.indices((height, width))
-    squared = (columns - centres[:, 0, None, None]) ** 2 + (rows - centres[:, 1, None, None]) ** 2
+    x, y = columns - centres[:, 0, None, None], rows - centres[:, 1, None, None]
+    squared = x**2 + y**2 - 2 * tilt * x * y
     return np.exp(-squared / (2 * sigma**2)).astype(np.float32)[:, None]
 
 
@@ -35,6 +41,11 @@ class TestGaussians:
 
     def test_dark_is_within_a_thousandth_of_a_cell(self, centres):
         assert errors(lambda maps: decode_dark(maps, STRIDE, 11), centres).max() <= 0.001
+
+    @pytest.mark.parametrize("tilt", [-0.4, 0.4])
+    def test_dark_finds_the_centre_of_a_tilted_peak(self, centres, tilt):
+        joints = decode_dark(gaussians(centres, tilt=tilt), STRIDE, 11)
+        np.testing.assert_allclose(joints[:, 0, :2] / 4, centres, atol=0.01)
 
     def test_dark_is_a_hundred_times_more_accurate(self, centres):
         plain, fine = (errors(decode, centres).mean() for decode in (quarter, newton))

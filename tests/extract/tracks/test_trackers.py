@@ -14,9 +14,9 @@ from features.errors import ConfigError
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.tracks.backend import Detections
 from features.extract.tracks.botsort import BotSortRecipe
-from features.extract.tracks.online import canonical_order, renumber_ids
+from features.extract.tracks.online import bgr_frames, canonical_order, renumber_ids
 from features.recipe import Context
-from tests.extract.conformance import texture
+from tests.extract.conformance import ArrayVideo, texture
 from tests.extract.tracks.scenes import (
     BACKENDS,
     CONTEXT,
@@ -266,6 +266,11 @@ class TestBotSortWithAMovingCamera:
 def test_invalid_parameters_are_rejected(choice, problem):
     with pytest.raises(ConfigError, match=problem):
         tracker(choice)
+
+
+def test_trackers_get_frames_in_the_channel_order_of_opencv():
+    orange = np.full((2, 4, 6, 3), (255, 128, 0), np.uint8)
+    assert [frame[0, 0].tolist() for frame in bgr_frames(ArrayVideo(orange))] == [[0, 128, 255]] * 2
 
 
 def test_recipe_includes_frames_only_for_a_moving_camera():

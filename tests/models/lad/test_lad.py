@@ -41,6 +41,21 @@ class TestLad(ClipModelConformance):
         assert model.meta["statistics"]["classes"] == ["Fighting", NORMAL]
         assert scores.meta["statistics"]["categories"] == ["Fighting", NORMAL]
 
+    def test_a_video_gets_the_class_with_the_highest_mean_over_its_windows(
+        self, taught: TrainedModel, monkeypatch: pytest.MonkeyPatch
+    ) -> None:
+        def score_windows(network: LadNetwork, features: np.ndarray, windows: np.ndarray) -> Any:
+            # The first class has the most confident window and the most windows, but the lower mean.
+            first = np.array([0.99, 0.51, 0.51, 0.51, 0.02, 0.02], np.float32)
+            return np.stack([first, 1 - first], axis=1), np.zeros((*windows.shape, 16), np.float32)
+
+        monkeypatch.setattr("features.models.lad.model.score_windows", score_windows)
+        new = [clips_video(taught.store, "mixed", 12, split="test")]
+        statistics = self.score(taught.store, "9", taught.model, self.made(), new).meta["statistics"]
+        first, second = taught.model.meta["statistics"]["classes"]
+        assert statistics["window_categories"] == [{first: 4, second: 2}]
+        assert statistics["categories"] == [second]
+
     def test_published_window_rule_gives_different_scores(self, taught: TrainedModel) -> None:
         new = [clips_video(taught.store, "seven", 7, (2, 3), split="test")]
         ordered, mixed = (
