@@ -196,10 +196,13 @@ class Decoder:
     def _release(self, slot: int) -> None:
         self._send(b"%d\n" % slot)
 
-    def end(self) -> None:
-        """Kill the decoder process and close its pipes."""
+    def _kill(self) -> None:
         with suppress(OSError):
             self._process.send_signal(signal.SIGKILL)
+
+    def end(self) -> None:
+        """Kill the decoder process and close its pipes."""
+        self._kill()
         self._process.wait()
         for pipe in (self._process.stdin, self._process.stdout, self._shared, self._stderr):
             if pipe:
@@ -316,6 +319,12 @@ def _take_idle(owner: tuple[int, DecoderLimits]) -> Decoder | None:
                 return decoder
             decoder.end()
     return None
+
+
+def _kill_borrowed_decoders() -> None:
+    """Kill the decoder processes in use, so that no thread waits for a stalled one. Their readers raise Transient."""
+    for decoder in list(_in_use):
+        decoder._kill()
 
 
 @atexit.register

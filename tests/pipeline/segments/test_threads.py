@@ -23,6 +23,7 @@ from features.pipeline.steps import extract_video
 from features.pipeline.steps.extract import ExtractionJob
 from features.pipeline.steps.extract_segments import SegmentedExtraction
 from features.pipeline.steps.worker_pool import process_videos
+from features.video.decoder import Decoder
 from tests.extract.poses.nets import heatmap_net
 from tests.support.lab import Lab, do, write_video
 from tests.support.segments import contents, segment_files
@@ -194,6 +195,27 @@ def test_sigterm_ends_all_threads_and_the_next_job_resumes(lab, monkeypatch, seg
     assert bool(kept) == bool(segment)
     assert run(resumed := last_job(lab, FLOW, segment=segment)) == single_pass(lab, FLOW)
     assert resumed.receipt.frames == videos * FRAMES - kept * SEGMENT
+
+
+@pytest.mark.parametrize("videos", [1, 2])
+def test_sigterm_does_not_wait_for_a_stalled_decoder(lab, monkeypatch, videos):
+    for seed in range(1, videos):
+        write_video(lab.videos / "test" / f"{seed}.mp4", frames=FRAMES, seed=seed)
+    job, main = last_job(lab, {"flow": FLOW["flow"]}, segment=0), threading.get_ident()
+    receive, calls, ended = Decoder._receive, count(), []
+
+    def stalling(decoder, path):
+        if next(calls) != 2:
+            return receive(decoder, path)
+        decoder._process.send_signal(signal.SIGSTOP)
+        signal.pthread_kill(main, signal.SIGTERM)
+        ended.append(decoder._process.wait(TIMEOUT))
+        return receive(decoder, path)
+
+    monkeypatch.setattr(Decoder, "_receive", stalling)
+    with pytest.raises(KeyboardInterrupt, match="terminated"):
+        run(job)
+    assert ended == [-signal.SIGKILL] and not job.receipt.failed
 
 
 def run_until_killed(folder):
