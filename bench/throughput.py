@@ -2,9 +2,10 @@
 
 No GPU runs. Real extraction jobs with four threads call a mock, which sleeps longer than the host needs per frame and
 replays the outputs of RAFT-small or YOLOX-nano. Each case runs with the package of both revisions in turn, and fails if
-their keys or digests differ. Linux only. `idle` and `wall ms` need an idle machine, so each case records the load.
+their keys or digests differ. Linux only. `idle` and `wall` need an idle machine, so each case records the load.
 
 idle            the fraction of the job's CPU time, without its decoder processes, during which the mock had no work
+wall idle       the fraction of the job's elapsed time during which the mock had no work
 wall ms         elapsed time per frame, which includes the mock's
 peak MB         resident memory of the job and its decoders, without a network or a CUDA context
 job / decoding  CPU time of a job with one thread and a free network, relative to PyAV's decoding; the median of five
@@ -53,6 +54,7 @@ CASES = {
     "flow-480p": jobs("480p-x2.mp4", JPEG | FLOW, {"flow": 0.06}),
     "flow-1080p": jobs("1080p-x3.mp4", FLOW, {"flow": 0.3}),
     "people-480p": jobs("480p-x2.mp4", JPEG | PEOPLE | POSES, {"boxes": 0.03, "poses": 0.01}, segment=128),
+    "own-clips-480p": ("own_clips", {"video": "480p.mp4", "copies": 8, "seconds": 0.1, "options": {"resize": 224}}),
     "join-480p": jobs("480p.mp4", FLOW, {"flow": 0}, segment=128),
     "memory-1080p": jobs("1080p-x3.mp4", PEOPLE, FREE, segment=48),
     "memory-1080p-x10": jobs("1080p-x30.mp4", PEOPLE, FREE, segment=240),

@@ -5,6 +5,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable, Sequence
+from contextlib import nullcontext
 from dataclasses import replace
 from hashlib import sha256
 from pathlib import Path
@@ -40,22 +41,31 @@ from features.pipeline.steps.worker_pool import process_videos
 GPU = Machine("cuda:0", 16)
 ROUNDS, WINDOW, WINDOWS = 5, 5, 200
 Result = dict[str, Any]
+OWN_FUNCTION = """
+import sys
+
+def embed(clips, device):
+    return sys.modules["mock_gpu"].run(len(clips), lambda: clips[:, :, 0, 0, 0])
+"""
 
 
 class MockGpu:
     """Serves one call at a time, and sleeps for `seconds` per image.
 
+    busy    seconds that it has slept
     hidden  CPU seconds that other threads have spent meanwhile
     own     CPU seconds of making up the outputs, which are not the host's work
     """
 
     def __init__(self, seconds: float = 0.0) -> None:
         self.seconds, self.hidden, self.own, self._lock = seconds, 0.0, 0.0, Lock()
+        self.busy = 0.0
 
     def run(self, images: int, outputs: Callable[[], Any]) -> Any:
         with self._lock:
             process, thread = time.process_time(), time.thread_time()
             time.sleep(self.seconds * images)
+            self.busy += self.seconds * images
             result = outputs()
             own = time.thread_time() - thread
             self.hidden += time.process_time() - process - own
@@ -150,6 +160,41 @@ def jobs(video: str, chosen: Result, seconds: dict[str, float], threads: int = 4
                 measured = run_job(Job(own, rule, batch.id, threads), MockGpu(seconds[rule]))
                 results |= {f"{label}, {name}": value for name, value in measured.items()}
     return results
+
+
+def own_clips(video: str, copies: int, seconds: float, options: Result) -> Result:
+    """Measure a job with four threads whose own function takes `seconds` per clip, on copies of an MP4 file."""
+    with tempfile.TemporaryDirectory(dir=".") as name:
+        folder = Path(name).absolute()
+        (folder / "videos").mkdir()
+        for copy in range(copies):  # an unused box gives each copy a key of its own
+            Path(folder, "videos", f"{copy}.mp4").write_bytes(Path(video).read_bytes() + b"\0\0\0\x0cfree%4d" % copy)
+        (folder / "idea.py").write_text(OWN_FUNCTION)
+        gpu = sys.modules["mock_gpu"] = MockGpu(seconds)  # type: ignore[assignment]
+        paths = {"root": folder / "videos", "store": folder / "store", "work": folder / "work"}
+        chosen = {"clips": {"backend": f"{folder}/idea.py:embed", **options}}
+        plan = make_plan(read_config({**paths, "features": chosen, "models": [], "index": "decode"}), 1)
+        for rule, step in (("index", index_batch), ("survey", survey)):
+            for each in plan.batches[rule]:
+                step(Job(plan, rule, each.id, 1))
+        (batch,) = plan.batches["clips"]
+        with patch.object(extract_video, "configure_machine", lambda *_: GPU):
+            job = ExtractionJob(Job(plan, "clips", batch.id, 4), "clips")
+        return time_own_function(job, gpu)
+
+
+def time_own_function(job: ExtractionJob, gpu: MockGpu) -> Result:
+    """Run a job, and return the fraction of its elapsed time in which the mock had no work."""
+    import torch
+
+    start = time.perf_counter()
+    with patch.object(torch.cuda, "device", nullcontext):
+        process_videos([video.id for video in job.run.videos], job.work_on, job.refuse, job.workers)
+    elapsed, digests = time.perf_counter() - start, []
+    for key in job.run.keys["clips"]:
+        with job.work.store.open("clips", key) as artifact:
+            digests.append([artifact.key, artifact.meta["digest"]])
+    return {"wall idle": 1 - gpu.busy / elapsed, "wall ms": 1000 * elapsed / job.receipt.frames, "digest": digests}
 
 
 def decoding_ms(video: str) -> float:

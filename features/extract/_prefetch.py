@@ -1,7 +1,8 @@
 """Reading ahead in a thread, so that a network does not wait for its input."""
 
-from collections.abc import Generator
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Generator, Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import contextmanager
 from typing import TypeVar
 
 AnyItem = TypeVar("AnyItem")
@@ -9,11 +10,21 @@ AnyItem = TypeVar("AnyItem")
 
 def prefetch(items: Generator[AnyItem, None, None]) -> Generator[AnyItem, None, None]:
     """Yield the same items, prefetching the next one in a background thread."""
+    with start_prefetch(items) as prefetched:
+        yield from prefetched
+
+
+@contextmanager
+def start_prefetch(items: Generator[AnyItem, None, None]) -> Iterator[Iterator[AnyItem]]:
+    """Like `prefetch`, but start on the first item at once, before it is requested."""
+
+    def results(pending: Future[AnyItem | None]) -> Iterator[AnyItem]:
+        while (item := pending.result()) is not None:
+            pending = thread.submit(next, items, None)
+            yield item
+
     with ThreadPoolExecutor(1) as thread:
         try:
-            pending = thread.submit(next, items, None)
-            while (item := pending.result()) is not None:
-                pending = thread.submit(next, items, None)
-                yield item
+            yield results(thread.submit(next, items, None))
         finally:
             thread.submit(items.close).result()

@@ -121,13 +121,11 @@ class UserFunction:
         self._code = UserCode(recipe, device, {name: value for name, value in supplied.items() if value is not None})
 
     def __call__(self, *arrays: np.ndarray) -> Any:
-        """Return the function's result, as an array if it is one or a tensor."""
+        """Return a copy of the function's result, as an array if it is one or a tensor."""
         if (called := _called.get()) is not None:
             called.add(self._code)
         with self._code.running() as function:
-            result = self._code.call(function, *arrays, options=True)
-            values = as_numbers(result)
-        return result if values is None else values
+            return _copy_result(self._code.call(function, *arrays, options=True))
 
     def embed(self, inputs: np.ndarray, noun: str, channels: int) -> np.ndarray:
         """Return float32 (n, channels) for n inputs. `channels` is 0 for a video's first call."""
@@ -152,6 +150,18 @@ class UserFunction:
         )
 
 
+def _copy_result(result: Any) -> Any:
+    """Copy the arrays in a result to host memory of their own, since the function's next call may overwrite them."""
+    if (values := as_numbers(result)) is not None:
+        return values.copy(order="K")
+    if isinstance(result, np.ndarray) and result.dtype == object and result.ndim == 1:
+        result = list(result)
+    if isinstance(result, list | tuple):  # such as each frame's boxes, which differ in number
+        copies = [_copy_result(each) for each in result]
+        return tuple(copies) if isinstance(result, tuple) else copies
+    return result
+
+
 def _is_text(result: Any) -> bool:
     if isinstance(result, np.ndarray):
         return result.dtype.kind in "SU"
@@ -164,9 +174,9 @@ def own_functions(recipe: FeatureRecipe) -> list[UserFunctionRecipe]:
 
 
 def as_float32(values: np.ndarray) -> np.ndarray:
-    """Return a float32 copy, since a function may reuse its buffer. Values that are too large become infinite."""
+    """Convert to float32. Values that are too large become infinite."""
     with np.errstate(over="ignore"):
-        return values.astype(np.float32)
+        return values.astype(np.float32, copy=False)
 
 
 @contextmanager

@@ -35,6 +35,25 @@ def own_code_on(device: str) -> Iterator[None]:
                 _precision.close()
 
 
+@contextmanager
+def fresh_precision(device: str) -> Iterator[None]:
+    """Start in full float32 on a GPU, and undo the block's changes to the precision. Use it inside `own_code_on`.
+
+    That may span an import and a call, or all calls for a video. What one of them sets must not reach the next.
+    """
+    if not device.startswith("cuda"):
+        yield
+        return
+    settings = ExitStack()
+    with INFERENCE_LOCK:
+        settings.enter_context(ieee_float32())
+    try:
+        yield
+    finally:
+        with INFERENCE_LOCK:
+            settings.close()
+
+
 def plugins_on(device: str, *recipes: object) -> AbstractContextManager[None]:
     """Like `own_code_on` if a recipe uses a plug-in. Built-in networks set their device and precision themselves."""
     needed = device != "cpu" and any(any(plugin_classes(each)) for each in recipes)

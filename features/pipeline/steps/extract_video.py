@@ -12,6 +12,7 @@ from features.datasets.base import Video, files_of
 from features.datasets.precomputed.boxes import video_input_digests
 from features.extract._user_function import noting_opened_files
 from features.extract.checked_writer import CheckedWriter
+from features.extract.clips._function import FunctionBackend
 from features.extract.feature import Extractor, VideoInput
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.runtime._fallbacks import collect_fallbacks
@@ -78,10 +79,13 @@ class Extraction:
         threads = min(threads, MAX_BLOCK_THREADS) if stages.threaded(name) else threads
         self.threads = self.decoding = threads
         self.machine = configure_machine(config.device if self.recipe.uses_gpu else "cpu", threads)
-        self.reader, self.checksum_cache = config.reader, config.work / "frame-checksums"
+        # The user's code may change the working folder while a thread reads ahead.
+        self._work_folder = config.work.absolute()
+        self.reader, self.checksum_cache = config.reader, self._work_folder / "frame-checksums"
         self.storing = 0.0
         self._lock, self._fallbacks = Lock(), 0
-        self._differences, self._work_folder = differences, config.work
+        self._differences = differences
+        self._opened_early: dict[str, tuple[OpenVideo, ExitStack]] = {}
 
     @cached_property
     def extractor(self) -> Extractor:
@@ -124,6 +128,26 @@ class Extraction:
     @contextmanager
     def open(self, video: Video, index: VideoIndex) -> Iterator[OpenVideo]:
         """Open a video's stored inputs. Raises Transient if its files differ from the index."""
+        opened, stack = self._opened_early.pop(video.id, (None, ExitStack()))
+        with stack:
+            yield opened or self._open(video, index, stack)
+
+    def _read_ahead(self, video: Video, index: VideoIndex) -> None:
+        """Open a video before its turn, and start on its first batch for the user's clip function."""
+        backend = self.loaded_extractor()
+        assert isinstance(backend, FunctionBackend)
+        with ExitStack() as stack:
+            opened = self._open(video, index, stack)
+            stack.enter_context(backend.reading_ahead(opened.source))
+            self._opened_early[video.id] = opened, stack.pop_all()
+
+    def _stop_reading_ahead(self, keep: str | None = None) -> None:
+        """Close the videos that were opened before their turn, except the one with the ID `keep`."""
+        for name in self._opened_early.keys() - {keep}:
+            _, stack = self._opened_early.pop(name)
+            stack.close()
+
+    def _open(self, video: Video, index: VideoIndex, stack: ExitStack) -> OpenVideo:
         watch = FileWatch([video.path, *(path for role in self.recipe.roles for path in files_of(video.files, role))])
         if not (is_unchanged(video.path, index) or has_digest(self.scans, video, index.digest)):
             raise file_changed_error(video.path)
@@ -135,8 +159,7 @@ class Extraction:
         )
         if legacy_key != keys[self.name] and self.store.has(self.recipe.kind, legacy_key):
             LOGGER.info("%s: an earlier version used wrong timestamps for its %s; recomputing", video.id, self.name)
-        with ExitStack() as stack:
-            yield OpenVideo(self._input(video, index, keys, stack), keys[self.name], inputs, watch)
+        return OpenVideo(self._input(video, index, keys, stack), keys[self.name], inputs, watch)
 
     @contextmanager
     def create(self, video: OpenVideo, into: Store) -> Iterator[ArtifactWriter]:
