@@ -1,5 +1,6 @@
 """Lazy arrays, which read only the chunks that an index touches."""
 
+import operator
 from collections.abc import Iterator
 from functools import cached_property
 from math import ceil, prod
@@ -19,8 +20,8 @@ class LazyArray:
     """A read-only array in an artifact, loaded on demand.
 
     Get one with `artifact[name]` or `artifact.raw(name)`, and index it like a NumPy array. Only the chunks that the
-    index touches are read. `len()`, iteration over rows and `numpy.asarray()` also work. A lazy array is pickled
-    together with its artifact.
+    index touches are read. `len()`, iteration over rows and `numpy.asarray()` also work. A comparison, such as
+    `ids == 1`, reads the whole array. A lazy array is pickled together with its artifact.
 
     Attributes:
         name: Name of the array within its artifact.
@@ -92,22 +93,52 @@ class LazyArray:
     def __array__(self, dtype: Any = None, copy: bool | None = None) -> Array:
         return np.asarray(self[...], dtype)
 
+    def __contains__(self, value: object) -> bool:
+        return value in self[...]
+
+    def __eq__(self, other: object) -> Any:
+        return self[...] == other
+
+    def __ne__(self, other: object) -> Any:
+        return self[...] != other
+
+    def __lt__(self, other: Any) -> Any:
+        return self[...] < other
+
+    def __le__(self, other: Any) -> Any:
+        return self[...] <= other
+
+    def __gt__(self, other: Any) -> Any:
+        return self[...] > other
+
+    def __ge__(self, other: Any) -> Any:
+        return self[...] >= other
+
+    __hash__ = object.__hash__
+
     def __getitem__(self, index: Any) -> Array:
         """Read part of the array.
 
         Args:
             index: Integers, slices and `...`, as in NumPy. The first axis also accepts a list of row numbers or a
-                boolean mask.
+                boolean mask. An array or tensor counts as an integer if it has no axes, and otherwise as a list.
 
         Returns:
-            A new NumPy array with the selected values.
+            A new NumPy array with the selected values, or a NumPy scalar if every axis has an integer.
 
         Raises:
             IndexError: The index is out of range or of an unsupported type.
             Damaged: The file is corrupt.
             StoreError: The artifact has been closed, or its server cannot be reached.
         """
-        first, *others = expand_index(index, self.shape)
+        entries = _plain_entries(index)
+        values = np.asarray(self._select(entries))
+        is_scalar = values.ndim == 0 and not any(entry is Ellipsis for entry in entries)
+        return values[()] if is_scalar else values
+
+    def _select(self, entries: tuple[Any, ...]) -> Array:
+        """Read the values of an index that `_plain_entries` has converted."""
+        first, *others = expand_index(entries, self.shape)
         cuts = [_split_index(entry, size) for entry, size in zip(others, self.shape[1:], strict=True)]
         stored, rest = self._read_rows(first, tuple(dense for dense, _ in cuts))
         values = stored[(rest, *(rest for _, rest in cuts))]
@@ -147,9 +178,31 @@ def max_abs_difference(one: LazyArray, other: LazyArray) -> float:
     return largest
 
 
+def _plain_entries(index: Any) -> tuple[Any, ...]:
+    """Convert each entry of an index to an int, a slice, `...`, None or a NumPy array with at least one axis."""
+    return tuple(map(_plain_entry, index if isinstance(index, tuple) else (index,)))
+
+
+def _plain_entry(entry: Any) -> Any:
+    if entry is None or entry is Ellipsis or type(entry) in (int, slice):
+        return entry
+    # `operator.index` alone would take a tensor of one row for an integer, and True for row 1.
+    values = np.asarray(entry)
+    if values.ndim:
+        return values if values.size or values.dtype == bool else values.astype(np.int64)
+    if values.dtype == bool:
+        raise IndexError(f"invalid index {entry!r}; a boolean mask needs one value per row")
+    try:
+        return operator.index(entry)
+    except TypeError:
+        raise IndexError(f"invalid index {entry!r}; expected an integer, a slice, a list of rows or a mask") from None
+
+
 def expand_index(index: Any, shape: tuple[int, ...]) -> list[Any]:
     """Expand an index to one entry per axis, filling in full slices."""
     entries = list(index) if isinstance(index, tuple) else [index]
+    if any(entry is None for entry in entries):
+        raise IndexError("a stored array cannot gain an axis with None; read it first, as in array[:][None]")
     ellipses = [position for position, entry in enumerate(entries) if entry is Ellipsis]
     if len(ellipses) > 1 or len(entries) - len(ellipses) > len(shape):
         raise IndexError(f"too many indices in {index!r} for an array with {len(shape)} axes")
@@ -165,12 +218,11 @@ def _split_index(entry: Any, size: int) -> tuple[slice, Any]:
             return slice(0, 0), slice(0, 0)
         low, high = min(rows[0], rows[-1]), max(rows[0], rows[-1])
         return slice(low, high + 1), slice(None, None, rows.step)
-    try:
-        position = range(size)[entry]
-    except (IndexError, TypeError):
-        raise IndexError(
-            f"invalid index {entry!r} for an axis of size {size}; lists are only supported on the first axis"
-        ) from None
+    if not isinstance(entry, int):
+        raise IndexError(f"invalid index {entry!r}; lists are only supported on the first axis")
+    if not -size <= entry < size:
+        raise IndexError(f"index {entry} is out of range for an axis of size {size}")
+    position = entry % size
     return slice(position, position + 1), 0
 
 
@@ -181,14 +233,15 @@ def _row_numbers(index: Any, size: int) -> Array:
         return np.flatnonzero(rows)
     if rows.size == 0 and rows.ndim == 1:
         return np.empty(0, np.int64)
-    if rows.ndim == 0 and rows.dtype.kind in "iu":
-        rows = rows[None]
     if rows.dtype.kind not in "iu" or rows.ndim != 1:
-        raise IndexError(f"rows must be selected by a flat list of integers or a boolean mask of length {size}")
-    rows = np.where(rows < 0, rows + size, rows).astype(np.int64)
-    if rows.min() < 0 or rows.max() >= size:
-        raise IndexError(f"row {rows.min() if rows.min() < 0 else rows.max()} is out of range for {size} rows")
-    return rows
+        raise IndexError(
+            f"rows must be selected by a flat list of integers or a boolean mask of length {size}; "
+            "for any other index, read the array first, as in array[:][index]"
+        )
+    for row in (int(rows.min()), int(rows.max())):
+        if not -size <= row < size:
+            raise IndexError(f"row {row} is out of range for {size} rows")
+    return rows.astype(np.int64) % size
 
 
 def _covering_slices(rows: Array, chunk_rows: int) -> list[slice]:

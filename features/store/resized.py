@@ -35,10 +35,10 @@ class ResizedArray(LazyArray):
         """The shape after resizing."""
         return (*self._stored.shape[:-2], *self._size)
 
-    def __getitem__(self, index: Any) -> Array:
-        *leading, y, x = expand_index(index, self.shape)
-        if not all(isinstance(entry, int | np.integer | slice) for entry in (y, x)):
-            raise IndexError(f"invalid index {index!r}; lists are only supported on the first axis")
+    def _select(self, entries: tuple[Any, ...]) -> Array:
+        *leading, y, x = expand_index(entries, self.shape)
+        if not all(isinstance(entry, int | slice) for entry in (y, x)):
+            raise IndexError(f"invalid index {entries!r}; lists are only supported on the first axis")
         window = np.broadcast_to(0, self._size)[y, x].shape
         planes = self._stored[tuple(leading)]
         values = np.empty((*planes.shape[:-2], *window), np.float32)

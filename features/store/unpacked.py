@@ -63,8 +63,8 @@ class _MappedArray(LazyArray):
     def shape(self) -> tuple[int, ...]:
         return self._packed.shape
 
-    def __getitem__(self, index: Any) -> Array:
-        return np.array(self._memory_map[index])
+    def _select(self, entries: tuple[Any, ...]) -> Array:
+        return np.array(self._memory_map[entries])
 
     @cached_property
     def _memory_map(self) -> Array:
