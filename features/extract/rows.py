@@ -57,8 +57,12 @@ def read_frame_range(
     A feature's per-frame array is the one named after it, or else its only array with one row per frame. If it has
     several, they are returned as columns.
 
-    Raises StoreError if the artifact has neither a per-frame array nor a table.
+    A range that overhangs the video is cut at its end. Raises IndexError if it starts outside the video, and StoreError
+    if the artifact has neither a per-frame array nor a table.
     """
+    stop = min(stop, frames)
+    if not 0 <= start <= stop:
+        raise IndexError(f"frame {start} is out of range for a video of {frames} frames")
     kind, names = _cache.contents(artifact)
     names = tuple(name for name in names if name != OFFSETS)
     if OFFSETS in _cache.contents(table)[1]:
@@ -81,6 +85,16 @@ def read_frame_range(
     return columns | {"frame": np.arange(stop - start)}
 
 
+def _is_empty_table(artifact: Artifact) -> bool:
+    """Return whether an artifact holds a table that has no row in any frame."""
+    return OFFSETS in _cache.contents(artifact)[1] and not _cache.read(artifact, OFFSETS, -1)[0]
+
+
+def _empty_columns(artifact: Artifact) -> dict[str, np.ndarray]:
+    """Return the columns of an artifact's table, without their rows."""
+    return {name: _cache.read(artifact, name, 0, 0) for name in _cache.contents(artifact)[1] if name != OFFSETS}
+
+
 def _per_frame_arrays(artifact: Artifact, frames: int) -> list[str]:
     """Return the names of the arrays with one row per frame, or per pair of consecutive frames."""
     kind, names = artifact.kind, artifact.names
@@ -95,8 +109,11 @@ def _per_frame_arrays(artifact: Artifact, frames: int) -> list[str]:
 def _read_per_frame(artifact: Artifact, name: str, start: int, stop: int, raw: bool) -> np.ndarray:
     rows = slice(min(start, len(artifact[name]) - 1), stop)
     values = _read_raw(artifact, name, rows) if raw else artifact[name][rows]
-    # Flow has no row for the last frame.
-    return values if len(values) == stop - start else np.concatenate([values, values[-1:]])
+    if len(values) >= stop - start:
+        return values[: stop - start]
+    # Flow has no row for the last frame, and so none at all if that is the only one.
+    last = values[-1:] if len(values) else np.zeros((1, *values.shape[1:]), values.dtype)
+    return np.concatenate([values, last])
 
 
 def raw_scale(artifact: Artifact, kind: str) -> float:

@@ -17,6 +17,7 @@ from features.config.schema import Config
 from features.datasets.base import Video
 from features.errors import FeaturesError, NotStored, SourceError, StoreError
 from features.pipeline._training.validation_videos import listed_with_validation
+from features.pipeline.compute_manifest import PROJECT as COMPUTE_PROJECT
 from features.pipeline.run_loader import open_dataset
 from features.report.footage import Footage
 from features.store._links import writable_path
@@ -166,6 +167,9 @@ def _signature(path: Path) -> bytes:
 
 def _find_videos(manifest: Manifest, dataset: str, names: Sequence[str], root: Path | None) -> list[Video]:
     """Locate the named source videos through the configs of a manifest; `root` overrides the dataset folder."""
+    if manifest.project == COMPUTE_PROJECT:
+        advice = 'store them with features.compute(..., frames="jpeg")'
+        raise NotStored(f"the frames of {dataset} are not stored, and it has no config to find its videos; {advice}")
     reason = "its config is unknown"
     for config in configs_of_manifest(manifest):
         folder = root or config._find_root(Path(manifest.path))
