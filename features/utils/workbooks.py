@@ -14,6 +14,9 @@ from pathlib import Path
 from typing import Any
 
 from features.errors import DatasetError, Transient
+from features.utils._workbook.grid import Grid, Merge
+from features.utils._workbook.ods import read_merges_and_errors
+from features.utils._workbook.xlsx import ERROR_MARK, with_marked_errors
 
 MAX_CELLS = 16 * 2**20  # from A1 to the last used cell, over all sheets: 16 columns of Excel's full height
 MAX_UNPACKED_BYTES = 10**9
@@ -27,7 +30,15 @@ Rows = dict[int, list[Any]]
 
 
 def read_workbook(path: Path) -> dict[str, Rows]:
-    """Read the rows of each sheet. Raises DatasetError if the workbook is too large or python-calamine is missing."""
+    """Read the rows of each visible sheet, as stored: errors, and cells that continue a merged one, are empty.
+
+    Raises DatasetError if the workbook is too large or python-calamine is missing.
+    """
+    return {name: grid.rows for name, grid in _read_grids(path).items()}
+
+
+def _read_grids(path: Path) -> dict[str, Grid]:
+    """Read each visible sheet with its errors and merged cells. Raises like `read_workbook`."""
     from features.utils.subprocess_reader import read_in_subprocess
 
     try:
@@ -38,8 +49,10 @@ def read_workbook(path: Path) -> dict[str, Rows]:
         _check_archive(path)
     try:
         return read_in_subprocess(_read_sheets, path)
-    except (Transient, MemoryError, ValueError) as error:
-        if isinstance(error, ValueError) and "limit exceeded" not in str(error).lower():  # the parser has a limit, too
+    except (Transient, MemoryError):
+        raise DatasetError(f"{path} needs too much time or memory to read; {ADVICE}") from None
+    except ValueError as error:
+        if "limit exceeded" not in str(error).lower():  # the parser has a limit, too
             raise
         raise DatasetError(f"{path} is too large to read, the limit is {MAX_CELLS:,} cells; {ADVICE}") from None
 
@@ -67,13 +80,15 @@ def _column_number(letters: str) -> int:
     return sum((ord(letter) - ord("A") + 1) * 26**power for power, letter in enumerate(reversed(letters)))
 
 
-def _read_sheets(path: Path) -> dict[str, Rows]:
-    from python_calamine import load_workbook
+def _read_sheets(path: Path) -> dict[str, Grid]:
+    from python_calamine import SheetVisibleEnum, load_workbook
 
-    sheets: dict[str, Rows] = {}
+    sheets: dict[str, Grid] = {}
     cells = 0
-    with _quiet_parser(), load_workbook(path) as book:
-        for name in book.sheet_names:
+    source = with_marked_errors(path)
+    scanned = read_merges_and_errors(path)
+    with _quiet_parser(), load_workbook(source) as book:
+        for name in (each.name for each in book.sheets_metadata if each.visible == SheetVisibleEnum.Visible):
             sheet = book.get_sheet_by_name(name)
             if sheet.end is None:
                 continue
@@ -86,8 +101,22 @@ def _read_sheets(path: Path) -> dict[str, Rows]:
                 )
             # `iter_rows` starts at the first row, but at the first used column.
             rows = enumerate(sheet.iter_rows(), 1)
-            sheets[name] = {line: [""] * (width - len(row)) + row for line, row in rows if row.count("") < len(row)}
+            grid = sheets[name] = scanned.get(name, Grid())
+            grid.rows = {line: [""] * (width - len(row)) + row for line, row in rows if row.count("") < len(row)}
+            for (top, left), (bottom, right) in sheet.merged_cell_ranges or ():
+                grid.merges.append(Merge(top + 1, left, bottom + 1, right))
+            if source is not path:
+                _take_marked_errors(grid)
     return sheets
+
+
+def _take_marked_errors(grid: Grid) -> None:
+    """Move the cells that `with_marked_errors` turned into text from a grid's rows to its errors."""
+    for line, row in grid.rows.items():
+        for column, value in enumerate(row):
+            if isinstance(value, str) and value.startswith(ERROR_MARK):
+                grid.errors[line, column] = value.removeprefix(ERROR_MARK)
+                row[column] = ""
 
 
 @contextmanager

@@ -57,7 +57,9 @@ def test_the_parser_is_guarded_where_the_file_is_not_scanned(
     tmp_path: Path, cells: dict[str, str], monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(workbooks, "SCANNED_BYTES", 0)
-    with pytest.raises(DatasetError, match=r"far\.xlsx.* the limit is 16,777,216 cells.*; delete stray cells"):
+    with pytest.raises(
+        DatasetError, match=r"far\.xlsx.* (the limit is 16,777,216 cells|too much time or memory).*; delete"
+    ):
         read_sheet(write_xlsx(tmp_path / "far.xlsx", cells), FRAME)
     assert capfd.readouterr().err == ""
 

@@ -3,7 +3,7 @@
 import re
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
-from itertools import pairwise
+from itertools import pairwise, product
 
 import numpy as np
 
@@ -52,7 +52,7 @@ def _bound_columns(sheet: Sheet, frames: ColumnKind, times: ColumnKind) -> list[
     """Return the columns of one bound: that without a number, then its repetitions and the numbered ones."""
     kind, head = frames | times, sheet.head
     first = replace(sheet, head=["" if name in head[:column] else name for column, name in enumerate(head)])
-    # Next to frame numbers, times add nothing. With `start_frame`, a plain `start` is ambiguous.
+    # Frame numbers are more exact than times. With `start_frame`, a plain `start` is ambiguous.
     in_frames = [name for name in first.head if frames.fits(name)]
     if len(in_frames) > 1:
         both = " and ".join(map(repr, in_frames[:2]))
@@ -66,6 +66,24 @@ def _bound_columns(sheet: Sheet, frames: ColumnKind, times: ColumnKind) -> list[
 def has_interval(row: Sequence[str], pair: Pair) -> bool:
     """Return whether a row fills a pair of columns. Empty cells and -1 mark an interval that is not needed."""
     return any(row[column].lower() not in NO_BOUND for column in pair)
+
+
+def has_nonzero_interval(row: Sequence[str], pair: Pair) -> bool:
+    """Return whether a row fills a pair of columns with more than zeros, such as `0:00` to `0:00`."""
+    return has_interval(row, pair) and any(row[column].strip("0:.,") for column in pair)
+
+
+def reject_unread_interval(sheet: Sheet, row: int, pair: Pair) -> None:
+    """Raise DatasetError if a row that has no interval in the columns `pair` has one in others."""
+    starts = [column for column, name in enumerate(sheet.head) if (START | START_TIME).fits(name)]
+    ends = [column for column, name in enumerate(sheet.head) if (END | END_TIME).fits(name)]
+    for other in product(starts, ends):
+        if {*other}.isdisjoint(pair) and has_nonzero_interval(sheet.rows[row], other):
+            read, unread = (" and ".join(repr(sheet.head[column]) for column in each) for each in (pair, other))
+            raise DatasetError(
+                f"{sheet.where(row)} has a range under {unread}, but none under {read}, which are read; "
+                "give all ranges in one pair of columns, and remove the other"
+            )
 
 
 def stack_pairs(

@@ -11,7 +11,7 @@ from features.datasets.annotations.frame_columns import ABNORMAL
 from features.errors import DatasetError
 from features.utils._label_words import cell_meanings, stated_meanings
 from features.utils._text import and_more
-from features.utils.tables import COLUMN_KINDS, LABEL, NUMERIC_CELL, ColumnKind, Sheet
+from features.utils.tables import COLUMN_KINDS, LABEL, NUMERIC_CELL, ColumnKind, Sheet, _NotANumber
 
 NUMBERS = {"normal": "0", "abnormal": "1", "unknown": "-1", "missing": "nan"}
 HAS_ANOMALY = ColumnKind(
@@ -58,18 +58,17 @@ def read_labels(sheet: Sheet, column: int) -> np.ndarray:
     """Parse a column of labels as float64 (rows,). Raises DatasetError for a word outside the vocabulary."""
     try:
         return sheet.numbers(column)
-    except DatasetError as error:
-        if str(error).endswith("not a number"):
-            raise DatasetError(f"{error} or a label; write 0 or normal, 1 or abnormal, -1 or unknown") from None
-        raise
+    except _NotANumber as error:
+        raise DatasetError(f"{error} or a label; write 0 or normal, 1 or abnormal, -1 or unknown") from None
 
 
 def unused_columns(sheet: Sheet, used: Collection[int | None]) -> list[str]:
     """Describe the columns that have content and are not `used`. An unnamed first column holds row numbers."""
+    with_errors = {column for _, column in sheet.errors}
     return [
         repr(name) if name else f"column {column + 1}"
         for column, name in enumerate(sheet.head)
-        if column not in used and (name or column) and any(row[column] for row in sheet.rows)
+        if column not in used and (name or column) and (column in with_errors or any(row[column] for row in sheet.rows))
     ]
 
 

@@ -169,7 +169,9 @@ def split_image_paths(sheet: Sheet) -> Sheet:
         return sheet
     videos, numbers = zip(*images, strict=True)
     head, *rows = ([*row[:column], *row[column + 1 :]] for row in (sheet.head, *sheet.rows))
-    rest = replace(sheet, head=head, rows=rows)
+    sheet.reject_errors([column])
+    errors = {(line, index - (index > column)): error for (line, index), error in sheet.errors.items()}
+    rest = replace(sheet, head=head, rows=rows, errors=errors)
     if all(FRAMES.fits(head[index]) for index in rest.columns(FRAME)):
         rest = _append_column(rest, FRAME.name, numbers)
     if video_column(rest) is None and all(videos):

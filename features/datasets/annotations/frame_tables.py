@@ -20,7 +20,7 @@ from features.datasets.annotations.frame_columns import (
 from features.datasets.annotations.interval_tables import interval_values
 from features.datasets.annotations.video_lists import MAX_FRAMES
 from features.errors import DatasetError
-from features.utils.tables import LABEL, SCORE, ColumnKind, Sheet, normalize_spaces
+from features.utils.tables import FRAME, LABEL, SCORE, ColumnKind, Sheet, normalize_spaces
 
 ByVideo = dict[str, np.ndarray]
 
@@ -57,15 +57,18 @@ def read_frame_values(
     if kind is LABEL:
         sheet = with_label_numbers(sheet)
     if not sheet.head:
+        sheet.reject_errors(column for _, column in sheet.errors)
         return _read_headerless(sheet, kind)
     sheet = split_image_paths(sheet)
     names = video_column(sheet)
+    sheet.reject_errors([names, *sheet.columns(FRAME)])
     videos = _group_rows(sheet, names)
     if names is not None and "" in videos:
         raise DatasetError(f"{sheet.where(0)} has no video name")
     if (expanded := interval_values(sheet, videos, kind, chosen, unused)) is not None:
         return FrameIndexed(expanded)
     column = value_column(sheet, kind, chosen)
+    sheet.reject_errors([column])
     values = read_labels(sheet, column) if kind is LABEL else sheet.numbers(column)
     row_groups = list(videos.values())
     frame = frame_column(sheet, row_groups)

@@ -16,6 +16,7 @@ from features.datasets.annotations._interval_columns import (
     has_interval,
     reject_other_units,
     reject_unnamed_pairs,
+    reject_unread_interval,
     stack_pairs,
     without_ordinal,
 )
@@ -68,6 +69,8 @@ def interval_values(
         return None
     if not (pairs := find_pairs(sheet)):
         return None
+    bounds = [column for pair in pairs for column in pair]
+    sheet.reject_errors(bounds)
     intervals = _read_intervals(sheet, videos, pairs[0])
     if _is_frame_per_row(intervals):
         return None
@@ -82,9 +85,9 @@ def interval_values(
                 "numbers; multiply times by the frame rate, and name the columns 'start' and 'end'"
             )
     reject_other_units(sheet)
-    bounds = [column for pair in pairs for column in pair]
     value = _value_column(sheet, bounds, kind, chosen)
     used = {*bounds, value, *sheet.columns(VIDEO), *_length_columns(sheet)}
+    sheet.reject_errors(used)
     if kind is LABEL:
         reject_unnamed_pairs(sheet, used, intervals.ends, _length_of_rows(intervals))
     if unused is not None:
@@ -138,6 +141,8 @@ def _videos_without_intervals(
     empty = {number for number, row in enumerate(sheet.rows) if not any(has_interval(row, pair) for pair in pairs)}
     if not empty:
         return {}
+    for row in sorted(empty) if value is None else ():
+        reject_unread_interval(sheet, row, pairs[0])
     lengths, values = _lengths(first), np.zeros(len(sheet.rows)) if value is None else _values(sheet, value, kind)
     for video, rows in first.videos.items():
         if kind is LABEL and video in lengths and empty.issuperset(rows) and (values[rows] == 0).all():

@@ -62,9 +62,11 @@ def read_video_list(path: Path, expected: str = "list of videos") -> list[Listed
     sheet = read_sheet(path, VIDEO, expected=expected)
     if sheet.head:
         column = sheet.column(FRAMES)
+        sheet.reject_errors([sheet.column(VIDEO), column])
         counts = np.full(len(sheet.rows), np.nan) if column is None else sheet.numbers(column)
         pairs = list(zip(sheet.texts(sheet.column(VIDEO) or 0), counts.tolist(), strict=True))
     else:
+        sheet.reject_errors([0])
         pairs = _parse_headerless([row for row in sheet.rows if not row[0].startswith("# ")])
     videos, crops = list[ListedVideo](), set[str]()
     for name, count in pairs:

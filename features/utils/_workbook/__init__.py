@@ -1,0 +1,6 @@
+"""What a spreadsheet displays and python-calamine does not return.
+
+grid  a sheet's values, errors and merged cells
+xlsx  error cells and formulas without a value in Excel's XML
+ods   the same in OpenDocument, and its merged cells
+"""
