@@ -31,6 +31,12 @@ SPREADSHEET_ERROR = re.compile(r"#+|#[¡¿]?[^\W\d_][\w/. ]{0,20}[!?]|#[^\W\d_]{
 _NUMBERS: dict[str, Meaning] = {"0": "normal", "1": "abnormal", "-1": "unknown"}
 
 
+def is_error_text(cell: str) -> bool:
+    """Return whether a text is a spreadsheet's error, and not a tag or a remark such as `#fight` or `#TODO`."""
+    is_marked = cell.startswith("Err:") or (cell.isupper() and not cell[1:].isalpha())
+    return is_marked and bool(SPREADSHEET_ERROR.fullmatch(cell))
+
+
 def name_words(name: str) -> list[str]:
     """Split a name into lowercase words, without digits and fillers: `Normal_Videos_2` gives `["normal"]`."""
     words = re.findall(r"[^\W\d_]+", re.sub("(?<=[a-z])(?=[A-Z])", " ", unicodedata.normalize("NFKC", name)).lower())

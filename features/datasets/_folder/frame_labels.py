@@ -18,7 +18,7 @@ from features.datasets.annotations.labels import FrameLabels
 from features.datasets.discovery.videos import LABELS_FOLDER, normalize_nfc
 from features.errors import DatasetError
 from features.utils.formatting import format_count
-from features.utils.tables import Sheet
+from features.utils.tables import WORKBOOK_SUFFIXES, Sheet
 
 # Marks an error about a video's own file that has ranges, not a label per frame.
 _NAMES_START = re.compile(r"['\t,;]start", re.IGNORECASE)
@@ -155,7 +155,8 @@ class FolderFrameLabels:
 
 
 def _open_table(path: Path) -> Sheet | DatasetError:
+    advice = f"give it {COLUMNS}{' on a sheet that is not hidden' if path.suffix.lower() in WORKBOOK_SUFFIXES else ''}"
     try:
-        return open_range_table(path) or DatasetError(f"{path} has no header of a table of ranges; give it {COLUMNS}")
+        return open_range_table(path) or DatasetError(f"{path} has no header of a table of ranges; {advice}")
     except DatasetError as error:
         return error
