@@ -13,6 +13,7 @@ Run this once, with the code of the release, and commit `tests/golden/releases/C
     fused         a store with a grid of a feature, two models on each of its variants, and their fusion
     extracted     a project after `features run VIDEOS --config clips=...`, with a class without `fit` and an export
     pinned        a project with TSN's TV-L1, and a stateless function with a sharded Hub model, named with its commit
+    tabled        a project with a table of time ranges, stabilised flow, a pin, and a second config with `learned`
     programs      the examples, the Python blocks of the documentation, and the config files
     surface.json  commands, options, config keys, names in configs, targets, documented imports
     names.json    every importable name without an underscore, with its signature
@@ -124,6 +125,12 @@ PINNED_CONFIG: dict[str, Any] = {
     },
     "models": [],
 }
+TABLED_CONFIG: dict[str, Any] = {
+    "features": {"flow": {"backend": "dis", "size": 36, "stored_size": "working", "stabilise": True}, "motion": "dis"},
+    "models": ["unusual"],
+}
+LEARNED_CONFIG: dict[str, Any] = {"root": "yard", "features": {}, "models": [], "learned": "videos"}
+RANGE_TABLE = "Video,Start,End,Label\nrun.mp4,0:00.2,0:00.6,fall\nrun.mp4,0:00.6,0:00.8,normal\n"
 SHARDS_CODE = """\
 from safetensors.numpy import load_file
 
@@ -304,6 +311,20 @@ def keep_pinned(folder: Path) -> None:
     shutil.rmtree(folder / "work")
 
 
+def keep_tabled(folder: Path) -> None:
+    """Record a project that a spreadsheet labels, whose results are pinned and whose model scores another folder."""
+    lab = Lab(folder)
+    for seed, (video, speed) in enumerate({"train/walk": 1, "test/stroll": 1, "test/run": 4}.items()):
+        write_video(lab.videos / f"{video}.mp4", frames=25, speed=speed, seed=seed)
+    write_video(folder / "yard" / "dash.mp4", frames=25, speed=6)
+    (lab.videos / "labels").mkdir()
+    (lab.videos / "labels" / "anomalies.csv").write_text(RANGE_TABLE, encoding="utf-8")
+    lab.run(**TABLED_CONFIG)
+    assert main(["pin", "videos"]) == 0
+    lab.run("yard.yaml", **LEARNED_CONFIG)
+    shutil.rmtree(folder / "work")
+
+
 def keep_programs(folder: Path) -> None:
     """Record the examples, configs and Python blocks. The blocks of each page form one program."""
     shutil.copytree(PROJECT / "examples", folder / "examples", ignore=shutil.ignore_patterns("__pycache__"))
@@ -428,6 +449,7 @@ PARTS: dict[str, Callable[[Path], None]] = {
     "fused": keep_fused,
     "extracted": keep_extracted,
     "pinned": keep_pinned,
+    "tabled": keep_tabled,
     "programs": keep_programs,
 }
 
