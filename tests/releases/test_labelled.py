@@ -62,7 +62,7 @@ def test_scores_and_their_evaluation_are_read(features: Run, request) -> None:
     assert {row.role for row in rows} == {"model", "baseline", "oracle"}
     status, output, errors = features("runs", "videos")
     assert (status, errors) == (0, "")
-    other_encoding = ("f2814bc6", "d01efa90", "85376b77")  # of the sample's videos
+    other_encoding = ("f2814bc6", "d01efa90", "85376b77", "205738d8")  # of the sample's videos
     unusual = "92.48" if any(release in request.node.name for release in other_encoding) else "94.79"
     assert all(text in output for text in (*MODELS, unusual, "31.48"))
 
