@@ -1,29 +1,46 @@
-"""Delete artifacts that no config or pin refers to. Without --delete, only list what would be deleted.
+"""Delete artifacts that are not in use. Without --delete, only list what would be deleted.
 
-Artifacts of earlier versions of a config are kept unless you pass --changed. Use `features pin` to protect the results
-of a dataset. The segments that an abandoned run left of a long video are deleted too.
+In use is whatever a pin, a `learned` model or the last run of a config needs. A project that only reads this store
+must pin what it uses. Artifacts of earlier versions of a config are kept unless you pass --changed. The segments that
+an abandoned run left of a long video are deleted too.
 
 With DATASET, release all of this project's features, models and results of that dataset, however new, and nothing else.
-Its videos are not touched. What a pin, another project or an active run uses is kept.
+Its videos are not touched, and what is in use elsewhere is kept.
 """
 
 import argparse
 import math
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
 from features.cli.shared import arguments, output, stores
-from features.store._garbage.references import References
+from features.store._garbage.keepers import Keeper, find_keepers
+from features.store._garbage.references import References, Release
 from features.store.commit import DAY
-from features.store.gc import GRACE_PERIOD, UnusedFiles, _unused_in_store, _unused_of_dataset
+from features.store.gc import (
+    GRACE_PERIOD,
+    UnusedFiles,
+    _release_dataset,
+    _release_expired,
+    _unused_in_store,
+    _unused_of_dataset,
+)
 from features.store.layout import ArtifactFile
-from features.store.manifest import is_pin, project_id, project_of
+from features.store.linked import _stores_that_read
+from features.store.manifest import project_id, project_of
 from features.store.usage import folder_bytes
 from features.utils.formatting import format_count, format_size, printable
 from features.utils.quoting import shell_command
 
+_KEPT_FOR = {
+    "config": "used by {project}: {configs}",
+    "model": "of a training whose model is needed by {project}: {configs}",
+    "earlier": "used by {project}, before an edit: {configs}",
+    "replaced": "used by {project}, until videos or labels changed: {configs}",
+    "pin": "pinned by {project}: {configs}",
+}
 EXAMPLE = """
 features gc
 features gc --delete
@@ -54,16 +71,23 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     """Find unused artifacts, and delete them if --delete is set."""
     store, dataset = stores.open_writable_store(args), getattr(args, "dataset", None)
+    readers = _stores_that_read(store)
     if dataset is None:
         days = round(GRACE_PERIOD / DAY) if args.days is None else args.days
-        references = References(store, days * DAY if args.changed else math.inf)
-        unused = _unused_in_store(references, days * DAY, args.changed)
-        notes = [*_stronger_flags(references, unused, args.changed), *_dataset_advice(references)]
+        references = References(store, days * DAY if args.changed else math.inf, readers)
+        release = _release_expired(references, days * DAY, args.changed)
+        unused = _unused_in_store(references, release, days * DAY)
+        keepers = find_keepers(references, release)
+        notes = [*_stronger_flags(references, unused, args.changed), *_kept_lines(references, keepers)]
+        notes += _dataset_advice(references)
     else:
-        days, references = args.days or 0, References(store)
-        unused = _unused_of_dataset(references, dataset, days * DAY)
-        notes = list(_release_notes(references, unused, dataset, args.delete))
+        days, references = args.days or 0, References(store, reading_stores=readers)
+        release = _release_dataset(references, dataset, days * DAY)
+        unused = _unused_of_dataset(references, release, days * DAY)
+        keepers = find_keepers(references, release, among=references.keys(references.of_dataset(dataset)))
+        notes = [*_release_notes(release, dataset, args.delete), *_kept_lines(references, keepers, dataset)]
     result = {"store": str(store), "deleted": args.delete, "kinds": _kinds(unused), "young": unused.young}
+    result["kept"] = [_describe_keeper(keeper) for keeper in keepers]
     if args.delete:
         unused.delete()
     output.print_result(args, result, lambda: "\n".join([_format_gc_summary(result, days), *map(printable, notes)]))
@@ -78,7 +102,7 @@ def _stronger_flags(references: References, unused: UnusedFiles, changed: bool) 
         yield "a run is active, so its artifacts are kept, also those of earlier versions of its config"
     freed = most = _total_bytes(unused)
     for with_changed in dict.fromkeys([changed, True]):
-        stronger = _unused_in_store(references, 0, with_changed)
+        stronger = _unused_in_store(references, _release_expired(references, 0, with_changed), 0)
         if (size := _total_bytes(stronger)) > most:
             others = {project_of(file.name) for file in stronger.roots} - {project_id(Path.cwd())}
             scope = f", including earlier results of {format_count(len(others), 'other project')}" if others else ""
@@ -91,24 +115,44 @@ def _dataset_advice(references: References) -> list[str]:
     return [f"`features gc DATASET` shows what releasing one would free: {', '.join(datasets)}"] if datasets else []
 
 
-def _release_notes(references: References, unused: UnusedFiles, dataset: str, deleted: bool) -> Iterator[str]:
-    """Yield what happens to a dataset's manifests, and who else uses its artifacts."""
-    names, released = references.of_dataset(dataset), {file.stem for file in unused.roots}
-    if released:
-        verb = "released" if deleted else "--delete releases"
-        yield f"{verb} {format_count(len(released), 'manifest')} of {dataset}, and so its rows in `features runs`"
-    keys, pins = references.keys(names), set(filter(is_pin, names))
-    others = references.manifests.keys() - references.own().keys()
-    users = {
-        f"pinned; to unpin, run: {shell_command('features pin --remove', dataset)}": pins,
-        "used by another project": others,
-        "used by other datasets or newer runs of this project": references.own().keys() - released,
-    }
-    for reason, manifests in users.items():
-        kept = keys & references.keys(manifests)
-        if size := _artifact_bytes(stored for stored in references.artifacts if stored.key in kept):
-            yield f"kept: {format_size(size)} {reason}"
-        keys -= kept
+def _release_notes(release: Release, dataset: str, deleted: bool) -> Iterator[str]:
+    """Yield what happens to a dataset's manifests."""
+    verb = "released" if deleted else "--delete releases"
+    if release.deleted:
+        count = format_count(len(release.deleted), "manifest")
+        yield f"{verb} {count} of {dataset}, and so its rows in `features runs`"
+
+
+def _kept_lines(references: References, keepers: Sequence[Keeper], dataset: str | None = None) -> Iterator[str]:
+    """Yield a line for each project and reason. With `dataset`, add how to free what is kept of it."""
+    own = project_id(Path.cwd())
+    for keeper in sorted(keepers, key=lambda keeper: list(_KEPT_FOR).index(keeper.reason)):
+        project = "this project" if keeper.project_id == own else f"another project, {keeper.project}"
+        reason = _KEPT_FOR[keeper.reason].format(project=project, configs=", ".join(keeper.configs))
+        advice = "" if dataset is None else _how_to_release(references, keeper, dataset)
+        yield f"kept: {format_size(keeper.bytes)} {reason}{advice}"
+
+
+def _how_to_release(references: References, keeper: Keeper, dataset: str) -> str:
+    """Return the end of a line. A project whose folder does not exist here is kept: it may be on another machine."""
+    if keeper.project_id == project_id(Path.cwd()):
+        return f"; to unpin, run: {shell_command('features pin --remove', dataset)}" if keeper.reason == "pin" else ""
+    if not keeper.manifests or not _is_missing(Path(keeper.project)):
+        return ""
+    command = shell_command("rm", *(str(references.file(name)) for name in keeper.manifests))
+    return f"; that folder does not exist here, so if it was renamed or deleted, run: {command}"
+
+
+def _is_missing(folder: Path) -> bool:
+    """A published set and `features.compute` have a title instead of a folder. A colleague's may be unreadable."""
+    try:
+        return folder.is_absolute() and not folder.exists()
+    except (OSError, ValueError):
+        return False
+
+
+def _describe_keeper(keeper: Keeper) -> dict[str, Any]:
+    return {"project": keeper.project, "reason": keeper.reason, "configs": keeper.configs, "bytes": keeper.bytes}
 
 
 def _artifact_bytes(artifacts: Iterable[ArtifactFile]) -> int:

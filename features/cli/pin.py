@@ -1,19 +1,26 @@
 """Protect the results of a dataset from `features gc`, even if its config changes or its manifest is deleted.
 
-Only the artifacts that the config refers to now are pinned. Without NAME, list all pins.
+Only the artifacts that the config refers to now are pinned, in each of its stores that holds some. A pin belongs to the
+folder in which it was made; to remove another project's, name that with --project. Without NAME, list all pins.
 """
 
 import argparse
+import os
+from collections.abc import Iterator, Sequence
 from datetime import datetime
+from pathlib import Path
 
 from features.cli.shared import arguments, output, stores
-from features.errors import NotStored
-from features.store._kept_manifests import keep_copy
+from features.errors import NotStored, StoreError
 from features.store._links import writable_path
+from features.store._retention.pins import Pin, PinResult, find_pins, holder_folder, holder_id, pin_manifest
 from features.store.commit import delete_file
-from features.store.library import Library
-from features.store.manifest import Manifest, manifest_path
+from features.store.linked import with_linked_stores
+from features.store.manifest import manifest_path, project_id
+from features.store.naming import ALL_PROJECTS, resolve_folder_alias
 from features.store.store import Store
+from features.utils.formatting import format_count
+from features.utils.quoting import quote_shell, shell_command
 
 EXAMPLE = """
 features pin ucsdped2
@@ -31,34 +38,118 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
-    """Pin or unpin datasets, then list all pins."""
-    store = stores.open_writable_store(args)
-    library = stores.open_library(args, store)
+    """Pin or unpin datasets, then list all pins. Raises StoreError, after doing the rest, if a store is left out."""
+    store, unavailable = _open_config_stores(args)
+    problems: list[str] = []
     for name in args.names:
-        _unpin_dataset(store, library, name) if args.remove else _pin_dataset(store, library, name)
-    rows = [_describe_pin(root) for root in stores.open_library(args, store).pins().values()]
-    head = ("dataset", "config", "project", "results from")
+        if args.remove:
+            problems += _unpin_dataset(args, store, name, unavailable)
+        else:
+            problems += _pin_dataset(args, store, name, unavailable)
+    rows = [_describe_pin(pin) for pin in _selected_pins(args, store)]
+    head = ("dataset", "config", "project", "results from", "pinned by", "store")
     output.print_result(args, rows, lambda: output.format_table(head, [tuple(row.values()) for row in rows]))
+    if problems:
+        raise StoreError("\n".join(problems))
     return 0
 
 
-def _pin_dataset(store: Store, library: Library, name: str) -> None:
-    for root in library.roots_of(name):
-        keep_copy(store, root.pin_name, root)
+def _open_config_stores(args: argparse.Namespace) -> tuple[Store, list[Path]]:
+    """Open the user's stores, with those that runs have linked to the first. Also return the ones that do not open."""
+    first, *listed = stores.store_paths(args)
+    known = with_linked_stores(Store(first))
+    listed = listed or [other.path for other in known.named_others]
+    others = list(filter(_is_store, listed))
+    linked = [other.path for other in known.others if os.path.realpath(other.path) not in map(os.path.realpath, others)]
+    return Store(first, others=others, linked=linked), [path for path in listed if path not in others]
 
 
-def _unpin_dataset(store: Store, library: Library, name: str) -> None:
-    pins = [file for file, root in library.pins().items() if name in root.datasets]
-    if not pins:
+def _is_store(path: Path) -> bool:
+    try:
+        Store(path)
+    except (StoreError, OSError):
+        return False
+    return True
+
+
+def _pin_dataset(args: argparse.Namespace, store: Store, name: str, unavailable: Sequence[Path]) -> Iterator[str]:
+    """Pin a dataset, and yield a message for each store in which some of it stays unprotected."""
+    result = PinResult()
+    for manifest in stores.open_library(args, store).roots_of(name):
+        pin_manifest(store, manifest, result)
+    for path, artifacts in result.unprotected.items():
+        is_listed = any(other.path == path for other in store.named_others)
+        reason = "you cannot write to" if is_listed else "the config does not list"
+        count = format_count(len(artifacts), "artifact")
+        kinds = ", ".join(sorted({kind for kind, _ in artifacts}))
+        yield (
+            f"not protected: {count} of {name} ({kinds}) in {path}, which {reason}; "
+            f"copy them and pin again: {_command(args, 'push', str(store.path), name)} && {_command(args, 'pin', name)}"
+        )
+    if result.absent:
+        yield from (
+            f"{name} is not pinned in {path}, which does not open; mount it and pin again" for path in unavailable
+        )
+
+
+def _command(args: argparse.Namespace, command: str, *names: str) -> str:
+    """Format a command that selects the same stores and names as this one."""
+    options = [("--project", args.project), ("--store", args.store), *(("--config", each) for each in args.config)]
+    if args.config_file is not arguments.DEFAULT_CONFIG:
+        options.append(("--config-file", args.config_file))
+    stated = [f"{option}={quote_shell(str(value))}" for option, value in options if value]
+    return shell_command(" ".join(["features", command, *stated]), *names)
+
+
+def _unpin_dataset(args: argparse.Namespace, store: Store, name: str, unavailable: Sequence[Path]) -> Iterator[str]:
+    """Remove this project's pins of a dataset, and yield a message for each that may remain."""
+    pins = find_pins(store)
+    selected = [pin for pin in pins if _may_remove(pin, args.project)]
+    name = resolve_folder_alias([pin.manifest for pin in selected], name)
+    selected = [pin for pin in selected if name in pin.manifest.datasets]
+    if not selected:
+        holders = sorted({quote_shell(holder_folder(pin.manifest)) for pin in pins if name in pin.manifest.datasets})
+        if holders:
+            advice = f"to remove its pin, pass --project with one of: {', '.join(holders)}"
+            raise NotStored(f"{name!r} is pinned only by another project; {advice}")
         raise NotStored(f"{name!r} is not pinned in {store}; `features pin` lists all pins")
-    for file in pins:
-        delete_file(writable_path(store.path, manifest_path(file)))
+    for pin in selected:
+        try:
+            delete_file(writable_path(pin.store, manifest_path(pin.name)))
+        except StoreError as error:
+            yield f"{name} stays pinned in {pin.store}: {error}"
+    yield from (f"{name} may stay pinned in {path}, which does not open; mount it and repeat" for path in unavailable)
 
 
-def _describe_pin(root: Manifest) -> dict[str, str]:
+def _may_remove(pin: Pin, project: str | None) -> bool:
+    """Return whether a pin is the current folder's, or that of the project that the user names.
+
+    A folder above does not count, as it does for reading.
+    """
+    is_own = holder_id(pin.manifest) == project_id(Path.cwd())
+    if project is None:
+        return is_own
+    named = (project, project_id(Path(project).resolve()))
+    return project == ALL_PROJECTS or holder_id(pin.manifest) in named or (is_own and pin.manifest.project in named)
+
+
+def _selected_pins(args: argparse.Namespace, store: Store) -> list[Pin]:
+    """Return the pins of the selected project's results, and those that it made of other projects' results."""
+    own = project_id(Path.cwd())
+    if args.remove and args.project:  # the project may have gone with its last pin
+        return [pin for pin in find_pins(store) if _may_remove(pin, args.project)]
+    names = stores.open_library(args, store).pins()
+    return [
+        pin for pin in find_pins(store) if pin.name in names or (not args.project and holder_id(pin.manifest) == own)
+    ]
+
+
+def _describe_pin(pin: Pin) -> dict[str, str]:
     return {
-        "dataset": ", ".join(root.datasets),
-        "config": root.config or "",
-        "project": root.path,
-        "time": f"{datetime.fromtimestamp(root.time):%Y-%m-%d %H:%M}",
+        "dataset": ", ".join(pin.manifest.datasets),
+        "config": pin.manifest.config or "",
+        "project": pin.manifest.path,
+        "time": f"{datetime.fromtimestamp(pin.manifest.time):%Y-%m-%d %H:%M}",
+        "pinned_by": holder_folder(pin.manifest),
+        "store": str(pin.store),
     }

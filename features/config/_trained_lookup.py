@@ -1,11 +1,13 @@
 """Finding the config or the manifests that trained a model."""
 
 from collections.abc import Mapping
+from itertools import chain
 from pathlib import Path
 from typing import Any
 
 from features._user_code.references import is_reference
 from features.errors import ConfigError
+from features.store._retention.trainings import is_training
 from features.store.library import Library
 from features.store.manifest import Manifest
 from features.store.naming import ALL_PROJECTS
@@ -28,15 +30,16 @@ def named_config(library: Library, learned: str) -> Path | None:
 def training_manifests(library: Library, learned: str) -> list[Manifest]:
     """Return the manifests that trained a model of this name: the library's own, or else one other project's.
 
-    Raises ConfigError if several projects have different models of this name.
+    A config whose models are not stored yet is represented by its last finished training. So is one that trains none
+    any more, if no other does. Raises ConfigError if several projects have different models of this name.
     """
-
-    def matching(library: Library) -> list[Manifest]:
-        name = library.called(learned)
-        return [root for root in library.roots if is_training(root) and _has_name(root, name)]
-
     is_own_config = any(root.config == learned for root in library.roots)
-    roots = matching(library) or ([] if is_own_config else matching(with_all_projects(library)))
+    libraries = [library] if is_own_config else [library, with_all_projects(library)]
+    searches = chain(
+        (_current_trainings(each, learned) for each in libraries),
+        (_former_trainings(each, learned) for each in libraries if not _applies_models(library, learned)),
+    )
+    roots = sorted(next(filter(None, searches), []), key=lambda root: root.time, reverse=True)
     newest = {root.project: root for root in reversed(roots)}.values()
     if len({frozenset(root.named["model"].values()) for root in newest}) > 1:
         choices = ", ".join(sorted(quote_shell(f"{root.path}/{next(iter(root.datasets))}") for root in newest))
@@ -46,12 +49,32 @@ def training_manifests(library: Library, learned: str) -> list[Manifest]:
     return roots
 
 
-def _has_name(root: Manifest, name: str) -> bool:
-    return name == root.config or any(name in (dataset, f"{root.path}/{dataset}") for dataset in root.datasets)
+def _current_trainings(library: Library, learned: str) -> list[Manifest]:
+    return [library._last_finished_training(root) or root for root in _named(library, learned) if is_training(root)]
 
 
-def is_training(root: Manifest) -> bool:
-    return bool(root.named.get("model")) and not root.frozen.get("learned")
+def _former_trainings(library: Library, learned: str) -> list[Manifest]:
+    return list(filter(None, map(library._last_finished_training, _named(library, learned))))
+
+
+def _applies_models(library: Library, learned: str) -> bool:
+    """Return whether the name is that of one of the project's runs with `learned`, whose models then count."""
+    return library._project is not None and any(root.frozen.get("learned") for root in _named(library, learned))
+
+
+def _named(library: Library, learned: str) -> list[Manifest]:
+    """Return the current manifests that have this name: as their config, dataset, or `PROJECT/DATASET`."""
+    name = library.called(learned)
+    return [
+        root
+        for root in library.roots
+        if name == root.config or any(name in (dataset, f"{root.path}/{dataset}") for dataset in root.datasets)
+    ]
+
+
+def current_version(library: Library, training: Manifest) -> Manifest:
+    """Return the manifest of the last run of a training's config, which may be the training itself."""
+    return library._read_manifest(training.name) if training.name in library._store_by_manifest else training
 
 
 def with_all_projects(library: Library) -> Library:

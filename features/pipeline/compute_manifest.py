@@ -8,6 +8,7 @@ from pathlib import Path
 from features.pipeline.ground_truth import video_metadata_json
 from features.pipeline.manifest import recipes_digest
 from features.pipeline.run import Run
+from features.store._retention.kept import keep_replaced
 from features.store.digest import digest
 from features.store.library import Library
 from features.store.manifest import Manifest, new_manifest
@@ -36,7 +37,11 @@ def add_to_manifest(run: Run) -> None:
     while not is_listed(current()):
         with store.lease("manifest", digest("manifest", empty.name)) as acquired:
             if acquired:
-                store.write_root(empty.name, _with_video(current(), dataset, video, run))
+                former = current()
+                updated = _with_video(former, dataset, video, run)
+                if video in former.datasets[dataset]:
+                    keep_replaced(store, former, updated)
+                store.write_root(empty.name, updated)
                 return
         time.sleep(RETRY_SECONDS)
 
@@ -59,7 +64,7 @@ def _with_video(manifest: Manifest, dataset: str, video: str, run: Run) -> Manif
     """Return a copy of the manifest with this video, its feature keys and its metadata added or replaced."""
     source = run.videos.digests[0]
     videos = {**manifest.datasets[dataset], video: source}
-    # If the file at this path has changed, the features of its earlier content are released.
+    # If the file at this path has changed, the features of its earlier content are no longer listed.
     sources, previous = set(videos.values()), manifest.features.get(dataset, {})
     features = {
         name: {

@@ -22,6 +22,7 @@ from features.extract.parameters import validate_options
 from features.models.unusual.marks import Mark
 from features.models.unusual.recipe import UnusualRecipe
 from features.pipeline.manifest import recipes_digest, replace_manifest
+from features.store._retention.kept import write_replaced
 from features.store.artifact import Artifact
 from features.store.digest import artifact_key
 from features.store.library import Library
@@ -119,8 +120,17 @@ def apply_marks(store: Store, learned: FeedbackModel, marks: Sequence[Mark]) -> 
         write_config(
             learned.file, {**values, "models": with_marks(values.get("models"), [mark.data() for mark in marks])}
         )
-    replace_manifest(store, learned.root, _updated_manifest(learned, recipe, key))
+    _store_updated_manifest(store, learned.root, _updated_manifest(learned, recipe, key))
     return generated
+
+
+def _store_updated_manifest(store: Store, training: Manifest, updated: Manifest) -> None:
+    """Replace a training's manifest. That of a later, unfinished run stays current, since it protects its features."""
+    has_later_run = training.name in store.root_names() and store.root(training.name).named != training.named
+    if has_later_run:
+        write_replaced(store, updated)
+    else:
+        replace_manifest(store, training, updated)
 
 
 def _may_rewrite_config(store: Store, learned: FeedbackModel) -> bool:

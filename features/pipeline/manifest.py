@@ -7,7 +7,7 @@ from pathlib import Path
 from features.config.stages import Stages
 from features.errors import ConfigError, StoreError
 from features.pipeline.run import Run
-from features.store._kept_manifests import keep_if_superseded
+from features.store._retention.kept import keep_if_superseded
 from features.store.digest import digest
 from features.store.manifest import Manifest, new_manifest
 from features.store.store import Store

@@ -9,6 +9,6 @@ Start with `library`, which reads by name, and `store`, which reads and writes o
 - Names: a `manifest` maps them to keys; `naming`, `selection`, `video_metadata`.
 - Integrity: `checksums`, `invariants`, `verify`.
 - Origins: `provenance`, `recipe_diff`.
-- Disk space: `usage`, `gc`.
+- Disk space: `usage`, `gc`. `_retention` has the rule for what is in use.
 - Other stores: `linked`, `copying`, `renaming`, `remote`, `hub`, `retry`.
 """

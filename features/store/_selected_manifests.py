@@ -2,14 +2,17 @@
 
 import sys
 from collections.abc import Iterable
+from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
 
 from features.errors import StoreError
 from features.registry import nearest
 from features.store import naming
+from features.store._retention.roles import Role, original_name, role_of
+from features.store._retention.trainings import has_stored_models, is_training, last_finished
 from features.store.linked import StorePaths, open_stores
-from features.store.manifest import Manifest, is_pin, is_superseded, project_id, project_of, read_manifests
+from features.store.manifest import Manifest, is_pin, project_id, project_of, read_manifests
 from features.store.naming import _filter_by_origin, _newest_per_config
 from features.store.remote import RemoteStore
 from features.store.store import Store
@@ -37,7 +40,7 @@ class SelectedManifests:
         """Return the ID of the selected project, or None for all projects."""
         project_ids = {project_of(name) for name in self._store_by_manifest}
         if project is None:
-            return naming.current_project(project_ids)
+            return naming.current_project(map(project_of, filter(_gives_names, self._store_by_manifest)))
         if project == naming.ALL_PROJECTS:
             return None
         for candidate in (str(project), project_id(Path(project).resolve())):
@@ -73,7 +76,7 @@ class SelectedManifests:
         """The manifests of all versions of the configs that were generated from the selected one, newest first."""
         if self._config is None:
             return []
-        return _filter_by_origin(read_manifests(self._read_manifest, self._selected_names()), self._config)
+        return _filter_by_origin(self._read_with_names(self._selected_names()), self._config)
 
     @cached_property
     def earlier_roots(self) -> list[Manifest]:
@@ -87,13 +90,35 @@ class SelectedManifests:
 
     def _read_manifests(self, earlier: bool) -> list[Manifest]:
         """Read the selected manifests: the superseded ones if `earlier`, otherwise the current ones."""
-        return read_manifests(
-            self._read_manifest, [name for name in self._selected_names() if self._is_earlier(name) == earlier]
-        )
+        return self._read_with_names(name for name in self._selected_names() if (name in self._current) != earlier)
 
-    def _is_earlier(self, name: str) -> bool:
-        """Return whether a manifest has been superseded. A pin counts as current if its original is gone."""
-        return name.rsplit(".", 2)[0] in self._store_by_manifest if is_pin(name) else is_superseded(name)
+    def _read_with_names(self, names: Iterable[str]) -> list[Manifest]:
+        """Read those of the manifests that give names, newest first. Who pinned one is not part of what it says."""
+        manifests = read_manifests(self._read_manifest, filter(_gives_names, names))
+        return [replace(each, pinned_by="") if each.pinned_by else each for each in manifests]
+
+    @cached_property
+    def _current(self) -> set[str]:
+        """The names of the current manifests. Where a config's is gone, its newest pin takes its place."""
+        names = self._selected_names()
+        current = {name for name in names if role_of(name) is Role.CURRENT}
+        orphans = [name for name in names if role_of(name) is Role.PIN and original_name(name) not in current]
+        pins = self._read_by_name(orphans)
+        newest = {original_name(name): name for name in sorted(pins, key=lambda name: pins[name].time)}
+        return current | set(newest.values())
+
+    def _last_finished_training(self, manifest: Manifest) -> Manifest | None:
+        """Return the latest version of a config's manifest whose models were trained by it, and are all stored."""
+        if is_training(manifest) and has_stored_models(manifest, self.store):
+            return manifest
+        names = (name for name in self._store_by_manifest if original_name(name) == manifest.name)
+        versions = self._read_by_name(name for name in names if role_of(name) is not Role.READER_PIN)
+        finished = last_finished(versions, self.store)
+        return replace(versions[finished], pinned_by="") if finished else None
+
+    def _read_by_name(self, names: Iterable[str]) -> dict[str, Manifest]:
+        """Read manifests by name. Damaged ones are logged and skipped."""
+        return dict(read_each(names, lambda name: (name, self._read_manifest(name))))
 
     def _selected_names(self) -> list[str]:
         """Return the manifest names of the selected projects."""
@@ -105,7 +130,7 @@ class SelectedManifests:
         Returns:
             Manifest name -> manifest. Damaged manifests are logged and skipped.
         """
-        return dict(read_each(filter(is_pin, self._selected_names()), lambda name: (name, self._read_manifest(name))))
+        return self._read_by_name(filter(is_pin, self._selected_names()))
 
     def _read_manifest(self, name: str) -> Manifest:
         return self._store_by_manifest[name].root(name)
@@ -116,7 +141,12 @@ class SelectedManifests:
         Returns:
             The project folders, most recently run first.
         """
-        return list(dict.fromkeys(root.path for root in read_manifests(self._read_manifest, self._store_by_manifest)))
+        return list(dict.fromkeys(root.path for root in self._read_with_names(self._store_by_manifest)))
+
+
+def _gives_names(name: str) -> bool:
+    """Return whether a manifest can be read from. The others only protect artifacts from `features gc`."""
+    return role_of(name) not in (Role.READER_PIN, Role.REPLACED)
 
 
 def suggest_names(name: str, available: Iterable[str]) -> str:

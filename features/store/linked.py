@@ -69,6 +69,16 @@ def with_linked_stores(
     return Store(store.path, store.format, others=others, linked=linked) if paths else store
 
 
+def _stores_that_read(store: Store) -> list[Store]:
+    """Return the stores that the current folder's configs write to while they read from this one."""
+    first_stores = []
+    for config in _candidate_configs(Path(), None):
+        listed = _listed_stores(config, Path())
+        if os.path.realpath(store.path) in map(os.path.realpath, listed[1:]) and listed[0].exists():
+            first_stores.append(listed[0])
+    return [Store(path) for path in _openable_stores(store, first_stores)]
+
+
 def _project_folders(store: Store, project: Path | str | None) -> list[Path]:
     """Return the folders whose configs may list the store: the current and selected project, and its parent."""
     project_ids, cwd = {project_of(name) for name in store.root_names()}, Path.cwd()
@@ -86,12 +96,17 @@ def _candidate_configs(folder: Path, config: Path | str | None) -> Iterator[Path
 
 def _listed_after(store: Store, config: Path, folder: Path) -> list[Path]:
     """Return the other stores of a config that writes to this store. Relative paths start at `folder`."""
+    paths = _listed_stores(config, folder)
+    return paths[1:] if paths and os.path.realpath(paths[0]) == os.path.realpath(store.path) else []
+
+
+def _listed_stores(config: Path, folder: Path) -> list[Path]:
+    """Return a config's stores if it has a list of them."""
     try:
         listed = _read_store_setting(config)
-        paths = [folder / expand_path(str(path)) for path in listed] if isinstance(listed, list) else []
+        return [folder / expand_path(str(path)) for path in listed] if isinstance(listed, list) else []
     except (OSError, ValueError, RecursionError, FeaturesError):  # the file may belong to another program
         return []
-    return paths[1:] if paths and os.path.realpath(paths[0]) == os.path.realpath(store.path) else []
 
 
 def _read_store_setting(config: Path) -> object:

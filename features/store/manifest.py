@@ -7,7 +7,8 @@ columnar with one row per video, which loads a million videos in a second:
      "recipes": ..., "frozen": ..., "asked": ...,
      "datasets": {dataset: {"videos": [video ID, ...], "sources": "<digests>", "features": {kind: "<keys>"},
                             "facts": "<JSON: per-video metadata, see `features.store.video_metadata`>",
-                            "facts_digest": ..., "origin": ..., "config_digest": ...}},
+                            "facts_digest": ..., "origin": ..., "config_digest": ..., "pinned_by": ...,
+                            "partial": ...}},
      "named": {kind: {name: key}}}
 
 Digests and keys have 64 hex digits each and are concatenated in video order. 64 zeros mark a missing entry.
@@ -44,7 +45,7 @@ _FIELD_TYPES = {
     "config": str | None,
 }
 # Stored in the entry of a config's only dataset, since earlier versions reject new fields at the top level.
-_ENTRY_FIELDS = ("facts_digest", "origin", "config_digest")
+_ENTRY_FIELDS = ("facts_digest", "origin", "config_digest", "pinned_by")
 _FROZEN_FIELD_TYPES = {
     **dict.fromkeys(("features", "names"), list),
     **dict.fromkeys(
@@ -137,6 +138,8 @@ class Manifest:
     origin     if `config` is a generated file, the name of the config and overrides that it was generated from
     config_digest  digest of the config's values, which tells an edit from a change of the data; "" in a manifest from
                an earlier version or another store
+    pinned_by  in a pin, the folder in which it was made, if that is not the project's
+    partial    whether it may leave out videos of its run, as a copy of a part of a dataset does
     """
 
     project: str
@@ -155,6 +158,8 @@ class Manifest:
     facts_digest: str = ""
     origin: str = ""
     config_digest: str = field(default="", compare=False)
+    pinned_by: str = field(default="", compare=False)
+    partial: bool = field(default=False, compare=False)
 
     @property
     def name(self) -> str:
@@ -264,6 +269,7 @@ def serialise_manifest(root: Manifest) -> bytes:
         name: _to_columns(name, videos, root.features.get(name, {}))
         | ({"facts": root.facts[name]} if name in root.facts else {})
         | {field_name: text for field_name in _ENTRY_FIELDS if (text := getattr(root, field_name))}
+        | ({"partial": True} if root.partial else {})
         for name, videos in root.datasets.items()
     }
     content = {**head, "datasets": datasets, "named": {kind: dict(names) for kind, names in root.named.items()}}
@@ -329,7 +335,9 @@ def _from_json(content: Mapping[str, Any]) -> Manifest:
     named = [(kind, key) for kind, keys in content["named"].items() for key in keys.values()]
     for kind, key in [*named, *((kind, _NO_DIGEST) for by_feature in features.values() for kind in by_feature)]:
         object_path(kind_of(kind), key, "")  # raises for an invalid kind or key
-    return from_record(Manifest, {**content, **texts, "datasets": datasets, "features": features, "facts": facts})
+    partial = any(columns.get("partial") is True for columns in content["datasets"].values())
+    parsed = {"datasets": datasets, "features": features, "facts": facts, "partial": partial}
+    return from_record(Manifest, {**content, **texts, **parsed})
 
 
 def _require_strings(values: Any) -> list[str]:

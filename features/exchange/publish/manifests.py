@@ -69,6 +69,7 @@ def public_manifest(root: Manifest, wanted: Collection[tuple[str, str]], title: 
         frozen={},
         config=None if root.config is None else _public_config_name(root.config),
         features=features,
+        partial=root.partial or not set(root.keys()).issubset(wanted),
         named={kind: kept(kind, keys) for kind, keys in root.named.items()},
     )
     return replace(

@@ -1,0 +1,81 @@
+"""The projects and configs for which garbage collection keeps artifacts."""
+
+from collections import defaultdict
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass
+from typing import Literal, NamedTuple
+
+from features.store._garbage.references import References, Release
+from features.store._retention.kept import keys_of
+from features.store._retention.pins import holder_folder, holder_id
+from features.store._retention.roles import Role, role_of
+from features.store.manifest import Manifest
+from features.store.usage import _size
+
+Reason = Literal["config", "model", "earlier", "replaced", "pin"]
+_REASONS: dict[Role, Reason] = {
+    Role.CURRENT: "config",
+    Role.SUPERSEDED: "earlier",
+    Role.REPLACED: "replaced",
+    Role.PIN: "pin",
+    Role.READER_PIN: "pin",
+}
+
+
+@dataclass(frozen=True)
+class Keeper:
+    """One project's reason to keep some artifacts. Several keepers may count the same artifact.
+
+    reason     "model" if a config needs the last finished training, and otherwise the role of its manifest
+    configs    each as `CONFIG (DATASET)`
+    manifests  the names of those in this store
+    """
+
+    project: str
+    project_id: str
+    reason: Reason
+    configs: list[str]
+    manifests: list[str]
+    bytes: int
+
+
+class _Use(NamedTuple):
+    """The keys that one manifest keeps. It has no name if it is in another store."""
+
+    reason: Reason
+    name: str
+    manifest: Manifest
+    keys: set[str]
+
+
+def find_keepers(references: References, release: Release, among: Collection[str] | None = None) -> list[Keeper]:
+    """List who keeps the stored artifacts after a release, or only those `among` some keys."""
+    sizes = {each.key: _size(each.path) for each in references.artifacts if among is None or each.key in among}
+    groups: dict[tuple[str, str, Reason], list[_Use]] = defaultdict(list)
+    for use in _uses(references, release):
+        if stored := use.keys & sizes.keys():
+            groups[holder_folder(use.manifest), holder_id(use.manifest), use.reason].append(use._replace(keys=stored))
+    return [
+        Keeper(
+            *group,
+            configs=sorted({_describe(use.manifest) for use in uses}),
+            manifests=sorted(use.name for use in uses if use.name),
+            bytes=sum(sizes[key] for key in set().union(*(use.keys for use in uses))),
+        )
+        for group, uses in sorted(groups.items())
+    ]
+
+
+def _uses(references: References, release: Release) -> Iterator[_Use]:
+    names = {id(manifest): name for name, manifest in references.manifests.items()}
+    for user, needed in release.users:
+        yield _Use("model", names.get(id(user), ""), user, references.keys(needed))
+    trainings = set().union(*(needed for _, needed in release.users))
+    for name in references.manifests.keys() - release.deleted - trainings:
+        yield _Use(_REASONS[role_of(name)], name, references.manifests[name], references.keys([name]))
+    for manifest in references.readers:
+        yield _Use("config", "", manifest, keys_of(manifest))
+
+
+def _describe(manifest: Manifest) -> str:
+    return f"{manifest.config or 'all configs'} ({', '.join(manifest.datasets)})"
