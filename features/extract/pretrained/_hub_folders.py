@@ -27,6 +27,7 @@ from features.utils.formatting import printable
 
 LOGGER = logging.getLogger(__name__)
 
+UPDATE_FILE = ".updating"  # names each commit that has begun to replace a folder's weights, until one is complete
 _WITH_COMMIT = re.compile(r"([\w.-]+(?:/[\w.-]+)?)@([0-9a-f]{7,40})")
 _WITH_REVISION = re.compile(r"([\w.-]+(?:/[\w.-]+)?)@(.*)")
 # An index comes from the model's publisher, so it must not name another folder, format or pattern.
@@ -80,12 +81,18 @@ def all_copies(model: str, folders: Sequence[Path]) -> Iterator[Path]:
 def outdated_weights(folder: Path) -> list[str]:
     """List the weights of another commit than config.json, which an interrupted update leaves.
 
-    A manual copy has no record of its commit, and is never outdated.
+    A manual copy has no record of its commit, and is outdated only while an update replaces it.
     """
     if not (commit := read_commit(folder)):
         return []
-    present = (name for name in weight_files(folder) if (folder / name).is_file())
-    return [name for name in present if (read_file_commit(folder / name) or copied_commit(folder)) not in ("", commit)]
+    is_updating = commit in _read_words(folder / UPDATE_FILE)
+    unrecorded = "" if is_updating else copied_commit(folder) or commit
+    return [name for name in present_weights(folder) if (read_file_commit(folder / name) or unrecorded) != commit]
+
+
+def present_weights(folder: Path) -> list[str]:
+    """List those of the `weight_files` that exist."""
+    return [name for name in weight_files(folder) if (folder / name).is_file()]
 
 
 def copied_commit(folder: Path) -> str:

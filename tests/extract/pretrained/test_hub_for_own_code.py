@@ -128,12 +128,87 @@ def test_a_folder_of_an_earlier_release_keeps_its_key(hub, caplog):
     assert "left without chat_template.jinja" in caplog.text
 
 
-def test_old_weights_never_hide_the_shards_of_an_update(hub):
-    hub.commits["lab/net"] = {OLD: SINGLE, NEW: SHARDED}
+def make_old_folder(hub, origin, old, new):
+    """Put the commit OLD into the weights folder in one of the ways that users do, and publish NEW."""
+    hub.commits["lab/net"] = {OLD: old, NEW: new}
+    if origin == "manual":
+        copy_by_hand(old)
+        return
+    if origin == "cache":
+        snapshot_download("lab/net", revision=OLD, cache_dir="cache")
+    hub.down = origin == "cache"
+    download_from_hub(f"lab/net@{OLD}", WEIGHTS)
+    hub.down = False
+
+
+def whole_folder():
+    return {path: path.read_bytes() for path in WEIGHTS.rglob("*") if path.is_file()}
+
+
+@pytest.mark.parametrize("origin", ["download", "cache"])
+def test_one_file_can_become_shards(hub, origin):
+    make_old_folder(hub, origin, SINGLE, SHARDED)
+    download_from_hub("lab/net", WEIGHTS)
+    assert (own().name, files_of(own().path)) == (f"lab/net@{NEW}", SHARDED)
+
+
+@pytest.mark.parametrize("origin", ["download", "cache", "manual", "manual, during an outage"])
+def test_a_file_of_the_users_never_hides_the_shards_of_an_update(hub, origin):
+    make_old_folder(hub, origin.partition(",")[0], SINGLE, SHARDED)
+    (single := WEIGHTS / "lab/net/model.safetensors").write_bytes(b"tuned")
+    os.utime(single, (0, single.stat().st_mtime + 2))  # the file system's clock is coarse
+    snapshot_download("lab/net", cache_dir="cache")
+    hub.down, before = "outage" in origin, whole_folder()
+    with pytest.raises(WeightsError, match="is not part of commit bbbbbbb"):
+        download_from_hub(f"lab/net@{NEW}", WEIGHTS)
+    assert whole_folder() == before
+
+
+def test_merged_shards_stay_with_their_commit(hub):
+    make_old_folder(hub, "download", SHARDED, SHARDED | {SHARDS[0]: b"new"})
+    (WEIGHTS / "lab/net/model.safetensors").write_bytes(b"merged")
     download_from_hub(f"lab/net@{OLD}", WEIGHTS)
     with pytest.raises(WeightsError, match="is not part of commit bbbbbbb"):
         download_from_hub("lab/net", WEIGHTS)
-    assert files_of(own().path) == SINGLE
+    assert (own().name, files_of(own().path)["model.safetensors"]) == (f"lab/net@{OLD}", b"merged")
+
+
+@pytest.mark.parametrize("old", [SINGLE, SHARDED], ids=["single", "sharded"])
+@pytest.mark.parametrize("origin", ["download", "cache", "manual"])
+def test_a_commit_without_usable_weights_changes_nothing(hub, origin, old):
+    make_old_folder(hub, origin, old, CONFIGS | UNWANTED)
+    before = whole_folder()
+    with pytest.raises(WeightsError, match="other weight formats can contain code"):
+        download_from_hub("lab/net", WEIGHTS)
+    assert whole_folder() == before
+
+
+@pytest.mark.parametrize(
+    ("origin", "old", "new"),
+    [
+        *(("manual", *layouts) for layouts in ((SINGLE, SINGLE), (SHARDED, SINGLE), (SHARDED, SHARDED))),
+        *((origin, SINGLE, SHARDED) for origin in ("download", "cache")),
+    ],
+)
+def test_old_weights_do_not_pass_for_those_that_failed_to_arrive(hub, monkeypatch, origin, old, new):
+    newer = {name: content + b" " for name, content in new.items()}
+    make_old_folder(hub, origin, old, newer)
+    serve = hub.do_GET
+
+    def fail_on_weights(request):
+        return request._send(b"", 503) if request.path.endswith(".safetensors") else serve(request)
+
+    with monkeypatch.context() as patch, pytest.raises(WeightsError, match="run the command again"):
+        patch.setattr(hub, "do_GET", fail_on_weights)
+        patch.setattr("time.sleep", lambda seconds: None)
+        download_from_hub("lab/net", WEIGHTS)
+    with pytest.raises(MissingWeights):
+        own(f"lab/net@{NEW}")
+    with pytest.raises(MissingWeights):
+        own()
+    download_from_hub("lab/net", WEIGHTS)
+    assert own().name == f"lab/net@{NEW}" and newer.items() <= files_of(own().path).items()
+    assert ("model.safetensors" in files_of(own().path)) == (new is SINGLE)
 
 
 @pytest.mark.parametrize("resolve", [own, built_in])
