@@ -9,7 +9,9 @@ import importlib.util
 import math
 import os
 import platform
+import re
 import shutil
+import subprocess
 import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import suppress
@@ -30,6 +32,7 @@ from features.utils._packages import (
     unmet_requirement,
 )
 from features.utils.formatting import format_count, format_size
+from features.utils.quoting import quote_shell
 from features.utils.system import usable_cores
 
 EXAMPLE = """
@@ -54,6 +57,7 @@ OPTIONAL_PACKAGES = {
     "pyarrow": "features export --format parquet",
     "rerun-sdk": "features explore",
 }
+_DRIVER_VERSION_FILE = Path("/proc/driver/nvidia/version")
 
 
 @dataclass(frozen=True)
@@ -214,17 +218,60 @@ def check_devices() -> DoctorCheck:
     if not torch.cuda.is_available():
         if problem := cuda_problem():  # a CPU build may be what the user wanted
             return DoctorCheck("devices", "broken" if torch.version.cuda else "note", problem)
-        built = f"torch is built for CUDA {torch.version.cuda}" if torch.version.cuda else "torch is built for CPU only"
-        return DoctorCheck("devices", "note", f"no CUDA device ({built}); everything runs on the CPU")
+        return DoctorCheck("devices", "note", _describe_missing_gpu(torch.version.cuda))
     working, problems = [], []
     for number in range(torch.cuda.device_count()):
         try:
             check_device(f"cuda:{number}")
-            working.append(f"cuda:{number} ({torch.cuda.get_device_name(number)}) works")
+            card = torch.cuda.get_device_properties(number)
+            facts = f"{card.name}, {format_size(card.total_memory)}, compute capability {card.major}.{card.minor}"
+            working.append(f"cuda:{number} ({facts}) works")
         except ConfigError as error:
             problems.append(str(error))
-    details = f"CUDA {torch.version.cuda}: {'; '.join([*working, *problems])}"
+    software = [f"CUDA {torch.version.cuda}", f"driver {_driver_version()}", f"cuDNN {_cudnn_version()}"]
+    details = f"{', '.join([*software, *_visible_devices()])}: {'; '.join([*working, *problems])}"
     return DoctorCheck("devices", "broken" if problems else "ok", details)
+
+
+def _describe_missing_gpu(cuda: str | None) -> str:
+    """Say what it means that this machine has no GPU. A login node has none, but its jobs may."""
+    from features.cluster.partitions import list_partitions
+
+    facts = ", ".join([f"torch is built for {f'CUDA {cuda}' if cuda else 'CPU only'}", *_visible_devices()])
+    with_gpus = [partition for partition in list_partitions() if partition.gpus]
+    if not with_gpus:
+        return f"no CUDA device ({facts}); everything runs on the CPU"
+    choice = "" if any(each.default for each in with_gpus) else f" --partition={quote_shell(with_gpus[0].name)}"
+    first = "" if cuda else "install a CUDA build (make setup TORCH=cuda), then "
+    return f"no CUDA device here ({facts}); to check a GPU node, {first}run srun{choice} --gpus=1 features doctor"
+
+
+def _visible_devices() -> list[str]:
+    """Return the setting that selects the GPUs, if there is one."""
+    return [f"{name}={os.environ[name]}" for name in ("CUDA_VISIBLE_DEVICES",) if name in os.environ]
+
+
+def _driver_version() -> str:
+    """Return the version of NVIDIA's driver, which torch does not report."""
+    command = ["nvidia-smi", "--query-gpu=driver_version", "--format=csv,noheader"]
+    with suppress(OSError, subprocess.SubprocessError, IndexError):
+        return subprocess.run(command, capture_output=True, text=True, timeout=30, check=True).stdout.split()[0]
+    with suppress(OSError):  # a container may lack the program
+        if found := re.search(r"\d+(\.\d+)+", _DRIVER_VERSION_FILE.read_text(encoding="utf-8")):
+            return found[0]
+    return "unknown"
+
+
+def _cudnn_version() -> str:
+    """Return the version of the cuDNN that torch loads, such as 9.20.0."""
+    try:
+        number = importlib.import_module("torch").backends.cudnn.version()
+    except RuntimeError as error:  # another cuDNN is on the library path
+        return f"unusable ({' '.join(str(error).split())})"
+    if not number:
+        return "not found"
+    major, rest = divmod(number, 10_000 if number >= 90_000 else 1000)  # version 9 changed the encoding
+    return f"{major}.{rest // 100}.{rest % 100}"
 
 
 def check_onnxruntime() -> DoctorCheck:

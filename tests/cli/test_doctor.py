@@ -4,6 +4,7 @@ import json
 import re
 import tomllib
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 import torch
@@ -101,16 +102,62 @@ def test_openmmlab_is_found_or_the_install_command_is_shown(monkeypatch: pytest.
     ]
 
 
+def mock_cards(monkeypatch: pytest.MonkeyPatch, count: int) -> None:
+    card = SimpleNamespace(name="A100", total_memory=42 * 10**9, major=8, minor=0)
+    for name, answer in {"is_available": True, "device_count": count, "get_device_properties": card}.items():
+        monkeypatch.setattr(torch.cuda, name, lambda *_, answer=answer: answer)
+    monkeypatch.setattr(torch.version, "cuda", "13.0")
+    monkeypatch.setattr(torch.backends.cudnn, "version", lambda: 92000)
+
+
 def test_each_gpu_is_tested(monkeypatch: pytest.MonkeyPatch) -> None:
     def check_device(device: str) -> None:
         if device == "cuda:1":
             raise ConfigError("cuda:1 is too old; install CUDA 12")
 
-    for name, answer in {"is_available": True, "device_count": 2, "get_device_name": "A100"}.items():
-        monkeypatch.setattr(torch.cuda, name, lambda *_, answer=answer: answer)
+    mock_cards(monkeypatch, 2)
     monkeypatch.setattr(gpu_check, "check_device", check_device)
     check = doctor.check_devices()
-    assert check.state == "broken" and check.says.endswith("cuda:0 (A100) works; cuda:1 is too old; install CUDA 12")
+    assert check.state == "broken" and check.says.endswith(") works; cuda:1 is too old; install CUDA 12")
+
+
+@pytest.mark.parametrize(("source", "driver"), [("program", "580.65.06"), ("file", "575.57"), ("", "unknown")])
+def test_a_gpu_is_described(monkeypatch: pytest.MonkeyPatch, tmp_path: Path, source: str, driver: str) -> None:
+    if source == "program":
+        (tmp_path / "nvidia-smi").write_text("#!/bin/sh\necho 580.65.06\necho 580.65.06\n")
+        (tmp_path / "nvidia-smi").chmod(0o755)
+    if source == "file":
+        (tmp_path / "version").write_text("NVRM version: NVIDIA UNIX x86_64 Kernel Module  575.57\nGCC version: 12.2.0")
+    mock_cards(monkeypatch, 1)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setenv("CUDA_VISIBLE_DEVICES", "3")
+    monkeypatch.setattr(doctor, "_DRIVER_VERSION_FILE", tmp_path / "version")
+    monkeypatch.setattr(gpu_check, "check_device", lambda device: None)
+    assert doctor.check_devices().says == (
+        f"CUDA 13.0, driver {driver}, cuDNN 9.20.0, CUDA_VISIBLE_DEVICES=3: "
+        "cuda:0 (A100, 42.0 GB, compute capability 8.0) works"
+    )
+
+
+@pytest.mark.parametrize(
+    ("gpus", "cuda", "ending"),
+    [
+        ((0, 0), "13.0", "everything runs on the CPU"),
+        ((4, 4), "13.0", "GPU node, run srun --gpus=1 features doctor"),
+        ((0, 4), "13.0", "GPU node, run srun --partition=other --gpus=1 features doctor"),
+        ((4, 0), None, "TORCH=cuda), then run srun --gpus=1 features doctor"),
+    ],
+)
+def test_a_login_node_points_to_a_gpu_node(monkeypatch: pytest.MonkeyPatch, gpus, cuda, ending) -> None:
+    listed = [
+        SimpleNamespace(name=name, default=name == "main", gpus=count)
+        for name, count in zip(("main", "other"), gpus, strict=True)
+    ]
+    monkeypatch.setattr("features.cluster.partitions.list_partitions", lambda: listed)
+    monkeypatch.setattr(torch.cuda, "is_available", lambda: False)
+    monkeypatch.setattr(torch.version, "cuda", cuda)
+    monkeypatch.setattr(gpu_check, "cuda_problem", lambda: "")
+    assert doctor.check_devices().says.endswith(ending)
 
 
 def test_an_old_driver_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
