@@ -11,6 +11,13 @@ MEMORY_SETTINGS = {
     "train": "lower the model's batch size or sample_size",
     "score": "lower the model's batch size",
 }
+# onnxruntime names its device allocator, the BFC arena.
+_GPU_LIBRARY = re.compile("cuda|cublas|cudnn|cufft|curand|cusolver|cusparse|gpu memory|bfc_?arena", re.IGNORECASE)
+# torch skips the convolution algorithms whose workspace does not fit, and cuBLAS needs memory to start. An unsupported
+# card or data type gives the same errors.
+_POSSIBLE_GPU_SHORTAGE = re.compile(
+    "unable to find (an engine|a valid cuDNN algorithm)|CUBLAS_STATUS_NOT_INITIALIZED.*cublasCreate", re.IGNORECASE
+)
 
 
 def is_out_of_memory(error: BaseException) -> bool:
@@ -19,8 +26,13 @@ def is_out_of_memory(error: BaseException) -> bool:
 
 
 def is_gpu_error(error: BaseException) -> bool:
-    """Return whether it was GPU memory that ran out. onnxruntime names its device allocator, the BFC arena."""
-    return bool(re.search("cuda|bfc_?arena", f"{type(error).__module__} {error}", re.IGNORECASE))
+    """Return whether it was GPU memory that ran out."""
+    return bool(_GPU_LIBRARY.search(f"{type(error).__module__} {error}"))
+
+
+def _may_be_out_of_gpu_memory(error: BaseException) -> bool:
+    """Return whether a lack of GPU memory is one of several causes of an error, so a smaller batch is worth a try."""
+    return bool(_POSSIBLE_GPU_SHORTAGE.search(str(error)))
 
 
 def memory_setting_advice(kind: str) -> str:
@@ -30,6 +42,6 @@ def memory_setting_advice(kind: str) -> str:
 
 def out_of_memory_message(error: BaseException, kind: str) -> str:
     """Return a one-line message for a feature or step that ran out of memory."""
-    if is_gpu_error(error):
+    if is_gpu_error(error) and "HOST_ALLOCATION_FAILED" not in str(error):  # cuDNN also allocates on the host
         return f"out of GPU memory; {memory_setting_advice(kind)}, or use a larger GPU"
     return f"out of memory; {memory_setting_advice(kind)}, or {memory_advice()}"

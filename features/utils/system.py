@@ -7,6 +7,7 @@ library, because decoder processes load it at startup.
 import math
 import mmap
 import os
+import re
 import resource
 import signal
 import sys
@@ -29,7 +30,12 @@ THREAD_VARIABLES = (
 ALLOCATION_FAILURES = (
     "memoryerror", "bad_alloc", "cannot allocate memory", "can't allocate memory", "memory allocation",
     "insufficient memory", "out of memory", "failed to allocate", "failed to map segment", "cannot map zero-fill",
+    # CUDA's runtime and driver; cuBLAS, cuFFT and cuSOLVER; cuDNN 9 and cuRAND; cuBLAS in words; onnxruntime's arena
+    "cudaerrormemoryallocation", "cuda_error_out_of_memory", "_alloc_failed", "_allocation_failed",
+    "resource allocation failed", "is smaller than requested bytes",
 )  # fmt: skip
+# torch's allocator asks NVML for other processes' memory only to word its error. That fails on a MIG slice, for one.
+_UNWORDED_ALLOCATION_FAILURE = re.compile(r"NVML_SUCCESS == .*CUDACachingAllocator")
 _DEFAULT_STACK_BYTES = 32 << 20  # the largest that glibc chooses when the stack size is unlimited
 # The limits that this process inherited. Its own limits never exceed them.
 _INHERITED = {
@@ -126,7 +132,8 @@ def can_allocate(size: int) -> bool:
 
 def reports_out_of_memory(text: str) -> bool:
     """Return whether an error message, or the output of a process, reports a failed allocation."""
-    return any(words in text.lower() for words in ALLOCATION_FAILURES)
+    is_worded = any(words in text.lower() for words in ALLOCATION_FAILURES)
+    return is_worded or bool(_UNWORDED_ALLOCATION_FAILURE.search(text))
 
 
 def memory_advice() -> str:

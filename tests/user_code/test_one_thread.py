@@ -1,6 +1,7 @@
 """The user's function in a GPU job with four threads gives the results of one thread. The GPU is a mock."""
 
 import threading
+import weakref
 from contextlib import contextmanager, nullcontext
 from itertools import count
 from pathlib import Path
@@ -190,6 +191,20 @@ class TestReadingAhead:
         code = "def value(a):\n    assert len(a) < 4, 'CUDA out of memory'\n    return len(a)\n"
         run(job := job_of(lab, "clips", code))
         assert stored_values(job).tolist() == [[2] * 6] * 4
+
+    def test_a_network_is_freed_before_it_is_loaded_again(self, lab, monkeypatch):
+        monkeypatch.setattr(np, "networks", weakref.WeakSet(), raising=False)
+        code = """
+class Network: ...
+NETWORK = Network()
+np.networks.add(NETWORK)
+
+def value(a):
+    assert len(a) < 4, 'CUDA out of memory'
+    return len(np.networks)
+"""
+        run(job := job_of(lab, "clips", code))
+        assert stored_values(job).tolist() == [[1] * 6] * 4
 
     def test_a_missing_or_held_video_affects_no_other(self, lab):
         job = job_of(lab, "clips", PIXELS)
