@@ -19,6 +19,8 @@ from features.registry import BUILTIN, find, names
 if TYPE_CHECKING:
     from pydantic import BaseModel
 
+    from features.recipe import Recipe
+
 TABLE_FILE = Path(__file__).with_suffix(".json")
 METADATA_FIELD = "omitted_defaults"
 # In the table, these replace the backend's name for a user's function or class, and for any plug-in of a kind.
@@ -60,7 +62,7 @@ def _builtin_defaults() -> Defaults:
 
 def _defaults_of(kind: str, backend: str, plugins: Defaults) -> Mapping[str, Any]:
     table, name = _builtin_defaults(), f"{kind}/{USER_CODE if is_reference(backend) else backend}"
-    return table[name] if name in table else {**table.get(f"{kind}/{ANY_PLUGIN}", {}), **plugins.get(name, {})}
+    return {**table.get(name, table.get(f"{kind}/{ANY_PLUGIN}", {})), **plugins.get(f"{kind}/{backend}", {})}
 
 
 def _set_default(options: Any, option: str, default: Any) -> None:
@@ -108,14 +110,25 @@ def _backends(value: Any) -> Iterator[tuple[str, str]]:
 
 
 def defaults_metadata(recipe: object) -> dict[str, Defaults]:
-    """Return the metadata in which a new artifact records the defaults of its plug-ins; {} if there are none."""
-    from features._user_code.plugin_source import plugin_classes
+    """Return the metadata in which a new artifact records the defaults that the table lacks; {} if there are none."""
+    defaults = {}
+    for each in _recipe_classes(recipe):
+        declared = declared_defaults(each)
+        if not declared.items() <= _defaults_of(each.kind, each.backend, {}).items():
+            defaults[f"{each.kind}/{each.backend}"] = declared
+    return {METADATA_FIELD: defaults} if defaults else {}
+
+
+def _recipe_classes(value: object) -> "Iterator[type[Recipe]]":
+    """Yield the classes of a recipe and of those nested in it."""
     from features.recipe import Recipe
 
-    plugins = (each for each in plugin_classes(recipe) if issubclass(each, Recipe))
-    declared = {f"{each.kind}/{each.backend}": declared_defaults(each) for each in plugins}
-    defaults = {name: options for name, options in declared.items() if options}
-    return {METADATA_FIELD: defaults} if defaults else {}
+    if isinstance(value, Recipe):
+        yield type(value)
+        value = [getattr(value, name) for name in type(value).model_fields]
+    if isinstance(value, dict | list | tuple):
+        for entry in value.values() if isinstance(value, dict) else value:
+            yield from _recipe_classes(entry)
 
 
 def declared_defaults(model: "type[BaseModel]", parents: tuple[type, ...] = ()) -> dict[str, Any]:

@@ -118,23 +118,22 @@ def test_default_of_an_input_does_not_hide_a_set_option() -> None:
     assert recipe_matches(poses(fast, {}), {"boxes": plain}) and not recipe_matches(poses({}, fast), {"boxes": plain})
 
 
-def install(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(registry, "_plugin_entries", lambda: {"features.flow": {"smooth": f"{__name__}:Blurred"}})
-
-
-def test_artifacts_record_the_defaults_of_a_plugin(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_artifacts_record_only_the_defaults_that_the_table_lacks(store: Store) -> None:
     """The first variant is older than the option, and the reader lacks the plug-in."""
-    with monkeypatch.context() as writer:
-        install(writer)
-        library = with_variants(store, Smooth(), Blurred(blur=5))
+    library = with_variants(store, Smooth(), Blurred(blur=5), dis())
     assert selected(library, {"blur": 3}) == key_of(0)
+    with store.open("flow", key_of(2)) as builtin:
+        assert "omitted_defaults" not in builtin.meta
 
 
 def test_installed_plugin_supplies_defaults_that_were_not_recorded(
     store: Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr("features.store.store.defaults_metadata", lambda recipe: {})  # as before release 0.6
     library = with_variants(store, Blurred(), Blurred(blur=5))
-    install(monkeypatch)
+    with pytest.raises(NotStored, match="0 variants"):
+        selected(library, {"blur": 3})
+    monkeypatch.setattr(registry, "_plugin_entries", lambda: {"features.flow": {"smooth": f"{__name__}:Blurred"}})
     assert selected(library, {"blur": 3}) == key_of(0)
 
 
