@@ -6,7 +6,7 @@ from features.config.schema import Config
 from features.config.stages import ModelStage, Stages
 from features.datasets.base import Video
 from features.errors import ConfigError
-from features.evaluate.baselines import BASELINES, middle_of_video
+from features.evaluate.baselines import BASELINES, frame_number, middle_of_video
 from features.evaluate.protocols import find_protocols
 from features.evaluate.recipe import EvaluationRecipe, build_evaluation_recipe
 from features.extract.frames.recipe import FramesRecipe
@@ -29,7 +29,7 @@ def resolve_evaluation(config: Config, stages: Stages, videos: Sequence[Video]) 
     for stage in stages.models:
         if stage.label in recipe.beside:
             raise ConfigError(f"model {stage.label!r} has the same name as a baseline; give it another 'label'")
-    return _without_length_baselines(recipe, videos) if has_estimated_lengths(videos) else recipe
+    return _without_length_baselines(recipe, config, videos) if has_estimated_lengths(videos) else recipe
 
 
 def has_estimated_lengths(videos: Sequence[Video]) -> bool:
@@ -37,18 +37,30 @@ def has_estimated_lengths(videos: Sequence[Video]) -> bool:
     return any(video.recording.estimated for video in videos if video.recording and video.split in EVALUATED_SPLITS)
 
 
-def _without_length_baselines(recipe: EvaluationRecipe, videos: Sequence[Video]) -> EvaluationRecipe:
+def _without_length_baselines(recipe: EvaluationRecipe, config: Config, videos: Sequence[Video]) -> EvaluationRecipe:
     """Drop the baselines that would measure how the lengths were estimated.
 
     A frame's relative position needs no true length. But it ranks whole videos by whether their length is even.
+    The number of a frame with a label of its own is exact, unless the features give the video no time axis.
     """
-    by_frame = any(video.annotation and video.annotation.runs for video in videos if video.split in EVALUATED_SPLITS)
-    kept = {
-        name: version
-        for name, version in recipe.baselines.items()
-        if not BASELINES[name].uses_length and (by_frame or BASELINES[name].compute is not middle_of_video)
-    }
+    evaluated = [video for video in videos if video.split in EVALUATED_SPLITS]
+    has_intervals = any(video.annotation and video.annotation.runs for video in evaluated)
+    has_label_files = not any(video.annotation for video in evaluated)
+    dropped = {baseline.compute for baseline in BASELINES.values() if baseline.uses_length}
+    if not has_intervals:
+        dropped.add(middle_of_video)
+    if has_label_files or (has_intervals and _clips_have_a_stride(config)):
+        dropped.remove(frame_number)
+    kept = {name: version for name, version in recipe.baselines.items() if BASELINES[name].compute not in dropped}
     return recipe.model_copy(update={"baselines": kept})
+
+
+def _clips_have_a_stride(config: Config) -> bool:
+    """Return whether each imported clip starts at a known frame. Segments are spread over a video of any length."""
+    from features.pipeline._planning.clip_imports import import_recipes  # lazy: few datasets need it
+
+    recipes = import_recipes(config)
+    return bool(recipes) and not any(recipe.layout == "segments" or recipe.counts == "spread" for recipe in recipes)
 
 
 def all_test_videos_annotated(videos: Sequence[Video]) -> bool:
