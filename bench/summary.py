@@ -2,7 +2,7 @@
 
     python -m bench.summary --folder /tmp/kept   # everything; resumes if it is interrupted
     python -m bench.summary events plaza         # measure only these again, and print the whole table
-    python -m bench.summary stgnf --poses /data  # /data has HR-ShanghaiTech, HR-Avenue and PoseLift
+    python -m bench.summary stgnf --poses /data  # /data has HR-ShanghaiTech, HR-Avenue, PoseLift and AIHub
 
 The default detector runs without networks. Each LBR-SPR part takes hours; `--epochs` shortens only `lbrspr`.
 Needs external data (docs/development/testing.md). Updates bench/results/summary.json.
@@ -69,7 +69,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("parts", nargs="*", metavar="NAME", help=f"default: {' '.join(PARTS)}")
     parser.add_argument("--folder", type=Path, help="keep the stores in this folder")
-    parser.add_argument("--poses", type=Path, help="the folder with HR-ShanghaiTech, HR-Avenue and PoseLift")
+    parser.add_argument("--poses", type=Path, help="the folder with HR-ShanghaiTech, HR-Avenue, PoseLift and AIHub")
     lbrspr.add_arguments(parser)
     args = parser.parse_args()
     if unknown := set(args.parts) - set(PARTS):

@@ -1,4 +1,4 @@
-"""STG-NF and the default detector on complete pose benchmarks, from shipped configs. Part of `bench.summary`."""
+"""STG-NF and the default detector on pose benchmarks, from shipped configs. Part of `bench.summary`."""
 
 import re
 import subprocess
@@ -25,6 +25,7 @@ class PoseRun:
     dataset   the name of its folder
     settings  words for `--config` that select the dataset or the model
     cameras   the cameras whose test clips are evaluated; all if empty
+    clips     the numbers of training and test clips, if the folder is a sample of a dataset without an official split
     """
 
     dataset: str
@@ -33,10 +34,13 @@ class PoseRun:
     settings: tuple[str, ...] = ()
     weights: tuple[str, ...] = ()
     cameras: tuple[str, ...] = ()
+    clips: tuple[int, int] | None = None
 
     @property
     def title(self) -> str:
-        """The dataset and its cameras, for the table."""
+        """The dataset and its cameras or clips, for the table."""
+        if self.clips:
+            return f"{self.dataset}, {self.clips[0]} training and {self.clips[1]} test clips"
         return f"{self.dataset}, cameras {' '.join(self.cameras)}" if self.cameras else self.dataset
 
 
@@ -52,6 +56,7 @@ RUNS = {
     "stgnf-trained": PoseRun("HR-ShanghaiTech", "hr-shanghaitech", "stgnf-per-video", (f"models={ONE_SEED}",)),
     "stgnf-avenue": replace(STGNF, dataset="HR-Avenue", config="hr-avenue"),
     "stgnf-poselift": PoseRun("PoseLift", "poselift", "stgnf-per-video"),
+    "stgnf-aihub": PoseRun("AIHub", "aihub", "stgnf-per-video", ("dataset.size=1920x1080",), clips=(11, 11)),
 }
 
 
@@ -75,7 +80,11 @@ def measure(name: str, datasets: Path | None, folder: Path, cores: int) -> list[
     settings = [*run.settings, *weights, f"root={root}", f"store={store}", "work=work", "report=table"]
     if status := subprocess.run([*command, "--config", *settings], cwd=project, stdout=sys.stderr).returncode:
         raise SystemExit(status)
-    evaluation = read_evaluation(Library(store, project=project))
+    library = Library(store, project=project)
+    evaluation = read_evaluation(library)
+    splits = [video.split for dataset in library.datasets() for video in library.dataset(dataset).values()]
+    if run.clips and run.clips != (splits.count("train"), splits.count("test")):
+        raise SystemExit(f"{root} is not the recorded sample: {run.title}")
     if not run.cameras and (
         caveats := {caveat for row in evaluation.rows for caveat in row.caveats if PARTIAL.search(caveat)}
     ):

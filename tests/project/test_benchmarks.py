@@ -19,6 +19,7 @@ COMMANDS = [
         "summary stgnf",
         "summary arnet",
         "summary poselift",
+        "summary stgnf-aihub",
         "detectors",
         "small_people",
     ),

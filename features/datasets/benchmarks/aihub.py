@@ -236,10 +236,12 @@ class Aihub(PoseDataset):
             before = f", from {self.options.lead:g} s before" if self.options.lead else ""
             notes.append(f"XML labels use the rule {self.options.rule!r}{before}")
         if abnormal := self._abnormal_training_clips:
-            notes.append(
-                f"one-class models treat {format_count(len(abnormal), 'training clip')} with abnormal frames as "
-                f"normal; move them out of the training split to avoid that: {format_first_few(abnormal)}"
-            )
+            clips = format_count(len(abnormal), "training clip")
+            note = f"one-class models treat {clips} with abnormal frames as normal"
+            if len(abnormal) == sum(video.split == "train" for video in self.videos()):
+                notes.append(f"{note}, as the STG-NF fork does")
+            else:
+                notes.append(f"{note}; move them out of the training split to avoid that: {format_first_few(abnormal)}")
         return notes + self._split_notes
 
     @cached_property
