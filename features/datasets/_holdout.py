@@ -107,7 +107,7 @@ class HoldOut(Dataset):
         self._is_scored = holdout.scored == VALIDATION
         self.needs_auc = self._is_scored  # a `fit` can stop early by its loss on normal videos alone
         # `Dataset` has defaults for these, so `__getattr__` would not be asked.
-        inherited = "title", "offers", "own", "classes", "open_ended", "headline_metric"
+        inherited = "title", "offers", "own", "classes", "open_ended", "headline_metric", "_may_lack_last_label"
         vars(self).update({name: getattr(whole, name) for name in inherited})
         if self._is_scored:
             whole._skip_test_videos()

@@ -13,10 +13,15 @@ from features.video.reading import make_index
 def labels_of_scored_frames(
     dataset: Dataset, labels: Mapping[str, np.ndarray], scores: Mapping[str, np.ndarray]
 ) -> dict[str, np.ndarray]:
-    """Drop the labels of undecodable frames from each video that has exactly one score per decodable frame."""
+    """Drop the labels of undecodable frames from each video that has exactly one score per decodable frame.
+
+    As in a run, a missing last label repeats the one before it if the dataset allows that.
+    """
     gaps = {video: len(labels[video]) - len(scores[video]) for video in labels if video in scores}
     short = {video for video, gap in gaps.items() if 0 < gap < len(scores[video])}
     aligned = dict(labels)
+    if dataset._may_lack_last_label:
+        aligned |= {name: np.append(labels[name], labels[name][-1:]) for name, gap in gaps.items() if gap == -1}
     if len(gaps) > 2 and 2 * len(short) > len(gaps):  # the scorer's rule, not damage: no need to read all videos
         return aligned
     try:

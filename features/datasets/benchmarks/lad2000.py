@@ -103,6 +103,8 @@ class Lad2000(WeakDataset):
         self.name, self.title = dataset_name(part), part
         self.classes = {"LAD2000": CLASSES, "UCF_Crime": UCF_CLASSES}.get(part, ())
         self.size, self.fps = SIZE_AND_FPS[part]
+        # The authors count the images of their optical flow, of which there is one per pair of frames.
+        self._may_lack_last_label = part == "LAD2000"
 
     def data_sources(self) -> Sequence[DataSource]:
         """Return the authors' repository, and the original archive of a part that they did not record."""
@@ -225,11 +227,22 @@ class Lad2000(WeakDataset):
         return (self.options.part, entry.split, runs) == ("UCF_Crime", "train", ((0, entry.frames),))
 
     def _annotation_for(self, video_id: str, frames: int) -> Annotation | None:
-        """Return the annotation of a video of this length, including the frames after its last whole clip."""
+        """Return the annotation of a video of this length, including any frames after its last label."""
         entry = self.entry(video_id, self.entries)
         if entry.annotation and entry.frames and self._is_abnormal_throughout(entry):
             return replace(entry.annotation, runs=((0, max(frames, entry.frames)),))
+        runs = entry.annotation.runs if entry.annotation else None
+        if entry.annotation and runs and self._may_lack_last_label and runs[-1][1] == entry.frames == frames - 1:
+            return replace(entry.annotation, runs=(*runs[:-1], (runs[-1][0], frames)))
         return entry.annotation
+
+    def check_frames(self, frames: Mapping[str, int], fits: Callable[[str, int], bool] = lambda *_: False) -> None:
+        """Check that each video has one label per frame, or in the part LAD2000 one fewer."""
+
+        def fits_with_one_more(video_id: str, labels: int) -> bool:
+            return labels + 1 == frames[video_id] or fits(video_id, labels) or fits(video_id, labels + 1)
+
+        super().check_frames(frames, fits_with_one_more if self._may_lack_last_label else fits)
 
     def _labels(self, entry: WeakEntry, frames: int) -> np.ndarray | None:
         return super()._labels(replace(entry, annotation=self._annotation_for(entry.id, frames)), frames)
@@ -271,6 +284,8 @@ class Lad2000(WeakDataset):
             notes.append(f"features: {self.options.extractor}, {self.options.modality}")
         elif (copy := self._shared_copy) and any(copy in video.path.parents for video in self.videos()):
             notes.append(f"the videos are those in data/{copy.name}")
+        if self._may_lack_last_label and any(video.recording is None for video in self.videos()):
+            notes.append("if a video's labels are one frame short, its last frame repeats the last label")
         if self.options.normal_class == "folder":
             notes.append("for class accuracy, normal videos have the anomaly class of their folder, as published")
         abnormal = [
