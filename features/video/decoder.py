@@ -24,7 +24,7 @@ from features.utils.system import anonymous_file, died_of_memory, memory_advice,
 from features.utils.timeout import ProcessTimeout
 from features.video.buffers import MAX_POOLED_BLOCKS, BlockPool, LentSlots, SharedMemory
 from features.video.header import VideoHeader
-from features.video.index import IndexMismatch
+from features.video.index import IndexMismatch, PlayerStart
 
 LOGGER = logging.getLogger("features")
 GIB = 1 << 30
@@ -138,6 +138,11 @@ class Decoder:
         """Return whether a source's headers suggest display adjustments. Raises the same errors as `index`."""
         self._send_request({"ask": "display", "path": path})
         return bool(self._receive(path)["display"])
+
+    def _start(self, path: str) -> PlayerStart:
+        """Measure `VideoIndex.start` of a video file. Raises the same errors as `index`."""
+        self._send_request({"ask": "start", "path": path})
+        return PlayerStart(*self._receive(path)["start"])
 
     def checksums(self, path: str, frames: int, whole: bool) -> list[int]:
         """Return the CRC-32 of the first `frames` frames as decoded by PyAV. With `whole`, there must be no more.

@@ -42,6 +42,17 @@ class ProvisionalIndex(NamedTuple):
     log: str = ""
 
 
+class PlayerStart(NamedTuple):
+    """When a player shows the first frame of a video, in seconds.
+
+    delay   the time from the start of the file, which may begin with sound, or between two keyframes
+    offset  the start of an MP4 or Matroska file on its own clock. Some players add it to all times, and others do not
+    """
+
+    delay: float = 0.0
+    offset: float = 0.0
+
+
 class IndexMismatch(Transient):
     """Decoding contradicts a provisional index, usually because the video is damaged."""
 
@@ -69,6 +80,7 @@ class VideoIndex:
     stored      digest and size without `display`; None if there are no adjustments
     seek        verified keyframes for random access; None if the source must be read from its start
     provisional  set if the index was built from packets and decoding has not confirmed it yet
+    start       when a player shows the first frame; None if it was not measured. No key depends on it
     """
 
     digest: str
@@ -90,6 +102,7 @@ class VideoIndex:
     stored: UnadjustedSource | None = None
     seek: SeekTable | None = field(default=None, compare=False, repr=False)
     provisional: ProvisionalIndex | None = None
+    start: PlayerStart | None = field(default=None, compare=False)
 
     @property
     def seekable(self) -> bool:
@@ -139,6 +152,16 @@ class VideoIndex:
     def _times(self) -> np.ndarray:
         """`seconds` as float64 (frames,). Converting the tuple costs more than any use of the array."""
         return np.fromiter(self.seconds, np.float64, len(self.seconds))
+
+    @property
+    def delay(self) -> float:
+        """The seconds by which a player's clock is ahead of `seconds`."""
+        return self.start.delay if self.start else 0.0
+
+    @cached_property
+    def player_seconds(self) -> np.ndarray:
+        """The time at which a player shows each frame, float64 (frames,). Users type and read these times."""
+        return np.round(self._times + self.delay, 9) if self.delay else self._times
 
     @cached_property
     def gaps(self) -> list[int]:
@@ -197,7 +220,8 @@ class VideoIndex:
             "correction": self.correction,
         }
         optional["provisional"] = self.provisional and list(self.provisional)
-        # The scan cache keeps these three outside the index; see `features.video.scan_lines`.
+        # The scan cache keeps these four outside the index; see `features.video.scan_lines`.
+        optional["start"] = self.start and list(self.start)
         optional["seek"] = self.seek and self.seek.to_json()
         optional |= {"display": self.display and self.display.to_json(), "stored": self.stored and list(self.stored)}
         return {
@@ -223,6 +247,7 @@ class VideoIndex:
         }
         access = {
             "seek": SeekTable.from_json(value["seek"]) if value.get("seek") else None,
+            "start": PlayerStart(*value["start"]) if value.get("start") else None,
             "provisional": ProvisionalIndex(*value["provisional"]) if "provisional" in value else None,
         }
         return from_record(cls, {**value, **frames, **display, **access, "seconds": seconds, "time_base": base})
@@ -261,7 +286,7 @@ def describe_defects(index: VideoIndex) -> str:
         parts.append(f"only partly usable, {index.frames} good frames: {index.problem}")
     if index.missing:
         preceding = np.searchsorted(index.whole, index.missing) - 1
-        times = dict.fromkeys(format_timestamp(index.seconds[max(number, 0)]) for number in preceding.tolist())
+        times = dict.fromkeys(map(format_timestamp, index.player_seconds[preceding.clip(0)].tolist()))
         parts.append(f"{format_count(len(index.missing), 'frame')} missing, {_format_times('after', list(times))}")
     if index.damaged:
         parts.append(f"{len(index.damaged)} frames are damaged and were partly recovered by the decoder")
@@ -271,7 +296,7 @@ def describe_defects(index: VideoIndex) -> str:
 def describe_gaps(index: VideoIndex) -> str:
     """Describe a source's recording gaps and clock jumps, or return "" if it has none."""
     gaps = [
-        f"{format_timestamp(index.seconds[number])} "
+        f"{format_timestamp(float(index.player_seconds[number]))} "
         f"({format_duration(index.seconds[number + 1] - index.seconds[number])})"
         for number in index.gaps
     ]

@@ -20,6 +20,7 @@ from features.video.probe import describe_truncation
 from features.video.seek_points import MIN_POINT_DISTANCE, frame_geometry, is_entry_point
 from features.video.seek_table import SeekPoint, SeekTable
 from features.video.source import source_digest
+from features.video.timestamps import _measure_start
 
 # In these codecs and containers, a packet normally holds one frame and has its presentation timestamp.
 CODECS = {"h264", "hevc"}
@@ -99,4 +100,5 @@ def _build_index(digest: str, packets: list[Packet], first: Any, decoding: Decod
         mirrored=decoding.screen.position.mirrored,
         seek=SeekTable("pts", stamps[0], tuple(points), b""),
         provisional=ProvisionalIndex(frame_geometry(first)),
+        start=_measure_start(first, decoding, stream),
     )

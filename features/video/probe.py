@@ -17,12 +17,12 @@ from features.video.frame_converter import stream_pixel_aspect
 from features.video.frame_names import FrameListing
 from features.video.header import IMAGE_FOLDER_CODEC, VideoHeader
 from features.video.images import ImageHeader, are_copies, read_image_header, read_stored_pixels, sample_evenly
-from features.video.index import VideoIndex, corrected_digest, ticks_to_seconds
+from features.video.index import PlayerStart, VideoIndex, corrected_digest, ticks_to_seconds
 from features.video.legacy import describe_misreading
 from features.video.levels import LevelMeter
 from features.video.seek_points import SeekPointLog
 from features.video.source import list_frames, list_images, source_digest, unreadable_error
-from features.video.timestamps import FrameTimestamps, recover_frame_times
+from features.video.timestamps import FrameTimestamps, _measure_start, recover_frame_times
 
 IMAGE_TIME_BASE = (1, 25)
 
@@ -73,6 +73,7 @@ def index_images(folder: Path, digest: str, beat: Callable[[], None]) -> VideoIn
         clock="none",
         time_base=IMAGE_TIME_BASE,
         missing=tuple(missing),
+        start=PlayerStart(),
         correction="gaps between images were closed"
         if missing
         else "images had another order"
@@ -175,6 +176,14 @@ def may_need_display(path: Path, beat: Heartbeat) -> bool:
     return False
 
 
+def _probe_start(path: Path) -> PlayerStart:
+    """Measure `VideoIndex.start` of a video file, by decoding one frame. Raises SourceError if it is not a video."""
+    with open_video(path) as (container, stream):
+        decoding = DecodingPass(path, container, stream)
+        first = next(decoding.frames(), None)
+        return PlayerStart() if first is None else _measure_start(first, decoding, stream)
+
+
 def measure_levels(path: Path) -> tuple[int, int] | None:
     """Measure the 16-bit range of a video file without indexing it. Raises SourceError if it is not a video."""
     meter = LevelMeter()
@@ -211,12 +220,14 @@ def _probe_video(path: Path, digest: str, beat: Heartbeat) -> VideoIndex:
 
     Raises SourceError if it is not a video or no frame can be decoded.
     """
-    collected, meter = _FrameLog(), None
+    collected, meter, start = _FrameLog(), None, None
     with open_video(path) as (container, stream):
         decoding = DecodingPass(path, container, stream)
         for number, frame in enumerate(decoding.frames()):
             beat()
             collected.add(number, frame)
+            if number == 0:
+                start = _measure_start(frame, decoding, stream)
             if number == 0 and is_high_bit_depth(frame.format):
                 meter = LevelMeter()
             if meter:
@@ -241,6 +252,7 @@ def _probe_video(path: Path, digest: str, beat: Heartbeat) -> VideoIndex:
             damaged=tuple(collected.damaged),
             mirrored=orientation.mirrored,
             missing=times.missing,
+            start=start,
         )
         if not (index.problem or index.damaged or index.missing or decoding.sound is not None):
             index = replace(index, seek=collected.seek_points.table(collected.frames, times.ticks))

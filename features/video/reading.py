@@ -16,7 +16,7 @@ from features.video.buffers import MAX_POOLED_BLOCKS, BlockPool
 from features.video.checksums import frame_checksums
 from features.video.decoder import Decoder, DecoderLimits, RingShape, borrow_decoder
 from features.video.header import VideoHeader
-from features.video.index import VideoIndex
+from features.video.index import PlayerStart, VideoIndex
 from features.video.sampling import Sampling, Scaler, frame_size, sampled_frames
 
 # Maximum size in bytes of the ring buffer between decoder and caller, and of one slot.
@@ -70,6 +70,12 @@ def read_header(path: Path, limits: DecoderLimits = DEFAULT_LIMITS) -> VideoHead
     """Read a source's header in the decoder process. Raises the same errors as `make_index`."""
     with borrow_decoder(limits) as decoder:
         return decoder.header(str(path.absolute()))
+
+
+def _read_start(path: Path) -> PlayerStart:
+    """Measure `VideoIndex.start` of a video file, without indexing it. Raises the same errors as `make_index`."""
+    with borrow_decoder(DEFAULT_LIMITS) as decoder:
+        return decoder._start(str(path.absolute()))
 
 
 def read_blocks(

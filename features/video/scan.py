@@ -12,7 +12,7 @@ import sys
 import time
 from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import compress
 from pathlib import Path
@@ -27,7 +27,7 @@ from features.utils._fixed_failures import is_fixed_failure
 from features.video.decoder import DecoderLimits
 from features.video.index import VideoIndex, corrected_digest
 from features.video.legacy import may_be_misread
-from features.video.reading import DEFAULT_LIMITS, make_index
+from features.video.reading import DEFAULT_LIMITS, _read_start, make_index
 from features.video.scan_lines import (
     index_fields,
     index_from_line,
@@ -157,6 +157,24 @@ class ScanCache:
             return index_from_line(line) if self._confirm([path], [signature.value], [line])[0] else None
         return index_from_line(line)
 
+    def _with_start(self, path: Path, index: VideoIndex) -> VideoIndex:
+        """Return a source's index with its `start`, which is measured once if an earlier release left it out.
+
+        Raises SourceError if the file can no longer be read.
+        """
+        if index.start or index.reader in ("images", "none"):
+            return index
+        line = self._line(path)
+        is_same = bool(line.get("index")) and line["digest"] == index.as_stored().digest
+        if is_same and (start := stored_index_from_line(line).start):
+            return replace(index, start=start)
+        before, now = signature_of(path), time.time_ns()
+        start = _read_start(path)
+        if is_same:
+            with suppress(StoreError):  # a read-only store only means repeating this next time
+                self._record(before, line["digest"], now, **_content_fields(line) | {"start": list(start)})
+        return replace(index, start=start)
+
     def problem(self, path: Path) -> str:
         """Return why a source is unusable, or "" if it is usable or unknown."""
         line = self._line(path)
@@ -193,11 +211,12 @@ class ScanCache:
         return index_from_line(line) if line else None
 
     def _line_with(self, column: str, digest: str) -> dict[str, Any]:
-        """Return the line of a usable source with this digest, preferring an up-to-date one. Empty if none."""
+        """Return the line of a usable source with this digest: the newest up-to-date one. Empty if none."""
         rows = self._table.rows
         if column not in self._by_digest:
             self._by_digest[column] = _DigestIndex(rows, column)
         same = self._by_digest[column].find(digest)
+        same = same[np.argsort(rows["time"][same], kind="stable")]
         current = same[~rows["outdated"][same]]
         return self._log.line(self._table, int((current if len(current) else same)[-1])) if len(same) else {}
 
@@ -396,7 +415,7 @@ class ScanCache:
 
 def _content_fields(line: dict[str, Any]) -> dict[str, Any]:
     """Return the fields of a line that depend only on the source's content."""
-    return {name: line[name] for name in ("index", "problem", "rate", "display", "seek") if name in line}
+    return {name: line[name] for name in ("index", "problem", "rate", "display", "seek", "start") if name in line}
 
 
 def open_scan_cache(store: Store | RemoteStore, as_stored: bool = False) -> ScanCache:

@@ -2,7 +2,7 @@
 
 `digest` and `index` describe the frames as stored, which is all that earlier versions understand. `display` holds the
 adjustments and the adjusted frame size, or `{}` if there are none. Earlier versions ignore this field and write lines
-without it. They also ignore `seek`, which holds the seek table, or null if the source has none.
+without it. They also ignore `seek`, which holds the seek table, or null if the source has none, and `start`.
 """
 
 from collections.abc import Mapping, Sequence
@@ -18,6 +18,7 @@ from features.video.index import VideoIndex
 
 # Reading a header takes a few milliseconds. Starting a decoder process costs as much as a hundred headers.
 PATHS_PER_PROCESS, MAX_PROCESSES = 200, 8
+_MAX_START_SECONDS = 10**10  # enough for a clock in Unix time; much more would overflow a date
 
 
 def index_fields(index: VideoIndex) -> dict[str, Any]:
@@ -25,8 +26,8 @@ def index_fields(index: VideoIndex) -> dict[str, Any]:
     display = {**index.display.to_json(), "height": index.height, "width": index.width} if index.display else {}
     assert not index.provisional, "only confirmed indexes are cached"
     stored = index.as_stored().to_json()
-    seek = stored.pop("seek", None)
-    return {"index": stored, "rate": index.rate, "display": display, "seek": seek}
+    seek, start = stored.pop("seek", None), stored.pop("start", None)
+    return {"index": stored, "rate": index.rate, "display": display, "seek": seek, "start": start}
 
 
 def stored_index_from_line(line: Mapping[str, Any]) -> VideoIndex:
@@ -35,7 +36,14 @@ def stored_index_from_line(line: Mapping[str, Any]) -> VideoIndex:
     fields = {name: value for name, value in line["index"].items() if name not in ("provisional", "stored")}
     if not str(fields.get("digest")).isalnum():
         fields["digest"] = bytes.fromhex(line["digest"]).hex()
-    return VideoIndex.from_json({**fields, "seek": line.get("seek")})
+    return VideoIndex.from_json({**fields, "seek": line.get("seek"), "start": _valid_start(line.get("start"))})
+
+
+def _valid_start(start: Any) -> list[float] | None:
+    """Return a line's `start` if it is a pair of times. Otherwise it will be measured again."""
+    is_pair = isinstance(start, list) and len(start) == 2
+    are_times = is_pair and all(isinstance(each, int | float) and 0 <= each < _MAX_START_SECONDS for each in start)
+    return start if are_times else None
 
 
 def index_from_line(line: Mapping[str, Any]) -> VideoIndex:

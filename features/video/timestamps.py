@@ -8,8 +8,10 @@ from itertools import accumulate, islice, pairwise, takewhile
 from statistics import median
 from typing import Any, NamedTuple
 
+import av
+
 from features.video.decoding import DecodingPass, Packet
-from features.video.index import TimestampSource
+from features.video.index import PlayerStart, TimestampSource
 
 # Timestamps that jump back on fewer than this fraction of frames still give usable intervals.
 MAX_BACKWARD_FRACTION = 0.1
@@ -17,6 +19,8 @@ MAX_BACKWARD_FRACTION = 0.1
 TIMESTAMP_SOURCES: tuple[TimestampSource, TimestampSource] = ("frame rate", "timestamps")
 # Maximum number of frames that a decoder may buffer for reordering.
 MAX_REORDER_FRAMES = 16
+# In seconds. Audio priming and B-frames delay the first frame of many ordinary videos, whose times still start at 0.
+_MAX_ORDINARY_DELAY, _MAX_PRIMING = 0.25, 0.15
 
 
 class FrameTimestamps(NamedTuple):
@@ -70,6 +74,26 @@ def recover_frame_times(frames: Sequence[FrameTimestamps], decoding: DecodingPas
     positions = [frame.packet.number for frame in frames if frame.packet] if lost else range(len(frames))
     base = 1 / (stream.average_rate or Fraction(25))
     return _build_times(sorted(positions), [packet.number for packet in lost], base, clock)
+
+
+def _measure_start(first: Any, decoding: DecodingPass, stream: Any) -> PlayerStart:
+    """Measure when a player shows `first`, the first PyAV frame of a pass.
+
+    Like FFmpeg, count from the earliest packet of any stream. The header's start of the video stream would not do: a
+    recording may begin with packets that cannot be decoded without an earlier keyframe.
+    """
+    container, packet = stream.container, decoding.packets[0]
+    format_name = container.format.name.partition(",")[0]
+    has_pts = format_name not in ("avi", "asf") or first.dts is None
+    shown, earliest = (first.pts, packet.shown) if has_pts else (first.dts, packet.decoded)
+    if shown is None or earliest is None:  # a raw stream, for which players have no common clock
+        return PlayerStart()
+    origin = earliest * stream.time_base if container.start_time is None else container.start_time / av.time_base
+    delay = shown * stream.time_base - origin
+    offset = origin if format_name in ("mov", "matroska") else 0.0
+    reordering = stream.codec_context.reorder_depth / (stream.guessed_rate or 25)
+    ordinary = max(_MAX_ORDINARY_DELAY, reordering + _MAX_PRIMING)
+    return PlayerStart(*(round(float(seconds), 3) if seconds > ordinary else 0.0 for seconds in (delay, offset)))
 
 
 def _monotonic(stamps: Sequence[int | None]) -> Sequence[int]:
