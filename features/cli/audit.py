@@ -6,16 +6,21 @@ clip. The exit code is 1 if a check fails.
 """
 
 import argparse
+import logging
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from features.cli.shared import arguments, output
+from features.errors import DatasetError
 from features.installation import find_config_file
 from features.utils.formatting import format_count
 
 if TYPE_CHECKING:
     from features.config.schema import Config
+    from features.datasets.base import Dataset
     from features.forensics.audit import Audit, ScorerMetrics
+
+_LOGGER = logging.getLogger("features")
 
 EXAMPLE = """
 features audit scores.npz --dataset ucf_crime --root /data/UCF-Crime --html audit.html
@@ -38,7 +43,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--ground-truth",
         type=Path,
         metavar="FILE",
-        help="read labels (0, 1, -1) from this file, in any format that SCORES accepts",
+        help="read labels (0, 1, -1) from this file, in any format that SCORES accepts, or from a labels folder",
     )
     parser.add_argument("--root", type=Path, metavar="DIR", help="folder of the dataset")
     parser.add_argument(
@@ -105,24 +110,58 @@ def _run_audit(args: argparse.Namespace) -> "Audit":
     video_list = read_listed_videos(args.list) if args.list else []
     scores = read_values(args.scores, column=args.column)
     if args.ground_truth:
-        truth = ground_truth_from_file(args.ground_truth, scores, video_list)
+        dataset, called = _dataset_of_labels(args.ground_truth), args.ground_truth.name
     else:
         from features.pipeline.run_loader import open_dataset
 
         config = _load_dataset_config(args)
         dataset = open_dataset(config)
-        truth = ground_truth_from_dataset(dataset, config.called(dataset.name), video_list)
+        called = config.called(dataset.name)
+    if dataset is None:
+        truth = ground_truth_from_file(args.ground_truth, scores, video_list)
+    else:
+        truth = ground_truth_from_dataset(dataset, called, video_list)
     name = args.name or args.column or args.scores.stem
     scored = scores_by_video(scores, truth, video_list, args.scores_from, args.scores.stem)
     return audit(
         scored,
-        truth.labels if args.ground_truth else labels_of_scored_frames(dataset, truth.labels, scored),
+        truth.labels if dataset is None else labels_of_scored_frames(dataset, truth.labels, scored),
         name=name,
         dataset=truth.name,
         abnormal=truth.abnormal,
         terms=AlarmOptions(args.fps or truth.fps, args.false_alarms, args.threshold),
         published=truth.published,
     )
+
+
+def _dataset_of_labels(path: Path) -> "Dataset | None":
+    """Return the videos beside a `labels` folder as a dataset, if a run needs them to read these labels.
+
+    Labels that a run rejects may still be valid ground truth by themselves, so its reasons are only warnings.
+    """
+    from features.datasets.discovery.videos import LABELS_FOLDER
+
+    folder = path.absolute() if path.name else Path.cwd()  # not resolved, since a link has its own neighbours
+    if not folder.is_dir() or folder.name.lower() != LABELS_FOLDER:
+        return None
+    from features.config.schema import read_config
+    from features.datasets.discovery.videos import find_videos
+    from features.datasets.folder import Folder
+    from features.pipeline.run_loader import open_dataset
+
+    if not find_videos(folder.parent):
+        return None
+    dataset = open_dataset(read_config({"dataset": "folder", "root": folder.parent}))
+    assert isinstance(dataset, Folder)
+    try:
+        if dataset._labels_need_videos():
+            return dataset
+        reasons = dataset._frame_labels.notes
+    except DatasetError as error:
+        reasons = [str(error)]
+    for reason in reasons:
+        _LOGGER.warning("a run on the videos beside %s would report: %s", path, reason)
+    return None
 
 
 def _load_dataset_config(args: argparse.Namespace) -> "Config":

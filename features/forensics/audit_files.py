@@ -8,6 +8,7 @@ import os
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from importlib import import_module
@@ -16,7 +17,9 @@ from typing import Any
 
 import numpy as np
 
+from features.datasets._folder.range_table import open_range_table
 from features.datasets._splits import PARTS
+from features.datasets.annotations._interval_entries import read_entries
 from features.datasets.annotations._label_cells import label_numbers, unused_column_notes
 from features.datasets.annotations.clip_labels import CLIP_FRAMES
 from features.datasets.annotations.folder_labels import INTERVALS_FILE, find_label_files, map_255_to_1, read_intervals
@@ -240,11 +243,29 @@ def ground_truth_from_file(path: Path, scores: np.ndarray | ByVideo, listed: Seq
 
     Raises ConfigError if the video lengths are unknown, and DatasetError if a frame has no label.
     """
-    labels = _labels_in_file(path, scores, listed)
+    try:
+        labels = _labels_in_file(path, scores, listed)
+    except DatasetError as error:
+        if not (file := next(filter(_needs_videos, sorted(path.iterdir()) if path.is_dir() else [path]), None)):
+            raise
+        problem = f"{file} cannot be read without its videos" if path.is_dir() else str(error)
+        raise DatasetError(
+            f"{problem}; to read it as a run does, put it into FOLDER/labels and pass --dataset folder --root FOLDER"
+        ) from None
     for video, row in labels.items():
         for frame in np.flatnonzero(np.isnan(row))[:1]:
             raise DatasetError(f"{path}: frame {frame} of {video} has no label; write -1 if it is unknown")
     return AuditGroundTruth(path.name, {video: map_255_to_1(row) for video, row in labels.items()})
+
+
+def _needs_videos(path: Path) -> bool:
+    """Return whether a file has ranges in the form that a run converts with each video's timestamps or length."""
+    with suppress(DatasetError):  # the first error stands
+        if path.name.lower() == INTERVALS_FILE:
+            return any(entry.needs_video for entry in read_entries(path).values())
+        if path.suffix.lower() in (*TABLE_SUFFIXES, *WORKBOOK_SUFFIXES):
+            return open_range_table(path) is not None
+    return False
 
 
 def _labels_in_file(path: Path, scores: np.ndarray | ByVideo, listed: Sequence[ListedVideo]) -> ByVideo:
@@ -409,7 +430,7 @@ def _read_json_values(
         content = _words_as_labels(content)
     if not isinstance(content, dict):
         return _as_row(_nulls_as_nan(content), path.name)
-    if "first_frame" in content:
+    if "first_frame" in content or isinstance(content.get("videos"), dict):
         notes: list[str] = []
         intervals = read_intervals(path, notes)
         for note in notes:
