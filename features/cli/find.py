@@ -85,7 +85,9 @@ def _page(sentence: str, results: "SearchResult", sources: "Sources") -> str:
 def _results_to_json(results: "SearchResult", sources: "Sources") -> dict[str, object]:
     moments = [{name: value for name, value in asdict(each).items() if name != "picture"} for each in results.moments]
     for entry, moment in zip(moments, results.moments, strict=True):
-        entry["source_frame"] = sources[moment.dataset, moment.video].frame_at(moment.seconds)
+        source = sources[moment.dataset, moment.video]
+        entry["source_frame"] = source.frame_at(moment.seconds)
+        entry |= {name: entry[name] + source._delay for name in ("seconds", "first", "last")}
     return {**asdict(results), "moments": moments}
 
 

@@ -8,6 +8,7 @@ import argparse
 import json
 import re
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -133,12 +134,15 @@ def _alarm_file(moment: Sequence[str]) -> Path | None:
 
 
 def _video_and_seconds(args: argparse.Namespace, library: Library) -> tuple[str, float]:
-    """Return the video name and the time in seconds, given either a time or a source frame number."""
+    """Return the video name and a timestamp in seconds, given a time in a player or a source frame number."""
     from features.pipeline.scored_videos import find_scored_video, load_source_frames
 
     match = _FRAME_PATTERN.fullmatch(" ".join(args.moment))
     if not match:
-        return parse_video_and_time(args.moment)
+        video, seconds = parse_video_and_time(args.moment)
+        with suppress(ConfigError):  # a mark can be removed after its video has left the store
+            seconds -= load_source_frames(library, find_scored_video(library, video, args.model))._delay
+        return video, seconds
     frames = load_source_frames(library, find_scored_video(library, match[1], args.model))
     return match[1], frames.seconds_of(int(match[2].replace(",", "")))
 

@@ -18,7 +18,7 @@ from features.errors import DatasetError, SourceError, StoreError
 from features.utils.formatting import format_timestamp
 from features.video.confirmation import make_provisional_index
 from features.video.index import VideoIndex
-from features.video.reading import make_index, read_header
+from features.video.reading import _read_start, make_index, read_header
 from features.video.sampling import exact_seconds
 from features.video.scan import ScanCache
 
@@ -33,7 +33,7 @@ MAX_STATED_FRAMES = 10**7  # a header that claims more is not believed
 class Timeline:
     """When the frames of a video are shown, including those that cannot be decoded.
 
-    seconds  float64 (frames,), from 0
+    seconds  float64 (frames,), on a player's clock
     fps      mean frame rate
     timed    False for a folder of images, whose times are arbitrary
     """
@@ -88,7 +88,17 @@ class Timelines:
                 with suppress(DatasetError):  # a header may be wrong, so it never rejects labels
                     return to_frames(estimate)
             index = make_provisional_index(path, self.work)
-        return to_frames(_from_index(path, index or self._decode(path)))
+        return to_frames(_from_index(path, self._scans._with_start(path, index or self._decode(path))))
+
+    def delay(self, path: Path) -> float:
+        """Return the seconds that pass in a player before a video's first frame. At most that frame is decoded."""
+        delay = 0.0
+        with suppress(SourceError):  # the run reports it
+            if path.is_file():
+                index = self._known_index(path)
+                delay = self._scans._with_start(path, index).delay if index else _read_start(path).delay
+        self.used = self.used or delay > 0
+        return delay
 
     def contradicting_rate(self, path: Path, stated: float) -> float | None:
         """Return the frame rate of a video file if it differs from the stated one. Nothing is decoded."""
@@ -130,4 +140,4 @@ def _from_index(path: Path, index: VideoIndex) -> Timeline:
     if index.problem and (intact := _from_header(path)):  # the labels may have been made before it was truncated
         lost = np.arange(1, intact.frames - len(seconds) + 1)
         seconds = np.concatenate([seconds, seconds[-1] + lost / index.fps])
-    return Timeline(seconds, index.fps, index.clock != "none")
+    return Timeline(seconds + index.delay, index.fps, index.clock != "none")

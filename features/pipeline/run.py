@@ -1,5 +1,6 @@
 """The state of one run: its config, its videos, and which of their artifacts are in the store."""
 
+import logging
 import time
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -14,6 +15,7 @@ from features.datasets._holdout import scored_split
 from features.datasets._splits import VALIDATION
 from features.datasets.annotations.folder_annotations import abnormal_runs
 from features.datasets.base import Annotation, Dataset, Video
+from features.errors import SourceError
 from features.models.base import Supervision
 from features.pipeline._planning.demand import needed_videos
 from features.pipeline._planning.metadata_digest import metadata_digest
@@ -37,6 +39,7 @@ from features.video.signature import file_changed_error
 if TYPE_CHECKING:
     from features.extract.boxes.backend import BoxBackendRecipe
 
+_LOGGER = logging.getLogger("features")
 MAX_CACHED_INDEX_FRAMES = 3_000_000  # a day of video at 30 frames per second; an index holds a timestamp for each
 
 
@@ -392,6 +395,15 @@ class Run:
         if not index.provisional and index.frames * (len(self._indexes) + 1) <= MAX_CACHED_INDEX_FRAMES:
             self._indexes[row] = index
         return index
+
+    def _index_with_start(self, row: int) -> VideoIndex:
+        """Return a video's index for showing times. Stored results outlast the permission to read their video."""
+        index = self.index(row)
+        try:
+            return self.scans._with_start(self.videos[row].path, index)
+        except SourceError as error:
+            _LOGGER.warning("the times of %s count from its first frame: %s", self.videos[row].id, error)
+            return index
 
     def _read_index(self, row: int) -> VideoIndex:
         if row in self.videos.indexes:

@@ -28,6 +28,11 @@ class SourceFrames:
         """False for a folder of images, whose times are nominal."""
         return self.index is None or self.index.clock != "none"
 
+    @property
+    def _delay(self) -> float:
+        """The seconds by which a player's clock is ahead of the timestamps."""
+        return self.index.delay if self.index else 0.0
+
     def frame_at(self, seconds: float) -> int | None:
         """Return the number of the frame nearest to a time; None if unknown."""
         if self.index is None:
@@ -43,5 +48,7 @@ class SourceFrames:
         return float(self.index.seconds[np.searchsorted(self.index.whole, frame)])
 
     def describe(self, seconds: float, decimals: int = 1) -> str:
-        """Format a position as the report does: `0:04.1`, or `frame 102` in a folder of images."""
-        return format_timestamp(seconds, decimals) if self.has_clock else f"frame {self.frame_at(seconds):,}"
+        """Format a timestamp as the report does: `0:04.1` as in a player, or `frame 102` in a folder of images."""
+        if not self.has_clock:
+            return f"frame {self.frame_at(seconds):,}"
+        return format_timestamp(seconds + self._delay, decimals)

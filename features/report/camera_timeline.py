@@ -102,7 +102,7 @@ class TimeAxis:
             return video.id
         if video.times is None:
             return f"frame {video.source_frame(frame):,}"
-        return formatting.format_timestamp(float(video.times[frame]), 0)
+        return formatting.format_timestamp(video.delay + float(video.times[frame]), 0)
 
 
 def camera_timelines(table: EventTable, score_range: tuple[float, float]) -> list[CameraTimeline]:

@@ -121,6 +121,7 @@ class ReportVideo:
         outages: The stretches in which no alarm could be raised, by scorer name.
         defect: Why some frames could not be read; "" if all could.
         stills: Images of single frames, by frame.
+        delay: Seconds that pass in a player before the first frame. Times that are shown to users include them.
 
     Raises:
         ValueError: The labels or a curve do not have one value per frame.
@@ -149,6 +150,7 @@ class ReportVideo:
     outages: Mapping[str, Sequence[Outage]] = field(default_factory=dict)
     defect: str = ""
     stills: Mapping[int, Preview] = field(default_factory=dict)
+    delay: float = 0.0
 
     def preview_seconds(self, frame: int) -> float:
         """Return the time of a sampled frame in the video's preview; 0 if it has none."""

@@ -66,11 +66,12 @@ class Span:
         return all(each.first == 0 and each.last == each.video.frames - 1 for each in self.stretches)
 
     def seconds(self, video: ReportVideo, frame: int) -> float | None:
-        """Return a frame's time from the beginning of the first video; None if the source has no timestamps."""
+        """Return a frame's time in a player that starts with the first video; None without timestamps."""
         if video.times is None:
             return None
         earlier = self.stretches[: [each.video.id for each in self.stretches].index(video.id)]
-        return float(video.times[frame]) + sum(each.video.seconds or 0.0 for each in earlier)
+        before = sum(each.video.delay + (each.video.seconds or 0.0) for each in earlier)
+        return before + video.delay + float(video.times[frame])
 
     @property
     def interval(self) -> str:
@@ -193,7 +194,7 @@ def time_of_day(video: ReportVideo, frame: int) -> datetime | None:
     """Return the local date and time of a frame; None if the video's start time or its timestamps are unknown."""
     if not video.began or video.times is None:
         return None
-    return datetime.fromisoformat(video.began) + timedelta(seconds=float(video.times[frame]))
+    return datetime.fromisoformat(video.began) + timedelta(seconds=video.delay + float(video.times[frame]))
 
 
 def event_span(videos: Mapping[str, ReportVideo], video: ReportVideo, event: DescribedEvent) -> Span:

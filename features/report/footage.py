@@ -56,6 +56,11 @@ class Footage:
         """The timestamps of the sampled frames in seconds, float64 (count,)."""
         return np.take(self.index.seconds, self.sampled)
 
+    @property
+    def _player_times(self) -> np.ndarray:
+        """The times at which a player shows the sampled frames of the source, float64 (count,)."""
+        return np.asarray(self.index.player_seconds[self.sampled])
+
     @cached_property
     def played(self) -> np.ndarray:
         """The timestamps with recording gaps removed, as played in a preview."""

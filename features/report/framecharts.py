@@ -39,9 +39,13 @@ def time_ticks(video: ReportVideo) -> list[tuple[float, str]]:
     """Return the time axis ticks as (per cent of the width, label). Uses frame numbers without timestamps."""
     if video.seconds:
         step = next((step for step in TICK_STEPS_SECONDS if video.seconds <= MAX_TICKS * step), TICK_STEPS_SECONDS[-1])
-        marks = range(0, int(0.96 * video.seconds) + 1, step)
+        first = step * int(np.ceil(video.delay / step))
+        marks = [time - video.delay for time in range(first, int(video.delay + 0.96 * video.seconds) + 1, step)]
         return [
-            (100 * at / video.seconds, formatting.format_timestamp(at + _gap_seconds_before(video, at), 0))
+            (
+                100 * at / video.seconds,
+                formatting.format_timestamp(video.delay + at + _gap_seconds_before(video, at), 0),
+            )
             for at in marks
         ]
     sizes = (base * 10**power for power in range(12) for base in (1, 2, 5))

@@ -31,6 +31,7 @@ class IntervalEntry:
 
     settings  its keys, and those of the file
     fps       the stated rate of intervals in seconds, or 0
+    delay     the time of the first frame on a player's clock, from which that rate counts
     """
 
     path: Path
@@ -38,6 +39,7 @@ class IntervalEntry:
     settings: Mapping[str, Any]
     in_seconds: bool
     fps: float
+    delay: float = 0.0
 
     @property
     def needs_video(self) -> bool:
@@ -66,8 +68,10 @@ class IntervalEntry:
         included = _parse_bool(self.settings.get("last_included", False), where)
         if self.fps:
             # Use the frame on screen at each time. An interval may end with the video, after its last frame.
-            begin, end = (math.floor(time * self.fps + 1e-6) for time in (first, last))
-            return begin, frames if end == frames else end + included
+            begin, end = (math.floor((time - self.delay) * self.fps + 1e-6) for time in (first, last))
+            stop = frames if end == frames else end + included
+            starts_early = 0 <= first < min(last, self.delay)  # a player shows the first frame until then
+            return (0, max(stop, 1)) if starts_early else (begin, stop)
         if timeline is None or not timeline.timed:
             raise DatasetError(
                 f'{where}: intervals in seconds need a frame rate; add "fps": 25 to the file, with its true rate'

@@ -149,9 +149,11 @@ def _as_frames(wish: str, footage: Footage) -> str:
     start, end = parse_clock_time(first), parse_clock_time(last)
     if start is None or end is None:
         return wish
-    numbers = footage.source_numbers[(start <= footage.times) & (footage.times < end)]
+    times = footage._player_times
+    numbers = footage.source_numbers[(start <= times) & (times < end)]
     if not len(numbers):
-        raise ConfigError(f"--frames {wish} selects no frame; the last is at {format_timestamp(footage.times[-1])}")
+        which, time = ("first", times[0]) if end <= times[0] else ("last", times[-1])
+        raise ConfigError(f"--frames {wish} selects no frame; the {which} is at {format_timestamp(time)}")
     return f"{numbers[0]}:{numbers[-1] + 1}"
 
 

@@ -24,7 +24,7 @@ from features.store.layout import kind_of
 from features.store.library import Library
 from features.video.index import VideoIndex
 from features.video.reading import make_index
-from features.video.sampling import Sampling, sampled_frames
+from features.video.sampling import Sampling
 from features.video.scan import open_scan_cache
 from features.video.source import source_digest
 
@@ -165,6 +165,7 @@ def open_footage(
         raise ConfigError(
             f"{source_video.path} differs from the video stored as {dataset}/{video}; pass the original file"
         )
+    index = open_scan_cache(library.store)._with_start(source_video.path, index)
     sampling = next(filter(None, map(_sampling_of, opened.values())), None) or _planned_sampling(
         library, dataset, video
     )
@@ -186,7 +187,7 @@ def read_annotations(
     boxes, poses = opened.get("boxes"), opened.get("poses")
     box_tracks, pose_tracks = _matching_tracks(opened, boxes), _matching_tracks(opened, poses)
     return VideoInfo(
-        np.asarray(footage.index.seconds)[sampled_frames(footage.index, footage.sampling)],
+        footage._player_times,
         boxes.table("boxes") if boxes else None,
         np.asarray(box_tracks[IDS][:]) if box_tracks else None,
         read_people(poses, pose_tracks) if poses else People.nobody(),

@@ -70,7 +70,7 @@ def build_tiles(run: Run, row: int, nodes: Mapping[str, FeatureNode], folder: Pa
     if problem := run.videos.problems[row]:
         return SampleFrame(video.id, video.split, problem=problem)
     try:
-        footage = Footage(video.path, run.index(row), run.stages.sampling)
+        footage = Footage(video.path, run._index_with_start(row), run.stages.sampling)
     except SourceError as error:
         return SampleFrame(video.id, video.split, problem=str(error))
     with ExitStack() as stack:
@@ -82,7 +82,7 @@ def build_tiles(run: Run, row: int, nodes: Mapping[str, FeatureNode], folder: Pa
         sample = TileSource(run, row, footage, opened)
         merged = {sample.tracks_for(name) for name in opened}
         tiles = [_tile(sample, name, nodes, folder) for name in nodes if name not in merged]
-        seconds = None if footage.index.clock == "none" else float(footage.times[sample.frame])
+        seconds = None if footage.index.clock == "none" else float(footage._player_times[sample.frame])
         frame, frames = int(footage.source_numbers[sample.frame]), int(footage.index.whole[-1]) + 1
         stored_row = None if frame == sample.frame else sample.frame
         return SampleFrame(video.id, video.split, frame, frames, seconds, sample.size, tiles, row=stored_row)
