@@ -1,7 +1,7 @@
 # Video anomaly detection, from raw videos to an evaluation report.
 #
 #   snakemake --cores N      compute features, train, score, evaluate and write the report
-#   snakemake -n             dry run: list the jobs that would run
+#   snakemake -n             dry run: list the jobs that would run, then their cost and reasons
 #   snakemake --rulegraph    print the graph of rules (--dag for the graph of jobs); see docs/guides/snakemake.md
 #
 # The feature store decides what to compute; Snakemake decides when and where. The plan is built once, here, and saved,

@@ -23,10 +23,15 @@ from typing import Any
 from features.cli.shared import arguments, configs
 from features.cli.shared._execution import finished_run
 from features.cli.shared.ignore_option import add_ignore
-from features.cli.shared.run_setup import DEFAULT_WEIGHT_DIRS, _requested_features, prepare_config, uses_defaults
+from features.cli.shared.run_setup import (
+    DEFAULT_WEIGHT_DIRS,
+    _origin,
+    _requested_features,
+    prepare_config,
+    uses_defaults,
+)
 from features.cli.shared.runner import read_events, text_output
 from features.errors import ConfigError
-from features.store.naming import config_name
 from features.utils.startup import _rare_collections
 from features.utils.system import usable_cores
 
@@ -91,8 +96,7 @@ def run(args: argparse.Namespace) -> int:
             _require_events(file, values)
         requested = _requested_features(args)
         tip = _export_tip(values) if requested and values and not values.get("models") else ""
-        sets_features = any(key.startswith("features.") for key in changes) and "features" not in changes
-        origin = "" if uses_defaults(args) and not sets_features else config_name([args.config_file], changes)
+        origin = _origin(args, changes)
         get_data = getattr(args, "get_data", False)  # a program's namespace may lack it
         with finished_run(file, values, args.cores, args.get_weights, origin, brief=True, get_data=get_data) as status:
             events = read_events(file) if args.json else None

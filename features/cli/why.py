@@ -1,13 +1,25 @@
 """Explain which parameters, weights or inputs set an artifact apart from the most similar one, and show its recipe.
 
-The comparison is with the most similar artifact of the same kind. Each line reads `field: other -> this one`.
+The comparison is with the most similar artifact of the same kind. Each line reads `field: other -> this one`. A note
+says if the config has been edited and now asks for another artifact.
 """
 
 import argparse
-from dataclasses import asdict
+import os
+from dataclasses import asdict, replace
+from pathlib import Path
+from typing import TYPE_CHECKING
 
-from features.cli.shared import arguments, output, stores
+from features.cli.shared import arguments, configs, output, stores
+from features.errors import FeaturesError
+from features.store.library import Library
+from features.store.manifest import Manifest, project_id
+from features.store.naming import config_name
 from features.store.recipe_diff import RecipeComparison, compare_with_nearest
+from features.utils.formatting import printable
+
+if TYPE_CHECKING:
+    from features.pipeline.run import Run
 
 EXAMPLE = """
 features why plaza/test/1/flow
@@ -24,7 +36,10 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Print the differences from the most similar artifact."""
-    comparison = compare_with_nearest(stores.open_stores(args), *stores.open_library(args).locate(args.artifact))
+    library = stores.open_library(args)
+    kind, key = library.locate(args.artifact)
+    comparison = compare_with_nearest(stores.open_stores(args), kind, key)
+    note = _config_note(args, library, kind, key)
     result = {
         "kind": comparison.meta["kind"],
         "key": comparison.meta["key"],
@@ -34,14 +49,51 @@ def run(args: argparse.Namespace) -> int:
         "differences": [asdict(difference) for difference in comparison.differences],
         "compared": comparison.compared,
         "others": comparison.others,
+        "note": note,
     }
-    output.print_result(args, result, lambda: _format_comparison(comparison))
+    output.print_result(args, result, lambda: _format_comparison(comparison, note))
     return 0
 
 
-def _format_comparison(comparison: RecipeComparison) -> str:
+def _config_note(args: argparse.Namespace, library: Library, kind: str, key: str) -> str:
+    """Say if the config of a named artifact now asks for another one; "" if it does not, or if there is no config."""
+    for manifest in library.roots:
+        file = _config_file(args, manifest)
+        if file is None or (kind, key) not in manifest.keys():  # noqa: SIM118
+            continue
+        try:
+            planned = _inspect_config(args, file)
+        except (FeaturesError, ImportError) as error:  # reading a store needs neither the videos nor the pipeline
+            return f"cannot check whether {file} still asks for this artifact: {error}"
+        if planned.called in manifest.datasets:
+            from features.pipeline._dry_run.outdated import outdated_note
+
+            return outdated_note(planned, manifest, kind, key)
+    return ""
+
+
+def _config_file(args: argparse.Namespace, manifest: Manifest) -> Path | None:
+    """Return the file of a manifest's config if it ran in this folder, or else the selected one; None if absent."""
+    is_here = manifest.project == project_id(Path.cwd())
+    is_selected = args.config_file is not arguments.DEFAULT_CONFIG
+    file = Path(manifest.config or "") if is_here and not is_selected else args.config_file
+    return file if os.path.isfile(file) else None  # noqa: PTH113  (a name with overrides may be too long for a path)
+
+
+def _inspect_config(args: argparse.Namespace, file: Path) -> "Run":
+    from features.config._origin import origin_of
+    from features.pipeline.inspection import inspect_run
+
+    selected = argparse.Namespace(**{**vars(args), "config_file": file})
+    config = configs.load_config_from_args(selected, store=[str(path) for path in stores.store_paths(args)])
+    named = config_name([file], configs.parse_overrides(args.config))
+    return replace(inspect_run(config, named), origin=origin_of(named, config.work))
+
+
+def _format_comparison(comparison: RecipeComparison, note: str) -> str:
     lines = [
         f"{comparison.meta['kind']} {comparison.meta['key'][:12]}{output.format_source_names(comparison.meta)}",
+        *([printable(f"note: {note}")] if note else []),
         *_difference_lines(comparison),
     ]
     return "\n".join([*lines, "", "recipe", *output.format_nested(comparison.meta["recipe"])])

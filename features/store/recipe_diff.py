@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from features.errors import StoreError
+from features.store._omitted_defaults import Defaults, recorded_defaults, restore_defaults
 from features.store.layout import ArtifactFile
 from features.store.provenance import read_metadata
 from features.store.store import Store
@@ -70,7 +71,8 @@ def compare_with_nearest(store: Store, kind: str, key: str) -> RecipeComparison:
 
 def diff_metadata(kin: Mapping[str, Any], this: Mapping[str, Any]) -> tuple[RecipeDifference, ...]:
     """Return the recipe and input differences between the metadata of two artifacts."""
-    return diff_mappings(_identity(kin), _identity(this))
+    plugins = recorded_defaults(kin, this)
+    return diff_mappings(_identity(kin, plugins), _identity(this, plugins))
 
 
 def diff_mappings(kin: Mapping[str, Any], this: Mapping[str, Any]) -> tuple[RecipeDifference, ...]:
@@ -86,9 +88,9 @@ def _metadata_distance(kin: Mapping[str, Any], this: Mapping[str, Any]) -> tuple
     return len(diff_metadata(kin, this)), kin.get("names") != this.get("names")
 
 
-def _identity(meta: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the metadata that determines the key: the recipe's fields and the inputs by role."""
-    recipe = {name: value for name, value in meta["recipe"].items() if name != "kind"}
+def _identity(meta: Mapping[str, Any], plugins: Defaults) -> dict[str, Any]:
+    """Return the metadata that determines the key: the recipe's fields, with defaults, and the inputs by role."""
+    recipe = {name: value for name, value in restore_defaults(meta["recipe"], plugins).items() if name != "kind"}
     return {**recipe, "inputs": meta["inputs"]}
 
 

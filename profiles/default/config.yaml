@@ -6,3 +6,5 @@ nolock: true
 keep-going: true
 printshellcmds: false
 show-failed-logs: true
+# Snakemake's reasons only name receipts. A dry run ends with the real ones.
+quiet: [reason]

@@ -13,6 +13,7 @@ default-resources:
   # slurm_account: lab
 # set-threads: {train_model: 16}
 
+# Snakemake adds profiles/default, which hides its reasons. A workflow that imports the pipeline keeps them.
 rerun-triggers: [mtime]
 rerun-incomplete: true
 keep-going: true

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from features.cli import main
 from tests.slurm.test_mock_cluster import SRUN, program
 from tests.support.finished_project import CHANGES, run_in_process, write_project
 from tests.support.paths import PROJECT
@@ -97,6 +98,50 @@ def shuffled(seed):
 
 def test_a_new_feature_and_a_random_change(project):
     check(["feature", shuffled(0)[0]], LOCAL)
+
+
+def summary(*options):
+    """Return the output of a dry run before and from the line that starts its table."""
+    jobs, start, rest = snakemake(*options, "--dry-run").stdout.partition("dataset v, store store\n")
+    return jobs, start + rest
+
+
+def table_and_reasons(text):
+    return re.split(r"\n.* needed, ", text)[0]
+
+
+@pytest.mark.parametrize("options", [LOCAL, pytest.param(SLURM, marks=pytest.mark.slow)])
+def test_a_dry_run_ends_with_the_table_and_reasons_of_plan(project, cluster, capsys, options):
+    CHANGES["feature code"]()
+    jobs, table = summary(*options)
+    assert "clips_batch" in jobs and "Reason:" not in jobs and "clips_batch" not in table
+    assert "\nclips: idea.py changed\ndistance: reads clips; training again\n" in table
+    assert main(["plan"]) == 0
+    assert table_and_reasons(capsys.readouterr().out) == table_and_reasons(table)
+
+
+@pytest.mark.slow
+def test_a_target_announces_only_its_own_work(project):
+    CHANGES["feature code"]()
+    CHANGES["feature"]()
+    _, table = summary("clips", *LOCAL)
+    assert dict(re.findall(r"^(\w+) +4 +0 +0 +(\d) ", table, re.MULTILINE)) == {"boxes": "0", "clips": "4"}
+    assert "clips: idea.py changed" in table and "boxes:" not in table and "distance:" not in table
+    for option in ("--dag", "--rulegraph", "--summary"):
+        assert "to do" not in snakemake(*LOCAL, "-n", option).stdout
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("options", [("--cores", 1), SLURM])
+def test_the_rules_of_another_workflow_keep_their_reasons(project, cluster, options):
+    CHANGES["feature code"]()
+    Path("Snakefile").write_text(
+        f"module vad:\n    snakefile: {str(PROJECT / 'Snakefile')!r}\n    config: config\n"
+        "use rule * from vad as vad_*\n"
+        "rule mine:\n    input: rules.vad_clips.input\n    output: touch('mine.txt')\n"
+    )
+    jobs, table = summary("mine", "--snakefile", "Snakefile", *options)
+    assert "    reason: " in jobs.partition("rule mine:")[2] and "clips: idea.py changed" in table
 
 
 @pytest.mark.slow

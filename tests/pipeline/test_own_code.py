@@ -18,6 +18,8 @@ from features.config.schema import load_config, read_config
 from features.errors import ConfigError, UserCodeError
 from features.evaluate.scores import Scores
 from features.extract.clips.segments import average_segments
+from features.pipeline._dry_run.reasons import find_reasons
+from features.pipeline._dry_run.summary import root_causes
 from features.pipeline._reporting.code_changes import code_notices
 from features.pipeline.inspection import inspect_run
 from features.pipeline.receipts import write_receipt
@@ -86,7 +88,10 @@ def stored(lab, kind, label="distance", **changes):
 
 
 def notices(lab, **changes):
-    return code_notices(inspect_run(lab.config(**{**CONFIG, **changes})))
+    """Return what `features run` prints about edits: their root causes, and the warnings."""
+    planned = inspect_run(lab.config(**{**CONFIG, **changes}), "config.yaml")
+    edits = [reason for reason in find_reasons(planned) if reason.step != "evaluate"]
+    return [*root_causes(edits), *code_notices(planned)]
 
 
 @pytest.mark.integration
@@ -115,7 +120,7 @@ def test_only_what_depends_on_an_edit_is_recomputed(idea):
     edit(".mean((0, 1))", ".max((0, 1))")
     assert (notices(idea), steps(idea)) == (["distance: idea.py changed; training again"], {"train", "score"})
     np.save("weights/mine.npy", [3.0, 2.0, 1.0])
-    assert notices(idea) == ["clips: mine.npy changed; computing again"]
+    assert notices(idea) == ["clips: mine.npy changed"]
     assert steps(idea) == {"clips", "train", "score"}
 
 

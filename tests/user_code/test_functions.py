@@ -21,9 +21,7 @@ from features.config.schema import load_config, read_config
 from features.config.stages import Stages
 from features.errors import ConfigError, UserCodeError
 from features.extract.cubes.crop import crop_bounds
-from features.pipeline._reporting.code_changes import code_notices
-from features.pipeline.inspection import inspect_run
-from tests.pipeline.test_own_code import VIDEO, edit, run, steps
+from tests.pipeline.test_own_code import VIDEO, edit, notices, run, steps
 
 IDEA = """
 import cv2
@@ -232,7 +230,7 @@ def test_an_edit_recomputes_what_depends_on_it(idea):
         ("MEDIUM", "FAST", "flow"),
     ):
         edit(old, new)
-        assert code_notices(inspect_run(idea.config(**CONFIG))) == [f"{name}: idea.py changed; computing again"]
+        assert notices(idea, **CONFIG) == [f"{name}: idea.py changed"]
         assert steps(idea, **CONFIG) == {name, "objects", "train", "score"}
     edit("    tables = []", "    tables = [1 / 0]")
     assert "boxes failed on" in run(idea, **CONFIG)[1]["bright"]

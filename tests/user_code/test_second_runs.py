@@ -122,12 +122,14 @@ def test_random_edits_kills_and_resumes_give_the_results_of_an_empty_store(loop,
 @pytest.mark.integration
 @pytest.mark.parametrize("epoch", [2, 4])
 def test_checkpoints_of_other_settings_are_set_aside(loop, caplog, epoch):
-    assert kill(loop, epoch, CONFIG) and notices(loop, **CONFIG)[0].startswith("model: resuming from work/checkpoints/")
+    assert kill(loop, epoch, CONFIG)
+    reason, notice = notices(loop, **CONFIG)
+    assert reason.endswith("never finished") and notice.startswith("model: resuming from work/checkpoints/")
     Path("hidden.txt").write_text("-1")
-    assert not notices(loop, **CONFIG) and steps(loop, **CONFIG) and weight(loop, CONFIG) == -8
+    assert notices(loop, **CONFIG) == [reason] and steps(loop, **CONFIG) and weight(loop, CONFIG) == -8
     assert "hidden.txt changed since the interrupted training read it" in caplog.text
     assert len(list(Path("work/checkpoints").glob("*/last.npy"))) == 1
-    assert "B from 1 abandoned training" in notices(loop, **CONFIG)[0]
+    assert "B from 1 abandoned training" in notices(loop, **CONFIG)[-1]
 
 
 @pytest.mark.integration

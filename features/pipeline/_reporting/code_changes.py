@@ -1,4 +1,7 @@
-"""Notices about edits: of the user's code, which is recomputed, and of files and plug-ins that no key covers."""
+"""Notices about the user's code: edits of files and plug-ins that no key covers, and likely mistakes.
+
+Edits that are recomputed are among the reasons of `features.pipeline._dry_run`.
+"""
 
 import ast
 from collections import defaultdict
@@ -11,7 +14,7 @@ import numpy as np
 
 from features._user_code.opened_files import OPENED_FILES, OPENED_STORE, changed_files
 from features._user_code.plugin_source import METADATA_FIELD, plugin_classes, plugin_name, read_source_digests
-from features._user_code.references import is_reference, split_reference
+from features._user_code.references import split_reference
 from features.config._grid import GRID, large_grid_notices, looks_like_grid
 from features.datasets.annotations.folder_annotations import format_first_few
 from features.errors import ConfigError, StoreError
@@ -19,11 +22,9 @@ from features.extract._user_code import UserCodeRecipe, opened_store_warning, re
 from features.models._user_model.fit_files import OUTPUTS
 from features.models._user_model.recipe import UserClassRecipe
 from features.pipeline._reporting.checkpoint_notices import checkpoint_notices
-from features.pipeline._training.validation_notes import validation_notices
 from features.pipeline.backend_names import own_backends
 from features.pipeline.run import Run
 from features.recipe import Recipe
-from features.store.manifest import Manifest, project_id
 from features.store.provenance import read_metadata
 from features.utils._text import and_more
 
@@ -34,10 +35,10 @@ _UNRECORDED_VERSION = "0.1.0"
 
 
 def code_notices(run: Run) -> list[str]:
-    """Return one line for each feature or model whose code has changed since it was computed, or that resumes."""
+    """Return the warnings about the user's code, and a line for each training that resumes."""
     large_grids = large_grid_notices(stage.grid for stage in run.stages.models)
-    changes = [*untrained_model_notices(run), *_edits(run), *validation_notices(run)]
-    return [*changes, *reuse_warnings(run), *checkpoint_notices(run), *_grid_notices(run), *large_grids]
+    warnings = [*untrained_model_notices(run), *reuse_warnings(run)]
+    return [*warnings, *checkpoint_notices(run), *_grid_notices(run), *large_grids]
 
 
 def untrained_model_notices(run: Run) -> list[str]:
@@ -145,61 +146,6 @@ def _stored_by_own_code(run: Run) -> Iterator[tuple[str, UserCodeRecipe, list[tu
 def _some_keys(run: Run, name: str) -> list[str]:
     rows = np.flatnonzero(run.present[name])
     return [run.keys[name][row] for row in rows[:: -(-len(rows) // CHECKED_ARTIFACTS) or 1]]
-
-
-def _edits(run: Run) -> Iterator[str]:
-    features = {name: part for name, recipe in run.stages.features.items() if (part := _user_part(recipe.content()))}
-    models = {stage.label: part for stage in run.stages.models if (part := _user_part(stage.recipe.content()))}
-    if not features and not models:
-        return
-    project = project_id(Path.cwd())
-    own = (root for root in run.store.roots() if root.project == project and run.called in root.datasets)
-    manifests = sorted(own, key=lambda root: -root.time)
-    for name, part in features.items():
-        if run.missing(name).any() and (changed := _changes(part, [_features(root).get(name) for root in manifests])):
-            yield f"{name}: {changed}; computing again"
-    for label, part in models.items():
-        changed = _changes(part, [root.frozen.get("models", {}).get(label) for root in manifests])
-        stage = run.stages.model(label)
-        if changed and not (
-            run.videos.known[run._rows_in_key(stage)].all() and run.store.has("model", run.model_key(stage))
-        ):
-            yield f"{label}: {changed}; training again"
-        elif changed and not run.store.has("scores", run.scores_key(stage)):
-            yield f"{label}: {changed}; scoring again"
-
-
-def _features(manifest: Manifest) -> dict[str, Any]:
-    recipes = manifest.frozen.get("features", [])
-    return dict(zip(manifest.frozen.get("names") or [recipe.get("kind") for recipe in recipes], recipes, strict=False))
-
-
-def _user_part(content: Any) -> Mapping[str, Any] | None:
-    """Return the parameters of the user's function or class in a recipe's content, if it has one."""
-    if not isinstance(content, Mapping) or not isinstance(parameters := content.get("parameters"), Mapping):
-        return None
-    if is_reference(content.get("backend")):
-        return parameters
-    # The flow of any other feature is an input, which has its own notice.
-    nested = ("flow",) if content.get("kind") == "motion" else ("source", "model", "detector", "look")
-    return next(filter(None, (_user_part(parameters.get(name)) for name in nested)), None)
-
-
-def _changes(now: Mapping[str, Any], earlier: list[Any]) -> str:
-    """Say which files and options differ from the latest of the `earlier` recipes; "" if there are none."""
-    before = next(filter(None, map(_user_part, earlier)), None)
-    if before is None:
-        return ""
-    changed = _differing(before.get("code", {}), now["code"])
-    options, contents = _differing(before.get("options", {}), now["options"]), before.get("contents", {})
-    # With the same options, a file joins the key without an edit: after an upgrade, or once the code stops writing.
-    joined = [] if options else [file for file in now.get("contents", {}) if file not in contents]
-    changed += [file for file in _differing(contents, now.get("contents", {})) if file not in joined]
-    if now["weights"] and now["weights"]["sha256"] != (before.get("weights") or {}).get("sha256"):
-        changed.append(now["weights"]["name"])
-    changed += [f"option {name}" for name in options]
-    phrases = [f"{', '.join(changed)} changed"] if changed else []
-    return " and ".join(phrases + ([f"the key now covers {', '.join(joined)}"] if joined else []))
 
 
 def _differing(before: Mapping[str, Any], now: Mapping[str, Any]) -> list[str]:

@@ -4,7 +4,6 @@ from collections.abc import Iterable, Sequence
 
 from features.config.stages import ModelStage
 from features.datasets._splits import says_validation_is_unused
-from features.datasets.annotations.folder_annotations import format_first_few
 from features.evaluate._caveats import SEEN_IN_TRAINING
 from features.pipeline._training.validation_videos import VALIDATION_SOURCES, wants_validation
 from features.pipeline.run import Run
@@ -20,18 +19,6 @@ def withheld_warning(run: Run, stage: ModelStage) -> str:
         f"fit gets {given}, since {'the others' if offered else 'the validation videos'} are also test videos; "
         "put different videos into val/ and test/"
     )
-
-
-def validation_notices(run: Run) -> list[str]:
-    """Name the models that train again only because their optional `validation` is now filled."""
-    labels = [
-        stage.label
-        for stage in run.stages.models
-        if (rows := run._offered_rows(stage)) and run.store.has("model", run._model_key_with(stage, []))
-        if not (run.videos.known[rows].all() and run.store.has("model", run.model_key(stage)))
-    ]
-    reason = "fit now gets validation videos, and the stored model got none; training again"
-    return [f"{format_first_few(labels)}: {reason}"] if labels else []
 
 
 def validation_sources(run: Run, stage: ModelStage) -> list[str]:

@@ -1,0 +1,147 @@
+"""The text of a plan: in full for a dry run, and in brief for the start of a real one."""
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+
+import numpy as np
+
+from features.datasets.annotations.folder_annotations import format_first_few
+from features.pipeline._dry_run.comparison import Reason
+from features.pipeline._dry_run.reasons import find_reasons
+from features.pipeline._dry_run.table import Row, forecast_rows, format_rows, remaining_work
+from features.pipeline._reporting.code_changes import code_notices
+from features.pipeline._training.validation_notes import without_unused_notes
+from features.pipeline.checks._label_lengths import label_warnings
+from features.pipeline.checks.required_weights import describe_missing_weights, required_weights
+from features.pipeline.estimates._advice import cheaper_choices, feature_notes, is_long_run, unread_work
+from features.pipeline.estimates.forecast import Forecast
+from features.pipeline.estimates.sizes import _scratch_bytes, free_bytes
+from features.pipeline.estimates.steps import StepsEstimate, estimate_steps
+from features.pipeline.run import Run
+from features.utils.formatting import format_count, format_duration, format_rough_duration, format_size, printable
+
+# More models than this with one reason, as in a grid, share a line.
+MAX_EQUAL_LINES = 5
+MAX_ROOT_CAUSES = 3
+REPEATED_STEPS = {"train": "training again", "score": "scoring again"}
+
+
+def format_table_and_reasons(run: Run, rows: Sequence[Row], reasons: Sequence[Reason], free: int) -> list[str]:
+    """Return the lines of the table, the reasons, and the needed and `free` bytes."""
+    stores = ", ".join(map(str, run.config.store))
+    lines = [f"dataset {run.called}, store {stores}", "", format_rows(rows), ""]
+    if reasons:
+        lines += [*reason_lines(reasons), ""]
+    needed = sum(row["bytes"] for row in rows)
+    return [*lines, f"{format_size(needed)} needed, {format_size(free)} free"]
+
+
+def reason_lines(reasons: Sequence[Reason]) -> list[str]:
+    """Return one line for each reason."""
+    models: dict[str, list[str]] = defaultdict(list)
+    for reason in reasons:
+        if reason.step in REPEATED_STEPS:
+            models[describe(reason)].append(reason.name)
+    lines = []
+    for reason in reasons:
+        text = describe(reason)
+        is_shared = reason.step in REPEATED_STEPS and len(models[text]) > MAX_EQUAL_LINES
+        lines.append(f"{format_first_few(models[text]) if is_shared else reason.name}: {text}")
+    return [*map(printable, dict.fromkeys(lines))]
+
+
+def describe(reason: Reason) -> str:
+    """Format a reason without its name. A model's says whether it is trained again or only scores."""
+    reads = [f"reads {', '.join(reason.reads)}"] if reason.reads else []
+    return "; ".join([*reads, *reason.causes, *_repeated_step(reason)])
+
+
+def _repeated_step(reason: Reason) -> list[str]:
+    is_repeated_model = reason.repeated and reason.step in REPEATED_STEPS
+    return [REPEATED_STEPS[reason.step]] if is_repeated_model else []
+
+
+def root_causes(reasons: Sequence[Reason]) -> list[str]:
+    """Return one line that names each cause once, without the work that merely follows from it; none if none."""
+    affected: dict[str, list[str]] = defaultdict(list)
+    for reason in reasons:
+        for cause in reason.causes:
+            affected[cause].append(reason.name)
+    causes_by_group: dict[tuple[str, ...], list[str]] = defaultdict(list)
+    for cause, names in affected.items():
+        causes_by_group[tuple(names)].append(cause)
+    steps = {reason.name: tuple(_repeated_step(reason)) for reason in reasons}
+    phrases = []
+    for group, causes in causes_by_group.items():
+        has_common_step = len({steps[name] for name in group}) == 1
+        step = steps[group[0]] if has_common_step else ()
+        phrases.append(f"{format_first_few(group)}: {'; '.join([*causes, *step])}")
+    line = ". ".join(phrases[:MAX_ROOT_CAUSES])
+    if len(phrases) > MAX_ROOT_CAUSES:
+        line += ". `features plan` shows the other reasons"
+    return [printable(line)] if line else []
+
+
+def cost_notes(forecast: Forecast, rows: Sequence[Row]) -> Iterator[str]:
+    """Yield the lines below the table: further costs, and advice."""
+    run = forecast.run
+    for label, size in _scratch_bytes(run, forecast.footage.videos).items():
+        yield f"training {label} needs a temporary file of about {format_size(size)} in {run.config.work}"
+    if unknown := int(np.count_nonzero(~run.videos.known)):
+        indexing = format_duration(remaining_work(forecast, "index")["seconds"])
+        yield f"{format_count(unknown, 'video is', 'videos are')} not indexed yet, which takes about {indexing}"
+    if any(row["to_do"] and not row["measured"] for row in rows):
+        yield "~ estimated from frame size and codec; this recipe has not been timed on this machine yet"
+    for row in rows:
+        if row["cores"]:
+            yield f"{row['feature']}: a GPU needs {format_count(row['cores'], 'core')} to stay busy"
+    if run.stages.models:
+        yield f"models: {', '.join(stage.label for stage in run.stages.models)}"
+    steps = estimate_steps(forecast)
+    if steps.seconds:
+        yield f"models, report and start-up: about {format_rough_duration(steps.seconds)}{_untimed(steps)}"
+        yield from (f"  training {label}: ~{format_duration(seconds)}" for label, seconds in steps.training.items())
+    yield from advice(forecast, steps)
+    yield from map(printable, label_warnings(run))
+
+
+def full_summary(forecast: Forecast, reasons: Sequence[Reason]) -> str:
+    """Format the table of stored and remaining work, with reasons, notes and warnings below it."""
+    rows = list(forecast_rows(forecast))
+    lines = format_table_and_reasons(forecast.run, rows, reasons, free_bytes(forecast.run.config.store[0]))
+    return "\n".join([*lines, *cost_notes(forecast, rows), *_warnings(forecast.run)])
+
+
+def brief_summary(forecast: Forecast) -> str:
+    """Summarise a plan in one line, and its root causes in a second. Advice and warnings add lines."""
+    run = forecast.run
+    rows = [row for row in forecast_rows(forecast) if row["to_do"]]
+    steps = estimate_steps(forecast)
+    seconds = sum(row["seconds"] for row in rows) + steps.seconds + remaining_work(forecast, "index")["seconds"]
+    cost = f"about {format_rough_duration(seconds)} of work{_untimed(steps)}"
+    if rows:
+        size = format_size(sum(row["bytes"] for row in rows))
+        work = f"computing {', '.join(row['feature'] for row in rows)} ({cost}, {size})"
+    else:
+        work = f"no features to compute ({cost})" if steps.seconds else "no features to compute"
+    first = printable(f"{run.called}: {format_count(len(run.videos), 'video')}, {work}")
+    return "\n".join([first, *root_causes(find_reasons(run)), *advice(forecast, steps, brief=True), *_warnings(run)])
+
+
+def advice(forecast: Forecast, steps: StepsEstimate, brief: bool = False) -> list[str]:
+    """Return the notes, led by the saving that keeps all results. If `brief`, savings are named only for a long run."""
+    unread = () if brief and not is_long_run(forecast, steps) else unread_work(forecast)
+    return [*unread, *feature_notes(forecast), *cheaper_choices(forecast, steps)]
+
+
+def _untimed(steps: StepsEstimate) -> str:
+    return f" plus the time of {' and '.join(steps.untimed)}" if steps.untimed else ""
+
+
+def _warnings(run: Run) -> list[str]:
+    lines = [f"skipping model {label}: {reason}" for label, reason in run.stages.skipped.items()]
+    lines += map(printable, code_notices(run))
+    lines += map(printable, without_unused_notes(run, getattr(run.dataset, "input_warnings", list)()))
+    if missing := required_weights(run):
+        lines.append(f"before a run, {describe_missing_weights(missing, run.config)}")
+    return lines

@@ -1,0 +1,55 @@
+"""The table of stored and remaining work: one row per feature, with its estimated time and size."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+import numpy as np
+
+from features.pipeline.estimates.forecast import Forecast
+from features.utils._text import align_columns
+from features.utils.formatting import format_duration, format_size
+
+HEAD = ("feature", "videos", "stored", "failed", "to do", "frames", "time", "size")
+COUNTS = ("feature", "videos", "there", "failed", "to_do", "frames")
+
+Row = Mapping[str, Any]
+
+
+def forecast_rows(forecast: Forecast) -> Iterator[dict[str, Any]]:
+    """Yield one row per feature with its video counts and its estimated time and size."""
+    run = forecast.run
+    for name, recipe in run.stages.features.items():
+        yield {
+            "feature": name,
+            "videos": len(run.videos),
+            "there": int(np.count_nonzero(run.present[name])),
+            "failed": len(run.failed[name]),
+            **remaining_work(forecast, name),
+            "bytes": forecast.stored_bytes(name),
+            "cores": forecast.rates.cores(recipe),
+        }
+
+
+def remaining_work(forecast: Forecast, rule: str) -> dict[str, Any]:
+    """Return the videos, sampled frames and seconds that a rule has left, and whether its speed was measured."""
+    wanted = forecast.wanted[rule]
+    return {
+        "to_do": int(np.count_nonzero(wanted)),
+        "frames": int(forecast.frames(rule)[wanted].sum()),
+        "seconds": float(forecast.seconds(rule)[wanted].sum()),
+        "measured": forecast.measured(rule),
+    }
+
+
+def format_rows(rows: Sequence[Row]) -> str:
+    """Format the table. A column is right-aligned if all its cells start with a digit."""
+    cells = [[*(str(row[name]) for name in COUNTS), _format_time(row), format_size(row["bytes"])] for row in rows]
+    columns = enumerate(zip(*cells, strict=True))
+    numeric = [index for index, column in columns if all(cell[:1].isdigit() for cell in column)]
+    return "\n".join(align_columns([HEAD, *cells], right=numeric))
+
+
+def _format_time(row: Row) -> str:
+    """Format a row's estimated duration, prefixed with "~" unless it is based on a measured speed."""
+    is_modelled = row["to_do"] and not row["measured"]
+    return ("~" if is_modelled else "") + format_duration(row["seconds"])
