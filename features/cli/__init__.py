@@ -32,7 +32,7 @@ from features.utils.urls import redact
 GROUPS = {
     "run": {
         "run": "extract features, train and evaluate models, and write a report",
-        "plan": "estimate the time and disk space of a run without computing anything",
+        "plan": "show what a run would compute, why, and its time and disk space",
         "runs": "print the results table of runs as text, CSV or LaTeX, or compare two runs",
         "weights": "list, download and check pretrained weights",
         "ls": "list the datasets, videos and features in a store",

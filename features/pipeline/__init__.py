@@ -3,7 +3,7 @@
 Start with `run_loader`, which turns a config into a `run`, and `planner`, which divides its missing work into jobs.
 
 - What exists: `run`, `videos`, `sources`, `provisional_index`, `inspection`, `manifest`, `evaluation_key`.
-- Before a run: `checks`, `estimates`, and `_get_data` for a dataset's files.
+- Before a run: `checks`, `estimates`, `_dry_run` for its cost and reasons, and `_get_data` for a dataset's files.
 - The plan: `plan` is the file that jobs read; `dependencies`, `segment_jobs` and `_planning` shape its DAG.
 - Snakemake: `workflow` is what the rules call, with `_snakemake`, `snakemake_config`, `job_resources`, `job_labels` and
   `backend_names`. `launcher` starts it for `features run`, unless `_direct` can run the jobs in a row.
