@@ -119,9 +119,10 @@ def search(
         else:
             left_out.append(f"{dataset}/{video}")
     if not by_key:
+        hint = library._project_hint(lambda root: any(THINGS in kinds for kinds in root.features.values()))
         raise NotStored(
             "no video can be searched yet; run `features run VIDEOS --search`, or add 'things: siglip' under "
-            "'features' in the config"
+            f"'features' in the config{hint}"
         )
     network = _embedding_model(library, next(iter(by_key)), weights)
     query = l2_normalise(network.sentence_vectors([sentence], "cpu"))[0]

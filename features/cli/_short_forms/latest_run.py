@@ -28,9 +28,10 @@ def select_videos(args: argparse.Namespace) -> tuple[Library, list[tuple[str, st
     elif run := _latest_run(args):
         library, names, config = _open_run(args, run), list(run.datasets), partial(_config_of, args, run)
     else:
+        hint = open_project(args)._project_hint(lambda root: has_result(root, args.what)) if _has_store(args) else ""
         raise ConfigError(
             f"no run of this project has {args.what}; specify the videos whose {args.what} to export, e.g. plaza/test; "
-            "`features ls` lists them"
+            f"`features ls` lists them{hint}"
         )
     return library, [pair for name in names for pair in stores.select_videos(library, name)], cache(config)
 
@@ -82,11 +83,15 @@ def _dataset_name(args: argparse.Namespace, project: Library, name: str) -> str:
 
 def _latest_run(args: argparse.Namespace, name: str = "") -> Manifest | None:
     """Return the manifest of the project's latest run that has what is exported, and the named dataset, if any."""
-    if not any((store / "format").exists() for store in stores.store_paths(args)):
+    if not _has_store(args):
         return None
     library, names = _open_named(args, [name] if name else [])
     runs = [root for root in library.roots if _is_run(root) and (args.project or own_project(root))]
     return next((root for root in runs if has_result(root, args.what) and {*names} <= {*root.datasets}), None)
+
+
+def _has_store(args: argparse.Namespace) -> bool:
+    return any((store / "format").exists() for store in stores.store_paths(args))
 
 
 def _open_run(args: argparse.Namespace, run: Manifest) -> Library:

@@ -74,7 +74,8 @@ def split_video_name(library: Library, name: str) -> tuple[str, str]:
     matches = [dataset for dataset in library.datasets() if name.startswith(f"{dataset}/")]
     if not matches:
         available = ", ".join(library.datasets()) or "none"
-        raise NotStored(f"{name!r} does not start with a dataset in {library.store}; available: {available}")
+        hint = library._project_hint(lambda root: any(f"{name}/".startswith(f"{each}/") for each in root.datasets))
+        raise NotStored(f"{name!r} does not start with a dataset in {library.store}; available: {available}{hint}")
     dataset = max(matches, key=len)
     return dataset, name[len(dataset) + 1 :]
 
@@ -89,9 +90,11 @@ def select_videos(library: Library, name: str) -> list[tuple[str, str]]:
     videos = library.videos(dataset)
     matches = [video for video in videos if not prefix or video == prefix or video.startswith(f"{prefix}/")]
     if not matches:
-        raise NotStored(
-            f"no video {prefix!r} in {dataset}; `{shell_command('features ls', dataset)}` lists {len(videos)} in total"
+        hint = library._project_hint(
+            lambda root: any(f"{video}/".startswith(f"{prefix}/") for video in root.datasets.get(dataset, ()))
         )
+        listing = shell_command("features ls", dataset)
+        raise NotStored(f"no video {prefix!r} in {dataset}; `{listing}` lists {len(videos)} in total{hint}")
     return [(dataset, video) for video in matches]
 
 

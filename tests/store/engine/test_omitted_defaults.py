@@ -14,9 +14,11 @@ from pydantic import BaseModel, Field
 
 import features
 from features import registry
+from features.cli.shared.stores import select_videos
 from features.config.resolve import resolve
 from features.config.schema import read_config
 from features.errors import NotStored, StoreError
+from features.exchange.search import search
 from features.extract.flow.dis import DisRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.recipe import Recipe
@@ -152,13 +154,15 @@ def test_errors_name_the_project_that_has_the_item(store: Store, tmp_path: Path)
     with_variants(store, dis())
     put(store, key_of(1), recipe=dis(stabilise=True))
     theirs, source = make_manifest(tmp_path / "theirs", "a.yaml", key_of(1)), key_of("clip")
-    more = {"flow": {source: key_of(1), key_of("new"): key_of(2)}, "boxes": {source: key_of(3)}}
+    more = {"flow": {source: key_of(1), key_of("new"): key_of(2)}, "things": {source: key_of(3)}}
     videos = {"test/1": source, "test/2": key_of("new")}
     named = {"model": {"lobby/knn": key_of(4)}}
     write(store, replace(theirs, datasets={"lobby": videos}, features={"lobby": more}, named=named))
     library = features.open(store.path)
     for ask in (
-        lambda: library.read("lobby", "test/1", "boxes"),
+        lambda: library.read("lobby", "test/1", "things"),
+        lambda: search(library, "a bicycle"),
+        lambda: select_videos(library, "lobby/test/2"),
         lambda: library.read("lobby", "test/2", "flow"),
         lambda: library.read(*VIDEO, recipe={"stabilise": True}),
         lambda: library.read_named("lobby/knn", "model"),
