@@ -68,7 +68,8 @@ class _ArrayBuffer:
             part = stored[: self._chunk_rows - self._pending_rows]
             stored = stored[len(part) :]
             # Copy buffered rows, because the caller may reuse its array.
-            self._pending.append(part if len(part) == self._chunk_rows else part.copy())
+            is_whole_chunk = len(part) == self._chunk_rows
+            self._pending.append(part if is_whole_chunk else part.copy())
             self._pending_rows += len(part)
             if self._pending_rows == self._chunk_rows:
                 self.flush(out)
@@ -85,7 +86,8 @@ class _ArrayBuffer:
             rows = self._pending[0] if len(self._pending) == 1 else np.concatenate(self._pending)
             out.write(self.spec.name, self._written, rows)
             self._written += self._pending_rows
-            self._pending, self._pending_rows = [], 0
+            self._pending = []
+            self._pending_rows = 0
 
 
 class ArtifactWriter:
@@ -100,7 +102,9 @@ class ArtifactWriter:
     """
 
     def __init__(self, out: "FormatWriter", key: str, kind: str, header: Mapping[str, Any]) -> None:
-        self.key, self.kind, self.spent = key, kind, 0.0
+        self.key = key
+        self.kind = kind
+        self.spent = 0.0
         self._out = out
         self._header = dict(header)
         self._arrays: dict[str, _ArrayBuffer] = {}
@@ -151,18 +155,30 @@ class ArtifactWriter:
         Raises:
             Damaged: The source is corrupt.
         """
-        rows, array = source.raw(name), self._arrays[name]
-        step = chunk_shape(array.spec)[0]
-        reusable = step == 1 and hasattr(self._out, "write_encoded") and str(source.address).endswith(SUFFIXES["zarr"])
-        reusable = reusable and rows.spec.chunk_rows == 1  # an earlier version may have written larger chunks
-        if reusable:
-            reader, out = cast("ZarrReader", source.reader), cast("ZarrWriter", self._out)
-            decode = map if is_remote(source.address) else out._map_in_threads  # threads can share only a local file
-            for number, row in enumerate(decode(lambda start: rows[start : start + 1], range(len(rows)))):
-                array.append_encoded(row, reader.encoded_row(name, number), out)
-        else:
-            for start in range(0, len(rows), step):
-                array.append(rows[start : start + step], self._out)
+        rows = source.raw(name)
+        array = self._arrays[name]
+        chunk_rows = chunk_shape(array.spec)[0]
+        both_zarr = self._is_zarr and str(source.address).endswith(SUFFIXES["zarr"])
+        # An earlier version may have written larger chunks.
+        if both_zarr and chunk_rows == 1 and rows.spec.chunk_rows == 1:
+            self._copy_encoded(source, name)
+            return
+        for start in range(0, len(rows), chunk_rows):
+            array.append(rows[start : start + chunk_rows], self._out)
+
+    def _copy_encoded(self, source: "Artifact", name: str) -> None:
+        """Copy an array's compressed chunks. Its rows are decoded only for the checksums and statistics."""
+        rows = source.raw(name)
+        reader = cast("ZarrReader", source.reader)
+        out = cast("ZarrWriter", self._out)
+        map_rows = map if is_remote(source.address) else out._map_in_threads  # threads can share only a local file
+        decoded = map_rows(lambda start: rows[start : start + 1], range(len(rows)))
+        for number, row in enumerate(decoded):
+            self._arrays[name].append_encoded(row, reader.encoded_row(name, number), out)
+
+    @property
+    def _is_zarr(self) -> bool:
+        return hasattr(self._out, "write_encoded")  # importing the writer's class would load its codecs
 
     @contextmanager
     def _ending_threads(self) -> Iterator[None]:
@@ -170,8 +186,8 @@ class ArtifactWriter:
         try:
             yield
         except BaseException:
-            if hasattr(self._out, "_end_threads"):
-                self._out._end_threads()
+            if self._is_zarr:
+                cast("ZarrWriter", self._out)._end_threads()
             raise
 
     def credit(self, meta: Mapping[str, Any]) -> None:
@@ -340,10 +356,12 @@ class Artifact:
         """
         if self._closed:
             raise StoreError(f"{self.address} is closed; read from it inside the with block")
-        if self._reader is None or self._pid != os.getpid():
+        was_forked = self._pid != os.getpid()
+        if self._reader is None or was_forked:
             self._close_reader()
             with self.naming_damage():
-                self._reader, self._pid = _open_reader(self.address), os.getpid()
+                self._reader = _open_reader(self.address)
+                self._pid = os.getpid()
                 self._check(self._reader.metadata)
             if self._small_caches and hasattr(self._reader, "_limit_caches"):
                 self._reader._limit_caches()
@@ -399,7 +417,8 @@ class Artifact:
     @property
     def _readable_names(self) -> tuple[str, ...]:
         """The stored arrays, and the one that is decoded from them."""
-        return ("frames", *self.names) if self.kind == "frames" and "data" in self.names else self.names
+        has_jpeg_frames = self.kind == "frames" and "data" in self.names
+        return ("frames", *self.names) if has_jpeg_frames else self.names
 
     def __getitem__(self, name: str) -> LazyArray:
         """Open an array in physical units.
@@ -471,24 +490,25 @@ class Artifact:
         return ResizedArray(array) if may_be_resized and array.spec.read_size else array
 
     def _close_reader(self) -> None:
-        reader, self._reader = self._reader, None
+        reader = self._reader
+        self._reader = None
         if reader is not None:
             reader.close()
 
     def _check(self, meta: Mapping[str, Any]) -> None:
         """Reject a file that has a newer format version, or whose key and kind do not match its name."""
-        version, identity = meta.get("format_version"), (str(meta.get("key")), str(meta.get("kind")))
+        version = meta.get("format_version")
         if isinstance(version, int) and version > RESIZED_FORMAT_VERSION:
             self._close_reader()
             raise Newer(
                 f"{self.address} has format version {version}, but only versions up to {RESIZED_FORMAT_VERSION} "
                 "are supported; update vad-features"
             )
-        if parse_artifact_name(self.address) not in (None, identity):
+        key, kind = str(meta.get("key")), str(meta.get("kind"))
+        if parse_artifact_name(self.address) not in (None, (key, kind)):
             self._close_reader()
             raise Damaged(
-                f"{self.address} contains {identity[1]} {identity[0][:12]}, which does not match its name; "
-                f"run `features verify`"
+                f"{self.address} contains {kind} {key[:12]}, which does not match its name; run `features verify`"
             )
 
 

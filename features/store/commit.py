@@ -187,7 +187,8 @@ def _publish(disk: Disk, temporary: Path, final: Path) -> None:
         try:
             disk.link(temporary, final)
         except FileExistsError:
-            if final.is_symlink() and not final.exists():  # a dangling symlink is not an artifact
+            is_dangling_link = final.is_symlink() and not final.exists()
+            if is_dangling_link:
                 disk.replace(temporary, final)
         except OSError as error:
             # A network file system may create the link but lose the reply. The link count reveals this.

@@ -43,7 +43,8 @@ class DisBackend(GrayBackend):
 
     def algorithm(self) -> Any:
         """Create a `DISOpticalFlow` with the recipe's preset."""
-        algorithm = cv2.DISOpticalFlow.create(getattr(cv2, f"DISOPTICAL_FLOW_PRESET_{self.recipe.quality.upper()}"))
+        preset = getattr(cv2, f"DISOPTICAL_FLOW_PRESET_{self.recipe.quality.upper()}")
+        algorithm = cv2.DISOpticalFlow.create(preset)
         if self.recipe.finest_scale is not None:
             algorithm.setFinestScale(self.recipe.finest_scale)
         return algorithm

@@ -72,18 +72,24 @@ class Extraction:
         self, config: Config, stages: Stages, name: str, threads: int, differences: bool | Collection[str] = False
     ) -> None:
         disable_telemetry()
-        self.stages, self.name = stages, name
+        self.stages = stages
+        self.name = name
         self.recipe = stages.feature(name)
         self.store: Store = open_store(config)
         self.scans: ScanCache = scan_cache_for(config, self.store)
-        threads = min(threads, MAX_BLOCK_THREADS) if stages.threaded(name) else threads
-        self.threads = self.decoding = threads
-        self.machine = configure_machine(config.device if self.recipe.uses_gpu else "cpu", threads)
+        if stages.threaded(name):
+            threads = min(threads, MAX_BLOCK_THREADS)
+        self.threads = threads
+        self.decoding = threads
+        device = config.device if self.recipe.uses_gpu else "cpu"
+        self.machine = configure_machine(device, threads)
         # The user's code may change the working folder while a thread reads ahead.
         self._work_folder = config.work.absolute()
-        self.reader, self.checksum_cache = config.reader, self._work_folder / "frame-checksums"
+        self.reader = config.reader
+        self.checksum_cache = self._work_folder / "frame-checksums"
         self.storing = 0.0
-        self._lock, self._fallbacks = Lock(), 0
+        self._lock = Lock()
+        self._fallbacks = 0  # networks that ended up on the CPU; known only once `extractor` is loaded
         self._differences = differences
         self._opened_early: dict[str, tuple[OpenVideo, ExitStack]] = {}
 
@@ -115,7 +121,8 @@ class Extraction:
         values that violate the feature's invariants.
         """
         with self.open(video, index) as opened:
-            extractor, source = self.loaded_extractor(), opened.source
+            extractor = self.loaded_extractor()
+            source = opened.source
             with (
                 self.create(opened, into) as out,
                 plugins_on(self.machine.device, self.recipe),
@@ -128,9 +135,13 @@ class Extraction:
     @contextmanager
     def open(self, video: Video, index: VideoIndex) -> Iterator[OpenVideo]:
         """Open a video's stored inputs. Raises Transient if its files differ from the index."""
-        opened, stack = self._opened_early.pop(video.id, (None, ExitStack()))
-        with stack:
-            yield opened or self._open(video, index, stack)
+        if video.id in self._opened_early:
+            opened, stack = self._opened_early.pop(video.id)
+            with stack:
+                yield opened
+        else:
+            with ExitStack() as stack:
+                yield self._open(video, index, stack)
 
     def _read_ahead(self, video: Video, index: VideoIndex) -> None:
         """Open a video before its turn, and start on its first batch for the user's clip function."""
@@ -148,18 +159,27 @@ class Extraction:
             stack.close()
 
     def _open(self, video: Video, index: VideoIndex, stack: ExitStack) -> OpenVideo:
-        watch = FileWatch([video.path, *(path for role in self.recipe.roles for path in files_of(video.files, role))])
-        if not (is_unchanged(video.path, index) or has_digest(self.scans, video, index.digest)):
+        """Derive a video's key from its files as they are now, and open its inputs on `stack`."""
+        precomputed = [path for role in self.recipe.roles for path in files_of(video.files, role)]
+        watch = FileWatch([video.path, *precomputed])
+        matches_index = is_unchanged(video.path, index) or has_digest(self.scans, video, index.digest)
+        if not matches_index:
             raise file_changed_error(video.path)
         files = video_input_digests(video, file_digests(self.scans, video, self.stages.roles))
-        keys = self.stages.keys(index.digest, files, index.rate, bool(index.gaps), video.id)
-        inputs = self.stages.inputs(self.name, index.digest, files, keys, index.rate, bool(index.gaps), video.id)
-        legacy_key = artifact_key(
-            self.recipe.digest, [key for role, key in inputs.items() if role not in ("times", "gaps")]
-        )
-        if legacy_key != keys[self.name] and self.store.has(self.recipe.kind, legacy_key):
+        has_gaps = bool(index.gaps)
+        keys = self.stages.keys(index.digest, files, index.rate, has_gaps, video.id)
+        inputs = self.stages.inputs(self.name, index.digest, files, keys, index.rate, has_gaps, video.id)
+        key = keys[self.name]
+        self._log_if_corrected(video, key, inputs)
+        source = self._input(video, index, keys, stack)
+        return OpenVideo(source, key=key, inputs=inputs, watch=watch)
+
+    def _log_if_corrected(self, video: Video, key: str, inputs: Mapping[str, str]) -> None:
+        """Explain why a video is computed again if the store has it from before timestamps entered keys."""
+        without_timing = [value for role, value in inputs.items() if role not in ("times", "gaps")]
+        legacy_key = artifact_key(self.recipe.digest, without_timing)
+        if legacy_key != key and self.store.has(self.recipe.kind, legacy_key):
             LOGGER.info("%s: an earlier version used wrong timestamps for its %s; recomputing", video.id, self.name)
-        return OpenVideo(self._input(video, index, keys, stack), keys[self.name], inputs, watch)
 
     @contextmanager
     def create(self, video: OpenVideo, into: Store) -> Iterator[ArtifactWriter]:
@@ -192,10 +212,13 @@ class Extraction:
 
     def _input(self, video: Video, index: VideoIndex, keys: Mapping[str, str], stack: ExitStack) -> VideoInput:
         """Build the extractor's input for a video, opening its upstream features and stored frames on `stack`."""
-        read = self.stages.reads(self.name).items()
-        upstream = {kind: stack.enter_context(self.store.open(kind, keys[name])) for kind, name in read}
+        upstream = {
+            kind: stack.enter_context(self.store.open(kind, keys[name]))
+            for kind, name in self.stages.reads(self.name).items()
+        }
         stored = None
-        if self.recipe.kind != "frames" and "frames" in keys and self.store.has("frames", keys["frames"]):
+        may_read_stored_frames = self.recipe.kind != "frames" and "frames" in keys
+        if may_read_stored_frames and self.store.has("frames", keys["frames"]):
             stored = stack.enter_context(self.store.open("frames", keys["frames"]))
         source = VideoInput(
             video,
@@ -209,8 +232,15 @@ class Extraction:
         )
         frames = self.stages.recipes["frames"]
         assert isinstance(frames, FramesRecipe)
-        wanted = self._differences if isinstance(self._differences, bool) else video.id in self._differences
         # With JPEG frames, the decoded pixels are not those that models and baselines get.
-        if not wanted or video.split != "test" or (frames.needed and stored is None):
-            return source
-        return DifferencedVideo.of(source, frames, self._work_folder)
+        has_final_pixels = stored is not None or not frames.needed
+        if self._notes_differences(video) and has_final_pixels:
+            return DifferencedVideo.of(source, frames, self._work_folder)
+        return source
+
+    def _notes_differences(self, video: Video) -> bool:
+        if video.split != "test":
+            return False
+        if isinstance(self._differences, bool):
+            return self._differences
+        return video.id in self._differences

@@ -3,7 +3,7 @@
 import shutil
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -12,6 +12,7 @@ import numpy as np
 from features.config.stages import ModelStage
 from features.errors import StoreError, UserCodeError
 from features.evaluate.scores import Scores
+from features.extract.feature import Machine
 from features.extract.runtime._gpu_order import device_of_run
 from features.extract.runtime._own_code import plugins_on
 from features.extract.runtime.devices import configure_machine
@@ -65,30 +66,36 @@ def train_model(job: Job) -> Receipt:
     run = open_job_run(job)
     stage = run.stages.model(job.name)
     key = run.model_key(stage)
-    resume = job.plan.config.work / "checkpoints" / key
+    checkpoint_folder = job.plan.config.work / "checkpoints" / key
+
+    training = run.trained_on(stage)
+    _require_any(training, run.trained_splits(stage), labelled=stage.recipe.taught == "pixels")
+    is_supervised = bool(stage.recipe.taught)
+    other_inputs: dict[str, str | list[str]] = {}
+    if is_supervised:
+        other_inputs["annotations"] = run.annotations_digest(stage, training.used)
+    other_inputs |= _metadata_inputs(run, stage, training)
+
+    validation = run._validated_on(stage)
+    if validation.total:
+        _require_working_features(job, run, stage, validation)
+        require_artifacts(run, validation, stage.reads.values())
+        other_inputs["validation"] = run._validation_digest(stage)
 
     def train(model: Model[Any], videos: Sequence[Features], out: ArtifactWriter) -> None:
         warn_of_missed_people(run)
         if warning := withheld_warning(run, stage):
             LOGGER.warning("%s: %s", stage.label, warning)
-        make_folder(resume)
-        validation = [_open_validation_video(run, row, stage) for row in validated.used]
-        model.train([*videos, *validation], out, resume, LOGGER.info)
-        if validation:
+        make_folder(checkpoint_folder)
+        validation_videos = [_open_validation_video(run, row, stage) for row in validation.used]
+        model.train([*videos, *validation_videos], out, checkpoint_folder, LOGGER.info)
+        if validation_videos:
             out.note(**{VALIDATION_SOURCES: validation_sources(run, stage)})
 
-    selection, validated = run.trained_on(stage), run._validated_on(stage)
-    _require_any(selection, run.trained_splits(stage), stage.recipe.taught == "pixels")
-    labels = {"annotations": run.annotations_digest(stage, selection.used)} if stage.recipe.taught else {}
-    metadata = {**labels, **_metadata_inputs(run, stage, selection)}
-    if validated.total:
-        _require_working_features(job, run, stage, validated)
-        require_artifacts(run, validated, stage.reads.values())
-        metadata["validation"] = run._validation_digest(stage)
-    output = StepOutput("model", key, stage.recipe, selection, metadata, taught=bool(labels))
+    output = StepOutput("model", key, stage.recipe, videos=training, more=other_inputs, taught=is_supervised)
     receipt = _compute_output(job, run, stage, output, train)
-    for folder in (resume, Checkpoints(resume).job_folder):
-        shutil.rmtree(folder, ignore_errors=True)
+    shutil.rmtree(checkpoint_folder, ignore_errors=True)
+    shutil.rmtree(Checkpoints(checkpoint_folder).job_folder, ignore_errors=True)
     return receipt
 
 
@@ -99,52 +106,67 @@ def score_model(job: Job) -> Receipt:
     stage = run.stages.model(job.name)
     selection = run.scored(stage)
     _require_any(selection, stage.recipe.scores_on)
-    model_key, parts = run.model_key(stage), PartStore(run.store)
-    reused = False
+    model_key = run.model_key(stage)
+    parts = PartStore(run.store)
+    reused_parts = False
 
     def score(model: Model[Any], videos: Sequence[Features], out: ArtifactWriter) -> None:
-        nonlocal reused
+        nonlocal reused_parts
         with run.store.open("model", model_key) as trained, ExitStack() as stack:
             if isinstance(model, Fusion):
-                keys = {name: run.scores_key(run.stages.model(label)) for name, label in stage.members.items()}
-                model.members = {
-                    name: Scores(stack.enter_context(run.store.open("scores", key))).frames
-                    for name, key in keys.items()
-                }
-            model.cache = cache = StoredScoreCache(run, stage, trained, parts)
+                model.members = {name: _open_scores(run, label, stack).frames for name, label in stage.members.items()}
+            cache = StoredScoreCache(run, stage, trained, parts)
+            model.cache = cache
             model.score(trained, videos, out, LOGGER.info)
         if count := out.statistics(SCORES).non_finite:
             raise UserCodeError(f"{count} of {sum(video.frames for video in videos)} scores are not finite")
         parts.list_in(out)
-        reused = cache.reused
+        reused_parts = cache.reused
 
-    more: dict[str, str | list[str]] = {"model": model_key, **_metadata_inputs(run, stage, selection)}
-    more |= run.member_inputs(stage)
-    output = StepOutput("scores", run.scores_key(stage), stage.scores, selection, more)
+    other_inputs: dict[str, str | list[str]] = {"model": model_key}
+    other_inputs |= _metadata_inputs(run, stage, selection)
+    other_inputs |= run.member_inputs(stage)
+    output = StepOutput("scores", run.scores_key(stage), stage.scores, videos=selection, more=other_inputs)
     receipt = _compute_output(job, run, stage, output, score)
     receipt.repaired += parts.repaired
-    # The speed of scoring is measured only without reuse, which would make it look faster than it is.
-    receipt.frames = 0 if reused else receipt.frames
+    if reused_parts:
+        # Later plans take the speed of scoring from this, and reuse would make it look faster than it is.
+        receipt.frames = 0
     return receipt
+
+
+def _open_scores(run: Run, label: str, stack: ExitStack) -> Scores:
+    """Open the scores of another model of the run, for as long as `stack`."""
+    key = run.scores_key(run.stages.model(label))
+    return Scores(stack.enter_context(run.store.open("scores", key)))
 
 
 def _metadata_inputs(run: Run, stage: ModelStage, videos: VideoSelection) -> dict[str, list[str]]:
     """Return the digests of cameras and start times as inputs, for a model that uses them."""
-    cameras, start_times = (digest(stage, videos.used) for digest in (run.cameras_digest, run.began_digest))
-    return {name: digests for name, digests in (("cameras", cameras), ("began", start_times)) if digests}
+    inputs = {}
+    if cameras := run.cameras_digest(stage, videos.used):
+        inputs["cameras"] = cameras
+    if start_times := run.began_digest(stage, videos.used):
+        inputs["began"] = start_times
+    return inputs
 
 
 def _require_any(videos: VideoSelection, splits: Sequence[str], labelled: bool = False) -> None:
     """Raise StoreError if the dataset has no video in these splits. A pretrained model needs none."""
-    if splits and not videos.total:
-        noun, advice = ("labelled video", "; to train on test videos, set folds: 4") if labelled else ("video", "")
-        raise StoreError(f"this dataset has no {noun} in {' or '.join(splits)}{advice}")
+    if videos.total or not splits:
+        return
+    where = " or ".join(splits)
+    if labelled:
+        raise StoreError(f"this dataset has no labelled video in {where}; to train on test videos, set folds: 4")
+    raise StoreError(f"this dataset has no video in {where}")
 
 
 def _require_working_features(job: Job, run: Run, stage: ModelStage, videos: VideoSelection) -> None:
     """Raise UserCodeError if the user's code failed on one of the videos. A result on the rest would hide the bug."""
     failed = {run.videos[row].id for row in videos.failed}
-    for name in run.stages.needed(stage.reads.values()) if failed else ():
+    if not failed:
+        return
+    for name in run.stages.needed(stage.reads.values()):
         for receipt in read_batch_receipts(job.plan, name, job.plan.batches.get(name, ())):
             if video := next((video for video in receipt.errors if video in failed), None):
                 LOGGER.info("the log of %s is %s", name, job.plan._log(name, receipt.batch))
@@ -154,42 +176,61 @@ def _require_working_features(job: Job, run: Run, stage: ModelStage, videos: Vid
 def _compute_output(job: Job, run: Run, stage: ModelStage, output: StepOutput, work: ModelWork) -> Receipt:
     """Run `work` under the artifact's lock and store its result, unless the store already has it."""
     _require_working_features(job, run, stage, output.videos)
-    receipt = job.receipt(
-        recipe=output.recipe.digest, failed=require_artifacts(run, output.videos, stage.reads.values())
-    )
+    failed = require_artifacts(run, output.videos, stage.reads.values())
+    receipt = job.receipt(recipe=output.recipe.digest, failed=failed)
     start = time.perf_counter()
     with artifact_lock(run.store, output.kind, output.key) as must_compute:
-        if must_compute:
-            machine = configure_machine(job.config.device if stage.recipe.uses_gpu else "cpu", job.threads)
-            cameras = run.cameras(stage)
-            videos = [
-                replace(open_features(run, row, stage, output.taught), camera=cameras.get(row, ""))
-                for row in output.videos.used
-            ]
-            if output.kind == "model" and run.trains_on_labelled_test(stage):  # they serve as the training split
-                videos = [replace(video, split="train") for video in videos]
-            with (
-                run.store.create(
-                    output.kind,
-                    output.key,
-                    recipe=stage.recipe._for_training() if output.kind == "model" else output.recipe,
-                    inputs={**output.more, **_input_keys(run, stage, output.videos.used)},
-                    names=[run.videos[row].id for row in output.videos.used],
-                    device=device_of_run(machine.device),
-                ) as out,
-                plugins_on(machine.device, stage.recipe),
-                _logging_gpu_utilisation(machine.device),
-            ):
-                work(stage.recipe.load(machine), videos, out)
-            receipt.device = machine.device
-            receipt.frames = sum(video.frames for video in videos)
-            receipt.seconds = round(time.perf_counter() - start, 3)
-            frames, on_gpu = np.array([video.frames for video in videos], np.int64), machine.device != "cpu"
-            declared = declared_seconds(run, stage, job.rule, output.videos.used, frames, on_gpu)
-            receipt.frame_cost = (declared or 0.0) / max(1, receipt.frames)  # later plans scale it by the measurement
-    (receipt.computed if must_compute else receipt.reused).append(stage.label)
-    receipt.bytes = run.store.size(output.kind, output.key) if must_compute else 0
+        if not must_compute:
+            receipt.reused.append(stage.label)
+            return receipt
+        device = job.config.device if stage.recipe.uses_gpu else "cpu"
+        machine = configure_machine(device, job.threads)
+        videos = _open_videos(run, stage, output)
+        with (
+            _create_artifact(run, stage, output, machine) as out,
+            plugins_on(machine.device, stage.recipe),
+            _logging_gpu_utilisation(machine.device),
+        ):
+            model = stage.recipe.load(machine)
+            work(model, videos, out)
+    receipt.computed.append(stage.label)
+    receipt.seconds = round(time.perf_counter() - start, 3)
+    receipt.bytes = run.store.size(output.kind, output.key)
+    receipt.device = machine.device
+    frames = np.array([video.frames for video in videos], np.int64)
+    receipt.frames = int(frames.sum())
+    # Later plans scale the recipe's estimate by how it compared with the measurement.
+    estimate = declared_seconds(run, stage, job.rule, output.videos.used, frames, on_gpu=machine.device != "cpu")
+    receipt.frame_cost = (estimate or 0.0) / max(1, receipt.frames)
     return receipt
+
+
+def _open_videos(run: Run, stage: ModelStage, output: StepOutput) -> list[Features]:
+    """Open the features of the videos that the model gets, with as much metadata as it may see."""
+    cameras = run.cameras(stage)
+    videos = []
+    for row in output.videos.used:
+        features = open_features(run, row, stage, taught=output.taught)
+        videos.append(replace(features, camera=cameras.get(row, "")))
+    trains_on_test_videos = output.kind == "model" and run.trains_on_labelled_test(stage)
+    if trains_on_test_videos:
+        return [replace(video, split="train") for video in videos]
+    return videos
+
+
+def _create_artifact(
+    run: Run, stage: ModelStage, output: StepOutput, machine: Machine
+) -> AbstractContextManager[ArtifactWriter]:
+    recipe = stage.recipe._for_training() if output.kind == "model" else output.recipe
+    rows = output.videos.used
+    return run.store.create(
+        output.kind,
+        output.key,
+        recipe=recipe,
+        inputs={**output.more, **_input_keys(run, stage, rows)},
+        names=[run.videos[row].id for row in rows],
+        device=device_of_run(machine.device),
+    )
 
 
 @contextmanager
@@ -209,5 +250,7 @@ def _input_keys(run: Run, stage: ModelStage, rows: Sequence[int]) -> dict[str, l
 
 def _open_validation_video(run: Run, row: int, stage: ModelStage) -> Features:
     """Open a validation video's features, with all its labels, whatever the model's supervision."""
-    category = annotation.category if (annotation := run.videos[row].annotation) else ""
-    return as_validation_video(open_features(run, row, stage), category, portable(load_ground_truth(run, row)))
+    annotation = run.videos[row].annotation
+    category = annotation.category if annotation else ""
+    features = open_features(run, row, stage)
+    return as_validation_video(features, category, portable(load_ground_truth(run, row)))
