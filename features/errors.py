@@ -24,6 +24,8 @@ FeaturesError
 A message is one line that states what is wrong, where, and what to do. Only lists of errors or files span several.
 """
 
+from typing import Self
+
 from features.utils.urls import redact
 
 # Maximum message length in characters. Messages can quote file contents of any length.
@@ -36,6 +38,20 @@ class FeaturesError(Exception):
     The message is one line, with credentials in URLs redacted. A very long message is shortened in the middle, which
     keeps the problem at its start and the remedy at its end.
     """
+
+    _stated_problem = ""
+
+    @classmethod
+    def _with_remedy(cls, problem: str, remedy: str) -> Self:
+        """Create an error whose `_problem` a caller can quote with a remedy of its own."""
+        error = cls(f"{problem}; {remedy}")
+        error._stated_problem = problem
+        return error
+
+    @property
+    def _problem(self) -> str:
+        """The message without the remedy that `_with_remedy` was given. For other errors, all of it."""
+        return str(FeaturesError(self._stated_problem) if self._stated_problem else self)
 
     def __str__(self) -> str:
         text = " ".join(redact(super().__str__()).split())
@@ -66,6 +82,19 @@ class ConfigErrors(ConfigError):
         flat = [each for error in errors for each in (error.args if isinstance(error, ConfigErrors) else [error])]
         distinct = list({str(error): error for error in flat}.values())
         return distinct[0] if len(distinct) == 1 else ConfigErrors(*distinct)
+
+
+class _FeatureMissing(ConfigError):
+    """A feature or model reads a feature that was not requested. `place` says where features are requested."""
+
+    place = "under 'features' in the config"
+
+    def __init__(self, problem: str, what: str = "it", alternative: str = "") -> None:
+        super().__init__(problem, what, alternative)
+
+    def __str__(self) -> str:
+        problem, what, alternative = self.args
+        return f"{problem}; add {what} {self.place}" + (f"; or {alternative}" if alternative else "")
 
 
 class DatasetError(FeaturesError):

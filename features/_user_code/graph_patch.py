@@ -71,7 +71,7 @@ class Patch:
                 raise ValueError(f"{data!r} is not plain text")
             return data
         if "lost" in data:
-            return NotCarried(f"{data['lost']} in its state")
+            return NotCarried(data["lost"], in_state=True)
         if "at" in data:
             return self._at(data["at"])
         if "same" in data:

@@ -42,22 +42,43 @@ WORDS = re.compile(r"[\w +-]*|\d+(\.\d+)+\.?\w*")  # or a version
 SCALARS = (type(None), bool, int, float)
 
 
+class LostValueError(LookupError):
+    """The user's code used a `NotCarried`. `in_state` says whether `fit` returned the value, or left it elsewhere."""
+
+    in_state = False
+
+
 class NotCarried:
     """Takes the place of a value that cannot be stored. Any use raises, so that it is never silently replaced."""
 
-    def __init__(self, name: str) -> None:
-        self._name = name
+    def __init__(self, name: str, in_state: bool = False) -> None:
+        self._name = f"{name} in its state" if in_state else name
+        self._in_state = in_state
 
     def _fail(self, *arguments: Any, **keywords: Any) -> NoReturn:
-        raise LookupError(
+        error = LostValueError(
             f"fit left {self._name}, which cannot be stored; return its arrays from fit, and rebuild it in score"
         )
+        error.in_state = self._in_state
+        raise error
 
     __getattr__ = __call__ = __getitem__ = __iter__ = __len__ = __bool__ = __fspath__ = __str__ = _fail
     __eq__ = __contains__ = __float__ = __index__ = __format__ = __enter__ = __exit__ = _fail
     __sub__ = __rsub__ = __rtruediv__ = __rmatmul__ = __array__ = _fail
     __add__ = __radd__ = __mul__ = __rmul__ = __truediv__ = __matmul__ = __setitem__ = _fail
     __hash__ = object.__hash__
+
+
+def find_lost_value(error: BaseException) -> LostValueError | None:
+    """Return the use of a `NotCarried` that led to an error, even if a library has wrapped it; None if none did."""
+    seen: list[BaseException] = []
+    cause: BaseException | None = error
+    while cause is not None and cause not in seen:
+        if isinstance(cause, LostValueError):
+            return cause
+        seen.append(cause)
+        cause = cause.__cause__ or cause.__context__
+    return None
 
 
 def describe_place(place: Sequence[Sequence[Any]]) -> str:

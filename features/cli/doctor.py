@@ -192,7 +192,7 @@ def check_decoding() -> DoctorCheck:
     try:
         decode_test_video()
     except FeaturesError as error:
-        problem = f"with av {installed_version('av')}: {str(error).partition('; if the video')[0]}"
+        problem = f"with av {installed_version('av')}: {error._problem}"
         return DoctorCheck("video decoding", "broken", f"{problem}; {tested_version_remedy('av')}")
     return DoctorCheck("video decoding", "ok", "a test frame was decoded and scaled")
 

@@ -204,8 +204,10 @@ def _format_result_lines(
     result: Mapping[str, Any], findings: Sequence[str], matched: "MatchResult | None"
 ) -> Iterator[str]:
     if matched is not None:
+        from features.forensics.match_recipes import _SHAPE_DIFFERS
+
         near = [f"{each.name} {each.cosine:.3f}" for each in matched.ranking]
-        impossible = [f"{name}: {why}" for name, why in matched.impossible.items() if "not possible" in why]
+        impossible = [f"{name}: {why}" for name, why in matched.impossible.items() if why.startswith(_SHAPE_DIFFERS)]
         yield from (" | ".join([*near, *impossible]), "")
     yield from findings
     if matched is not None:

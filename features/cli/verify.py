@@ -120,8 +120,10 @@ def _invariants_of(content: Any) -> Sequence[Invariant] | None:
     """Return the invariants that a stored recipe declares, or None if it has none or cannot be loaded."""
     try:
         from features.config.stages import unfreeze_recipe
+        from features.extract.feature import FeatureRecipe
 
-        return getattr(unfreeze_recipe(content), "invariants", None)
+        recipe = unfreeze_recipe(content)
+        return recipe.invariants if isinstance(recipe, FeatureRecipe) else None
     except (ImportError, FeaturesError):  # a read-only installation, or a recipe of another version
         return None
 

@@ -8,12 +8,15 @@ from itertools import product
 from math import prod
 from typing import Any
 
+from pydantic import BaseModel
+
 from features._user_code.references import default_label
 from features.config._grid import MAX_COMBINATIONS, Entry, check_model_count, grid_points, with_options
 from features.config.schema import Choice, Choices
 from features.config.stages import ModelStage
 from features.errors import ConfigError
 from features.extract._user_code import as_json
+from features.extract.feature import FeatureRecipe
 from features.recipe import Recipe
 
 # A combination of variants: the position of each feature's variant, in the config's order of features.
@@ -180,6 +183,8 @@ def _flatten(entry: Entry, prefix: str = "") -> Iterator[tuple[str, Any]]:
 def _default(recipe: Any, option: str) -> Any:
     """Return a recipe's value of a dotted option, or None if it has none of that name."""
     for name in option.split("."):
-        parts = [recipe, *getattr(recipe, "backends", ())]
-        recipe = next((getattr(part, name) for part in parts if name in getattr(type(part), "model_fields", ())), None)
+        if not isinstance(recipe, BaseModel):
+            return None
+        parts = [recipe, *recipe.backends] if isinstance(recipe, FeatureRecipe) else [recipe]
+        recipe = next((getattr(part, name) for part in parts if name in type(part).model_fields), None)
     return recipe

@@ -54,8 +54,7 @@ def _entry(choice: Choice) -> dict[str, object]:
 
 def labeler_name(recipe: BoxBackendRecipe) -> str:
     """Return a detector's display name: its model or file name, without the revision."""
-    network = getattr(recipe, "model", None) or getattr(recipe, "weights", None)
-    return str(network.name).partition("@")[0] if network else recipe.backend
+    return recipe._network_name.partition("@")[0]
 
 
 def default_labeler_keys(weights: Sequence[Path]) -> dict[str, Any]:

@@ -12,6 +12,7 @@ from typing import Any, Literal
 import numpy as np
 from pydantic import Field, ValidationError
 
+from features.datasets._notes import HOLDOUT_IS_UNUSED
 from features.datasets._splits import VALIDATION
 from features.datasets.annotations.labels import FrameLabels
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, Dataset, DatasetOptions, Split, Video
@@ -203,8 +204,8 @@ class HoldOut(Dataset):
     def notes(self) -> list[str]:
         """Add which videos are held out, and what can be measured on them."""
         count, abnormal = len(self.held_out), sum(annotation.abnormal for annotation in self.held_out.values())
-        use = "are the validation videos" if self._is_scored else "are not used"
-        notes = [*self.whole.notes(), f"{count:,} training videos ({self.description}), {abnormal:,} abnormal, {use}"]
+        use = "abnormal, are the validation videos" if self._is_scored else HOLDOUT_IS_UNUSED
+        notes = [*self.whole.notes(), f"{count:,} training videos ({self.description}), {abnormal:,} {use}"]
         if self._is_scored and self._unframed:
             notes.append(
                 "the validation videos have no frame labels, so the AUC says how well videos are ranked, not frames"

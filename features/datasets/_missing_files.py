@@ -48,6 +48,7 @@ def with_sources(
     if not wanted:
         return error
     extended = (_MissingInput if isinstance(error, ConfigError) else _MissingFiles)(*error.args)
+    extended._stated_problem = error._problem
     extended.folder, extended.sources = folder, [each for each in wanted if not each._is_in(folder)] or wanted
     # Labels that come with their videos are looked for beside those, so they would not serve a user's own copy.
     useful = [each for each in wanted if set(lacks) & set(INPUTS) or not set(each.holds) & set(INPUTS)]

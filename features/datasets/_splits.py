@@ -4,9 +4,9 @@ Validation videos are never trained on. They are the test videos if there are no
 validation`, and are skipped otherwise.
 """
 
-import re
 from collections.abc import Collection, Mapping
 
+from features.datasets._notes import HAS_TEST_SPLIT, HOLDOUT_IS_UNUSED
 from features.datasets.annotations._split_table import data_rows
 from features.datasets.annotations.video_labels import SPLIT_FOLDERS
 from features.datasets.base import Split
@@ -29,7 +29,7 @@ class NoValidationVideos(DatasetError):
 
 def says_validation_is_unused(note: str) -> bool:
     """Return whether a dataset's note is the one on its skipped validation videos or its unused hold-out."""
-    return bool(re.search(r"validation videos?, since there is a test split|held out, .* are not used$", note))
+    return HAS_TEST_SPLIT in note or note.endswith(HOLDOUT_IS_UNUSED)
 
 
 def parts_from_folders(videos: Collection[str], scored: str = "test") -> dict[str, str]:

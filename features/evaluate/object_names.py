@@ -45,8 +45,12 @@ def name_object(box: Box, things: Sequence[NamedDetection]) -> str:
         ]
         iou = float(box_iou(np.array([box], np.float64), np.array(parts, np.float64)).max())
         if iou >= best:
-            best, name = iou, f"a {detection.name}"
+            best, name = iou, _with_article(detection.name)
     return name
+
+
+def _with_article(name: str) -> str:
+    return f"a {name}"
 
 
 def is_riding(person: NamedDetection, vehicle: NamedDetection) -> bool:

@@ -67,6 +67,7 @@ CROP_CHANGES: Mapping[str, Mapping[str, Any]] = {
 }
 GELU_CHANGE = "exact GELU"
 JPEG_CHANGE = "JPEG files in between"
+_SHAPE_DIFFERS = "not possible"  # starts the reason for a preset that the shape of the files rules out
 # OpenAI's CLIP models by the (width, patch size) of their first layer.
 _LAYERS: Mapping[tuple[int, int], ClipModelName] = {
     (768, 16): "ViT-B-16-quickgelu",
@@ -224,7 +225,7 @@ def filter_by_row_count(
         excluded = [attempt for attempt in image_encoders if not rule_fits(attempt.rule, rows)]
         reasons = {
             attempt.name: (
-                f"not possible, {attempt.rule.count(frames)} rows for {frames} frames, but {video} has {row_count}"
+                f"{_SHAPE_DIFFERS}, {attempt.rule.count(frames)} rows for {frames} frames, but {video} has {row_count}"
             )
             for attempt in excluded
         }
@@ -315,8 +316,8 @@ def _shape_mismatch(name: str, stream: str, shape: tuple[int, ...]) -> str | Non
     source = ClipsRecipe.resolve(choice, Context("match", (), {"frames": FramesRecipe.resolve("native")})).source
     crops, channels = source.crops, source.channels
     if channels != shape[2]:
-        return f"not possible, {channels}-d"
-    return None if shape[1] in (1, crops) else f"not possible, {format_count(crops or 0, 'crop')}"
+        return f"{_SHAPE_DIFFERS}, {channels}-d"
+    return None if shape[1] in (1, crops) else f"{_SHAPE_DIFFERS}, {format_count(crops or 0, 'crop')}"
 
 
 def _attempt(name: str, stream: str, halved: bool, path: Path, shape: tuple[int, ...], weights: int) -> CandidateRecipe:

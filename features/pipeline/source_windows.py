@@ -177,7 +177,7 @@ def _find_videos(manifest: Manifest, dataset: str, names: Sequence[str], root: P
             listed = _list_videos(config, manifest, root)
             return [replace(listed[name], path=listed[name].path.absolute()) for name in names]
         except (FeaturesError, KeyError) as error:
-            reason = f"no video {error} in {folder}" if isinstance(error, KeyError) else str(error).partition("; ")[0]
+            reason = f"no video {error} in {folder}" if isinstance(error, KeyError) else error._problem
     raise NotStored(
         f"the frames of {dataset} are not stored, and its videos cannot be found ({reason}); pass root=FOLDER"
     )
@@ -202,4 +202,6 @@ def _matching_index(scans: ScanCache | None, video: Video, digest: str | None) -
     for candidate in (index, index.as_stored()):
         if candidate.digest == digest:
             return candidate
-    raise StoreError(f"{video.path} differs from the video stored as {video.id}; pass root=FOLDER with the original")
+    raise StoreError._with_remedy(
+        f"{video.path} differs from the video stored as {video.id}", "pass root=FOLDER with the original"
+    )

@@ -13,7 +13,7 @@ def discard_damaged(store: Store, kind: str, key: str, error: Damaged) -> None:
     """Move an artifact that a reader found damaged to the trash. Raises StoreError instead if its file is intact."""
     with suppress(FileNotFoundError):  # another job has moved it
         if (path := store.find(kind, key)) and _is_intact(path, kind, key):
-            problem = str(error).removeprefix(f"{path}: ").partition("; ")[0]
+            problem = error._problem.removeprefix(f"{path}: ")
             raise StoreError(
                 f"{path} could not be read ({problem}), but it matches its checksum and stays in the store; "
                 "run again, and delete the file if the error persists"

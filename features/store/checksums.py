@@ -157,7 +157,7 @@ def hash_file_range(file: Any, start: int, stop: int | None = None) -> "hashlib.
 def require_seal(file: BinaryIO, address: str | Path) -> None:
     """Raise Damaged if the open artifact file does not match its seal. `address` determines the format."""
     if not (hdf5_seal_matches if str(address).endswith(SUFFIXES["hdf5"]) else zip_seal_matches)(file):
-        raise Damaged(f"{address}: file checksum mismatch; run `features verify` for details")
+        raise Damaged._with_remedy(f"{address}: file checksum mismatch", "run `features verify` for details")
 
 
 def zip_seal_matches(file: BinaryIO) -> bool:

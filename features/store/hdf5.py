@@ -262,7 +262,7 @@ class Hdf5Reader:
         self._specs: dict[str, ArraySpec] = {}
         self._access: Any = None
         if not is_seal(_first_bytes(address)):
-            raise Damaged(f"{address}: the file is incomplete (no seal); delete it and run again")
+            raise Damaged._with_remedy(f"{address}: the file is incomplete (no seal)", "delete it and run again")
         try:
             self._h5 = _open_ranges(address) if is_remote(address) else open_hdf5(address)
         except (OSError, RuntimeError) as error:
@@ -357,7 +357,9 @@ class Hdf5Reader:
             raise self._damage_error(f"cannot read {part} ({error})") from error
 
     def _damage_error(self, problem: str) -> Damaged:
-        return Damaged(f"{self._address}: {problem}; delete it and run again, or check it with features verify")
+        return Damaged._with_remedy(
+            f"{self._address}: {problem}", "delete it and run again, or check it with features verify"
+        )
 
 
 def _first_bytes(address: str | Path) -> bytes:

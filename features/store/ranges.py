@@ -33,8 +33,8 @@ class LocalRanges:
         while start < stop:
             part = os.pread(self._handle, stop - start, start)
             if not part:
-                raise Damaged(
-                    f"{self._path} ends at byte {start:,}, expected {stop:,}; run `features verify` for details"
+                raise Damaged._with_remedy(
+                    f"{self._path} ends at byte {start:,}, expected {stop:,}", "run `features verify` for details"
                 )
             parts.append(part)
             start += len(part)

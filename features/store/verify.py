@@ -209,5 +209,5 @@ def _sample(all_blocks: list[tuple[int, int, str]], share: float) -> list[tuple[
 def _describe_error(error: Exception, path: Path) -> str:
     """Format an error on one line, without its remedy or the path that the problem already carries."""
     if isinstance(error, FeaturesError):
-        return str(error).removeprefix(f"{path}: ").removeprefix(f"{path} ").partition("; ")[0]
+        return error._problem.removeprefix(f"{path}: ").removeprefix(f"{path} ")
     return f"cannot be read ({type(error).__name__}: {' '.join(str(error).split())})"

@@ -276,7 +276,9 @@ class ZarrReader:
         try:
             document: dict[str, Any] = json.loads(self._zip.read(name))
         except ValueError as error:
-            raise Damaged(f"{self._address}: {name} is not valid JSON ({error}); run `features verify`") from error
+            raise Damaged._with_remedy(
+                f"{self._address}: {name} is not valid JSON ({error})", "run `features verify`"
+            ) from error
         return document
 
 

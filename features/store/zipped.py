@@ -185,7 +185,9 @@ class ZipReader:
         return bytes(self._content_of(entry, self.bytes_between(entry.offset, stop)))
 
     def _damage_error(self, problem: str) -> Damaged:
-        return Damaged(f"{self._address}: {problem}; delete it and run again, or check it with features verify")
+        return Damaged._with_remedy(
+            f"{self._address}: {problem}", "delete it and run again, or check it with features verify"
+        )
 
     def _end_record(self) -> tuple[int, int, int]:
         """Return the number of entries, and the size and offset of the central directory."""

@@ -12,11 +12,18 @@ _MIN_AREA = 2  # square pixels; a polygon in fractions of the frame has at most 
 _POINT = re.compile(r"(-?\d+(?:\.\d+)?)(%?),(-?\d+(?:\.\d+)?)(%?)")
 
 
+class InvalidRegion(ConfigError):
+    """A region cannot be used. The message names the flag; `args` lacks it, for a region that a config sets."""
+
+    def __str__(self) -> str:
+        return f"--ignore {super().__str__()}"
+
+
 def parse_polygon(text: str) -> tuple[np.ndarray, np.ndarray]:
     """Parse vertices into float64 (n, 2), and a bool (n, 2) mask of the coordinates that are in percent."""
     points = [_POINT.fullmatch(word) for word in text.split()]
     if len(points) < 3 or None in points:
-        raise ConfigError(f"--ignore {text!r}: {FORMAT_HINT}")
+        raise InvalidRegion(f"{text!r}: {FORMAT_HINT}")
     groups = [point.groups() for point in points if point]
     corners = np.array([(float(x), float(y)) for x, _, y, _ in groups])
     return corners, np.array([(bool(x_percent), bool(y_percent)) for _, x_percent, _, y_percent in groups])
@@ -37,7 +44,7 @@ def rasterise_polygon(text: str, corners: np.ndarray, is_percent: np.ndarray, he
     sides = np.array([width, height])
     corners = np.where(is_percent, corners * sides / 100, corners)
     if (corners < 0).any() or (corners > sides).any():
-        raise ConfigError(f"--ignore {text!r} extends beyond the frame, which is {width} x {height} pixels")
+        raise InvalidRegion(f"{text!r} extends beyond the frame, which is {width} x {height} pixels")
     mask = np.zeros((height, width), np.uint8)
     # Pixel 0 spans 0 to 1, so its centre is at 0.5. OpenCV takes coordinates in sixteenths of a pixel.
     cv2.fillPoly(mask, [np.rint(16 * (corners - 0.5)).astype(np.int32)], 1, shift=4)

@@ -94,7 +94,7 @@ class Decoder:
             out_of_memory = self._process.poll() is not None and self._died_of_memory()
             self.end()
             if isinstance(error, SourceError) and out_of_memory:
-                raise Transient(f"the decoder ran out of memory while starting; {memory_advice()}") from None
+                raise Transient._with_remedy("the decoder ran out of memory while starting", memory_advice()) from None
             if isinstance(error, SourceError) and exited_with_error:
                 raise FeaturesError(
                     f"cannot start the decoder process ({error}); {pipeline_install_command()}"
@@ -233,6 +233,8 @@ class Decoder:
         self.idle = "filled" not in message
         if "refused" in message:
             raise SourceError(message["refused"])
+        if "transient" in message and "remedy" in message:
+            raise Transient._with_remedy(message["transient"], message["remedy"])
         if "transient" in message:
             raise Transient(message["transient"])
         if "mismatch" in message:
@@ -249,13 +251,15 @@ class Decoder:
         while b"\n" not in parts[-1]:
             while not _is_readable(self._process.stdout.fileno(), timeout.left):
                 if not timeout.left:
-                    raise Transient(f"{path}: the decoder produced no frame for {silence:g} s; it was killed")
+                    raise Transient._with_remedy(
+                        f"{path}: the decoder produced no frame for {silence:g} s", "it was killed"
+                    )
             parts.append(os.read(self._process.stdout.fileno(), 1 << 20))
             if not parts[-1]:
                 died = f"{path}: the decoder died ({self._exit_reason()})"
                 if self._died_of_memory():
-                    raise Transient(f"{died}, probably for lack of memory; {memory_advice()}")
-                raise Transient(f"{died}; if this happens in every run, re-encode the video")
+                    raise Transient._with_remedy(f"{died}, probably for lack of memory", memory_advice())
+                raise Transient._with_remedy(died, "if this happens in every run, re-encode the video")
         line, _, self._received = b"".join(parts).partition(b"\n")
         return dict(json.loads(line))
 

@@ -11,7 +11,7 @@ import numpy as np
 from features.errors import ConfigError
 from features.utils.paths import expand_path
 from features.utils.safe_read import reading
-from features.video._polygons import FORMAT_HINT, area_problem, parse_polygon, rasterise_polygon
+from features.video._polygons import FORMAT_HINT, InvalidRegion, area_problem, parse_polygon, rasterise_polygon
 
 FILL_GRAY = 127  # gray level that models see in ignored regions
 OUTLINE_GRAY = 200  # gray level of the outline in previews
@@ -91,7 +91,7 @@ def ignored_pixels(regions: Sequence[IgnoreRegion], height: int, width: int) -> 
         return None
     mask = np.logical_or.reduce([rasterise(height, width) for rasterise in regions])
     if mask.all():
-        raise ConfigError("--ignore covers the whole frame; nothing would be monitored")
+        raise InvalidRegion("covers the whole frame; nothing would be monitored")
     return np.asarray(mask)
 
 

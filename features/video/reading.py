@@ -245,7 +245,7 @@ def _decord_blocks(
                 yield block
         except SourceError as error:
             decoder.end()  # decord's threads may still be running
-            reason = str(error).removeprefix(f"{path.absolute()}: ").partition("; ")[0]
+            reason = error._problem.removeprefix(f"{path.absolute()}: ")
             LOGGER.warning("%s: decord failed (%s); PyAV reads the video instead", path, reason)
     return done
 

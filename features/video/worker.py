@@ -123,14 +123,14 @@ def _error_message(path: Path, error: Exception) -> dict[str, str]:
     reported = not isinstance(error, SourceError) and reports_out_of_memory(text.replace(str(path), ""))
     if isinstance(error, MemoryError) or reported or not can_allocate(SPARE_BYTES):
         advice = memory_advice() if inherited_memory_limit() else "scale the video down"
-        return {"transient": f"{path}: decoding needs more memory than is allowed; {advice}"}
+        return {"transient": f"{path}: decoding needs more memory than is allowed", "remedy": advice}
     if isinstance(error, SourceError):
         return {"refused": text}
     if isinstance(error, ImportError):
         return {"missing": error.name or text}
     reason = f"{path}: cannot be decoded ({type(error).__name__}: {text})"
     if is_fixed_failure(reason):
-        return {"transient": f"{reason}; if the video plays, check the installation with `features doctor`"}
+        return {"transient": reason, "remedy": "if the video plays, check the installation with `features doctor`"}
     return {"refused": reason}
 
 

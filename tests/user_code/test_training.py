@@ -202,7 +202,7 @@ class Model(Base):
     def score(self, state, video):
         return state["parts"]["f"](rows(video)).sum(1) * state["parts"]["scale"]
 """)
-    assert run(lab, **CONFIG)[1]["model"].startswith("LookupError: fit left a function in its state")
+    assert run(lab, **CONFIG)[1]["model"].startswith("LostValueError: fit left a function in its state")
     assert "fit returned a function, which cannot be stored" in caplog.text
     edit('state["parts"]["f"](rows', "(rows")
     assert steps(lab, **CONFIG) == {"score"}

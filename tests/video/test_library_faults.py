@@ -32,7 +32,8 @@ def recorded_by_0_4_0(error):
 
 @pytest.mark.parametrize("error", LIBRARY_ERRORS, ids=repr)
 def test_a_librarys_error_is_transient(error):
-    assert "features doctor" in _error_message(Path("a.mp4"), error)["transient"]
+    message = _error_message(Path("a.mp4"), error)
+    assert "cannot be decoded" in message["transient"] and "features doctor" in message["remedy"]
     assert is_fixed_failure(recorded_by_0_4_0(error))
 
 

@@ -148,14 +148,14 @@ def _require_videos(root: Path, notes: list[str], duplicates: list[list[Path]] |
     """Return ID -> path of the videos under a folder, or of a single video. Raises DatasetError if none."""
     paths = videos_by_id(root, notes, duplicates) if root.exists() else {}
     if not paths and not root.is_dir():
-        raise DatasetError(f"dataset 'folder': {root} is neither a folder nor a video; check the path")
+        raise DatasetError._with_remedy(f"dataset 'folder': {root} is neither a folder nor a video", "check the path")
     if not paths and is_image_folder(root):  # the frames of one video
         return {normalize_nfc(root.resolve().name): root}
     if not paths:
         has_poses = any(path.suffix.lower() in (".json", ".pkl") for path in root.rglob("*"))
-        raise DatasetError(
-            f"dataset 'folder': expected videos under {root}, found {format_listing(root)}; check the path"
-            + (POSES_ADVICE if has_poses else "")
+        raise DatasetError._with_remedy(
+            f"dataset 'folder': expected videos under {root}, found {format_listing(root)}",
+            "check the path" + (POSES_ADVICE if has_poses else ""),
         )
     return paths
 

@@ -19,9 +19,9 @@ from features.datasets.discovery.videos import LABELS_FOLDER, normalize_nfc
 from features.errors import DatasetError
 from features.utils.formatting import format_count
 from features.utils.tables import WORKBOOK_SUFFIXES, Sheet
+from features.utils.text_files import read_text
 
-# Marks an error about a video's own file that has ranges, not a label per frame.
-_NAMES_START = re.compile(r"['\t,;]start", re.IGNORECASE)
+_START_COLUMN = re.compile(r"(^|[\t,;])[\" ]*start", re.IGNORECASE)
 TABLE_ADVICE = f"list the anomalies of all videos in one table with {COLUMNS}, such as {LABELS_FOLDER}/anomalies.csv"
 
 
@@ -148,9 +148,7 @@ class FolderFrameLabels:
                 self._opened[video_id] = open_labels(source, self.files.work / "mask_labels")
             except DatasetError as error:
                 self._opened[video_id] = None
-                self.unreadable[video_id] = str(error) + (
-                    f"; or {TABLE_ADVICE}" if _NAMES_START.search(str(error)) else ""
-                )
+                self.unreadable[video_id] = f"{error}; or {TABLE_ADVICE}" if _lists_ranges(source) else str(error)
         return self._opened[video_id]
 
 
@@ -160,3 +158,14 @@ def _open_table(path: Path) -> Sheet | DatasetError:
         return open_range_table(path) or DatasetError(f"{path} has no header of a table of ranges; {advice}")
     except DatasetError as error:
         return error
+
+
+def _lists_ranges(file: Path) -> bool:
+    """Return whether a video's own file has a column of starts, instead of a label per frame."""
+    if file.suffix.lower() not in (".csv", ".txt"):
+        return False
+    try:
+        header = read_text(file).lstrip().partition("\n")[0]
+    except (OSError, ValueError):
+        return False
+    return bool(_START_COLUMN.search(header))

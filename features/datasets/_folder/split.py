@@ -5,6 +5,7 @@ from functools import cached_property
 from pathlib import Path
 
 from features.datasets._folder.files import FolderFiles, ids_by_name, with_spellings
+from features.datasets._notes import HAS_TEST_SPLIT
 from features.datasets._splits import (
     PARTS,
     VALIDATION,
@@ -101,7 +102,7 @@ class FolderSplit:
             return splits
         if (validation := [name for name in validation if name not in dropped]) and self.options.scored != VALIDATION:
             count = format_count(len(validation), "validation video")
-            reason = "there is a test split" if self._lists_test_videos else "holdout is set"
+            reason = HAS_TEST_SPLIT if self._lists_test_videos else "holdout is set"
             self.files.notes.append(
                 f"there is no test split: using {count} for testing"
                 if self._scores_validation

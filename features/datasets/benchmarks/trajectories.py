@@ -8,6 +8,7 @@ from typing import Any, Literal
 import numpy as np
 from pydantic import Field
 
+from features.datasets._notes import NOT_COMPARABLE
 from features.datasets.annotations.labels import FrameLabels, MaskFile
 from features.datasets.base import OfficialCounts, Split
 from features.datasets.benchmarks.base_pose import PoseClip, PoseDataset, PoseDatasetOptions, join_clips
@@ -131,7 +132,7 @@ class TrajectoryDataset(PoseDataset):
             )
         if self.options.part == "avenue" and self.options.frames == "all" and self.options.labels != "none":
             notes.append(
-                "HR-Avenue's papers leave out 616 frames, so results on all frames are not comparable with published "
+                f"HR-Avenue's papers leave out 616 frames, so results on all frames are {NOT_COMPARABLE} "
                 "ones; set frames: hr under 'dataset', as with --config dataset.frames=hr"
             )
         if self._unmatched_masks:

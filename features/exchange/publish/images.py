@@ -2,12 +2,16 @@
 
 from collections import defaultdict
 from collections.abc import Sequence
+from typing import TYPE_CHECKING
 
 from features.errors import ConfigError, Damaged
 from features.registry import find
 from features.store.layout import kind_of
 from features.store.library import Library
 from features.store.selection import select_by_names
+
+if TYPE_CHECKING:
+    from features.extract.feature import FeatureRecipe
 
 
 def kinds_with_images(library: Library, names: Sequence[str]) -> list[str]:
@@ -45,6 +49,7 @@ def _stored_features(library: Library, names: Sequence[str]) -> dict[str, set[st
 
 def _image_arrays(kind: str) -> tuple[str, ...] | None:
     try:
-        return getattr(find("feature", kind), "image_arrays", None)
+        recipe: type[FeatureRecipe] = find("feature", kind)
     except (ConfigError, ImportError):  # a plug-in, or one of its dependencies, is not installed
         return None
+    return None if "image_arrays" in recipe.model_fields else recipe.image_arrays

@@ -35,6 +35,7 @@ class BoxImportRecipe(BoxBackendRecipe):
     origin: ClassVar[int] = IMPORTED
     decodes: ClassVar[bool] = False
     worker: ClassVar[str] = "features.extract.boxes.imported:ImportedBoxes"
+    _matches_by_name: ClassVar[bool] = True
 
     files: tuple[Weights, ...] = ()
     coordinates: Coordinates = Field("auto", exclude_if=lambda coordinates: coordinates == "auto")

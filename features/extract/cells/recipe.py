@@ -7,7 +7,7 @@ import cv2
 import numpy as np
 from pydantic import Field
 
-from features.errors import ConfigError
+from features.errors import _FeatureMissing
 from features.extract.cells.grid import grid_shape, pool_to_cells
 from features.extract.feature import Extractor, PlainRecipe, Progress, VideoInput, frames_per_block
 from features.extract.flow.backend import frame_flows
@@ -53,7 +53,7 @@ class CellsRecipe(PlainRecipe, FrameBasedRecipe, Extractor):
         """Build the recipe from `grid` or a mapping with `size` and `still`."""
         entry = cls._expand_name(choice) if isinstance(choice, str) else dict(choice)
         if "flow" not in context.recipes:
-            raise ConfigError("the feature 'cells' needs 'flow'; add it under 'features' in the config")
+            raise _FeatureMissing("the feature 'cells' needs 'flow'")
         require_known("cells", entry, ["size", "still"])
         return validate_options(
             cls, "cells", {"frames": input_frames_recipe(context), "flow": context.recipes["flow"], **entry}

@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from typing import Any
 
+from features.extract.clips._warnings import CROP_ADVICE
 from features.extract.clips.view import CROP_COUNTS, View
 
 MIN_COVERAGE = 0.75  # the usual 224 of 256 pixels cover slightly more of a square frame
@@ -19,8 +20,7 @@ def crop_note(view: View, height: int, width: int) -> tuple[str, ...]:
     if coverage >= MIN_COVERAGE:
         return ()
     return (
-        f"the centre crop shows the network only {100 * coverage:.0f} % of a {width} x {height} frame; "
-        "set crops: whole to use all of it",
+        f"the centre crop shows the network only {100 * coverage:.0f} % of a {width} x {height} frame; " + CROP_ADVICE,
     )
 
 

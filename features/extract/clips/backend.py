@@ -11,6 +11,7 @@ from features.errors import SourceError
 from features.extract._costs import CLIP_SECONDS
 from features.extract.clips.table import ClipRows, ClipsWriter
 from features.extract.clips.value_statistics import ClipStatistics
+from features.extract.clips.view import View
 from features.extract.feature import BackendRecipe, Extractor, Progress, VideoInput
 from features.store.artifact import ArtifactWriter
 
@@ -31,6 +32,12 @@ class ClipBackendRecipe(BackendRecipe):
     def channels(self) -> int | None:
         """The embedding dimension, or None if it depends on the video's files."""
         return None
+
+    @property
+    def _input_fps(self) -> float | None:
+        """The frame rate to which the backend's `View` resamples the video, if it has one. Keys depend on it."""
+        view = getattr(self, "view", None)
+        return view.fps if isinstance(view, View) else None
 
     def usual_clips(self, frames: int) -> int:
         """Estimate the number of clips in a video with this many frames."""

@@ -9,6 +9,7 @@ from pydantic import SerializeAsAny
 from features._user_code.opened_files import merge_opened
 from features._user_code.references import is_reference
 from features.errors import ConfigError
+from features.extract.clips import _warnings
 from features.extract.clips._coverage import uncropped_view
 from features.extract.clips._function import FunctionRecipe
 from features.extract.clips.backend import ClipBackendRecipe
@@ -78,8 +79,8 @@ class ClipsRecipe(FrameBasedRecipe):
 
     def mistimed(self, rate: float) -> bool:
         """Return whether rounding this frame rate changes the sampled frames or the network's input frames."""
-        view = getattr(self.source, "view", None)
-        return super().mistimed(rate) or bool(view and view.fps and rounding_matters(rate, view.fps))
+        fps = self.source._input_fps
+        return super().mistimed(rate) or bool(fps and rounding_matters(rate, fps))
 
     @property
     def invariants(self) -> tuple[Invariant, ...]:
@@ -105,7 +106,7 @@ class ClipsRecipe(FrameBasedRecipe):
     def load(self, machine: Machine) -> Any:
         """Load the backend, logging a warning if its weights are random."""
         if self.untrained:
-            LOGGER.warning("clips: the network has random weights, so its features are meaningless; set a weights file")
+            LOGGER.warning(_warnings.RANDOM_WEIGHTS_WARNING)
         return self.source.load(machine)
 
     @property

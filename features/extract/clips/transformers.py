@@ -14,6 +14,7 @@ from features.datasets.base import Video
 from features.errors import ConfigError, WeightsError
 from features.extract.adapters import huggingface
 from features.extract.clips._coverage import MIN_COVERAGE
+from features.extract.clips._warnings import CROP_ADVICE
 from features.extract.clips.hub_view import (
     BACKEND_LABEL,
     VIDEO_FAMILIES,
@@ -145,8 +146,9 @@ class TransformersBackend(NetworkBackend):
         if coverage < MIN_CROP_COVERAGE and not self._warned:
             self._warned = True
             LOGGER.warning(
-                "clips: the network sees only the central %.0f %% of each frame; set crops: whole to use all of it",
+                "clips: the network sees only the central %.0f %% of each frame; %s",
                 100 * coverage,
+                CROP_ADVICE,
             )
 
 

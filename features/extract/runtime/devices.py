@@ -14,7 +14,7 @@ from features.errors import ConfigError
 from features.extract.feature import Machine
 from features.extract.runtime._fallbacks import record_fallback
 from features.extract.runtime._precision import INFERENCE_LOCK, ieee_float32, warn_of_emulated_bfloat16
-from features.extract.runtime.gpu_check import DRIVER_FILES, cuda_problem, device_problem
+from features.extract.runtime.gpu_check import DRIVER_FILES, _test_device, cuda_problem
 from features.extract.runtime.gpus import acquire_gpu
 
 # Frames per forward pass. A GPU needs large batches to stay busy; on a CPU, more than a few overflow the caches.
@@ -36,8 +36,8 @@ def configure_machine(device: str, threads: int) -> Machine:
     chosen = _select_device(device)
     set_num_threads(threads)
     machine = Machine(chosen, BATCH_SIZES[chosen.partition(":")[0]], required=device != "auto")
-    if chosen != "cpu" and (problem := device_problem(chosen)):
-        fall_back_to_cpu(machine, *problem.rpartition("; ")[::2])
+    if chosen != "cpu" and (failure := _test_device(chosen)):
+        fall_back_to_cpu(machine, *failure)
         return Machine("cpu", BATCH_SIZES["cpu"], required=False)
     return machine
 

@@ -37,6 +37,11 @@ def cuda_problem(drivers: tuple[str, ...] = DRIVER_FILES) -> str:
 
 def device_problem(device: str) -> str:
     """Test a device with a matrix multiplication and a convolution. Return the failure and its remedy, or ""."""
+    return "; ".join(_test_device(device) or ())
+
+
+def _test_device(device: str) -> tuple[str, str] | None:
+    """Return the failure of the test computation and its remedy, or None if it passes."""
     import torch
 
     try:
@@ -47,13 +52,14 @@ def device_problem(device: str) -> str:
     except (RuntimeError, AssertionError) as error:  # a build without CUDA raises AssertionError
         reason = str(error).strip().partition("\n")[0]
         if reports_out_of_memory(reason):
-            return f"it has no free memory ({reason}); stop the programs that use it"
+            return f"it has no free memory ({reason})", "stop the programs that use it"
         if re.search("no kernel image|ARCH_MISMATCH|unable to find an engine", reason):
-            return (
-                f"this build of torch does not support the card ({reason}); for a V100 or older, {INSTALL_CUDA12_HINT}"
-            )
-        return f"a test computation failed ({reason}); run features doctor on this machine"
-    return "" if results == [8.0, 16.0] else f"a test computation returned {results}, expected [8, 16]; check the card"
+            remedy = f"for a V100 or older, {INSTALL_CUDA12_HINT}"
+            return f"this build of torch does not support the card ({reason})", remedy
+        return f"a test computation failed ({reason})", "run features doctor on this machine"
+    if results != [8.0, 16.0]:
+        return f"a test computation returned {results}, expected [8, 16]", "check the card"
+    return None
 
 
 def check_device(device: str) -> None:

@@ -20,7 +20,7 @@ import numpy as np
 
 from features._user_code.graph_difference import Difference
 from features._user_code.graph_patch import Patch
-from features._user_code.object_graph import SCALARS, describe_place
+from features._user_code.object_graph import SCALARS, describe_place, find_lost_value
 from features.errors import Newer, UserCodeError
 from features.extract._user_code import UserCode
 from features.store.arrays import ArraySpec
@@ -263,7 +263,7 @@ def check_effects(
             if _scores_alike(expected, instance, score):
                 return FitCheck(recipe, restore, instance.code.files_written_since(fitted.code))
         except UserCodeError as error:
-            needs_lost |= "fit left" in str(error)
+            needs_lost |= find_lost_value(error) is not None
     return FitCheck(recipe, "all" if needs_lost else "failed")  # scoring names the value that is lost
 
 

@@ -13,7 +13,7 @@ from typing import Any
 
 import numpy as np
 
-from features._user_code.object_graph import is_tensor
+from features._user_code.object_graph import find_lost_value, is_tensor
 from features._user_code.opened_files import OPENED_STORE
 from features._user_code.training_code import score_disabled
 from features.datasets._splits import VALIDATION
@@ -208,7 +208,8 @@ def _takes_only_video(score: Callable[..., Any], has_fit: bool) -> bool:
 
 def _advice(error: UserCodeError, tensors: Sequence[str], checked: bool) -> str:
     """Return what to add to an error of `score` that may come from the way in which the model is stored."""
-    if "fit left" in str(error) and "in its state" not in str(error) and not checked:
+    lost = find_lost_value(error)
+    if lost and not lost.in_state and not checked:
         return "; if it does so already, raise 'version', since the training did not check this score"
     if tensors and isinstance(error.__cause__, TypeError | AttributeError | RuntimeError):
         names = ", ".join(f"state[{name!r}]" for name in tensors[:3]) + (" and more" if tensors[3:] else "")

@@ -17,7 +17,7 @@ from features.models.unusual.cue import MEMORY_SECONDS
 from features.models.unusual.feedback import mark_from_evidence
 from features.models.unusual.fit import fit_camera_models
 from features.models.unusual.marks import Mark
-from features.models.unusual.recipe import UnusualRecipe
+from features.models.unusual.recipe import _NO_ALARMS_REMARK, UnusualRecipe
 from features.models.unusual.return_period import return_period_threshold
 from features.models.unusual.score_scale import below_threshold
 from features.models.unusual.scorer import SCORED_STATES, Detector
@@ -34,10 +34,7 @@ from features.models.unusual.view_tracker import View, recognise_camera
 from features.store.artifact import Artifact, ArtifactWriter
 from features.utils.formatting import format_count
 
-NO_NORMAL_VIDEOS_REMARK = (
-    "no normal videos: events are ranked against what is usual in these videos, and no alarms are raised; "
-    "every video has a top event, even if nothing unusual happens"
-)
+NO_NORMAL_VIDEOS_REMARK = _NO_ALARMS_REMARK
 
 
 class UnusualModel(Model[UnusualRecipe]):

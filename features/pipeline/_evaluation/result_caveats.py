@@ -4,6 +4,7 @@ from collections.abc import Iterable, Sequence
 
 from features.config.stages import ModelStage
 from features.datasets._holdout import HoldOut, scored_split
+from features.datasets._notes import NOT_COMPARABLE
 from features.datasets._splits import ONE_CLASS_NOTE
 from features.datasets.base import Split
 from features.evaluate import _caveats
@@ -12,9 +13,6 @@ from features.models.folds import SAME_VIDEOS, FoldsRecipe
 from features.pipeline._evaluation.evaluated import has_estimated_lengths
 from features.pipeline._training.validation_notes import validation_caveats, without_unused_notes
 from features.pipeline.run import Run
-
-# The words with which a dataset's note says that it is not the whole benchmark.
-NOT_COMPARABLE = "not comparable with published"
 
 
 def untrained_features(run: Run, names: Iterable[str]) -> tuple[str, ...]:

@@ -10,13 +10,12 @@ from collections.abc import Collection, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from features.extract.clips._warnings import CROP_ADVICE, RANDOM_WEIGHTS_WARNING
 from features.pipeline.job_logging import LOGGER
 from features.utils.formatting import printable
 
 FILE_NAME = "warnings.jsonl"
 PRINTED_PLAN = "plan.txt"  # beside the progress folder
-# The plan and a job both give this advice, since Snakemake and `features.compute` print no plan.
-CROP_ADVICE = "set crops: whole to use all of it"
 
 
 class _WarningHandler(logging.Handler):
@@ -64,14 +63,14 @@ class WarningPrinter:
 
     def expect_random_weights(self) -> None:
         """Leave out the warning on random weights. The demo has them on purpose, and its last screen says so."""
-        self._expected = ("clips: the network has random weights",)
+        self._expected = (RANDOM_WEIGHTS_WARNING,)
 
     def print_new(self) -> None:
         """Print the warnings that have arrived, except those that the summary may repeat."""
         for deferred, message in self._read_new():
             if self._advised_crop and message.endswith(CROP_ADVICE):
                 continue
-            if message not in self._seen and not message.startswith(self._expected):
+            if message not in self._seen and message not in self._expected:
                 self._seen.add(message)
                 (self._deferred.append if deferred else _print)(message)
 

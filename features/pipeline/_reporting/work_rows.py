@@ -9,6 +9,7 @@ from features.pipeline._evaluation.result_caveats import untrained_features
 from features.pipeline.evaluation_key import evaluation_key, resolve_evaluation, select_evaluated_videos
 from features.pipeline.receipts import Receipt
 from features.pipeline.run import Run, VideoSelection
+from features.report._results.shared_caveats import UNTRAINED_ROW
 from features.report.data import WorkStats
 from features.utils.atomic import write_text
 
@@ -21,7 +22,7 @@ def work_rows(run: Run, done: Sequence[Receipt], evaluation: str) -> list[WorkSt
         keys = [run.keys[name][row] for row in stored]
         selection = VideoSelection(stored, {row: failure.reason for row, failure in run.failed[name].items()})
         work = _work_row(run, done, name, recipe.kind, keys, [selection])
-        rows.append(replace(work, feature=f"{name}, untrained") if untrained_features(run, [name]) else work)
+        rows.append(replace(work, feature=name + UNTRAINED_ROW) if untrained_features(run, [name]) else work)
     if models := run.stages.models:
         trained, scored = map(run.trained_on, models), map(run.scored, models)
         rows.append(_work_row(run, done, "train", "model", {run.model_key(stage) for stage in models}, trained))

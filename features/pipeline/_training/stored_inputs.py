@@ -189,5 +189,5 @@ def _open_run(reader: _Reader, library: Library, names: Sequence[str]) -> Run:
             videos = replace(videos, digests=[sources[name] for name in names])
             return build_run(config, "", dataset, stages, store, videos)
         except (FeaturesError, KeyError) as error:
-            reason = f"no video {error}" if isinstance(error, KeyError) else str(error).partition("; ")[0]
+            reason = f"no video {error}" if isinstance(error, KeyError) else error._problem
     raise NotStored(f"supervision {reader.supervision!r} needs the dataset's labels ({reason}); run its config again")

@@ -10,6 +10,7 @@ from features.config.resolve import resolve
 from features.errors import FeaturesError
 from features.extract._costs import LOWER_FRAME_RATE
 from features.extract.clips.network import NetworkRecipe
+from features.extract.clips.recipe import ClipsRecipe
 from features.extract.flow.tvl1 import Tvl1Recipe
 from features.extract.pretrained.weights import allow_missing_weights
 from features.pipeline.run import Run
@@ -54,7 +55,7 @@ def flow_alternatives(run: Run, name: str) -> Iterator[str]:
 
 def _flow_streams(run: Run, name: str) -> dict[str, NetworkRecipe]:
     """Return feature name -> network, for the clip networks whose flow is the feature `name`."""
-    sources = {each: getattr(recipe, "source", None) for each, recipe in run.stages.features.items()}
+    sources = {each: recipe.source for each, recipe in run.stages.features.items() if isinstance(recipe, ClipsRecipe)}
     return {
         each: source
         for each, source in sources.items()

@@ -15,7 +15,7 @@ from typing import Any
 from features.config.event_labeler import LABELER_ADVICE, LABELER_DOWNLOAD_COMMAND, labeler_name
 from features.errors import FeaturesError, SourceError
 from features.evaluate.events import DescribedEvent
-from features.evaluate.object_names import MIN_CONFIDENCE, NAMED_CLASSES, NamedDetection, name_object
+from features.evaluate.object_names import MIN_CONFIDENCE, NAMED_CLASSES, NamedDetection, _with_article, name_object
 from features.extract.boxes.backend import BoxBackendRecipe
 from features.extract.runtime.devices import configure_machine
 from features.models.unusual.speed_cue import iter_speeds
@@ -196,12 +196,9 @@ class DetectionCache:
 
     def _is_new(self, name: str, event: DescribedEvent) -> bool:
         """Return whether this is a type of vehicle absent from the normal videos. False for an unseen camera."""
-        kind = name.removeprefix("a ")
-        return (
-            kind not in ("", "person")
-            and bool(event.rarity and self._usual_classes)
-            and kind not in self._usual_classes
-        )
+        if not (name and event.rarity and self._usual_classes):
+            return False
+        return name not in map(_with_article, ("person", *self._usual_classes))
 
     @cached_property
     def _usual_classes(self) -> frozenset[str]:

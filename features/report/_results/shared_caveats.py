@@ -11,6 +11,8 @@ from features.report.data import ModelInfo, ReportData
 # Caveats on the input. It is enough that all models share them, since baselines without input never have them.
 OF_INPUT = re.compile(r"ground-truth .*|.* training videos")
 GROUND_TRUTH_NOTICE = "Ground truth:"  # starts the run's own explanation, which replaces that shared caveat
+UNTRAINED_NOTICE = "Untrained:"  # starts the run's explanation of random weights
+UNTRAINED_ROW = ", untrained"  # follows the name of such a feature in the table of work
 
 
 def shared_caveats(rows: Sequence[ResultRow]) -> list[str]:

@@ -2,18 +2,19 @@
 
 from collections.abc import Sequence
 
+from features.datasets._notes import INCOMPLETE_BENCHMARK
 from features.evaluate._caveats import is_part_of_split
 from features.report._results.failures import failure_lines, model_lines
-from features.report._results.shared_caveats import GROUND_TRUTH_NOTICE
+from features.report._results.shared_caveats import GROUND_TRUTH_NOTICE, UNTRAINED_NOTICE, UNTRAINED_ROW
 from features.report._screen.layout import Screen
+from features.report.alarm_status import _describe_uncalibrated
 from features.report.data import ReportData, WorkStats
 from features.report.event_table import EventTable
 from features.report.summary import describe_top_events, total_work
 from features.utils.formatting import format_count, format_duration, format_size
 
 MAX_LISTED = 5  # notes, or failed videos
-MARKED_NOTICES = (GROUND_TRUTH_NOTICE, "Untrained:")  # a table has them as marks
-INCOMPLETE_BENCHMARK = "; results are not comparable with published ones"  # ends a note on missing videos
+MARKED_NOTICES = (GROUND_TRUTH_NOTICE, UNTRAINED_NOTICE)  # a table has them as marks
 STEPS = ("train", "score", "evaluate")
 
 
@@ -45,9 +46,10 @@ def event_paragraphs(data: ReportData, table: EventTable, status: Sequence[str])
     if data.evaluation.rows:
         return []
     events = [f"  {event}" for event in describe_top_events(data)]
-    # One headline names all reasons that need more footage. The sentences on each come after it.
+    # One headline names all reasons that need more footage. The model has stored a sentence on each.
+    headline = _describe_uncalibrated(table)
     named = tuple(f"Alarms for '{reason}'" for reason in table.uncalibrated)
-    repeats = [line for line in status if line.startswith(named)][1:] if table.status != "off" else []
+    repeats = [line for line in status if headline and line != headline and line.startswith(named)]
     return [[line for line in status if line not in repeats], ["Most unusual events:", *events] if events else []]
 
 
@@ -57,7 +59,7 @@ def work_line(work: Sequence[WorkStats]) -> str:
     if not features:
         return "No features."
     total = total_work(features)
-    untrained = [row.feature.removesuffix(", untrained") for row in features if row.feature.endswith(", untrained")]
+    untrained = [row.feature.removesuffix(UNTRAINED_ROW) for row in features if row.feature.endswith(UNTRAINED_ROW)]
     used, listed = min((row.used for row in features if row.failed), default=0), max(row.total for row in features)
     videos = (f"{used:,} of " if total.failed else "") + format_count(listed, "video")
     parts = [
