@@ -82,6 +82,8 @@ def test_raw_mjpeg_is_a_video_only_under_its_own_suffixes(tmp_path, name, form):
         for number in range(5):
             image = np.random.default_rng(0).integers(0, 41, (240, 320, 3), np.uint8) + np.uint8(40 * number)
             file.mux(stream.encode(av.VideoFrame.from_ndarray(image, "rgb24")))
+    ScanCache(tmp_path / "sources").add_problem(path, f"{path}: not a video that can be read (unsupported format)")
+    assert not ScanCache(tmp_path / "sources").lookup([path]).known[0], "an earlier release's verdict does not hold"
     (frames,) = read_blocks(path, make_index(path), Sampling(), rows=8)
     np.testing.assert_allclose(frames.mean(axis=(1, 2, 3)), 20 + 40 * np.arange(5), atol=3)
     Image.fromarray(image).save(tmp_path / "photo.mp4", "JPEG")
