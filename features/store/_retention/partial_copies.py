@@ -21,7 +21,8 @@ def _join_one_run(existing: Manifest, incoming: Manifest) -> Manifest:
     if existing.partial and not incoming.partial:
         return incoming  # without the videos that an earlier run has contributed
     fuller, other = sorted((incoming, existing), key=_completeness, reverse=True)
-    named = {kind: {**other.named.get(kind, {}), **fuller.named.get(kind, {})} for kind in fuller.named | other.named}
+    kinds = dict.fromkeys([*fuller.named, *other.named])
+    named = {kind: {**other.named.get(kind, {}), **fuller.named.get(kind, {})} for kind in kinds}
     return replace(_filled(fuller, other), named=named, partial=existing.partial and incoming.partial)
 
 
