@@ -62,7 +62,7 @@ def test_scores_and_their_evaluation_are_read(features: Run, request) -> None:
     assert {row.role for row in rows} == {"model", "baseline", "oracle"}
     status, output, errors = features("runs", "videos")
     assert (status, errors) == (0, "")
-    other_encoding = ("f2814bc6", "d01efa90", "85376b77", "205738d8")  # of the sample's videos
+    other_encoding = ("f2814bc6", "d01efa90", "85376b77")  # of the sample's videos
     unusual = "92.48" if any(release in request.node.name for release in other_encoding) else "94.79"
     assert all(text in output for text in (*MODELS, unusual, "31.48"))
 
@@ -76,9 +76,9 @@ def test_gc_keeps_the_per_video_scores(features: Run) -> None:
 
 
 @pytest.mark.integration
-def test_a_run_reuses_everything_and_scores_a_new_video_with_the_stored_models(lab: Lab) -> None:
+def test_a_run_reuses_everything_and_scores_a_new_video_with_the_stored_models(lab: Lab, request) -> None:
     done = computed(lab.run(**LABELLED_CONFIG))
-    refitted = 1  # `unusual`, whose stationary cue was corrected
+    refitted = 0 if "205738d8" in request.node.name else 1  # `unusual`, whose stationary cue 0.5.0 corrected
     assert set(done) <= {"index", "train", "score", "evaluate"}
     assert len(done.get("train", ())) == len(done.get("score", ())) == refitted
     parts = listed_parts("videos/unusual", "scores")
