@@ -4,6 +4,7 @@ The parser allocates the whole rectangle between the first and the last used cel
 fails. A file of 2 kB can ask for gigabytes, so it runs in a subprocess with limited memory and CPU time.
 """
 
+import io
 import os
 import re
 import zipfile
@@ -48,7 +49,10 @@ def _read_grids(path: Path) -> dict[str, Grid]:
     if zipfile.is_zipfile(path):
         _check_archive(path)
     try:
-        return read_in_subprocess(_read_sheets, path)
+        # Each step has its own time limit, so that the search for errors takes none from the parser.
+        source = read_in_subprocess(with_marked_errors, path)
+        scanned = read_in_subprocess(read_merges_and_errors, path)
+        return read_in_subprocess(_read_sheets, path, source, scanned)
     except (Transient, MemoryError):
         raise DatasetError(f"{path} needs too much time or memory to read; {ADVICE}") from None
     except ValueError as error:
@@ -80,13 +84,12 @@ def _column_number(letters: str) -> int:
     return sum((ord(letter) - ord("A") + 1) * 26**power for power, letter in enumerate(reversed(letters)))
 
 
-def _read_sheets(path: Path) -> dict[str, Grid]:
+def _read_sheets(path: Path, source: Path | io.BytesIO, scanned: dict[str, Grid]) -> dict[str, Grid]:
+    """Parse `source`, which is the file or its copy with marked errors, into the grids that a scan may have begun."""
     from python_calamine import SheetVisibleEnum, load_workbook
 
     sheets: dict[str, Grid] = {}
     cells = 0
-    source = with_marked_errors(path)
-    scanned = read_merges_and_errors(path)
     with _quiet_parser(), load_workbook(source) as book:
         for name in (each.name for each in book.sheets_metadata if each.visible == SheetVisibleEnum.Visible):
             sheet = book.get_sheet_by_name(name)
@@ -105,7 +108,7 @@ def _read_sheets(path: Path) -> dict[str, Grid]:
             grid.rows = {line: [""] * (width - len(row)) + row for line, row in rows if row.count("") < len(row)}
             for (top, left), (bottom, right) in sheet.merged_cell_ranges or ():
                 grid.merges.append(Merge(top + 1, left, bottom + 1, right))
-            if source is not path:
+            if isinstance(source, io.BytesIO):
                 _take_marked_errors(grid)
     return sheets
 

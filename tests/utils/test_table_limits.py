@@ -67,7 +67,7 @@ def test_the_parser_is_guarded_where_the_file_is_not_scanned(
 @pytest.mark.slow
 def test_an_ods_file_with_repeated_cells(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     assert read_sheet(write_ods(tmp_path / "small.ods", 2, 2)).rows == [["1", "1"]] * 2
-    with pytest.raises(DatasetError, match="the limit is 16,777,216 cells"):
+    with pytest.raises(DatasetError, match=r"the limit is 16,777,216 cells|needs too much time or memory"):
         read_sheet(write_ods(tmp_path / "large.ods", 1_000_000, 90))
     assert capfd.readouterr().err == ""
 

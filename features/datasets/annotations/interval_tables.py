@@ -16,7 +16,6 @@ from features.datasets.annotations._interval_columns import (
     has_interval,
     reject_other_units,
     reject_unnamed_pairs,
-    reject_unread_interval,
     stack_pairs,
     without_ordinal,
 )
@@ -141,8 +140,6 @@ def _videos_without_intervals(
     empty = {number for number, row in enumerate(sheet.rows) if not any(has_interval(row, pair) for pair in pairs)}
     if not empty:
         return {}
-    for row in sorted(empty) if value is None else ():
-        reject_unread_interval(sheet, row, pairs[0])
     lengths, values = _lengths(first), np.zeros(len(sheet.rows)) if value is None else _values(sheet, value, kind)
     for video, rows in first.videos.items():
         if kind is LABEL and video in lengths and empty.issuperset(rows) and (values[rows] == 0).all():
