@@ -10,7 +10,7 @@ from pydantic import FiniteFloat
 from features.errors import ConfigError
 from features.extract.parameters import validate_options
 from features.models._user_model.scores import write_scores
-from features.models.base import Features, Model, ModelRecipe, ProgressCallback, entry_parameters
+from features.models.base import Features, Model, ModelRecipe, ProgressCallback, Workload, entry_parameters
 from features.store.artifact import Artifact, ArtifactWriter
 
 STANDARDISED_CAVEAT = "standardised on test videos"
@@ -49,6 +49,14 @@ class FusionRecipe(ModelRecipe):
         if not any(recipe.of.values()):
             raise ConfigError(f"{what}: all weights in 'of' are 0; give a member another weight")
         return recipe
+
+    def estimated_training_seconds(self, workload: Workload) -> float:
+        """Return 0, since a fusion is not trained."""
+        return 0.0
+
+    def estimated_scoring_seconds(self, workload: Workload) -> float:
+        """Estimate the CPU seconds to read and add the members' scores."""
+        return len(self.of) * (1e-3 * len(workload.frames) + 1e-7 * int(workload.frames.sum()))
 
 
 class Fusion(Model[FusionRecipe]):

@@ -107,7 +107,7 @@ class Workload:
         clips: int64 (videos,): clips of each video; zeros unless the model reads `clips`.
         crops: Crops per clip.
         channels: Dimension of a clip embedding.
-        objects_per_frame: Mean cubes or poses per frame, for memory estimates; None until some are stored.
+        objects_per_frame: Mean cubes or poses per frame; None until some boxes or poses are stored.
     """
 
     frames: np.ndarray
@@ -116,6 +116,11 @@ class Workload:
     crops: int = 1
     channels: int = 0
     objects_per_frame: float | None = None
+
+    def _objects(self, typical_per_frame: float) -> float:
+        """Return the number of cubes or poses in all videos, assuming a typical scene if none were counted."""
+        per_frame = typical_per_frame if self.objects_per_frame is None else self.objects_per_frame
+        return int(self.frames.sum()) * per_frame
 
 
 class ModelRecipe(Recipe):

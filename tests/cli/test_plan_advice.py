@@ -119,3 +119,12 @@ def test_plan_finds_the_store_like_other_commands(features, tmp_path, monkeypatc
     assert "from-variable" in features(*words)[1]
     assert "from-option" in features(*words, "--store", "from-option")[1]
     assert json.loads(features(*words, "--json")[1])["notes"] == []
+
+
+def test_no_time_is_guessed_for_a_users_model(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "idea.py").write_text(
+        "class Mean:\n    reads = ('clips',)\n    def fit(self, videos): ...\n    def score(self, state, video): ...\n"
+    )
+    text = brief_plan(inspect_run(ucf_crime(tmp_path, (2000, 1, 4), ["idea.py:Mean"])))
+    assert re.search(r"about \d+ seconds of work plus the time of mean", text)

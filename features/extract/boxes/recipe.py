@@ -8,6 +8,7 @@ import numpy as np
 from pydantic import Field
 
 from features.errors import ConfigError, UserCodeError
+from features.extract._row_sizes import BOX_ROWS, RowArray, RowPerObject
 from features.extract._user_function import UserFunctionRecipe
 from features.extract.boxes._tiling.missed_people import (
     PROBE,
@@ -138,7 +139,7 @@ class BoxExtractor(Extractor):
         return kept
 
 
-class BoxesRecipe(FrameBasedRecipe):
+class BoxesRecipe(FrameBasedRecipe, RowPerObject):
     """Per-frame boxes: the detections that pass `keep`, plus motion boxes where nothing was detected.
 
     Imported boxes are not filtered, and `keep` is None for them.
@@ -217,6 +218,10 @@ class BoxesRecipe(FrameBasedRecipe):
         large = self.detector is not None and self.detector.estimated_seconds(480, 640) > 0.1 and self.uses_gpu
         tile = f", tile: {self.tile}" if self.tile else ""
         return f"boxes: {{preset: yolo-nano, per_class: true{tile}}}" if large else super().cheaper_choice
+
+    @property
+    def _row_arrays(self) -> list[RowArray]:
+        return [BOX_ROWS]
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """Estimate the size as a dozen rows of seven float32 values per frame, plus offsets."""

@@ -8,6 +8,7 @@ import numpy as np
 from pydantic import Field
 
 from features.errors import ConfigError
+from features.extract._row_sizes import BOX_ROWS, RowArray, RowPerObject
 from features.extract.boxes.backend import COLUMNS, DETECTOR, TYPICAL_BOXES_PER_FRAME
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.cubes.crop import Border, crop_cubes, is_nonempty, sliding_windows
@@ -35,7 +36,7 @@ _BLOCK_UNIT_ROWS, _BLOCK_BYTES = 64, 16 * 2**20
 _DETECTIONS_PER_FRAME = 2.5  # mean of YOLOX-nano on 17 surveillance clips, which have from 0 to 11
 
 
-class CubesRecipe(PlainRecipe, FrameBasedRecipe, Extractor):
+class CubesRecipe(PlainRecipe, FrameBasedRecipe, Extractor, RowPerObject):
     """Spatio-temporal cubes cropped from the frames around each box, and from the flow if there is a flow recipe.
 
     context  number of frames before and after the box's frame; with `predict`, only before it
@@ -92,6 +93,16 @@ class CubesRecipe(PlainRecipe, FrameBasedRecipe, Extractor):
     def reads(self) -> tuple[str, ...]:
         """The upstream features: boxes, and flow if there are flow cubes."""
         return (*super().reads, "boxes", *(["flow"] if self.flow else []))
+
+    @property
+    def _row_arrays(self) -> list[RowArray]:
+        pixels = self.length * self.patch**2
+        flow = [RowArray("flow_cubes", pixels * 4, 0.7 / 4, CHUNK_ROWS)] if self.flow else []
+        return [BOX_ROWS, RowArray("cubes", pixels * 3, 2.0 / 3, CHUNK_ROWS), *flow]
+
+    @property
+    def _row_source(self) -> str:
+        return "boxes"
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """Estimate the size. With flow, a pixel takes 2.7 bytes in colour, and 1.6 on UCSD Ped2."""

@@ -15,6 +15,7 @@ from features.datasets.annotations.object_masks import (
 )
 from features.datasets.keypoints import to_openpose18
 from features.errors import ConfigError, DatasetError, SourceError
+from features.extract._row_sizes import RowArray, RowPerObject
 from features.extract.feature import Extractor, FeatureRecipe, PlainRecipe, Progress, VideoInput
 from features.extract.parameters import validate_options
 from features.extract.poses.recipe import PosesRecipe
@@ -66,7 +67,7 @@ def count_abnormal_joints(keypoints: np.ndarray, instances: np.ndarray, abnormal
 TYPICAL_PEOPLE_PER_FRAME = 8
 
 
-class PersonLabelsRecipe(PlainRecipe, FeatureRecipe, Extractor):
+class PersonLabelsRecipe(PlainRecipe, FeatureRecipe, Extractor, RowPerObject):
     """The number of each person's 18 keypoints that fall on objects labelled as anomalous.
 
     A video without `masks` and `tracks` files is normal, and all its counts are 0.
@@ -97,6 +98,14 @@ class PersonLabelsRecipe(PlainRecipe, FeatureRecipe, Extractor):
             raise ConfigError("the feature 'person_labels' needs 'poses'; add it under 'features' in the config")
         require_known("person_labels", entry, ["rule"])
         return validate_options(cls, "person_labels", {"poses": context.recipes["poses"], **entry})
+
+    @property
+    def _row_arrays(self) -> list[RowArray]:
+        return [RowArray(ABNORMAL_JOINTS, 2, 0.02, _CHUNK_ROWS)]
+
+    @property
+    def _row_source(self) -> str:
+        return "poses"
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """Estimate the size as one byte per person."""

@@ -2,9 +2,11 @@
 
 from typing import TYPE_CHECKING, Self
 
+import numpy as np
+
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.poses.backend import PoseBackendRecipe
-from features.extract.poses.top_down import Origins, require_boxes, require_origins
+from features.extract.poses.top_down import Origins, _person_boxes, require_boxes, require_origins
 from features.recipe import Context
 
 
@@ -14,11 +16,15 @@ class OptionalBoxesRecipe(PoseBackendRecipe):
     if TYPE_CHECKING:  # subclasses declare the fields, which keeps their released order
         boxes: BoxesRecipe | None
         origins: Origins
+        min_score: float
 
     @property
     def reads(self) -> tuple[str, ...]:
         """The upstream features: boxes, for a top-down network."""
         return () if self.boxes is None else ("boxes",)
+
+    def _count_people(self, boxes: np.ndarray) -> int:
+        return len(_person_boxes(self, boxes))
 
     def _with_boxes(self, context: Context) -> Self:
         """Return the top-down recipe. Raises ConfigError if the config has no boxes of the `origins`."""

@@ -35,6 +35,10 @@ class PoseBackendRecipe(BackendRecipe):
         """Whether the poses come with track IDs."""
         return False
 
+    def _count_people(self, boxes: np.ndarray) -> int:
+        """Return how many of these rows of `boxes` get a pose, for a backend that reads boxes."""
+        return len(boxes)
+
 
 class PoseStatistics:
     """Running counts and mean scores of a video's poses."""

@@ -7,6 +7,7 @@ import numpy as np
 
 from features.errors import ConfigError
 from features.extract._costs import POSE_SECONDS, weights_megabytes
+from features.extract._row_sizes import RowArray, RowPerObject
 from features.extract.cuts import Cuts
 from features.extract.feature import Machine, VideoInput, frames_per_block
 from features.extract.frames.recipe import FrameBasedRecipe, input_frames_recipe
@@ -22,9 +23,10 @@ from features.store.invariants import NO_INFINITY, Invariant, probability_invari
 from features.validation import require_known
 
 TYPICAL_PEOPLE_PER_FRAME = 6
+_SAMPLED_BOXES = 65_536  # a plan reads no more of one video
 
 
-class PosesRecipe(FrameBasedRecipe):
+class PosesRecipe(FrameBasedRecipe, RowPerObject):
     """The keypoints of the people in each frame.
 
     `estimator` is the backend's recipe.
@@ -74,6 +76,21 @@ class PosesRecipe(FrameBasedRecipe):
         """Estimate the CPU seconds per frame, for a typical number of people."""
         per_person = max(0.008, POSE_SECONDS * weights_megabytes(self.estimator))
         return float(getattr(self.estimator, "_frame_seconds", TYPICAL_PEOPLE_PER_FRAME * per_person))
+
+    @property
+    def _row_arrays(self) -> list[RowArray]:
+        return [RowArray(POSES, len(COLUMNS) * np.dtype(self.estimator.dtype).itemsize, 0.8)]
+
+    @property
+    def _row_source(self) -> str | None:
+        return "boxes" if "boxes" in self.estimator.reads else None
+
+    def _count_rows(self, source: Artifact) -> float:
+        """Count the boxes that a top-down network selects, in the middle of a long table."""
+        boxes = source["boxes"]
+        start = max(0, (len(boxes) - _SAMPLED_BOXES) // 2)
+        sample = boxes[start : start + _SAMPLED_BOXES]
+        return self.estimator._count_people(sample) / max(1, len(sample)) * len(boxes)
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """Estimate the size as half a dozen rows of 57 values per frame, plus offsets."""

@@ -52,15 +52,19 @@ def estimate_in_boxes(
     recipe: TopDownSettings, video: VideoInput, batch: int, persons: KeypointEstimator
 ) -> Iterator[FramePoses]:
     """Yield each frame's poses in the order of its boxes, keeping one block of frames in memory."""
-    detector = recipe.boxes and recipe.boxes.detector
-    label = detector.person if detector else None
     table, first = video.upstream["boxes"].table("boxes"), 0
     for frames in video.blocks(frames_per_block(video.height, video.width, batch)):
         tables = [table.frame(first + offset) for offset in range(len(frames))]
-        boxes = [select_person_boxes(rows, recipe.origins, recipe.min_score, label) for rows in tables]
+        boxes = [_person_boxes(recipe, rows) for rows in tables]
         for rows, joints in zip(boxes, persons(frames, boxes), strict=True):
             yield pose_rows(rows, joints), None
         first += len(frames)
+
+
+def _person_boxes(recipe: TopDownSettings, boxes: np.ndarray) -> np.ndarray:
+    """Select the rows of a `boxes` table that a recipe estimates poses in."""
+    detector = recipe.boxes and recipe.boxes.detector
+    return select_person_boxes(boxes, recipe.origins, recipe.min_score, detector.person if detector else None)
 
 
 def require_boxes(context: Context) -> BoxesRecipe:

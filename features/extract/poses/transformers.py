@@ -12,7 +12,14 @@ from features.extract.adapters import huggingface
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.feature import Machine, VideoInput
 from features.extract.poses.backend import FramePoses, PoseBackend, PoseBackendRecipe
-from features.extract.poses.top_down import CROPS_PER_FRAME, Origins, estimate_in_boxes, require_boxes, require_origins
+from features.extract.poses.top_down import (
+    CROPS_PER_FRAME,
+    Origins,
+    _person_boxes,
+    estimate_in_boxes,
+    require_boxes,
+    require_origins,
+)
 from features.extract.runtime.devices import inference
 from features.recipe import Context, Weights
 
@@ -35,6 +42,9 @@ class TransformersPoseRecipe(huggingface.HubRecipe, PoseBackendRecipe):
     boxes: BoxesRecipe
     origins: Origins = ("detector",)
     min_score: float = Field(0.3, ge=0, le=1)
+
+    def _count_people(self, boxes: np.ndarray) -> int:
+        return len(_person_boxes(self, boxes))
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:

@@ -7,6 +7,7 @@ import numpy as np
 
 from features.datasets.people import NO_TRACK_ID
 from features.errors import ConfigError
+from features.extract._row_sizes import RowArray, RowPerObject
 from features.extract.boxes.backend import TYPICAL_BOXES_PER_FRAME
 from features.extract.feature import Extractor, FeatureRecipe, Machine, Progress, VideoInput
 from features.extract.poses.table import POSES, person_boxes, read_people, write_tracks
@@ -48,7 +49,7 @@ def read_detections(artifact: Artifact) -> Detections:
     return Detections(person_boxes(people), people.boxes[:, 4], artifact.table(POSES).frame_offsets)
 
 
-class TracksRecipe(FeatureRecipe):
+class TracksRecipe(FeatureRecipe, RowPerObject):
     """Track IDs that link poses or boxes across frames.
 
     rows     recipe of the tracked table, poses or boxes
@@ -87,6 +88,14 @@ class TracksRecipe(FeatureRecipe):
     def splits_at_gaps(self) -> bool:
         """Whether tracks end at recording gaps, as with the built-in trackers. Imported IDs are left unchanged."""
         return isinstance(self.tracker, OnlineTrackerRecipe)
+
+    @property
+    def _row_arrays(self) -> list[RowArray]:
+        return [RowArray("ids", 8, 0.05)]
+
+    @property
+    def _row_source(self) -> str:
+        return self.rows.kind
 
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """Estimate the size as a dozen int64 IDs and an offset per frame, compressed to about a quarter."""

@@ -123,15 +123,15 @@ class LbrsprRecipe(ModelRecipe):
 
     def estimated_training_seconds(self, workload: Workload) -> float:
         """Estimate the CPU seconds of the epochs and of the final pass that measures the errors."""
-        return (self.epochs + 0.3) * int(workload.frames.sum()) * _CUBES_PER_FRAME * _SECONDS_PER_CUBE
+        return (self.epochs + 0.3) * workload._objects(_CUBES_PER_FRAME) * _SECONDS_PER_CUBE
 
     def estimated_training_memory(self, workload: Workload) -> int:
         """Estimate the bytes of the cubes. A cluster counts the cached pages of their file as the job's memory."""
-        return int(workload.frames.sum() * (workload.objects_per_frame or _CUBES_PER_FRAME) * self._cube_bytes)
+        return int(workload._objects(_CUBES_PER_FRAME) * self._cube_bytes)
 
     def estimated_scoring_seconds(self, workload: Workload) -> float:
         """Estimate the CPU seconds of one forward pass over the cubes."""
-        return 0.3 * int(workload.frames.sum()) * _CUBES_PER_FRAME * _SECONDS_PER_CUBE
+        return 0.3 * workload._objects(_CUBES_PER_FRAME) * _SECONDS_PER_CUBE
 
     def shorter_schedule(self, fraction: float) -> str:
         """Name fewer epochs, with a warm-up in the same proportion."""

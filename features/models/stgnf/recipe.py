@@ -186,7 +186,7 @@ class StgnfRecipe(ModelRecipe):
 
     def estimated_training_memory(self, workload: Workload) -> int:
         """Estimate the bytes of the windows, float32 (2, seg_len, 18), which exist twice while they are joined."""
-        poses = int(workload.frames.sum()) * (workload.objects_per_frame or TYPICAL_PEOPLE_PER_FRAME)
+        poses = workload._objects(TYPICAL_PEOPLE_PER_FRAME)
         windows = int(poses * self.num_transform / self.seg_stride)
         return 2 * windows * (4 * 2 * self.seg_len * 18)
 
@@ -196,7 +196,7 @@ class StgnfRecipe(ModelRecipe):
 
     def _seconds_for_all_windows(self, workload: Workload) -> float:
         """Estimate the CPU seconds to train once on a window for each person in each frame."""
-        return int(workload.frames.sum()) * TYPICAL_PEOPLE_PER_FRAME * 6.3e-7 * self.seg_len * self.K
+        return workload._objects(TYPICAL_PEOPLE_PER_FRAME) * 6.3e-7 * self.seg_len * self.K
 
     def shorter_schedule(self, fraction: float) -> str:
         """Name fewer epochs."""

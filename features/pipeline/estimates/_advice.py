@@ -13,7 +13,7 @@ from features.models.arnet.recipe import ArNetRecipe
 from features.models.folds import FoldsRecipe
 from features.pipeline.estimates._cheaper_features import cheaper_setting, faster_variant, flow_alternatives
 from features.pipeline.estimates.forecast import Forecast
-from features.pipeline.estimates.sizes import feature_bytes, sampled_sizes
+from features.pipeline.estimates.sizes import _run_feature_bytes, sampled_sizes
 from features.pipeline.estimates.steps import StepsEstimate
 from features.pipeline.run import Run
 from features.recipe import Recipe
@@ -56,8 +56,7 @@ def unread_work(forecast: Forecast) -> Iterator[str]:
     seconds = sum(float(forecast.seconds(name)[rows].sum()) for name, rows in unread.items())
     if seconds < MIN_SAVED_SECONDS:
         return
-    videos, stages = forecast.footage.videos, run.stages
-    size = sum(feature_bytes(stages.feature(name), videos, rows, stages.sampling) for name, rows in unread.items())
+    size = sum(_run_feature_bytes(run, name, forecast.footage.videos, rows) for name, rows in unread.items())
     # A feature that is stored for all videos, or not at all, may still be what makes another one needed.
     listed = dict.fromkeys([*run.config.on_demand, *(name for name in read if not needed[name].all())])
     yield (

@@ -1,20 +1,16 @@
 """The time and memory that a model's recipe declares for training on, or scoring, some videos of a run."""
 
 from collections.abc import Callable, Sequence
-from contextlib import suppress
-from dataclasses import replace
 
 import numpy as np
 
 from features.config.stages import ModelStage
-from features.errors import FeaturesError
 from features.extract.clips.recipe import ClipsRecipe
 from features.models.base import ModelRecipe, Workload
+from features.pipeline.estimates._rows import count_rows
 from features.pipeline.estimates.costs import GPU_SPEEDUP
+from features.pipeline.estimates.sizes import expected_frames
 from features.pipeline.run import Run
-
-# A plan opens at most this many artifacts of a feature to count their objects.
-SAMPLED_VIDEOS = 32
 
 
 def declared_seconds(
@@ -30,31 +26,30 @@ def declared_megabytes(run: Run, stage: ModelStage, all_frames: Callable[[], np.
     """Estimate the memory that a model's training data need. `all_frames` returns each video's sampled frames."""
     if type(stage.recipe).estimated_training_memory is ModelRecipe.estimated_training_memory:
         return 0  # saves reading the headers of new videos
-    rows, frames = run.training_rows(stage), all_frames()
-    objects = _objects_per_frame(run, stage, rows, frames)
-    workload = replace(_workload(run, stage, rows, frames[rows]), objects_per_frame=objects)
+    rows = run.training_rows(stage)
+    workload = _workload(run, stage, rows, all_frames()[rows])
     return int(stage.recipe.estimated_training_memory(workload) // 10**6)
 
 
 def _objects_per_frame(run: Run, stage: ModelStage, rows: Sequence[int], frames: np.ndarray) -> float | None:
-    """Count the cubes or poses in a sample of the stored videos, since scenes differ tenfold. None without any."""
+    """Estimate the cubes or poses per frame of these rows, which have `frames` sampled frames. None if unknown."""
     kind = next((kind for kind in ("cubes", "poses") if kind in stage.reads), None)
-    if kind is None:
+    if kind is None or not frames.any():
         return None
-    name, counts = stage.reads[kind], dict[int, int]()
-    stored = [row for row in rows if run.present[name][row]]
-    for row in stored[:: len(stored) // SAMPLED_VIDEOS + 1]:
-        # The job reports or repairs an unreadable file.
-        with suppress(FeaturesError, OSError, KeyError), run.store.open(kind, run.keys[name][row]) as artifact:
-            counts[row] = artifact.meta["leaves"][kind]["shape"][0]
-    return sum(counts.values()) / int(frames[list(counts)].sum()) if counts else None
+    videos = np.zeros(len(run.videos), bool)
+    videos[list(rows)] = True
+    all_frames = expected_frames(run.videos, run.stages.sampling)
+    all_frames[list(rows)] = frames
+    count = count_rows(run, stage.reads[kind], videos, all_frames)
+    return None if count is None else count.rows / int(frames.sum())
 
 
 def _workload(run: Run, stage: ModelStage, rows: Sequence[int], frames: np.ndarray) -> Workload:
     videos = [run.videos[row] for row in rows]
     abnormal = sum(video.annotation is not None and video.annotation.abnormal for video in videos)
     clips = run.stages.feature(stage.feature("clips")) if "clips" in stage.reads else None
+    objects = _objects_per_frame(run, stage, rows, frames)
     if not isinstance(clips, ClipsRecipe) or not videos:
-        return Workload(frames, abnormal, np.zeros_like(frames))
+        return Workload(frames, abnormal, np.zeros_like(frames), objects_per_frame=objects)
     counts = np.array([clips.source.usual_clips(count) for count in frames.tolist()])
-    return Workload(frames, abnormal, counts, *clips.source.estimated_shape(videos[0]))
+    return Workload(frames, abnormal, counts, *clips.source.estimated_shape(videos[0]), objects_per_frame=objects)

@@ -11,7 +11,7 @@ from features.pipeline.estimates import costs
 from features.pipeline.estimates._imports import FileSizes, measure_files
 from features.pipeline.estimates.footage import FootageEstimate, estimate_footage
 from features.pipeline.estimates.measurements import MeasuredRates
-from features.pipeline.estimates.sizes import expected_frames, feature_bytes, sampled_sizes
+from features.pipeline.estimates.sizes import _run_feature_bytes, expected_frames, sampled_sizes
 from features.pipeline.run import Run
 
 
@@ -23,6 +23,7 @@ class Forecast:
     rates: MeasuredRates
     devices: Mapping[str, str] = field(default_factory=dict)  # overrides of the config's device, by rule
     _file_sizes: dict[str, FileSizes] = field(default_factory=dict, init=False, repr=False)
+    _stored_bytes: dict[str, int] = field(default_factory=dict, init=False, repr=False)
 
     def on_gpu(self, name: str) -> bool:
         """Return whether a feature runs on a GPU."""
@@ -95,8 +96,9 @@ class Forecast:
 
     def stored_bytes(self, name: str) -> int:
         """Estimate the size of a feature's missing artifacts."""
-        stages = self.run.stages
-        return feature_bytes(stages.feature(name), self.footage.videos, self.wanted[name], stages.sampling)
+        if name not in self._stored_bytes:
+            self._stored_bytes[name] = _run_feature_bytes(self.run, name, self.footage.videos, self.wanted[name])
+        return self._stored_bytes[name]
 
     def extra_bytes(self, name: str) -> np.ndarray:
         """Return int64 (videos,) bytes of memory that each wanted video needs beyond the feature's usual request."""

@@ -8,6 +8,7 @@ import numpy as np
 from features.errors import NoSpace
 from features.extract.feature import FeatureRecipe
 from features.pipeline.estimates._imports import measure_files
+from features.pipeline.estimates._rows import counted_bytes
 from features.pipeline.estimates.footage import estimate_footage
 from features.pipeline.run import Run
 from features.pipeline.videos import RunVideos
@@ -54,6 +55,15 @@ def feature_bytes(
     )
 
 
+def _run_feature_bytes(run: Run, name: str, videos: RunVideos, rows: np.ndarray, read_frames: bool = True) -> int:
+    """Like `feature_bytes`, but count the stored boxes or poses if the feature has a row for each. `rows` is a mask."""
+    if not rows.any():
+        return 0
+    sampling = run.stages.sampling
+    counted = counted_bytes(run, name, rows, expected_frames(videos, sampling), read_frames)
+    return feature_bytes(run.stages.feature(name), videos, rows, sampling) if counted is None else counted
+
+
 def sampled_sizes(heights: np.ndarray, widths: np.ndarray, sampling: Sampling) -> tuple[np.ndarray, np.ndarray]:
     """Return the distinct frame sizes after scaling, int64 (sizes, 2), and each video's row in that table.
 
@@ -90,17 +100,24 @@ def _scratch_bytes(run: Run, videos: RunVideos) -> dict[str, int]:
     return needed
 
 
+def _missing_bytes(run: Run, read_frames: bool) -> int:
+    """Estimate the size of the missing artifacts of all indexed videos."""
+    known = run.videos.known
+    return sum(
+        _run_feature_bytes(run, name, run.videos, run.missing(name) & known, read_frames)
+        for name in run.stages.features
+    )
+
+
 def check_disk_space(run: Run) -> None:
     """Check that the missing artifacts and training's temporary files fit on disk, not counting unindexed videos.
 
     Raises NoSpace with the needed and the free bytes, unless the config sets `force`.
     """
-    known = run.videos.known
-    needed = sum(
-        feature_bytes(recipe, run.videos, run.missing(name) & known, run.stages.sampling)
-        for name, recipe in run.stages.features.items()
-    )
     store, free = run.config.store[0], free_bytes(run.config.store[0])
+    needed = _missing_bytes(run, read_frames=False)
+    if 2 * needed > free:  # only then does the better estimate matter
+        needed = _missing_bytes(run, read_frames=True)
     if needed > free and not run.config.force:
         raise NoSpace(
             f"the missing features need about {needed / 1e6:,.0f} MB, but {store} has {free / 1e6:,.0f} MB free; "

@@ -9,6 +9,7 @@ import numpy as np
 from features.config.stages import ModelStage
 from features.errors import StoreError
 from features.extract.runtime.gpus import resolves_to_gpu
+from features.models.folds import FoldsRecipe
 from features.pipeline.estimates._models import declared_seconds
 from features.pipeline.estimates.forecast import Forecast
 from features.pipeline.run import Run
@@ -21,15 +22,17 @@ FIXED_JOBS = 6  # the command, Snakemake, the index, the survey, the evaluation 
 SECONDS_PER_LISTED_VIDEO = 0.01  # assembling the scores and the page, even if nothing about the video is new
 PREVIEW_SECONDS_PER_FRAME = 0.002  # drawing and encoding
 MAX_PREVIEW_SECONDS = 2 * 3600.0  # as in `steps.previews`, which is too slow to import for a plan
-# Frames per second of a model without a network, until a run has measured it.
+# Frames per second of the built-in models without a network, until a run has measured it. They say nothing about a
+# user's model, which may be a thousand times as fast or as slow.
 DEFAULT_RATES = {"train": 300.0, "score": 1000.0}
+_MODELS_WITH_DEFAULT_RATES = ("unusual", "attributes", "cells")
 
 
 @dataclass(frozen=True)
 class StepsEstimate:
     """The estimated time of the steps.
 
-    untimed   labels of the networks that are left out, because they declare no cost and were never timed
+    untimed   labels of the models that are left out, because they declare no cost and were never timed
     training  label -> the part of `seconds` that trains this model
     """
 
@@ -85,14 +88,16 @@ def _sources_with_stored_scores(run: Run, stage: ModelStage) -> set[str]:
 
 
 def _step_seconds(forecast: Forecast, rule: str, stage: ModelStage, rows: list[int]) -> float | None:
-    """Estimate the training or scoring of these videos; None for a network without a declared or measured cost."""
+    """Estimate the training or scoring of these videos; None for a model without a declared or measured cost."""
     recipe, network = stage.recipe if rule == "train" else stage.scores, stage.recipe.uses_gpu
     device = "cuda" if network and resolves_to_gpu(forecast.run.config.device) else "cpu"
     frames = forecast.frames("score")[rows]
     declared = declared_seconds(forecast.run, stage, rule, rows, frames, device == "cuda")
     if declared is not None:
         return float(forecast.rates.corrected(recipe.digest, device, frames.sum(), np.asarray(declared)))
-    rate = forecast.rates.of(rule, recipe.digest, 0.0 if network else DEFAULT_RATES[rule], device)
+    model = stage.recipe.model if isinstance(stage.recipe, FoldsRecipe) else stage.recipe
+    guess = DEFAULT_RATES[rule] if model.backend in _MODELS_WITH_DEFAULT_RATES else 0.0
+    rate = forecast.rates.of(rule, recipe.digest, guess, device)
     return float(frames.sum() / rate) if rate else None
 
 
