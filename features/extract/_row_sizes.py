@@ -37,6 +37,11 @@ class RowPerObject(ABC):
         """The kind of the upstream table that gives the rows. None if the feature finds the objects itself."""
         return None
 
+    @property
+    def _has_frame_offsets(self) -> bool:
+        """Whether an artifact also holds each frame's first row."""
+        return True
+
     def _count_rows(self, source: Artifact) -> float:
         """Estimate the number of rows of a video, given its artifact of the kind `_row_source`."""
         return len(source[source.kind])

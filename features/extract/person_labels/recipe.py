@@ -107,6 +107,10 @@ class PersonLabelsRecipe(PlainRecipe, FeatureRecipe, Extractor, RowPerObject):
     def _row_source(self) -> str:
         return "poses"
 
+    @property
+    def _has_frame_offsets(self) -> bool:
+        return False
+
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """Estimate the size as one byte per person."""
         return frames * TYPICAL_PEOPLE_PER_FRAME

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 import numpy as np
 
 from features.errors import FeaturesError
-from features.extract._row_sizes import RowArray, RowPerObject
+from features.extract._row_sizes import RowPerObject
 from features.extract.feature import FeatureRecipe
 from features.pipeline.run import Run
 from features.store.arrays import CHUNK_BYTES
@@ -19,9 +19,10 @@ from features.store.artifact import Artifact
 
 # The most artifacts that are opened for one count: of the videos in question, and of others that stand in for them.
 SAMPLED_VIDEOS, SAMPLED_OTHER_VIDEOS = 128, 16
-# Measured sizes of an artifact without rows. Zarr stores the recipe as plain text, and HDF5 compresses it.
-ZARR_EMPTY_BYTES, ZARR_EMPTY_ARRAY_BYTES, ZARR_BYTES_PER_RECIPE_BYTE = 2700, 700, 2
-HDF5_EMPTY_BYTES = 13_500
+# Measured sizes of an artifact without arrays, and of each empty array.
+# Zarr stores the recipe as plain text, and HDF5 compresses it.
+ZARR_EMPTY_BYTES, ZARR_EMPTY_ARRAY_BYTES, ZARR_BYTES_PER_RECIPE_BYTE = 2000, 700, 2
+HDF5_EMPTY_BYTES = 10_500
 # What the first row of an array adds: in HDF5 an index, and the zeros that fill the chunk, at gzip's best ratio.
 ZARR_ARRAY_BYTES, HDF5_ARRAY_BYTES, GZIP_BEST_RATIO = 300, 2100, 1000
 
@@ -111,30 +112,33 @@ def counted_bytes(run: Run, name: str, videos: np.ndarray, frames: np.ndarray, r
 
         row_bytes = sampled_cube_bytes(run, name, spread(videos, SAMPLED_VIDEOS))
     if count.rows and row_bytes is None:
-        row_bytes = _stored_row_bytes(run, name, recipe._row_arrays)
+        row_bytes = _stored_row_bytes(run, name, recipe)
     if row_bytes is None:
         row_bytes = sum(array.row_bytes * array.ratio for array in recipe._row_arrays)
-    overhead = _overhead_bytes(run, name, recipe._row_arrays, int(videos.sum()), count.nonempty_videos)
+    overhead = _overhead_bytes(run, name, recipe, int(videos.sum()), count.nonempty_videos)
     return int(overhead + count.rows * row_bytes)
 
 
-def _stored_row_bytes(run: Run, name: str, arrays: list[RowArray]) -> float | None:
+def _stored_row_bytes(run: Run, name: str, recipe: RowPerObject) -> float | None:
     """Measure the size of a row in other videos' artifacts. None unless their rows outweigh their metadata."""
     kind, sizes, counts = run.stages.feature(name).kind, [], []
     for row in spread(run.present[name], SAMPLED_OTHER_VIDEOS):
         key = run.keys[name][row]
         with suppress(FeaturesError, OSError, KeyError), run.store.open(kind, key) as artifact:
-            counts.append(len(artifact[arrays[0].name]))
+            counts.append(len(artifact[recipe._row_arrays[0].name]))
             sizes.append(run.store.size(kind, key))
-    overhead = _overhead_bytes(run, name, arrays, len(counts), int(np.count_nonzero(counts)))
+    overhead = _overhead_bytes(run, name, recipe, len(counts), int(np.count_nonzero(counts)))
     return (sum(sizes) - overhead) / sum(counts) if any(counts) and sum(sizes) > 4 * overhead else None
 
 
-def _overhead_bytes(run: Run, name: str, arrays: list[RowArray], videos: int, nonempty_videos: float) -> float:
+def _overhead_bytes(run: Run, name: str, recipe: RowPerObject, videos: int, nonempty_videos: float) -> float:
     """Estimate what artifacts hold besides their rows. In a nearly empty scene, that is most of their size."""
+    arrays, offset_arrays = recipe._row_arrays, int(recipe._has_frame_offsets)
     if run.store.format == "hdf5":
         padding = sum(min(CHUNK_BYTES, array.row_bytes * array.chunk_rows) for array in arrays) / GZIP_BEST_RATIO
-        return videos * HDF5_EMPTY_BYTES + nonempty_videos * (len(arrays) * HDF5_ARRAY_BYTES + padding)
+        empty = HDF5_EMPTY_BYTES + offset_arrays * HDF5_ARRAY_BYTES
+        return videos * empty + nonempty_videos * (len(arrays) * HDF5_ARRAY_BYTES + padding)
     recipe_bytes = len(json.dumps(run.stages.feature(name).content()))
-    empty = ZARR_EMPTY_BYTES + len(arrays) * ZARR_EMPTY_ARRAY_BYTES + ZARR_BYTES_PER_RECIPE_BYTE * recipe_bytes
+    empty = ZARR_EMPTY_BYTES + ZARR_BYTES_PER_RECIPE_BYTE * recipe_bytes
+    empty += (len(arrays) + offset_arrays) * ZARR_EMPTY_ARRAY_BYTES
     return videos * empty + nonempty_videos * len(arrays) * ZARR_ARRAY_BYTES
