@@ -2,7 +2,7 @@
 
 import hashlib
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from fractions import Fraction
 from functools import cached_property
@@ -17,13 +17,14 @@ from features.datasets._splits import VALIDATION
 from features.datasets.annotations.labels import FrameLabels
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, Dataset, DatasetOptions, Split, Video
 from features.datasets.discovery.videos import LABELS_FOLDER
-from features.datasets.sources import DataSource
 from features.errors import ConfigError, DatasetError
 from features.store.digest import digest
 from features.utils.formatting import format_count
 from features.validation import describe_first_error, reject_booleans
 
 DEFAULT_FRACTION = 0.2
+# The methods of `Dataset` that must follow a hold-out's own labels and split.
+_DERIVED_METHODS = frozenset({"_complete_labels", "_frame_annotation", "_ground_truth_bytes", "trains_on_test"})
 
 
 class HoldOutOptions(DatasetOptions):
@@ -44,7 +45,8 @@ class HoldOutOptions(DatasetOptions):
 
 def create_dataset(kind: type[Dataset], root: Path | None, work: Path, values: Mapping[str, Any]) -> Dataset:
     """Create a dataset from its config options, with a hold-out if they ask for one."""
-    own = getattr(kind, "offers", DatasetOptions).model_fields
+    offers = kind.offers if isinstance(kind, type) else DatasetOptions  # an entry point may name a function
+    own = offers.model_fields
     # A plug-in keeps its own options of these names. A dataset with a validation split handles `scored` itself.
     names = HoldOutOptions.model_fields.keys() - own.keys()
     names |= {"scored"} if "holdout" in names and values.get("holdout") is not None else set()
@@ -67,8 +69,7 @@ def _read_options(dataset: str, values: Mapping[str, Any]) -> HoldOutOptions:
 
 def scored_split(dataset: Dataset) -> str:
     """Return what the videos with the split `test` are to the user: `test` or `validation` videos."""
-    options = dataset.holdout if isinstance(dataset, HoldOut) else getattr(dataset, "options", None)
-    return VALIDATION if getattr(options, "scored", "") == VALIDATION else "test"
+    return VALIDATION if dataset._scored_option == VALIDATION else "test"
 
 
 def whole_dataset(dataset: Dataset) -> Dataset:
@@ -99,7 +100,8 @@ def choose_held_out(categories: Mapping[str, str], fraction: float, seed: int) -
 class HoldOut(Dataset):
     """A dataset without some of its training videos. With `scored: validation`, these replace its test videos.
 
-    Videos keep their IDs and files, and so their features. Everything else is delegated to the `whole` dataset.
+    Videos keep their IDs and files, and so their features. Whatever this class does not define comes from the
+    `whole` dataset, except the `_DERIVED_METHODS`.
     """
 
     def __init__(self, whole: Dataset, holdout: HoldOutOptions) -> None:
@@ -107,14 +109,20 @@ class HoldOut(Dataset):
         self.fraction = holdout.holdout or DEFAULT_FRACTION
         self._is_scored = holdout.scored == VALIDATION
         self.needs_auc = self._is_scored  # a `fit` can stop early by its loss on normal videos alone
-        # `Dataset` has defaults for these, so `__getattr__` would not be asked.
-        inherited = "title", "offers", "own", "classes", "open_ended", "headline_metric", "_may_lack_last_label"
-        vars(self).update({name: getattr(whole, name) for name in inherited})
         if self._is_scored:
             whole._skip_test_videos()
 
-    def __getattr__(self, name: str) -> Any:
-        return getattr(object.__getattribute__(self, "whole"), name)
+    def __getattribute__(self, name: str) -> Any:
+        # `__getattr__` would not be asked for a member that has a default in `Dataset`.
+        state = object.__getattribute__(self, "__dict__")
+        is_own = name in state or name in vars(HoldOut) or name in _DERIVED_METHODS or name.startswith("__")
+        if is_own or "whole" not in state:  # a copy starts without attributes
+            return object.__getattribute__(self, name)
+        return getattr(state["whole"], name)
+
+    @property
+    def _scored_option(self) -> str:
+        return self.holdout.scored
 
     @property
     def description(self) -> str:
@@ -215,10 +223,6 @@ class HoldOut(Dataset):
             )
         return notes
 
-    def data_sources(self) -> Sequence[DataSource]:
-        """Return the whole dataset's sources."""
-        return self.whole.data_sources()
-
     def labelling(self) -> str:
         """Return instructions for getting frame labels of the scored videos."""
         if not self._is_scored:
@@ -227,37 +231,6 @@ class HoldOut(Dataset):
             first = next(video for video, annotation in self.held_out.items() if annotation.abnormal)
             return f"label the frames of each abnormal validation video, in files such as {LABELS_FOLDER}/{first}.csv"
         return "choose a model by these results, and remove scored: validation from the config"
-
-    # The rest is unchanged, but `Dataset` has defaults for it.
-
-    @property
-    def folder(self) -> Path:
-        """The root folder."""
-        return self.whole.folder
-
-    def ready(self) -> bool:
-        """Return whether the videos exist."""
-        return self.whole.ready()
-
-    def prepare(self) -> None:
-        """Generate the videos of a synthetic dataset."""
-        self.whole.prepare()
-
-    def label_frames(self, video_id: str) -> int | None:
-        """Return the number of frame labels."""
-        return self.whole.label_frames(video_id)
-
-    def check_frames(self, frames: Mapping[str, int], fits: Callable[[str, int], bool] = lambda *_: False) -> None:
-        """Check that each video has one label per frame."""
-        self.whole.check_frames(frames, fits)
-
-    def annotation(self, video: Video) -> Annotation | None:
-        """Return the annotation of any video."""
-        return self.whole.annotation(video)
-
-    def began(self, video: Video) -> str:
-        """Return the local start time of a video."""
-        return self.whole.began(video)
 
     def truth_digest(self, video_id: str) -> str:
         """Return the SHA-256 of a video's labels and mask files."""

@@ -65,7 +65,7 @@ class Timeline:
 
 
 class Timelines:
-    """The timelines of a dataset's videos. Whoever opens the dataset sets these, before it lists its videos:
+    """The timelines of a dataset's videos. The dataset sets these before it lists its videos:
 
     stores     the stores whose scan caches may have an index; they are only read
     planned    returns a run's own index of a path, or None; raises SourceError if the video is unusable

@@ -199,12 +199,12 @@ def ground_truth_from_dataset(dataset: Dataset, name: str, listed: Sequence[List
         for video, video_labels in all_labels.items()
         if video_labels is not None and (video_labels >= 0).any()
     }
-    unreadable = [f"{video} is not evaluated: {reason}" for video, reason in getattr(dataset, "unreadable", {}).items()]
-    for warning in dict.fromkeys([*unreadable, *getattr(dataset, "input_warnings", list)()]):
+    unreadable = [f"{video} is not evaluated: {reason}" for video, reason in dataset._checked_unreadable().items()]
+    for warning in dict.fromkeys([*unreadable, *dataset._checked_input_warnings()]):
         LOGGER.warning("%s", warning)
     if not labels:
         raise ConfigError(f"{dataset.name} has no labelled test videos; pass --ground-truth")
-    return AuditGroundTruth(name, labels, None, getattr(dataset, "fps", None), PUBLISHED_RESULTS.get(dataset.name, ()))
+    return AuditGroundTruth(name, labels, None, dataset._checked_fps(), PUBLISHED_RESULTS.get(dataset.name, ()))
 
 
 def _count_frames(video: Path) -> int:

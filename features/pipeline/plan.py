@@ -102,6 +102,8 @@ class Plan:
     origin: str = ""
     # The serialised recipe of the detector that labels events, if there is one.
     _labeler: Mapping[str, Any] | None = field(default=None, repr=False, kw_only=True)
+    # The dataset's serialised `ConfigFacts`. Plans of earlier releases have none.
+    _config_facts: Mapping[str, Any] | None = field(default=None, repr=False, kw_only=True)
 
     def device(self, rule: str) -> str:
         """Return the device of a rule's jobs."""
@@ -277,6 +279,7 @@ def load_plan(folder: Path) -> Plan:
         devices=header.get("devices", {}),
         origin=header.get("origin", ""),
         _labeler=header.get("labeler"),
+        _config_facts=header.get("config_facts"),
     )
 
 
@@ -301,6 +304,7 @@ def _serialise_header(plan: Plan) -> dict[str, Any]:
         "devices": dict(plan.devices),
         "origin": plan.origin,
         "labeler": plan._labeler,
+        "config_facts": plan._config_facts,
     }
 
 

@@ -77,8 +77,8 @@ class Plaza(Dataset):
     name = "plaza"
     offers = PlazaOptions
     options: PlazaOptions
-    ground_truth_roles = ("poses",)  # files that hold the renderer's exact values; the report points this out
-    next_step = (  # the last lines of a run's summary
+    ground_truth_roles = ("poses",)
+    next_step = (
         "To run RAFT, YOLO, RTMPose and I3D on your own videos (use chain-small on a laptop CPU):",
         "  features run /my/videos --config-file chain",
     )

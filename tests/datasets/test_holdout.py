@@ -1,17 +1,18 @@
 """`scored: validation` and `holdout`: which videos a dataset lists, and which of their labels count."""
 
+import copy
 import hashlib
-import inspect
 import json
 import random
 from collections import Counter
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
 from pydantic import Field
 
 from features.config.schema import read_config
-from features.datasets._holdout import HoldOut, choose_held_out, create_dataset, scored_split
+from features.datasets._holdout import HoldOut, HoldOutOptions, choose_held_out, create_dataset, scored_split
 from features.datasets.base import Dataset, DatasetOptions
 from features.errors import ConfigError, DatasetError
 from features.pipeline.run_loader import open_dataset, open_run
@@ -153,9 +154,11 @@ def test_a_plug_in_keeps_its_own_options_of_these_names(tmp_path):
     assert type(dataset) is Own and dataset.options == Options(holdout="camera 3", scored=5)
 
 
-def test_every_method_that_a_dataset_may_override_is_delegated():
-    methods = {name for name, _ in inspect.getmembers(Dataset, inspect.isfunction) if not name.startswith("_")}
-    assert methods - vars(HoldOut).keys() == {"entry", "option_folder", "trains_on_test"}
+def test_a_hold_out_takes_every_member_from_the_whole_dataset_unless_it_depends_on_the_split():
+    members = {name for name in vars(Dataset) if not name.startswith("__")} | {"of_a_plug_in"}
+    held = copy.copy(HoldOut(SimpleNamespace(**{name: name for name in members}), HoldOutOptions(holdout=0.2)))
+    own = {name for name in members - vars(HoldOut).keys() if getattr(held, name) != name}
+    assert own == {"_complete_labels", "_frame_annotation", "_ground_truth_bytes", "trains_on_test"}
 
 
 def test_a_hold_out_says_that_it_skips_a_folders_validation_videos(tmp_path):

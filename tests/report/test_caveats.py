@@ -1,12 +1,14 @@
 """The report and the summary name skipped and failed models, untrained features and poses without a track."""
 
 from dataclasses import replace
+from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
 from features.config.resolve import resolve
 from features.config.schema import read_config
+from features.datasets.folder import Folder
 from features.pipeline.job import Job
 from features.pipeline.receipts import Receipt, write_receipt
 from features.pipeline.steps import caveats
@@ -60,7 +62,7 @@ def without_store(monkeypatch):
 def test_features_derived_from_untrained_features_are_untrained(without_store):
     features = {"flow": {"backend": "flownet2", "weights": "random"}, "boxes": "motion", "cubes": "lbrspr"}
     stages = resolve(read_config({"features": features, "models": ["lbrspr"]}), "plaza")
-    assert caveats.collect_caveats(SimpleNamespace(stages=stages, dataset=None)) == [
+    assert caveats.collect_caveats(SimpleNamespace(stages=stages, dataset=Folder(None, Path()))) == [
         "Untrained: the values of flow, cubes come from random weights and are meaningless. "
         "So are the results of lbrspr."
     ]
@@ -78,5 +80,7 @@ def test_models_on_ground_truth_are_listed(monkeypatch, labels, listed):
 def test_many_poses_without_a_track_are_mentioned(without_store, monkeypatch, untracked, mentioned):
     stages = resolve(read_config({"features": {"poses": "import", "tracks": "bytetrack"}}), "plaza")
     monkeypatch.setattr(caveats, "_count_untracked", lambda *_: (untracked, 151))
-    lines = caveats.collect_caveats(SimpleNamespace(stages=stages, dataset=None, present={"tracks": [True]}))
+    lines = caveats.collect_caveats(
+        SimpleNamespace(stages=stages, dataset=Folder(None, Path()), present={"tracks": [True]})
+    )
     assert [line.partition(" have ")[0] for line in lines] == ["Poses without a track: 53 of 151 (35%)"] * mentioned

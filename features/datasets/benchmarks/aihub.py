@@ -144,13 +144,13 @@ class Aihub(PoseDataset):
         """Return the publisher's portal, and for a config that imports poses, the code that computes them."""
         note = "register there; poses are not published, so extract them from the videos"
         videos = DataSource("CCTV videos and label files", "https://aihub.or.kr", ("videos", "labels"), note=note)
-        if "poses" not in self._config_inputs:
+        if "poses" not in self._config_facts.inputs:
             return [videos]
         note = "compute them with this code, or run --config-file stgnf --config dataset=aihub, which needs none"
         poses = DataSource(
             "pose/train and pose/test", "https://github.com/mininiii/STG-NF-AIHub", ("poses",), note=note
         )
-        return [videos if "videos" in self._config_inputs else replace(videos, holds=("labels",)), poses]
+        return [videos if "videos" in self._config_facts.inputs else replace(videos, holds=("labels",)), poses]
 
     def find(self, root: Path) -> Mapping[str, PoseClip]:
         """Find the videos, and poses that have no video. Training clips come first, each split in natural order."""

@@ -93,7 +93,6 @@ class Lad2000(WeakDataset):
     offers = Lad2000Options
     options: Lad2000Options
     expected: ClassVar[str] = f"{SPLIT_FILES['train']} and {SPLIT_FILES['test']}"
-    _computes_clips = False  # whether the config runs a network instead of importing the released features
 
     def __init__(self, root: Path | None, work: Path, **options: Any) -> None:
         super().__init__(root, work, **options)
@@ -119,22 +118,23 @@ class Lad2000(WeakDataset):
         videos = archives.get(self.options.part, DataSource("the videos", url, ("videos",), note=note))
         clips = DataSource("features_video/", url, ("clips",), note=note)
         lists = DataSource(f"GT/, {self.expected}", url, ("lists", "labels"), note=lists_note)
-        if self._config_inputs == {"videos"} and self._shared_copy:
+        if self._config_facts.inputs == {"videos"} and self._shared_copy:
             return [lists]
         return [replace(videos, holds=("videos",)), clips, lists]
 
     @cached_property
     def _shared_copy(self) -> Path | None:
         """The folder beside `data/lad2000` in which another dataset has this part's videos, if there is one."""
-        root = self._given_root or self._default_root
-        if root is None or self._default_root is None or not root.match(str(self._default_root)):
+        default_root = self._config_facts.default_root
+        root = self._given_root or default_root
+        if root is None or default_root is None or not root.match(str(default_root)):
             return None
         folders = (root.parent / name for name in _ORIGINAL_ROOTS.get(self.options.part, ()))
         return next((each for each in folders if each != self.root and each.is_dir() and find_videos(each)), None)
 
     def _data_folder(self, root: Path) -> Path:
         """Give each part a folder of its own in a new or default root, since their lists have the same names."""
-        is_shared = root == self._default_root or not root.exists()
+        is_shared = root == self._config_facts.default_root or not root.exists()
         has_lists = self.options.lists or first_file(self.list_folders(root), [*SPLIT_FILES.values()])
         return root / self.options.part if is_shared and not has_lists else root
 
@@ -168,7 +168,7 @@ class Lad2000(WeakDataset):
     @property
     def _imports_clips(self) -> bool:
         folders = [self.options.clips] if self.options.clips else self.feature_folders(self.folder)
-        return not self._computes_clips and any(folder.is_dir() for folder in folders)
+        return not self._config_facts.computes_clips and any(folder.is_dir() for folder in folders)
 
     def _original_clips(self, root: Path) -> FoundClips | None:
         """Find the unpacked archive of Avenue or Ped2, in the folder of the part or beside it."""

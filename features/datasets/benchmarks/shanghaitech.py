@@ -90,7 +90,8 @@ class ShanghaiTech(PoseDataset):
             frames = {split: find_first_videos(base, folders) for split, folders in VIDEO_FOLDERS.items()}
             poses = {split: _first_poses(base, folders) for split, folders in POSE_FOLDERS.items()}
             if any((*frames.values(), *poses.values())):
-                if "poses" in self._config_inputs and not any(poses.values()):  # STG-NF's archive, beside the videos
+                reads_poses = "poses" in self._config_facts.inputs
+                if reads_poses and not any(poses.values()):  # STG-NF's archive, beside the videos
                     poses = {split: _first_poses(root / BASES[-1], folders) for split, folders in POSE_FOLDERS.items()}
                 labels = self._labels_in((base, root))
                 clips = join_clips({"train": "training", "test": "testing"}, frames, poses, labels)

@@ -82,7 +82,7 @@ class ShanghaiTechWeak(WeakDataset):
         """Return the official archive, which also has the masks, a page of features, and the missing lists."""
         archive = (
             replace(SHANGHAITECH_ARCHIVE, holds=("labels",))
-            if self._config_inputs == {"clips"}
+            if self._config_facts.inputs == {"clips"}
             else SHANGHAITECH_ARCHIVE
         )
         folders = self.list_folders(self.root) if self.root else ()

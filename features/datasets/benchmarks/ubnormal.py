@@ -192,8 +192,8 @@ class UBnormal(PoseDataset):
 
         Supervised training on those poses needs the archive's masks.
         """
-        only_masks = self.options.supervised and self._config_inputs == {"poses"}
-        lists = [] if "poses" in self._config_inputs else _LISTS
+        only_masks = self.options.supervised and self._config_facts.inputs == {"poses"}
+        lists = [] if "poses" in self._config_facts.inputs else _LISTS
         return replace(_ARCHIVE, holds=("labels",)) if only_masks else _ARCHIVE, *lists, STGNF_POSES
 
     def find(self, root: Path) -> Mapping[str, PoseClip]:
@@ -201,7 +201,7 @@ class UBnormal(PoseDataset):
         for base in (root / inside for inside in BASES):
             self._scenes = scenes = find_scene_files(base)
             if scenes.videos or scenes.poses:
-                if "poses" in self._config_inputs and not scenes.poses:  # STG-NF's archive, beside the videos
+                if "poses" in self._config_facts.inputs and not scenes.poses:  # STG-NF's archive, beside the videos
                     beside = find_scene_files(root / BASES[-1])
                     self._scenes = scenes = replace(scenes, poses=beside.poses, parts=beside.parts)
                 parts = self._parts(base)

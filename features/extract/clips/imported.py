@@ -7,10 +7,10 @@ from typing import Any, ClassVar, Literal, Self
 
 from pydantic import Field
 
+from features.datasets._config_facts import ClipImport
 from features.datasets.base import Video, files_of
 from features.datasets.clip_formats import clip_format, detect
 from features.datasets.clip_formats.base import ClipFile, CropAxis
-from features.datasets.precomputed._clip_import import ClipImport
 from features.errors import ConfigError, FeaturesError, SourceError
 from features.extract.clips.backend import ClipBackend, ClipBackendRecipe
 from features.extract.clips.spans import ClipRule, FrameSpans, SegmentRule, clip_spans, segment_spans, to_sampled_spans

@@ -141,7 +141,7 @@ def _untimed(steps: StepsEstimate) -> str:
 def _warnings(run: Run) -> list[str]:
     lines = [f"skipping model {label}: {reason}" for label, reason in run.stages.skipped.items()]
     lines += map(printable, code_notices(run))
-    lines += map(printable, without_unused_notes(run, getattr(run.dataset, "input_warnings", list)()))
+    lines += map(printable, without_unused_notes(run, run.dataset._checked_input_warnings()))
     if missing := required_weights(run):
         lines.append(f"before a run, {describe_missing_weights(missing, run.config)}")
     return lines

@@ -29,7 +29,7 @@ def resolve_evaluation(config: Config, stages: Stages, videos: Sequence[Video]) 
     for stage in stages.models:
         if stage.label in recipe.beside:
             raise ConfigError(f"model {stage.label!r} has the same name as a baseline; give it another 'label'")
-    return _without_length_baselines(recipe, config, videos) if has_estimated_lengths(videos) else recipe
+    return _without_length_baselines(recipe, stages, videos) if has_estimated_lengths(videos) else recipe
 
 
 def has_estimated_lengths(videos: Sequence[Video]) -> bool:
@@ -37,7 +37,7 @@ def has_estimated_lengths(videos: Sequence[Video]) -> bool:
     return any(video.recording.estimated for video in videos if video.recording and video.split in EVALUATED_SPLITS)
 
 
-def _without_length_baselines(recipe: EvaluationRecipe, config: Config, videos: Sequence[Video]) -> EvaluationRecipe:
+def _without_length_baselines(recipe: EvaluationRecipe, stages: Stages, videos: Sequence[Video]) -> EvaluationRecipe:
     """Drop the baselines that would measure how the lengths were estimated.
 
     A frame's relative position needs no true length. But it ranks whole videos by whether their length is even.
@@ -49,17 +49,17 @@ def _without_length_baselines(recipe: EvaluationRecipe, config: Config, videos: 
     dropped = {baseline.compute for baseline in BASELINES.values() if baseline.uses_length}
     if not has_intervals:
         dropped.add(middle_of_video)
-    if has_label_files or (has_intervals and _clips_have_a_stride(config)):
+    if has_label_files or (has_intervals and _clips_have_a_stride(stages)):
         dropped.remove(frame_number)
     kept = {name: version for name, version in recipe.baselines.items() if BASELINES[name].compute not in dropped}
     return recipe.model_copy(update={"baselines": kept})
 
 
-def _clips_have_a_stride(config: Config) -> bool:
+def _clips_have_a_stride(stages: Stages) -> bool:
     """Return whether each imported clip starts at a known frame. Segments are spread over a video of any length."""
-    from features.pipeline._planning.clip_imports import import_recipes  # lazy: few datasets need it
+    from features.pipeline._planning.clip_imports import resolved_imports  # lazy: few datasets need it
 
-    recipes = import_recipes(config)
+    recipes = resolved_imports(stages)
     return bool(recipes) and not any(recipe.layout == "segments" or recipe.counts == "spread" for recipe in recipes)
 
 

@@ -7,17 +7,25 @@ from pathlib import Path
 
 from features.config._ablation import list_variants
 from features.config.schema import Config
-from features.datasets.precomputed._clip_import import ClipImport
+from features.config.stages import Stages
+from features.datasets._config_facts import ClipImport
 from features.errors import FeaturesError
 from features.extract.clips.imported import AUTO, ClipImportRecipe
+from features.extract.clips.recipe import ClipsRecipe
 from features.recipe import Context
 
 
-def import_recipes(config: Config) -> list[ClipImportRecipe]:
+def configured_imports(config: Config) -> list[ClipImportRecipe]:
     """Return the recipe of each imported variant of `clips`."""
     with suppress(FeaturesError):  # resolving the config reports it, together with its other errors
-        return list(_trained_imports(config) if config.learned else _configured_imports(config))
+        return list(_configured_imports(config))
     return []
+
+
+def resolved_imports(stages: Stages) -> list[ClipImportRecipe]:
+    """Return the same from resolved recipes. Those of a `learned` model replace the config's."""
+    sources = (recipe.source for recipe in stages.features.values() if isinstance(recipe, ClipsRecipe))
+    return [source for source in sources if isinstance(source, ClipImportRecipe)]
 
 
 def describe_import(recipes: Sequence[ClipImportRecipe], folder: Path | None) -> ClipImport:
@@ -38,12 +46,3 @@ def _configured_imports(config: Config) -> Iterator[ClipImportRecipe]:
         if options.get("backend") == "import":
             known = {name: value for name, value in options.items() if name in ClipImportRecipe.model_fields}
             yield ClipImportRecipe.configured(known, Context(config.dataset_name, config.weights, {}))
-
-
-def _trained_imports(config: Config) -> Iterator[ClipImportRecipe]:
-    """Yield the imports of the run that trained the `learned` model, whose features replace the config's."""
-    from features.config.resolve import resolve  # lazy: other jobs do not need it
-
-    for recipe in resolve(config, config.dataset_name).features.values():
-        if isinstance(source := getattr(recipe, "source", None), ClipImportRecipe):
-            yield source

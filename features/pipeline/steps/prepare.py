@@ -6,6 +6,7 @@ from features.errors import SourceError
 from features.pipeline._embedding.targets import record_targets
 from features.pipeline._evaluation.frame_differences import write_differenced_videos
 from features.pipeline._evaluation.result_caveats import dataset_notes
+from features.pipeline._planning.configured_dataset import open_planned_dataset
 from features.pipeline._planning.timed_labels import with_exact_labels
 from features.pipeline.checks.required_weights import require_weights
 from features.pipeline.estimates.sizes import check_disk_space
@@ -16,7 +17,7 @@ from features.pipeline.job_logging import LOGGER
 from features.pipeline.manifest import write_manifest
 from features.pipeline.receipts import Receipt
 from features.pipeline.run import Run
-from features.pipeline.run_loader import open_dataset, open_job_run
+from features.pipeline.run_loader import open_job_run
 from features.pipeline.videos import RunVideos, merge_index_results
 from features.store.commit import DAY
 from features.store.store import Store
@@ -25,7 +26,7 @@ from features.utils.formatting import format_count
 
 def prepare(job: Job) -> Receipt:
     """Render the videos of a synthetic dataset, unless they exist."""
-    dataset = open_dataset(job.plan.config)
+    dataset = open_planned_dataset(job.plan)
     if dataset.ready():
         return job.receipt(reused=[dataset.name])
     dataset.prepare()

@@ -3,18 +3,25 @@
 import csv
 import json
 import shutil
+from dataclasses import replace
 from pathlib import Path
+from unittest import mock
 
 import h5py
 import numpy as np
 import pytest
 
+from features.config import resolve
 from features.config.schema import load_config
 from features.datasets.base import OfficialCounts
 from features.datasets.benchmarks.msad import Msad
 from features.extract.clips.imported import KNOWN_RELEASES
+from features.pipeline._planning.configured_dataset import open_planned_dataset
+from features.pipeline.plan import load_plan
+from features.pipeline.planner import make_plan
 from features.pipeline.run_loader import open_dataset, open_run
 from tests.datasets.weak_layouts import features, lines
+from tests.support.lab import do_all
 from tests.support.typed_commands import typed as typed
 
 TRAIN, TEST = ("a_label_A", "b_label_G-0-0"), ("c_label_G-0-0", "d_label_G-0-0", "e_label_A")
@@ -86,6 +93,33 @@ def test_perfect_scores_are_perfect_with_a_trained_models_stride_too(typed):
     typed("run")
     assert float(oracle_result(typed)["ap"]) == 1
     assert lengths(configure(learned="xd_violence")) == {640}
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("is_of_earlier_release", [False, True])
+def test_jobs_take_a_trained_models_import_from_the_plan(typed, monkeypatch, is_of_earlier_release):
+    write_features(8)
+    configure({"provenance": "lagovad", "crop_axis": "second"})
+    typed("run")
+    loads = mock.Mock(wraps=resolve.load_trained_stages)
+    monkeypatch.setattr(resolve, "load_trained_stages", loads)
+    plan = load_plan(make_plan(configure(learned="xd_violence", plan="all"), cores=1).folder)
+    assert plan._config_facts
+    if is_of_earlier_release:
+        plan = replace(plan, _config_facts=None)
+    dataset = open_planned_dataset(plan)
+    assert {video.recording.frames for video in dataset.videos()} == {640} and dataset.crop_axis == "second"
+    do_all(plan)
+    assert loads.call_count == 1
+
+
+def test_a_plan_holds_the_facts_of_its_config_and_not_the_temporary_store():
+    write_features(32)
+    write_features(8, folder="other/RGB")
+    config = configure({"provenance": "lagovad"}, published={"clips": "other"})
+    planned = open_planned_dataset(load_plan(make_plan(config, cores=1).folder))
+    assert planned._config_facts == open_dataset(config)._config_facts
+    assert {video.recording.frames for video in planned.videos()} == {640}
 
 
 @pytest.mark.integration
