@@ -1,1 +1,11 @@
-"""Video anomaly detection models. Each trains on stored features and scores the frames of videos."""
+"""Video anomaly detection models. Each trains on stored features and scores the frames of videos.
+
+Start with `base`: a recipe declares a model's inputs, and a `Model` trains and scores. `cells` is a short example.
+
+- Without labels: `unusual` (the default detector), `attributes` (AI-VAD), `lbrspr`, `stgnf`; zero-shot, `sentences`.
+- With a label per video: `arnet`, `rtfm`. With frame labels or masks: `lad`, `gru`, `cells`.
+- Around other models: `folds` cross-validates one, `_fusion` sums the scores of several, and `_user_model` runs the
+  user's own class.
+- Training: `training` is the resumable loop, with `networks`, `bags`, `_batches`, `_progress` and `_history`.
+- Scoring: `scores` writes the artifact, with `clip_scoring`, `cell_regions`, `smoothing`, and `events` for alarms.
+"""

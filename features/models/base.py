@@ -128,6 +128,9 @@ class ModelRecipe(Recipe):
 
     Override a constant property with a class variable, as in `reads: ClassVar[tuple[str, ...]] = ("flow",)`. The
     recipes of the input features are already part of the model's key, so changing one retrains the model.
+
+    The pipeline asks a model only for the members of this class. Those for its own use start with an underscore, which
+    no option can.
     """
 
     kind: ClassVar[str] = "model"
@@ -223,6 +226,35 @@ class ModelRecipe(Recipe):
     def _validation(self) -> Literal["", "optional", "required"]:
         """Whether `Model.train` also gets the validation videos, with the split `validation` and all their labels."""
         return ""
+
+    @property
+    def _unwrapped(self) -> "ModelRecipe":
+        """The recipe without its cross-validation wrapper."""
+        return self
+
+    @property
+    def _held_out_folds(self) -> int:
+        """The number of cross-validation folds, each scored by a model that did not see it; 0 without any."""
+        return 0
+
+    @property
+    def _raises_alarms(self) -> bool:
+        """Whether the model sets its own alarm threshold: it has the option `false_alarms`, a rate per hour."""
+        return isinstance(getattr(self, "false_alarms", ""), int | float | None)
+
+    @property
+    def _keys_alarm_metrics(self) -> bool:
+        """Whether the evaluation's key covers alarm metrics. Released keys do for a `false_alarms` of any type."""
+        return hasattr(self, "false_alarms")
+
+    @property
+    def _ignored_regions(self) -> tuple[str, ...]:
+        """The regions of the frame that the model ignores, as `stored_mask` takes them. Previews outline them."""
+        return ()
+
+    def _scratch_bytes(self, frames: int, features: Mapping[str, Any]) -> int:
+        """Estimate the temporary files of a training on this many frames. `features` are its inputs' recipes."""
+        return 0
 
     def _for_training(self) -> "ModelRecipe":
         """Return the recipe that the model's key covers and its artifact records: without what only scoring uses."""

@@ -51,6 +51,14 @@ class FoldsRecipe(ModelRecipe):
             raise ConfigError(f"model {model.backend!r} does not use labels, so it needs no folds; remove 'folds'")
         return validate_options(cls, f"model {model.backend}", {"model": model, "folds": folds})
 
+    @property
+    def _unwrapped(self) -> ModelRecipe:
+        return self.model
+
+    @property
+    def _held_out_folds(self) -> int:
+        return self.folds if isinstance(self.folds, int) else 0
+
     def _for_training(self) -> ModelRecipe:
         return type(self)(model=self.model._for_training(), folds=self.folds)
 
@@ -96,7 +104,7 @@ class FoldsRecipe(ModelRecipe):
     def estimated_training_seconds(self, workload: Workload) -> float | None:
         """Estimate one training per fold, each as if it had all videos."""
         seconds = self.model.estimated_training_seconds(workload)
-        return None if seconds is None else seconds * (self.folds if isinstance(self.folds, int) else 1)
+        return None if seconds is None else seconds * (self._held_out_folds or 1)
 
     def estimated_training_memory(self, workload: Workload) -> int:
         """Return the wrapped model's estimate, since the folds are trained in turn."""

@@ -35,6 +35,6 @@ def _backend_display_name(recipe: BackendRecipe) -> str:
     files = weight_files(recipe)
     if not files or recipe.backend not in RUNTIMES:
         return recipe.backend
-    if model := getattr(recipe, "model", None):  # a Hub model's file is always model.safetensors
+    if model := dict(recipe).get("model"):  # a Hub model's file is always model.safetensors
         return Path(model.name if isinstance(model, Weights) else str(model)).name.partition("@")[0]
     return Path(files[0]).stem.partition("_simcc")[0]  # RTMPose's file names go on to spell out the training schedule

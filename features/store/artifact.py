@@ -507,8 +507,8 @@ class Artifact:
         key, kind = str(meta.get("key")), str(meta.get("kind"))
         if parse_artifact_name(self.address) not in (None, (key, kind)):
             self._close_reader()
-            raise Damaged(
-                f"{self.address} contains {kind} {key[:12]}, which does not match its name; run `features verify`"
+            raise Damaged._with_remedy(
+                f"{self.address} contains {kind} {key[:12]}, which does not match its name", "run `features verify`"
             )
 
 

@@ -9,6 +9,7 @@ from pydantic import Field
 
 from features.errors import ConfigError
 from features.extract._row_sizes import BOX_ROWS, RowArray, RowPerObject
+from features.errors import ConfigError, _FeatureMissing
 from features.extract.boxes.backend import COLUMNS, DETECTOR, TYPICAL_BOXES_PER_FRAME
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.cubes.crop import Border, crop_cubes, is_nonempty, sliding_windows
@@ -74,9 +75,7 @@ class CubesRecipe(PlainRecipe, FrameBasedRecipe, Extractor, RowPerObject):
             raise ConfigError(f"cubes: 'with_flow' is {with_flow!r}, expected true or false")
         needed = ["boxes", "flow"] if with_flow else ["boxes"]
         if missing := [kind for kind in needed if kind not in context.recipes]:
-            raise ConfigError(
-                f"the feature 'cubes' needs {' and '.join(map(repr, missing))}; add it under 'features' in the config"
-            )
+            raise _FeatureMissing(f"the feature 'cubes' needs {' and '.join(map(repr, missing))}")
         upstream = {
             "flow": None,
             **{kind: context.recipes[kind] for kind in needed},

@@ -16,6 +16,7 @@ from features.datasets.annotations.object_masks import (
 from features.datasets.keypoints import to_openpose18
 from features.errors import ConfigError, DatasetError, SourceError
 from features.extract._row_sizes import RowArray, RowPerObject
+from features.errors import DatasetError, SourceError, _FeatureMissing
 from features.extract.feature import Extractor, FeatureRecipe, PlainRecipe, Progress, VideoInput
 from features.extract.parameters import validate_options
 from features.extract.poses.recipe import PosesRecipe
@@ -95,7 +96,7 @@ class PersonLabelsRecipe(PlainRecipe, FeatureRecipe, Extractor, RowPerObject):
         """Build the recipe from `inclusive`, `published`, or a mapping with `rule`."""
         entry = cls._expand_name(choice) if isinstance(choice, str) else dict(choice)
         if "poses" not in context.recipes:
-            raise ConfigError("the feature 'person_labels' needs 'poses'; add it under 'features' in the config")
+            raise _FeatureMissing("the feature 'person_labels' needs 'poses'")
         require_known("person_labels", entry, ["rule"])
         return validate_options(cls, "person_labels", {"poses": context.recipes["poses"], **entry})
 

@@ -75,7 +75,7 @@ class AlphaPoseRecipe(PoseBackendRecipe):
     third_party: ClassVar[bool] = True
     worker: ClassVar[str] = "features.extract.poses.alphapose:AlphaPose"
     one_video_at_a_time: ClassVar[bool] = True
-    _frame_seconds: ClassVar[float] = 5.0  # on a CPU: a detector of 400 MB, and a ResNet-152 for each person
+    _frame_seconds: ClassVar[float | None] = 5.0  # on a CPU: a detector of 400 MB, and a ResNet-152 per person
 
     cfg: Weights
     checkpoint: Weights

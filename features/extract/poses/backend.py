@@ -29,6 +29,13 @@ class PoseBackendRecipe(BackendRecipe):
     kind: ClassVar[str] = "poses"
     dtype: ClassVar[str] = "float32"
     third_party: ClassVar[bool] = False
+    _frame_seconds: ClassVar[float | None] = None  # CPU seconds per frame, if they do not follow from its weights
+
+    @property
+    def _min_box_score(self) -> float | None:
+        """The lowest score of a box that gets a pose: the option `min_score`, if the backend has such a number."""
+        score = getattr(self, "min_score", None)
+        return score if isinstance(score, int | float) else None
 
     @property
     def identified(self) -> bool:

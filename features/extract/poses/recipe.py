@@ -75,7 +75,7 @@ class PosesRecipe(FrameBasedRecipe, RowPerObject):
     def estimated_seconds(self, height: int, width: int) -> float:
         """Estimate the CPU seconds per frame, for a typical number of people."""
         per_person = max(0.008, POSE_SECONDS * weights_megabytes(self.estimator))
-        return float(getattr(self.estimator, "_frame_seconds", TYPICAL_PEOPLE_PER_FRAME * per_person))
+        return self.estimator._frame_seconds or TYPICAL_PEOPLE_PER_FRAME * per_person
 
     @property
     def _row_arrays(self) -> list[RowArray]:

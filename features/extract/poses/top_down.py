@@ -7,7 +7,7 @@ import cv2
 import numpy as np
 from pydantic import AfterValidator, BeforeValidator, Field
 
-from features.errors import ConfigError
+from features.errors import ConfigError, _FeatureMissing
 from features.extract.boxes.backend import COLUMNS, DETECTOR, IMPORTED, MOTION
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.feature import VideoInput, frames_per_block
@@ -71,7 +71,7 @@ def require_boxes(context: Context) -> BoxesRecipe:
     """Return the config's `boxes` recipe. Raises ConfigError if there is none."""
     boxes = context.recipes.get("boxes")
     if not isinstance(boxes, BoxesRecipe):
-        raise ConfigError("the feature 'poses' needs 'boxes'; add it under 'features' in the config")
+        raise _FeatureMissing("the feature 'poses' needs 'boxes'")
     return boxes
 
 

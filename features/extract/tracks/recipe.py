@@ -8,6 +8,7 @@ import numpy as np
 from features.datasets.people import NO_TRACK_ID
 from features.errors import ConfigError
 from features.extract._row_sizes import RowArray, RowPerObject
+from features.errors import ConfigError, _FeatureMissing
 from features.extract.boxes.backend import TYPICAL_BOXES_PER_FRAME
 from features.extract.feature import Extractor, FeatureRecipe, Machine, Progress, VideoInput
 from features.extract.poses.table import POSES, person_boxes, read_people, write_tracks
@@ -111,6 +112,6 @@ def _tracked_recipe(of: str, context: Context) -> Recipe:
     if of not in TABLES:
         raise ConfigError(f"tracks: the option 'of' is {of!r}{nearest(of, TABLES)}; available: {', '.join(TABLES)}")
     if of not in context.recipes:
-        alternative = "; or set of: boxes" if of == "poses" and "boxes" in context.recipes else ""
-        raise ConfigError(f"the feature 'tracks' needs {of!r}; add it under 'features' in the config{alternative}")
+        alternative = "set of: boxes" if of == "poses" and "boxes" in context.recipes else ""
+        raise _FeatureMissing(f"the feature 'tracks' needs {of!r}", alternative=alternative)
     return context.recipes[of]

@@ -6,6 +6,7 @@ from typing import Any, ClassVar, Literal, Self
 from pydantic import Field
 
 from features.errors import ConfigError
+from features.extract.cubes.recipe import CubesRecipe
 from features.extract.parameters import validate_options
 from features.models.base import ModelRecipe, Workload, entry_parameters, preset_settings
 from features.models.lbrspr._pretrained.options import with_pretrained_files
@@ -86,7 +87,7 @@ class LbrsprRecipe(ModelRecipe):
         Raises ConfigError for an unknown or invalid parameter, and WeightsError for a missing pretrained file.
         """
         entry, cubes = with_pretrained_files(entry_parameters(choice), context), context.recipes.get("cubes")
-        has_flow = getattr(cubes, "flow", None) is not None
+        has_flow = isinstance(cubes, CubesRecipe) and cubes.flow is not None
         if entry.get("use_flow") and not has_flow:
             raise ConfigError("lbrspr: use_flow is true, but the cubes have no flow; add 'flow' under 'features'")
         _check_cube_shape(cubes)
@@ -145,8 +146,7 @@ class LbrsprRecipe(ModelRecipe):
 
 def _check_cube_shape(cubes: Recipe | None) -> None:
     """Raise ConfigError unless the cubes have five frames of 32x32 pixels, as the network requires."""
-    shape = getattr(cubes, "length", 5), getattr(cubes, "patch", 32)
-    if shape != (5, 32):
+    if isinstance(cubes, CubesRecipe) and (shape := (cubes.length, cubes.patch)) != (5, 32):
         raise ConfigError(
             f"lbrspr needs cubes of 5 frames and 32x32 pixels, but the config has {shape[0]} frames and "
             f"{shape[1]}x{shape[1]} pixels; use the cubes preset 'lbrspr'"

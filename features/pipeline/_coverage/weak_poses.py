@@ -26,4 +26,5 @@ def untracked_weak_rows(run: Run, tracks: str, row: int) -> np.ndarray:
 def keeps_weak_poses(stages: Stages, name: str) -> bool:
     """Return whether a feature estimates the poses of weak boxes."""
     recipe = stages.feature(name)
-    return isinstance(recipe, PosesRecipe) and getattr(recipe.estimator, "min_score", WEAK_SCORE) < WEAK_SCORE
+    lowest = recipe.estimator._min_box_score if isinstance(recipe, PosesRecipe) else None
+    return lowest is not None and lowest < WEAK_SCORE

@@ -9,7 +9,7 @@ from features.datasets._splits import ONE_CLASS_NOTE
 from features.datasets.base import Split
 from features.evaluate import _caveats
 from features.models._fusion import STANDARDISED_CAVEAT, FusionRecipe
-from features.models.folds import SAME_VIDEOS, FoldsRecipe
+from features.models.folds import FoldsRecipe
 from features.pipeline._evaluation.evaluated import has_estimated_lengths
 from features.pipeline._training.validation_notes import validation_caveats, without_unused_notes
 from features.pipeline.run import Run
@@ -131,7 +131,7 @@ def _folds(run: Run, stage: ModelStage) -> list[str]:
 
 
 def _schedule(run: Run, stage: ModelStage) -> list[str]:
-    recipe = stage.recipe.model if isinstance(stage.recipe, FoldsRecipe) else stage.recipe
+    recipe = stage.recipe._unwrapped
     dataset = "" if stage.learned else run.dataset.name
     return _caveats.shortened_schedule(recipe._shortened_schedule(dict(recipe), dataset))
 
@@ -139,7 +139,7 @@ def _schedule(run: Run, stage: ModelStage) -> list[str]:
 def _test_leak(run: Run, stage: ModelStage, evaluated: Sequence[int]) -> list[str]:
     """Return a caveat if the model was trained on evaluated videos, or on copies of them under other names."""
     recipe = stage.recipe
-    held_out = isinstance(recipe, FoldsRecipe) and recipe.folds != SAME_VIDEOS
+    held_out = recipe._held_out_folds > 0
     uses_labels = bool(recipe.taught) or "person_labels" in recipe.reads
     if "test" in run.trained_splits(stage) and not held_out:
         # A one-class model uses the labels too, if they select its training videos.

@@ -16,8 +16,6 @@ from dataclasses import replace
 from functools import partial
 
 from features._user_code.references import is_reference
-from features.models.base import ModelRecipe
-from features.models.folds import FoldsRecipe
 from features.pipeline._processes.forking import describe_exit, flush_streams, run_and_exit
 from features.pipeline.job_logging import LOGGER, logged_errors, logging_to
 from features.pipeline.plan import Batch, Plan, batch_id
@@ -55,7 +53,7 @@ def _cheap_models(plan: Plan, serial: bool) -> Iterator[list[str]]:
         seconds[batch.name].append(batch.seconds)
     by_features: dict[frozenset[str], list[str]] = defaultdict(list)
     for stage in (stage for stage in plan.stages.models if stage.label in seconds):
-        is_own = is_reference(_unwrapped(stage.recipe).backend)
+        is_own = is_reference(stage.recipe._unwrapped.backend)
         is_cheap = max(seconds[stage.label]) <= MAX_CHEAP_SECONDS and (serial or all(seconds[stage.label]))
         if is_own and is_cheap and not stage.recipe.uses_gpu:
             by_features[frozenset(stage.reads.values())].append(stage.label)
@@ -63,10 +61,6 @@ def _cheap_models(plan: Plan, serial: bool) -> Iterator[list[str]]:
     for labels in (*by_features.values(), fusions):
         sets = (labels[start : start + MAX_MODELS_PER_JOB] for start in range(0, len(labels), MAX_MODELS_PER_JOB))
         yield from (each for each in sets if len(each) > 1)
-
-
-def _unwrapped(recipe: ModelRecipe) -> ModelRecipe:
-    return recipe.model if isinstance(recipe, FoldsRecipe) else recipe
 
 
 def run_shared_job(plan: Plan, rule: str, job: str, run_model: Callable[[Batch], None]) -> None:

@@ -42,7 +42,7 @@ def checkpoint_notices(run: Run) -> Iterator[str]:
 
 def _is_outdated(checkpoints: Checkpoints, stage: ModelStage) -> bool:
     """Return whether the job will start again, which it then explains."""
-    model = getattr(stage.recipe, "model", stage.recipe)
+    model = stage.recipe._unwrapped
     if not isinstance(model, UserCodeRecipe):
         return False
     parts = [checkpoints, *map(Checkpoints, (fold for fold in checkpoints.folder.glob("fold-*") if not fold.suffix))]

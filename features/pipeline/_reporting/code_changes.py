@@ -43,7 +43,7 @@ def code_notices(run: Run) -> list[str]:
 
 def untrained_model_notices(run: Run) -> list[str]:
     """Name the models whose class has no `fit`. A misnamed method looks just like a training-free class."""
-    recipes = {stage.label: getattr(stage.recipe, "model", stage.recipe) for stage in run.stages.models}
+    recipes = {stage.label: stage.recipe._unwrapped for stage in run.stages.models}
     by_class: dict[str, list[str]] = defaultdict(list)
     for label, recipe in recipes.items():
         if isinstance(recipe, UserClassRecipe) and not recipe.has_fit:
@@ -55,7 +55,7 @@ def untrained_model_notices(run: Run) -> list[str]:
 def _grid_notices(run: Run) -> list[str]:
     """Name the user's code that gets what looks like a grid as an option."""
     recipes: list[Recipe] = [each for recipe in run.stages.features.values() for each in own_backends(recipe)]
-    recipes += [getattr(stage.recipe, "model", stage.recipe) for stage in run.stages.models]
+    recipes += [stage.recipe._unwrapped for stage in run.stages.models]
     own = (each for each in recipes if isinstance(each, UserCodeRecipe) and looks_like_grid(each.options.get(GRID)))
     return [
         f"{name} uses the name 'grid', so it gets 'grid' as one option; to try each value, rename that in your code"
@@ -118,7 +118,7 @@ def own_model_notes(run: Run) -> Iterator[str]:
     remarks: dict[str, list[str]] = defaultdict(list)
     readers: dict[tuple[str, str], dict[str, str]] = defaultdict(dict)
     for stage in run.stages.models:
-        if isinstance(getattr(stage.recipe, "model", stage.recipe), UserCodeRecipe):
+        if isinstance(stage.recipe._unwrapped, UserCodeRecipe):
             for facts in _statistics(_metadata(run, "scores", run.scores_key(stage))):
                 for remark in facts.get("remarks", ()):
                     remarks[remark].append(stage.label)
@@ -139,7 +139,7 @@ def _stored_by_own_code(run: Run) -> Iterator[tuple[str, UserCodeRecipe, list[tu
         for own in (each for each in own_backends(recipe) if isinstance(each, UserCodeRecipe)):
             yield name, own, [(recipe.kind, key) for key in _some_keys(run, name)]
     for stage in run.stages.models:
-        if isinstance(model := getattr(stage.recipe, "model", stage.recipe), UserCodeRecipe):
+        if isinstance(model := stage.recipe._unwrapped, UserCodeRecipe):
             yield stage.label, model, [("model", run.model_key(stage)), ("scores", run.scores_key(stage))]
 
 

@@ -33,7 +33,7 @@ def validation_caveats(run: Run, stage: ModelStage, evaluated: Sequence[int]) ->
     """Return a caveat if `fit` got evaluated videos, or copies of them, to validate on. A fold never gets its own."""
     sources = set(validation_sources(run, stage))
     seen = sum(run.videos.digests[row] in sources for row in evaluated)
-    if not seen or (isinstance(getattr(stage.recipe, "folds", None), int) and not stage.learned):
+    if not seen or (stage.recipe._held_out_folds and not stage.learned):
         return []
     return [SEEN_IN_TRAINING + (f" ({seen:,} of {len(evaluated):,})" if seen < len(evaluated) else "")]
 

@@ -10,7 +10,6 @@ from features.extract.feature import FeatureRecipe
 from features.extract.runtime._precision import cpu_has_bfloat16
 from features.extract.runtime.gpus import resolves_to_gpu
 from features.models.arnet.recipe import ArNetRecipe
-from features.models.folds import FoldsRecipe
 from features.pipeline.estimates._cheaper_features import cheaper_setting, faster_variant, flow_alternatives
 from features.pipeline.estimates.forecast import Forecast
 from features.pipeline.estimates.sizes import _run_feature_bytes, sampled_sizes
@@ -105,14 +104,12 @@ def _parts(forecast: Forecast, steps: StepsEstimate) -> Iterator[_Part]:
         yield _Part(seconds, name, " and ".join(_rounding(feature, forecast.on_gpu(name))), method)
     for label, seconds in steps.training.items():
         model, fraction = stages.model(label).recipe, min(0.5, TRIAL_SECONDS / max(seconds, 1.0))
-        settings = _rounding(model, resolves_to_gpu(forecast.run.config.device))
+        settings = _rounding(model._unwrapped, resolves_to_gpu(forecast.run.config.device))
         yield _Part(seconds, f"training {label}", " and ".join(settings), model.shorter_schedule(fraction))
 
 
 def _rounding(recipe: Recipe, on_gpu: bool) -> Iterator[str]:
     """Yield the unused settings of a recipe, or of the network in it, that trade exact rounding for speed."""
-    if isinstance(recipe, FoldsRecipe):
-        recipe = recipe.model
     if isinstance(recipe, ArNetRecipe) and recipe.network == "single" and not recipe.skip_padding:
         yield "skip_padding: true"
     if not on_gpu and not cpu_has_bfloat16():

@@ -92,9 +92,10 @@ def _scratch_bytes(run: Run, videos: RunVideos) -> dict[str, int]:
     """Return label -> the bytes that training needs in the work folder, for the untrained models that need any."""
     frames, needed = expected_frames(videos, run.stages.sampling) * (videos.frames > 0), {}
     for stage in run.stages.models:
-        estimate = None if stage.learned else getattr(stage.recipe, "_scratch_bytes", None)
-        rows = run.training_rows(stage) if estimate else []
-        size = estimate(int(frames[rows].sum()), run.stages.below(stage)) if estimate else 0
+        if stage.learned:
+            continue
+        rows = run.training_rows(stage)
+        size = stage.recipe._scratch_bytes(int(frames[rows].sum()), run.stages.below(stage))
         if size and not (run.videos.known[rows].all() and run.store.has("model", run.model_key(stage))):
             needed[stage.label] = size
     return needed

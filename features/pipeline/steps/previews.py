@@ -229,7 +229,7 @@ class PreviewBuilder:
         drawing: Callable[[], overlays.Overlay],
     ) -> PreviewSpec:
         """Build the specification of a preview, named by a digest of everything that affects its content."""
-        if regions := getattr(scorer.stage.recipe, "ignore", ()) if scorer else ():
+        if scorer and (regions := scorer.stage.recipe._ignored_regions):
             mask = stored_mask(regions, *self.footage.size())
             kind, drawing = f"{kind} {regions}", partial(_outlining, drawing, mask)
         listed, key = numbers.tolist(), self._overlay_key(scorer) if scorer else ""
