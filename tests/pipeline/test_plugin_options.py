@@ -134,7 +134,7 @@ def without_options(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Any]:
 
 
 @pytest.mark.integration
-@pytest.mark.parametrize("value", ["text", 3, {"name": 1}], ids=lambda value: type(value).__name__)
+@pytest.mark.parametrize("value", ["text", 3, ["a", 1], {"name": 1}], ids=lambda value: type(value).__name__)
 def test_options_named_like_built_in_ones_change_nothing(value: Any, tmp_path: Path, without_options: Any) -> None:
     assert run_project(tmp_path, built_in_options(), value) == without_options
 
@@ -142,7 +142,7 @@ def test_options_named_like_built_in_ones_change_nothing(value: Any, tmp_path: P
 def test_released_plugins_still_declare_things_by_attributes() -> None:
     class Declaring(plugin_backends.ColourRecipe):
         one_video_at_a_time: ClassVar[bool] = True
-        view: View = View(fps=12.5)
+        view: View = View.model_construct(fps=12.5)
         weights: Weights = Weights(name="net.pt", sha256="0" * 64)
 
     recipe, plain = Declaring(), plugin_backends.ColourRecipe()
@@ -159,7 +159,7 @@ def test_an_option_that_a_property_hides_is_rejected_instead_of_ignored() -> Non
         smoothing: float = 2.0
 
     context = Context("listed", (), {})
-    with pytest.raises(ConfigError, match="model usual: .*hides the option 'window'; rename it"):
+    with pytest.raises(ConfigError, match=r"model usual: .*hides the option 'window'; rename it"):
         Windowed.resolve({"name": "usual", "window": 7}, context)
     with pytest.raises(ConfigError, match="hides the option 'smoothing'"):  # no job could rebuild this recipe
         Smoothed.resolve({"name": "usual"}, context)

@@ -14,6 +14,7 @@ from features.evaluate.scores import Scores
 from features.models.lbrspr.model import load_models
 from features.models.lbrspr.network import AutoEncoders
 from features.models.lbrspr.recipe import LbrsprRecipe
+from features.extract.cubes.recipe import CubesRecipe
 from features.recipe import Context
 from tests.models import training
 from tests.models.lbrspr import closed_form
@@ -31,7 +32,7 @@ def save(folder, zipped=True, **files):
 
 
 def resolve(folder, **entry):
-    context = Context("folder", (folder,), {"cubes": SimpleNamespace(flow="dis")})
+    context = Context("folder", (folder,), {"cubes": CubesRecipe.model_construct(flow="dis")})
     return LbrsprRecipe.resolve({"weights": "ped_model.npy", **entry}, context)
 
 
