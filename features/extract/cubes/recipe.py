@@ -7,9 +7,8 @@ from typing import Any, ClassVar
 import numpy as np
 from pydantic import Field
 
-from features.errors import ConfigError
-from features.extract._row_sizes import BOX_ROWS, RowArray, RowPerObject
 from features.errors import ConfigError, _FeatureMissing
+from features.extract._row_sizes import BOX_ROWS, RowArray, RowPerObject
 from features.extract.boxes.backend import COLUMNS, DETECTOR, TYPICAL_BOXES_PER_FRAME
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.cubes.crop import Border, crop_cubes, is_nonempty, sliding_windows

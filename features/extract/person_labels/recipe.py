@@ -14,9 +14,8 @@ from features.datasets.annotations.object_masks import (
     read_tracks,
 )
 from features.datasets.keypoints import to_openpose18
-from features.errors import ConfigError, DatasetError, SourceError
-from features.extract._row_sizes import RowArray, RowPerObject
 from features.errors import DatasetError, SourceError, _FeatureMissing
+from features.extract._row_sizes import RowArray, RowPerObject
 from features.extract.feature import Extractor, FeatureRecipe, PlainRecipe, Progress, VideoInput
 from features.extract.parameters import validate_options
 from features.extract.poses.recipe import PosesRecipe

@@ -6,9 +6,8 @@ from typing import Any, ClassVar
 import numpy as np
 
 from features.datasets.people import NO_TRACK_ID
-from features.errors import ConfigError
-from features.extract._row_sizes import RowArray, RowPerObject
 from features.errors import ConfigError, _FeatureMissing
+from features.extract._row_sizes import RowArray, RowPerObject
 from features.extract.boxes.backend import TYPICAL_BOXES_PER_FRAME
 from features.extract.feature import Extractor, FeatureRecipe, Machine, Progress, VideoInput
 from features.extract.poses.table import POSES, person_boxes, read_people, write_tracks

@@ -3,7 +3,6 @@
 import os
 from collections import OrderedDict
 from pathlib import Path
-from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -11,10 +10,10 @@ import torch
 
 from features.errors import ConfigError, WeightsError
 from features.evaluate.scores import Scores
+from features.extract.cubes.recipe import CubesRecipe
 from features.models.lbrspr.model import load_models
 from features.models.lbrspr.network import AutoEncoders
 from features.models.lbrspr.recipe import LbrsprRecipe
-from features.extract.cubes.recipe import CubesRecipe
 from features.recipe import Context
 from tests.models import training
 from tests.models.lbrspr import closed_form

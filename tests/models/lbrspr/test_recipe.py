@@ -5,17 +5,14 @@ from typing import Any
 import pytest
 
 from features.errors import ConfigError
+from features.extract.cubes.recipe import CubesRecipe
 from features.extract.feature import Machine
 from features.models.lbrspr.recipe import LbrsprRecipe
 from features.recipe import Context, Recipe
 
 
-class CubesWithFlow(Recipe):
-    kind = "cubes"
-    backend = "made"
-    flow: str | None = "flow"
-    length: int = 5
-    patch: int = 32
+def make_cubes(flow: str | None = "flow", patch: int = 32) -> Recipe:
+    return CubesRecipe.model_construct(flow=flow, patch=patch)
 
 
 def make_context(cubes: Recipe, dataset: str) -> Context:
@@ -35,31 +32,31 @@ def make_context(cubes: Recipe, dataset: str) -> Context:
 def test_dataset_selects_the_reference_settings(
     dataset: str, shrink_rate: float, blocks: tuple[int, int], w_raw: float
 ) -> None:
-    recipe = LbrsprRecipe.resolve({"name": "lbrspr"}, make_context(CubesWithFlow(), dataset))
+    recipe = LbrsprRecipe.resolve({"name": "lbrspr"}, make_context(make_cubes(), dataset))
     assert (recipe.shrink_rate, recipe.blocks, recipe.w_raw) == (shrink_rate, blocks, w_raw)
     assert (recipe.epochs, recipe.batch, recipe.warmup, recipe.self_paced) == (30, 256, 5, "mixture")
 
 
 def test_config_overrides_the_preset() -> None:
     recipe = LbrsprRecipe.resolve(
-        {"name": "lbrspr", "label": "mine", "blocks": [2, 2]}, make_context(CubesWithFlow(), "ucsdped1")
+        {"name": "lbrspr", "label": "mine", "blocks": [2, 2]}, make_context(make_cubes(), "ucsdped1")
     )
     assert recipe.blocks == (2, 2)
 
 
 def test_flow_is_used_where_the_cubes_have_it() -> None:
-    assert LbrsprRecipe.resolve({}, make_context(CubesWithFlow(), "ucsdped2")).use_flow
-    assert not LbrsprRecipe.resolve({}, make_context(CubesWithFlow(flow=None), "ucsdped2")).use_flow
+    assert LbrsprRecipe.resolve({}, make_context(make_cubes(), "ucsdped2")).use_flow
+    assert not LbrsprRecipe.resolve({}, make_context(make_cubes(flow=None), "ucsdped2")).use_flow
 
 
 @pytest.mark.parametrize(
     ("entry", "cubes", "message"),
     [
-        ({"epoch": 3}, CubesWithFlow(), "no parameter 'epoch' .*'epochs'"),
-        ({"mode": "train"}, CubesWithFlow(), "mode"),
-        ({"epochs": 0}, CubesWithFlow(), "epochs"),
-        ({"use_flow": True}, CubesWithFlow(flow=None), "the cubes have no flow"),
-        ({}, CubesWithFlow(patch=64), "cubes of 5 frames and 32x32 pixels"),
+        ({"epoch": 3}, make_cubes(), "no parameter 'epoch' .*'epochs'"),
+        ({"mode": "train"}, make_cubes(), "mode"),
+        ({"epochs": 0}, make_cubes(), "epochs"),
+        ({"use_flow": True}, make_cubes(flow=None), "the cubes have no flow"),
+        ({}, make_cubes(patch=64), "cubes of 5 frames and 32x32 pixels"),
     ],
 )
 def test_invalid_entries_are_rejected(entry: dict[str, Any], cubes: Recipe, message: str) -> None:
