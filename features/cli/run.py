@@ -98,7 +98,10 @@ def run(args: argparse.Namespace) -> int:
         tip = _export_tip(values) if requested and values and not values.get("models") else ""
         origin = _origin(args, changes)
         get_data = getattr(args, "get_data", False)  # a program's namespace may lack it
-        with finished_run(file, values, args.cores, args.get_weights, origin, brief=True, get_data=get_data) as status:
+        origin_read = "no" if uses_defaults(args) else "yes"
+        with finished_run(
+            file, values, args.cores, args.get_weights, origin, brief=True, get_data=get_data, origin_read=origin_read
+        ) as status:
             events = read_events(file) if args.json else None
         if requested:
             print(end="" if status else tip)

@@ -7,6 +7,8 @@ from features.store.naming import config_name
 
 # A comment, not a key, so that earlier versions can run the file. The name follows as a JSON string.
 ORIGIN_PREFIX = "# Generated from: "
+# Followed by yes or no. `run VIDEOS --config clips=i3d` is named after the default file, but does not read it.
+FILE_READ_PREFIX = "# That file was read: "
 
 
 def origin_of(named: str, work: Path) -> str:
@@ -17,9 +19,26 @@ def origin_of(named: str, work: Path) -> str:
 
 def read_origin(file: Path) -> str:
     try:
+        return str(json.loads(_read_comment(file, ORIGIN_PREFIX)))
+    except ValueError:
+        return ""
+
+
+def was_origin_read(file: Path) -> str:
+    """Return whether a generated config's values come from the file in its origin: "yes", "no", or "" if unknown."""
+    return _read_comment(file, FILE_READ_PREFIX)
+
+
+def origin_comments(origin: str, was_read: str) -> str:
+    """Return the lines that `read_origin` and `was_origin_read` read."""
+    if not origin:
+        return ""
+    return f"{ORIGIN_PREFIX}{json.dumps(origin)}\n" + (f"{FILE_READ_PREFIX}{was_read}\n" if was_read else "")
+
+
+def _read_comment(file: Path, prefix: str) -> str:
+    try:
         lines = file.read_text(encoding="utf-8").splitlines()
-        return next(
-            (str(json.loads(line[len(ORIGIN_PREFIX) :])) for line in lines if line.startswith(ORIGIN_PREFIX)), ""
-        )
     except (OSError, ValueError):
         return ""
+    return next((line.removeprefix(prefix) for line in lines if line.startswith(prefix)), "")

@@ -4,6 +4,7 @@ import hashlib
 from dataclasses import replace
 from pathlib import Path
 
+from features.config._origin import was_origin_read
 from features.config.stages import Stages
 from features.errors import ConfigError, StoreError
 from features.pipeline.run import Run
@@ -46,6 +47,7 @@ def build_manifest(run: Run, evaluation: str) -> Manifest:
     manifest = new_manifest(Path.cwd(), datasets, features, named, run.named, run.config.own_folder, *recipes)
     # Every key counts: one that changes no result can at worst keep a manifest longer.
     values = hashlib.sha256(ascii(run.config).encode()).hexdigest()
+    manifest = replace(manifest, origin_read=was_origin_read(run.config.work / "config.yaml") if run.origin else "")
     return replace(
         manifest, asked=run.config.asked, facts_digest=run._metadata_digest, origin=run.origin, config_digest=values
     )
@@ -76,6 +78,7 @@ def is_manifest_current(former: Manifest | None, now: Manifest) -> bool:
         former is not None
         and former.facts.keys() == former.datasets.keys()
         and (former.facts_digest, former.origin) == (now.facts_digest, now.origin)
+        and former.origin_read in ("", now.origin_read)
         and former.frozen.keys() == now.frozen.keys()
         and (
             (former.datasets, former.features, former.named, former.place, former.recipes, former.asked)

@@ -8,7 +8,7 @@ columnar with one row per video, which loads a million videos in a second:
      "datasets": {dataset: {"videos": [video ID, ...], "sources": "<digests>", "features": {kind: "<keys>"},
                             "facts": "<JSON: per-video metadata, see `features.store.video_metadata`>",
                             "facts_digest": ..., "origin": ..., "config_digest": ..., "pinned_by": ...,
-                            "partial": ...}},
+                            "partial": ..., "origin_read": ...}},
      "named": {kind: {name: key}}}
 
 Digests and keys have 64 hex digits each and are concatenated in video order. 64 zeros mark a missing entry.
@@ -45,7 +45,7 @@ _FIELD_TYPES = {
     "config": str | None,
 }
 # Stored in the entry of a config's only dataset, since earlier versions reject new fields at the top level.
-_ENTRY_FIELDS = ("facts_digest", "origin", "config_digest", "pinned_by")
+_ENTRY_FIELDS = ("facts_digest", "origin", "config_digest", "pinned_by", "origin_read")
 _FROZEN_FIELD_TYPES = {
     **dict.fromkeys(("features", "names"), list),
     **dict.fromkeys(
@@ -140,6 +140,7 @@ class Manifest:
                an earlier version or another store
     pinned_by  in a pin, the folder in which it was made, if that is not the project's
     partial    whether it may leave out videos of its run, as a copy of a part of a dataset does
+    origin_read  whether the run read the file that `origin` names: "yes", "no", or "" if unknown
     """
 
     project: str
@@ -160,6 +161,7 @@ class Manifest:
     config_digest: str = field(default="", compare=False)
     pinned_by: str = field(default="", compare=False)
     partial: bool = field(default=False, compare=False)
+    origin_read: str = field(default="", compare=False)
 
     @property
     def name(self) -> str:

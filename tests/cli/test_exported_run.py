@@ -126,3 +126,13 @@ def test_a_run_that_has_not_read_the_stated_file_is_not_exported(typed):
     assert "no run has the videos in B" in typed(export, 2)
     typed("run B --config-file config.yaml --config clips=idea.py:two")
     assert "(idea.py:two) of B" in typed(export)
+
+
+@pytest.mark.parametrize("work", ["w2", "work/B-clips"])
+def test_the_work_folder_does_not_tell_whether_a_run_has_read_the_file(typed, work):
+    write_videos("B/b")
+    write_config("config.yaml", "B", "one")
+    export = f"{EXPORT} --out out --config-file config.yaml --config root=B"
+    for option, status in (("", 2), ("--config-file config.yaml", 0), ("", 2)):
+        typed(f"run B {option} --config clips=idea.py:two work={work}")
+        assert ("omit --config-file" if status else "(idea.py:two) of B") in typed(export, status)

@@ -75,10 +75,15 @@ def _is_from(root: Manifest, name: str) -> bool:
 
 def _without_short_forms(roots: Sequence[Manifest]) -> list[Manifest]:
     """Drop the runs of `run VIDEOS --config clips=i3d`, which are named after the default file but have not read it."""
-    kept = [root for root in roots if not _has_short_form_folder(root)]
+    kept = [root for root in roots if _has_read_file(root)]
     if roots and not kept:
         raise ConfigError(f"no such run has read {DEFAULT_CONFIG}; run it first, or omit --config-file")
     return kept
+
+
+def _has_read_file(root: Manifest) -> bool:
+    """Return whether a run read the config that it is named after. Earlier releases did not record that."""
+    return root.origin_read == "yes" if root.origin_read else not _has_short_form_folder(root)
 
 
 def _has_short_form_folder(root: Manifest) -> bool:

@@ -66,6 +66,7 @@ def public_manifest(root: Manifest, wanted: Collection[tuple[str, str]], title: 
         facts_digest="",
         config_digest="",
         origin="",
+        origin_read="",
         frozen={},
         config=None if root.config is None else _public_config_name(root.config),
         features=features,
