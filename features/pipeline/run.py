@@ -141,10 +141,10 @@ class Run:
         for name in reversed(listed):
             reasons |= {row: failure.reason for row, failure in self.failed[name].items()}
         # During planning, a video that was never indexed has no keys yet.
-        keyed = complete_rows(self.videos.digests, *(self.keys[name] for name in listed)).tolist()
+        has_keys = complete_rows(self.videos.digests, *(self.keys[name] for name in listed)).tolist()
         return VideoSelection(
-            [row for row in wanted if keyed[row] and row not in reasons],
-            {row: reasons[row] for row in wanted if row in reasons},
+            used=[row for row in wanted if has_keys[row] and row not in reasons],
+            failed={row: reasons[row] for row in wanted if row in reasons},
         )
 
     def trained_on(self, stage: ModelStage) -> VideoSelection:
@@ -174,13 +174,17 @@ class Run:
 
     def _rows_in_key(self, stage: ModelStage) -> list[int]:
         """Return the rows of the videos that a model's key depends on: those for training and for validation."""
-        validation = self._offered_rows(stage)
-        # A new test video may turn out to be a copy of a validation video.
-        return self.training_rows(stage) + validation + (self._withheld_rows(stage) if validation else [])
+        rows = self.training_rows(stage)
+        if validation := self._offered_rows(stage):
+            # A new test video may turn out to be a copy of a validation video.
+            rows += validation + self._withheld_rows(stage)
+        return rows
 
     def _dataset_of(self, video: Video) -> Dataset:
         """Return the dataset that has a video's labels."""
-        return self._validation_dataset if self._validation_dataset and video.split == VALIDATION else self.dataset
+        if self._validation_dataset and video.split == VALIDATION:
+            return self._validation_dataset
+        return self.dataset
 
     def training_rows(self, stage: ModelStage) -> list[int]:
         """Return the rows of a model's training videos, whether or not they are indexed.
@@ -192,13 +196,14 @@ class Run:
         if self.trains_on_labelled_test(stage):
             return [row for row, video in enumerate(self.videos) if _is_training_example(video, recipe.one_class)]
         splits = self.trained_splits(stage)
-        rows = self._rows_in_splits(splits, recipe.taught if recipe.taught or recipe.one_class else None)
+        selects_by_labels = bool(recipe.taught) or recipe.one_class
+        rows = self._rows_in_splits(splits, taught=recipe.taught if selects_by_labels else None)
         if recipe.taught or "person_labels" not in stage.reads:
             return rows
-        roles = {*self.stages.recipes[stage.reads["person_labels"]].roles}
-        return sorted(
-            {*rows, *(row for row in self._rows_in_splits(splits, None) if roles & {*self.videos[row].files})}
-        )
+        label_roles = set(self.stages.recipes[stage.reads["person_labels"]].roles)
+        all_rows = self._rows_in_splits(splits, taught=None)
+        with_person_labels = [row for row in all_rows if label_roles.intersection(self.videos[row].files)]
+        return sorted({*rows, *with_person_labels})
 
     def trains_on_labelled_test(self, stage: ModelStage) -> bool:
         """Return whether a model trains on labelled test videos because the dataset has no training split."""
@@ -224,7 +229,8 @@ class Run:
     def training_note(self, stage: ModelStage) -> str:
         """Return a caveat if a model was trained on the videos that it is evaluated on; else ""."""
         if stage.members:
-            return next(filter(None, map(self.training_note, self.stages.members(stage))), "")
+            notes = (self.training_note(member) for member in self.stages.members(stage))
+            return next(filter(None, notes), "")
         if self.trains_on_labelled_test(stage) and stage.recipe.one_class:
             return "trained on the normal ones among the videos it is evaluated on"
         return stage.recipe.on_test if "test" in self.trained_splits(stage) else ""
@@ -242,7 +248,9 @@ class Run:
         available = any(
             video.split in recipe.trains_on and _suits_supervision(video, recipe.taught) for video in self.videos
         )
-        return recipe.trains_on if available else recipe.else_trains_on or recipe.trains_on
+        if not available and recipe.else_trains_on:
+            return recipe.else_trains_on
+        return recipe.trains_on
 
     def scored(self, stage: ModelStage) -> VideoSelection:
         """Select the videos that a model scores."""
@@ -265,17 +273,27 @@ class Run:
 
     def _model_key_with(self, stage: ModelStage, validation: Sequence[str]) -> str:
         rows = self.trained_on(stage).used
-        metadata = [*self.annotations_digest(stage, rows), *self.cameras_digest(stage, rows)]
-        inputs = [*self._input_keys(stage, rows), *metadata, *self.began_digest(stage, rows), *validation]
+        inputs = [
+            *self._input_keys(stage, rows),
+            *self.annotations_digest(stage, rows),
+            *self.cameras_digest(stage, rows),
+            *self.began_digest(stage, rows),
+            *validation,
+        ]
         return artifact_key(stage.recipe._for_training().digest, inputs)
 
     def scores_key(self, stage: ModelStage) -> str:
         """Compute the key of a model's scores from the model and the videos that it scores."""
         if ("scores", stage.label) not in self._model_keys:
-            model, rows = self.model_key(stage), self.scored(stage).used
-            metadata = [*self.cameras_digest(stage, rows), *self.began_digest(stage, rows)]
-            inputs = [model, *self._input_keys(stage, rows), *metadata]
-            inputs += [key for keys in self.member_inputs(stage).values() for key in keys]
+            rows = self.scored(stage).used
+            inputs = [
+                self.model_key(stage),
+                *self._input_keys(stage, rows),
+                *self.cameras_digest(stage, rows),
+                *self.began_digest(stage, rows),
+            ]
+            for keys in self.member_inputs(stage).values():
+                inputs += keys
             self._model_keys["scores", stage.label] = artifact_key(stage.scores.digest, inputs)
         return self._model_keys["scores", stage.label]
 
@@ -318,14 +336,22 @@ class Run:
 
     def _on_decodable_frames(self, annotation: Annotation, row: int) -> Annotation:
         """Shift the intervals of a video that lacks frames, as the evaluation does with its labels."""
-        video, is_indexed = self.videos[row], self.videos.digests[row] and not self.videos.problems[row]
+        video = self.videos[row]
         dataset = self._dataset_of(video)
-        if not (annotation.runs and dataset and is_indexed) or video.recording:
+        is_indexed_file = self.videos.digests[row] and not self.videos.problems[row] and not video.recording
+        if not (annotation.runs and dataset and is_indexed_file):
             return annotation
-        if dataset.label_frames(video.id) == self.videos.frames[row] or not (index := self.index(row)).missing:
+        if dataset.label_frames(video.id) == self.videos.frames[row]:  # saves reading the index
             return annotation
-        labels = dataset.labels_for(video.id, int(index.whole[-1]) + 1)
-        if labels is None or (positions := index.places(len(labels))) is None:
+        index = self.index(row)
+        if not index.missing:
+            return annotation
+        original_length = int(index.whole[-1]) + 1
+        labels = dataset.labels_for(video.id, original_length)
+        if labels is None:
+            return annotation
+        positions = index.places(len(labels))
+        if positions is None:
             return annotation
         return replace(annotation, runs=abnormal_runs(labels[positions]))
 
@@ -336,19 +362,11 @@ class Run:
             return []
         if stage.recipe.taught == "pixels":
             return [digest("truths", sorted([sources[row], self.videos[row].truth] for row in rows))]
-        annotations = [(sources[row], self._visible_annotation(stage, row)) for row in rows]
-        entries = [
-            [
-                source,
-                None
-                if annotation is None
-                else [annotation.category, annotation.runs, *filter(None, [annotation.filed_as])],
-            ]
-            for source, annotation in annotations
-        ]
+        entries = [[sources[row], _annotation_content(self._visible_annotation(stage, row))] for row in rows]
         # Models of earlier versions got native frame numbers even for resampled videos, and must not be reused.
         resampled = stage.recipe.taught == "frames" and self._resamples_frames
-        return [digest("resampled annotations" if resampled else "annotations", sorted(entries, key=str))]
+        domain = "resampled annotations" if resampled else "annotations"
+        return [digest(domain, sorted(entries, key=str))]
 
     def cameras(self, stage: ModelStage) -> dict[int, str]:
         """Return row -> camera ID, for models that use cameras.
@@ -359,8 +377,9 @@ class Run:
         if not stage.recipe.by_camera:
             return {}
         camera_ids: dict[str, str] = {}
-        scored, trained = self.scored(stage).used, self.trained_on(stage).used
-        for rows in (scored, trained):
+        scored = self.scored(stage).used
+        trained = self.trained_on(stage).used
+        for rows in (scored, trained):  # the training videos come last, and so decide
             by_camera: dict[str, set[str]] = {}
             for row in rows:
                 by_camera.setdefault(self.videos[row].camera, set()).add(self.videos.digests[row])
@@ -392,7 +411,8 @@ class Run:
         if row in self._indexes:
             return self._indexes[row]
         index = self._read_index(row)
-        if not index.provisional and index.frames * (len(self._indexes) + 1) <= MAX_CACHED_INDEX_FRAMES:
+        fits_in_cache = index.frames * (len(self._indexes) + 1) <= MAX_CACHED_INDEX_FRAMES
+        if fits_in_cache and not index.provisional:
             self._indexes[row] = index
         return index
 
@@ -407,10 +427,9 @@ class Run:
 
     def _read_index(self, row: int) -> VideoIndex:
         if row in self.videos.indexes:
-            planned = VideoIndex.from_json(dict(self.videos.indexes[row]))
-            final = self.scans.index_by_digest(planned.digest) if planned.provisional else None
-            return final if final and has_same_frames(planned, final) else planned
-        video, content = self.videos[row], self.videos.digests[row]
+            return self._planned_index(row)
+        video = self.videos[row]
+        content = self.videos.digests[row]
         if video.recording and content:
             return build_index(content, video.recording)
         index = self.scans.index_by_digest(content) if video.recording is None else None
@@ -418,6 +437,15 @@ class Run:
         if index.digest != content:
             raise file_changed_error(video.path)
         return index
+
+    def _planned_index(self, row: int) -> VideoIndex:
+        """Return the index that this run made. If that is provisional, a job may have confirmed it since."""
+        planned = VideoIndex.from_json(dict(self.videos.indexes[row]))
+        if planned.provisional:
+            final = self.scans.index_by_digest(planned.digest)
+            if final and has_same_frames(planned, final):
+                return final
+        return planned
 
     def frame_numbers(self, row: int) -> np.ndarray:
         """Return the int64 native numbers of the frames that the `frames` recipe samples from a video."""
@@ -448,6 +476,16 @@ class Run:
         return scan_cache_for(self.config, self.store)
 
 
+def _annotation_content(annotation: Annotation | None) -> list[object] | None:
+    """Return an annotation as it enters a key. `filed_as` is left out if empty, so that earlier keys stay valid."""
+    if annotation is None:
+        return None
+    content: list[object] = [annotation.category, annotation.runs]
+    if annotation.filed_as:
+        content.append(annotation.filed_as)
+    return content
+
+
 def _is_training_example(video: Video, one_class: bool) -> bool:
     """Return whether a video is labelled and, for a one-class model, labelled normal."""
     return video.annotation is not None and not (one_class and video.annotation.abnormal)
@@ -457,4 +495,7 @@ def _suits_supervision(video: Video, taught: Supervision) -> bool:
     """Return whether a model with this supervision may train on a video. Without labels, not on abnormal ones."""
     if taught == "pixels":
         return bool(video.truth)
-    return bool(taught) or not (video.split == "train" and video.annotation and video.annotation.abnormal)
+    if taught:
+        return True
+    is_labelled_abnormal = video.annotation is not None and video.annotation.abnormal
+    return not (video.split == "train" and is_labelled_abnormal)

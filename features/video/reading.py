@@ -4,7 +4,7 @@ import logging
 from collections.abc import Generator, Iterator
 from dataclasses import dataclass
 from importlib.util import find_spec
-from math import prod
+from math import ceil, prod
 from pathlib import Path
 from typing import Any, Literal
 
@@ -117,13 +117,19 @@ def read_blocks(
         PackageMissing: decord is requested but not installed.
     """
     sampled = sampled_frames(index, sampling)
-    numbers, to_end = sampled[start:stop], stop is None or stop >= len(sampled)
+    numbers = sampled[start:stop]
     if not len(numbers):
         return
-    end = index.frames if to_end else int(numbers[-1]) + 1
-    options = {"block": rows, "whole": to_end and not index.problem}
+    reaches_end = stop is None or stop >= len(sampled)
     read = _Read(
-        path, index, frame_size(index, sampling)[:2], end, options, limits, len(numbers) < len(sampled), sampling.scaler
+        path,
+        index,
+        size=frame_size(index, sampling)[:2],
+        end=index.frames if reaches_end else int(numbers[-1]) + 1,
+        options={"block": rows, "whole": reaches_end and not index.problem},
+        limits=limits,
+        seek=len(numbers) < len(sampled),
+        scaler=sampling.scaler,
     )
     yield from read.blocks(numbers, reader, checksum_cache, only)
 
@@ -160,9 +166,13 @@ class _Read:
 
         PyAV reads whatever decord was not asked for or fails on.
         """
-        covered, numbers = numbers, numbers if only is None else numbers[only]
-        if reader == "decord" and self.index.reader != "images" and len(numbers):
-            numbers = numbers[(yield from self._decord_blocks(numbers, cache)) :]
+        covered = numbers
+        if only is not None:
+            numbers = numbers[only]
+        uses_decord = reader == "decord" and self.index.reader != "images"
+        if uses_decord and len(numbers):
+            read_by_decord = yield from self._decord_blocks(numbers, cache)
+            numbers = numbers[read_by_decord:]
         if not len(numbers):
             return
         request = self._request(numbers)
@@ -217,8 +227,11 @@ def seek_plan(index: VideoIndex, numbers: np.ndarray, stop: int) -> dict[str, An
     assert index.seek is not None
     numerator, denominator = index.time_base
     spans = []
-    whole = [(index.seek.point_before(int(numbers[0])), stop)] if index.provisional else []
-    for point, end in whole or index.seek.spans(numbers.tolist()):
+    if index.provisional:
+        bounds = [(index.seek.point_before(int(numbers[0])), stop)]
+    else:
+        bounds = index.seek.spans(numbers.tolist())
+    for point, end in bounds:
         ticks = [round(second * denominator / numerator) for second in index.seconds[point.frame : end]]
         times = encode_runs([index.seek.origin + tick for tick in ticks])
         spans.append([point, times, index.seek.checksums_of(point.frame, end).hex()])
@@ -235,7 +248,8 @@ def _decord_blocks(
     path: Path, request: dict[str, Any], size: tuple[int, int], limits: DecoderLimits
 ) -> Generator[np.ndarray, None, int]:
     """Yield blocks until decord fails, crashes, hangs or returns a wrong frame. Return the number of frames yielded."""
-    done, count = 0, len(request["checksums"])
+    count = len(request["checksums"])
+    done = 0
     with borrow_decoder(limits) as decoder:
         try:
             for block in _blocks(decoder, path, request, count, size):
@@ -271,7 +285,8 @@ def read_frames_at(
     """
     rows = max(1, min(SELECTED_BLOCK_ROWS, SLOT_BYTES // (3 * size[0] * size[1])))
     options = {"block": rows, "whole": False, "quick": quick}
-    read = _Read(path, index, size, int(numbers[-1]) + 1, options, limits, True, scaler)
+    end = int(numbers[-1]) + 1
+    read = _Read(path, index, size, end=end, options=options, limits=limits, seek=True, scaler=scaler)
     for block in read.blocks(numbers, reader, checksum_cache):
         yield from block
 
@@ -288,7 +303,9 @@ def read_window(
     scaler: Scaler = "opencv",
 ) -> np.ndarray:
     """Like `read_frames_at`, but return all frames at once: uint8 (len(numbers), height, width, 3)."""
-    read = _Read(path, index, size, int(numbers[-1]) + 1, {"block": len(numbers), "whole": False}, limits, True, scaler)
+    options = {"block": len(numbers), "whole": False}
+    end = int(numbers[-1]) + 1
+    read = _Read(path, index, size, end=end, options=options, limits=limits, seek=True, scaler=scaler)
     (block,) = read.blocks(numbers, reader, checksum_cache)
     return block
 
@@ -299,7 +316,8 @@ def _blocks(
     """Yield the `count` requested frames in blocks that the caller may keep."""
     rows = request["block"]
     whole_blocks: RingShape = (MAX_POOLED_BLOCKS + 2, rows, *size, 3)  # those in use, and two that are decoded ahead
-    if count * prod(size) * 3 >= MIN_LENDING_BYTES and prod(whole_blocks) <= RING_BYTES:
+    is_long_read = count * prod(size) * 3 >= MIN_LENDING_BYTES
+    if is_long_read and prod(whole_blocks) <= RING_BYTES:
         return decoder.blocks(str(path.absolute()), request, whole_blocks)
     return _assembled_blocks(decoder, path, request, count, size)
 
@@ -318,14 +336,16 @@ def _assembled_blocks(
         filled += len(part)
         if filled == len(block):
             yield block
-            done, filled = done + filled, 0
+            done += filled
+            filled = 0
 
 
 def ring_shape(rows: int, height: int, width: int) -> RingShape:
     """Return the shape of a ring buffer for two blocks of `rows` frames, or fewer if the size limits require."""
     frame = height * width * 3
     per_slot = max(1, min(rows, SLOT_BYTES // frame))
-    slots = min(2 * -(-rows // per_slot), RING_BYTES // (per_slot * frame))
+    slots_per_block = ceil(rows / per_slot)
+    slots = min(2 * slots_per_block, RING_BYTES // (per_slot * frame))
     return max(2, slots), per_slot, height, width, 3
 
 
