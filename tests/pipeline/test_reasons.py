@@ -258,6 +258,26 @@ def test_removed_videos_protocols_and_deleted_models(project):
 
 
 @pytest.mark.integration
+def test_variants_and_fusions(project):
+    def configure(size):
+        flows = ["dis", {"backend": "dis", "label": "small", "size": size}]
+        members = [{"name": "idea.py:Distance", "label": label, "sign": sign} for label, sign in (("a", 1), ("b", 2))]
+        fusion = {"name": "fusion", "of": {"a": 1, "b": 1}}
+        set_keys(features=FEATURES | {"flow": flows}, models=[*members, fusion])
+
+    configure(48)
+    assert lines()[0].startswith("flow-small: stored for config.yaml, but size is null there and 48 here")
+    run()
+    configure(32)
+    reasons = find_reasons(planned())
+    assert root_causes(reasons) == ["flow-small: size changed from 48 to 32"]
+    done = run()
+    assert {reason.name for reason in reasons if reason.step == "compute"} == {"flow-small", "cubes-small"}
+    assert sorted(reason.name for reason in reasons if reason.step != "compute") == done["score"]
+    assert sorted(reason.name for reason in reasons if reason.step == "train") == done["train"]
+
+
+@pytest.mark.integration
 def test_retried_failures(project):
     state = planned()
     key = state.keys["flow"][0]

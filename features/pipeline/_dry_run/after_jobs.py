@@ -13,7 +13,7 @@ from features.pipeline._dry_run.summary import cost_notes, format_table_and_reas
 from features.pipeline._dry_run.table import Row, forecast_rows
 from features.pipeline.estimates.sizes import free_bytes
 from features.pipeline.plan import Plan
-from features.pipeline.planner import PlanDraft
+from features.pipeline.planner import PlanDraft, gc_disabled
 
 # Rule -> the IDs of its batches that have a job.
 Scheduled = dict[str, set[str]]
@@ -26,6 +26,7 @@ class DryRunSummary:
     its working folder and no thread can start, so everything is computed beforehand.
     """
 
+    @gc_disabled()
     def __init__(self, draft: PlanDraft) -> None:
         forecast = draft._forecast
         assert forecast is not None

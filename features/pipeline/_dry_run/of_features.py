@@ -1,6 +1,6 @@
 """Why a feature is computed."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
 from features.pipeline._dry_run.baselines import Baseline
 from features.pipeline._dry_run.comparison import (
@@ -9,7 +9,7 @@ from features.pipeline._dry_run.comparison import (
     describe_settings,
     describe_video_changes,
 )
-from features.pipeline._dry_run.videos import VideoChange
+from features.pipeline._dry_run.videos import VideoChange, as_dict
 
 
 def feature_reason(comparison: Comparison, name: str) -> Reason:
@@ -31,14 +31,14 @@ def feature_reason(comparison: Comparison, name: str) -> Reason:
 def _feature_videos(comparison: Comparison, name: str, baseline: Baseline, only_new: bool) -> Iterator[VideoChange]:
     """Yield why each video lacks a feature. With `only_new`, other settings already explain the known videos."""
     run = comparison.run
-    keys = baseline.earlier.feature_keys(baseline.name)
-    retried = comparison.retried_rows([name])
+    changes = baseline.earlier.videos.new_rows | dict.fromkeys(comparison.retried_rows([name]), "retried")
+    keys: Mapping[str, str] = {}  # indexed only when needed, which takes long for a large dataset
     for row in comparison.missing[name]:
-        change = "retried" if row in retried else baseline.earlier.videos.of_row(row)
-        if not change and not only_new:
-            change = _key_change(comparison, name, row, keys.get(run.videos.digests[row]))
-        if change:
-            yield change, run.videos[row].id
+        if row in changes:
+            yield changes[row], run.videos[row].id
+        elif not only_new:
+            keys = keys or as_dict(baseline.earlier.feature_keys(baseline.name))
+            yield _key_change(comparison, name, row, keys.get(run.videos.digests[row])), run.videos[row].id
 
 
 def _key_change(comparison: Comparison, name: str, row: int, earlier_key: str | None) -> str:

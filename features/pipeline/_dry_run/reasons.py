@@ -10,10 +10,11 @@ from features.pipeline._dry_run.of_evaluation import EVALUATION, evaluation_caus
 from features.pipeline._dry_run.of_features import feature_reason
 from features.pipeline._dry_run.of_models import model_reason
 from features.pipeline.evaluation_key import _stored_evaluation
-from features.pipeline.planner import _has_model
+from features.pipeline.planner import _has_model, gc_disabled
 from features.pipeline.run import Run
 
 
+@gc_disabled()
 def find_reasons(run: Run) -> list[Reason]:
     """Return the reasons for a run's work, in computation order. There are none where nothing comparable is stored."""
     has_manifests = any(store.root_names() for store in (run.store, *run.store.others))

@@ -2,17 +2,18 @@
 
 import json
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Any
 
 import numpy as np
 
+from features.datasets.base import Video
 from features.errors import FeaturesError
 from features.pipeline.ground_truth import frame_labels
 from features.pipeline.run import Run
-from features.store.manifest import Manifest
+from features.store.manifest import DigestColumn, Manifest
 from features.utils._text import and_more
 from features.utils.formatting import format_count
 from features.utils.run_lengths import encode_runs
@@ -66,6 +67,11 @@ def describe_videos(changes: Iterable[VideoChange]) -> Iterator[str]:
         yield PHRASES[change].format(count=_Count(len(videos)), names=names)
 
 
+def as_dict(column: Mapping[str, str]) -> Mapping[str, str]:
+    """Return the index of a manifest's column, in which a lookup is several times faster."""
+    return column._digest_by_name if isinstance(column, DigestColumn) else column
+
+
 class VideoChanges:
     """A comparison of a run's videos with one dataset of a manifest. Videos are matched by content, then by name."""
 
@@ -73,7 +79,11 @@ class VideoChanges:
         self._run = run
         self._manifest = manifest
         self._dataset = dataset
-        self._source_of = manifest.datasets.get(dataset, {})
+        self._by_splits: dict[frozenset[str], list[VideoChange]] = {}  # the models of a grid ask for the same
+
+    @cached_property
+    def _source_of(self) -> Mapping[str, str]:
+        return as_dict(self._manifest.datasets.get(self._dataset, {}))
 
     @cached_property
     def _sources(self) -> set[str]:
@@ -87,7 +97,7 @@ class VideoChanges:
         except (ValueError, RecursionError):
             return {}
         items = rows.items() if isinstance(rows, dict) else ()
-        return {video: row for video, row in items if isinstance(row, list) and len(row) == ROW_LENGTH}
+        return {video: row for video, row in items if _is_video_row(row)}
 
     def has_common_videos(self) -> bool:
         """Return whether the manifest has any of the run's videos. For an unindexed one, the name must do."""
@@ -95,31 +105,44 @@ class VideoChanges:
         pairs = zip(videos, videos.digests, strict=True)
         return any(source in self._sources if source else video.id in self._source_of for video, source in pairs)
 
-    def of_row(self, row: int) -> str:
-        """Return how a video is new, as a key of `PHRASES`; "" if the manifest has its content."""
-        source = self._run.videos.digests[row]
-        if source in self._sources:
-            return ""
-        change = "replaced" if self._run.videos[row].id in self._source_of else "new"
-        return change if source else f"{change}, unindexed"
-
-    def in_splits(self, splits: Collection[str]) -> Iterator[VideoChange]:
-        """Yield (change, video ID) for the videos that joined or left these splits, or were replaced there."""
+    @cached_property
+    def new_rows(self) -> dict[int, str]:
+        """Row -> key of `PHRASES`, for the videos whose content the manifest lacks."""
         videos = self._run.videos
-        earlier = {video: source for video, source in self._source_of.items() if self._was_in(video, splits)}
-        earlier_sources = set(earlier.values())
-        rows = [row for row, video in enumerate(videos) if video.split in splits and not videos.problems[row]]
-        for row in rows:
-            if videos.digests[row] not in earlier_sources:
-                yield self.of_row(row) or "new", videos[row].id
-        current_ids = {videos[row].id for row in rows}
-        current_sources = {videos.digests[row] for row in rows}
-        for video, source in earlier.items():
-            if video not in current_ids and source not in current_sources:
-                yield "removed", video
+        sources = self._sources
+        changes = {}
+        for row, source in enumerate(videos.digests):
+            if source not in sources:
+                change = "replaced" if videos[row].id in self._source_of else "new"
+                changes[row] = change if source else f"{change}, unindexed"
+        return changes
 
-    def _was_in(self, video: str, splits: Collection[str]) -> bool:
-        return video in self._facts and self._facts[video][SPLIT] in splits
+    def in_splits(self, splits: Collection[str]) -> list[VideoChange]:
+        """Return the videos that joined or left these splits, or were replaced there."""
+        chosen = frozenset(splits)
+        if chosen not in self._by_splits:
+            self._by_splits[chosen] = list(self._compare_splits(chosen))
+        return self._by_splits[chosen]
+
+    def _compare_splits(self, splits: Collection[str]) -> Iterator[VideoChange]:
+        videos = self._run.videos
+        if not self._facts:  # the earlier splits are unknown
+            yield from ((new, videos[row].id) for row, new in self.new_rows.items() if videos[row].split in splits)
+            return
+        earlier = {video: self._source_of.get(video) for video, row in self._facts.items() if row[SPLIT] in splits}
+        columns = enumerate(zip(videos.listed, videos.digests, videos.problems, strict=True))
+        current = {
+            video.id: (row, source)
+            for row, (video, source, problem) in columns
+            if video.split in splits and not problem
+        }
+        earlier_sources = set(earlier.values())
+        for video, (row, source) in current.items():
+            if source not in earlier_sources:
+                yield self.new_rows.get(row, "new"), video
+        unlisted = [video for video in earlier if video not in current]
+        current_sources = {source for _, source in current.values()} if unlisted else set()
+        yield from (("removed", video) for video in unlisted if earlier[video] not in current_sources)
 
     def renamed(self) -> Iterator[VideoChange]:
         """Yield ("renamed", video ID) for the videos whose content the manifest has under another name."""
@@ -131,30 +154,33 @@ class VideoChanges:
     @cached_property
     def recategorised(self) -> list[int]:
         """The rows of the unchanged videos that have another video-level label."""
-        videos = self._run.videos
-        categories = [video.annotation.category if video.annotation else "" for video in videos]
-        return [row for row in self._unchanged_rows if categories[row] != self._facts[videos[row].id][CATEGORY]]
+        return [
+            row
+            for row, video, facts in self._unchanged
+            if facts[CATEGORY] != (video.annotation.category if video.annotation else "")
+        ]
 
     @cached_property
     def relabelled(self) -> list[int]:
         """The rows of the unchanged videos that have other frame labels, or another video-level label."""
-        if self._manifest.facts_digest == self._run._metadata_digest:
-            return []
-        edited = [row for row in self._unchanged_rows if self._has_other_frame_labels(row)]
+        edited = [row for row, video, facts in self._unchanged if self._has_other_labels(row, video, facts[LABELS])]
         return sorted({*edited, *self.recategorised})
 
     @cached_property
-    def _unchanged_rows(self) -> list[int]:
+    def _unchanged(self) -> list[tuple[int, Video, Sequence[Any]]]:
+        """The row, video and earlier metadata of each readable video that has kept its name and content."""
         videos = self._run.videos
-        pairs = enumerate(zip(videos, videos.digests, strict=True))
-        same = (row for row, (video, source) in pairs if self._source_of.get(video.id) == source)
-        return [row for row in same if videos[row].id in self._facts and not videos.problems[row]]
+        source_of, facts = self._source_of, self._facts
+        columns = enumerate(zip(videos.listed, videos.digests, videos.problems, strict=True))
+        return [
+            (row, video, facts[video.id])
+            for row, (video, source, problem) in columns
+            if source_of.get(video.id) == source and video.id in facts and not problem
+        ]
 
-    def _has_other_frame_labels(self, row: int) -> bool:
-        """Compare a video's labels with the stored ones. Its index is read only if they must be sampled first."""
+    def _has_other_labels(self, row: int, video: Video, stored: Any) -> bool:
+        """Compare a video's frame labels with the stored runs. Its index is read only if they must be sampled first."""
         run = self._run
-        video = run.videos[row]
-        stored = self._facts[video.id][LABELS]
         try:
             native = run._dataset_of(video).labels_for(video.id, int(run.videos.frames[row]))
             if native is None or stored is None:
@@ -165,6 +191,10 @@ class VideoChanges:
         except (FeaturesError, IndexError):  # the labels no longer fit the video, which the survey reports
             return True
         return sampled is None or encode_runs(sampled) != stored
+
+
+def _is_video_row(row: Any) -> bool:
+    return isinstance(row, list) and len(row) == ROW_LENGTH and isinstance(row[SPLIT], str)
 
 
 def _are_same_unsampled(native: np.ndarray, stored: Any) -> bool:
