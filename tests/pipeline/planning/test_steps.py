@@ -178,3 +178,7 @@ def test_only_saving_a_plan_changes_the_work_folder(finished):
     assert (folder / "plan.zip").exists() and (work / "rates.json").exists() and not (work / "plans/old").exists()
     assert (work / NO_MEDIA).exists(), "or the next run would take previews for videos"
     assert last_run_time(finished.folder, finished.folder / "store", stored_manifest(draft.run)) >= started
+
+
+def test_the_evaluation_job_has_the_users_name_for_the_dataset(lab):
+    assert [batch.name for batch in lab.plan().batches["evaluate"]] == ["videos"]
