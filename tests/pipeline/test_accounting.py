@@ -239,9 +239,9 @@ def test_labels_changed_during_evaluation_give_no_metrics(lab: Lab, monkeypatch:
     label(lab, läufer=range(5))
     real_evaluate = evaluate.evaluate
 
-    def relabel_and_evaluate(*args: object) -> object:
+    def relabel_and_evaluate(*args: object, **keywords: object) -> object:
         label(lab, läufer=range(9))
-        return real_evaluate(*args)  # type: ignore[arg-type]
+        return real_evaluate(*args, **keywords)  # type: ignore[arg-type]
 
     monkeypatch.setattr(evaluate, "evaluate", relabel_and_evaluate)
     with pytest.raises(StoreError, match="the labels changed"):

@@ -43,7 +43,11 @@ class NumberedFrames:
 
 
 UNLABELLED = SimpleNamespace(
-    label_frames=lambda _: None, labels_for=lambda *_: None, masks=lambda _: None, truth_digest=lambda _: ""
+    _annotation_for=lambda *_: None,
+    label_frames=lambda _: None,
+    labels_for=lambda *_: None,
+    masks=lambda _: None,
+    truth_digest=lambda _: "",
 )
 
 
