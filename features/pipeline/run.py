@@ -327,7 +327,7 @@ class Run:
     def _visible_annotation(self, stage: ModelStage, row: int) -> Annotation | None:
         """Return the part of a video's annotation that a model's supervision allows it to see."""
         annotation = self.videos[row].annotation if stage.recipe.taught in ("videos", "frames") else None
-        if annotation and annotation.runs:  # its intervals may depend on the video's length
+        if annotation and annotation.runs and self.dataset:  # its intervals may depend on the video's length
             annotation = self.dataset._annotation_for(self.videos[row].id, int(self.videos.frames[row])) or annotation
         if annotation is None:
             return None
