@@ -69,6 +69,26 @@ def test_a_video_that_an_earlier_release_indexed(form, start, first):
     assert abnormal_frames() == list(range(first, first + 5))
 
 
+@pytest.mark.parametrize(("times", "is_doubtful"), [("0:03,0:04", False), ("0:01,0:02", True)])
+def test_frame_numbers_that_ignore_a_late_start_get_a_warning(times, is_doubtful):
+    write_recording(Path("videos/a.mp4"))
+    Path("videos/labels/anomalies.csv").write_text(f"Video,Start,End,Start frame,End frame\na,{times},10,19\n")
+    assert abnormal_frames() == list(range(10, 20))
+    warnings = Folder(Path("videos"), Path("work")).input_warnings()
+    assert any("a player shows these frames from 0:03.0 to 0:04.0" in each for each in warnings) == is_doubtful
+
+
+@pytest.mark.parametrize(
+    ("row", "status", "message"),
+    [("a,0:03,0:04,ADL", 0, "abnormal under 'Label': ADL"), ("b,0:03,0:04,ADL", 2, "row 2: unknown video 'b'")],
+)
+def test_an_export_of_labels_says_how_the_table_was_read(row, status, message, capsys, caplog):
+    write_recording(Path("videos/a.mp4"))
+    Path("videos/labels/anomalies.csv").write_text(f"Video,Start,End,Label\n{row}\n")
+    code, _, errors = commands(capsys)("export", "labels", "--config", "root=videos", "--out", "gt")
+    assert code == status and message in errors + caplog.text
+
+
 @pytest.mark.parametrize("form", FORMS)
 def test_the_audit_reads_the_labels_of_a_run(form, capsys):
     write_recording(Path("videos/a.mp4"))
