@@ -118,3 +118,12 @@ def test_a_plug_in_is_planned_and_run(name, typed):
     Path("config.yaml").write_text(json.dumps(config))
     assert ("one camera is skipped" in typed("plan")) == (name == "wrapper")
     assert ("night videos" in typed("run")) == (name == "wrapper")
+
+
+def test_a_wrapper_of_a_built_in_dataset_passes_on_the_annotation_that_enters_keys():
+    class Forwarding(Bare):
+        def __getattr__(self, name):
+            return getattr(SimpleNamespace(_annotation_for=lambda video, frames: (video, frames)), name)
+
+    wrapper = Forwarding(None, None)
+    assert wrapper._annotation_for("a", 3) == ("a", 3) and wrapper._table_notes() == []
