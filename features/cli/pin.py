@@ -57,6 +57,11 @@ def run(args: argparse.Namespace) -> int:
 def _open_config_stores(args: argparse.Namespace) -> tuple[Store, list[Path]]:
     """Open the user's stores, with those that runs have linked to the first. Also return the ones that do not open."""
     first, *listed = stores.store_paths(args)
+    if not first.exists() and any(map(_is_store, listed)):  # a project that only reads has had no run to create it
+        if args.names and not args.remove:
+            Store(first, create=True)
+        else:
+            first, *listed = listed
     known = with_linked_stores(Store(first))
     listed = listed or [other.path for other in known.named_others]
     others = list(filter(_is_store, listed))

@@ -91,6 +91,24 @@ def test_pin_does_not_make_names_of_a_changed_config_ambiguous(features: Run, st
     assert Library(store).roots == before
 
 
+def test_a_reader_pins_before_its_first_store_exists(
+    features: Run, store: Store, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    reader = tmp_path / "reader"
+    reader.mkdir()
+    (reader / "config.yaml").write_text(f"store: [mine, {store.path}]\n")
+    monkeypatch.delenv("FEATURES_STORE")
+    monkeypatch.chdir(reader)
+    assert features("pin")[0] == 0
+    assert not (reader / "mine").exists()
+    assert features("pin", "ped2")[0] == 0
+    (store.path / "roots" / "mine.json").unlink()
+    features("gc", "--store", str(store.path), "--changed", *NOW)
+    assert stored_keys(store) == {FIRST, SECOND}
+    assert features("pin", "--remove", "ped2")[0] == 0
+    assert store.root_names() == []
+
+
 @pytest.mark.parametrize("words", [["nowhere"], ["--remove", "ped2"]])
 def test_invalid_pin_name_is_a_one_line_error(features: Run, words: list[str]) -> None:
     code, _, err = features("pin", *words)
