@@ -172,3 +172,18 @@ def test_errors_name_the_project_that_has_the_item(store: Store, tmp_path: Path)
             ask()
     with pytest.raises(NotStored, match=r"no kind 'poses' in lobby; available: flow$"):
         library.read("lobby", "test/1", "poses")
+
+
+def test_a_recipe_selects_among_the_variants_of_the_given_name(store: Store) -> None:
+    put(store, key_of(0), recipe=dis())
+    put(store, key_of(1), recipe=dis(quality="ultrafast"))
+    manifest = make_manifest(Path.cwd(), "config.yaml", key_of(0))
+    dataset, video, _ = VIDEO
+    names = {**manifest.features[dataset], "flow-fast": {manifest.datasets[dataset][video]: key_of(1)}}
+    write(store, replace(manifest, features={dataset: names}))
+    library = features.open(store.path)
+    with library.read(dataset, video, "flow-fast", recipe={"stabilise": False}) as flow:
+        assert flow.key == key_of(1)
+    with pytest.raises(NotStored, match="0 variants"):
+        library.read(dataset, video, "flow-fast", recipe={"quality": "medium"})
+    assert selected(library, {"quality": "ultrafast"}) == key_of(1)
