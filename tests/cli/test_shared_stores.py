@@ -194,3 +194,12 @@ def test_a_copy_has_the_last_finished_model(retraining, features, monkeypatch, p
     assert features(*line.split())[0] == 0
     original, copied = (find_training_manifest(Library(store), "lobby") for store in ("../lab", "../archive"))
     assert copied.named == original.named and {key for _, key in copied.keys()} <= stored("../archive")  # noqa: SIM118
+
+
+@pytest.mark.parametrize(("time", "warns"), [(9.0, True), (1.0, False)])
+def test_a_part_of_a_later_run_names_the_features_that_it_displaces(tmp_path, caplog, time, warns):
+    store = Store(tmp_path / "lab", create=True)
+    put(store, FIRST, Dis(), "a")
+    add_manifest(store, manifest(tmp_path, {"a": FIRST}))
+    add_manifest(store, manifest(tmp_path, {"b": SECOND}, time=time, recipes="33" * 32, partial=True))
+    assert ("its earlier flow can only be read by recipe" in caplog.text) == warns
