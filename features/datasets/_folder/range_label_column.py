@@ -68,6 +68,10 @@ class _Column:
         return not self.values.isdisjoint(self.meanings)
 
     @property
+    def has_words(self) -> bool:
+        return self.has_errors or any(self.meaning(row) != "missing" for row in self.cells)
+
+    @property
     def separates(self) -> bool:
         """Whether it calls some rows normal, but not all."""
         return len({self.meanings.get(cell) == "normal" for cell in self.cells.values()}) == 2
@@ -223,12 +227,12 @@ def _may_hold_labels(column: _Column) -> bool:
 
 def _ranked(columns: Sequence[_Column]) -> list[_Column]:
     """Return the deciding column, then the others that are named like labels. Position only breaks ties."""
-    ranks = {column.index: rank for column in columns if (rank := _rank(column)) is not None}
+    ranks = {column.index: rank for column in columns if (rank := _rank(column, columns)) is not None}
     ranked = sorted(
         (column for column in columns if column.index in ranks),
         key=lambda column: (ranks[column.index], column.role.value, VIDEO_LEVEL.fits(column.name)),
     )
-    if ranked and ("normal" in ranked[0].stated or (ranked[0].role == _Role.LABEL and ranked[0].has_labels)):
+    if ranked and ("normal" in ranked[0].stated or ranked[0].role == _Role.LABEL):
         return ranked
     # As in `Activity,Status` with `Walking,Normal` and `Fall,Abnormal`.
     explicit = [column for column in columns if column.states_both]
@@ -237,22 +241,24 @@ def _ranked(columns: Sequence[_Column]) -> list[_Column]:
     return [explicit[0], *(column for column in ranked if column is not explicit[0])]
 
 
-def _rank(column: _Column) -> int | None:
+def _rank(column: _Column, columns: Sequence[_Column]) -> int | None:
     """Return a column's rank by its name and its cells, 0 being the highest; None if its name gives it no say."""
     is_label = column.role == _Role.LABEL
     is_kind = column.role in (_Role.CATEGORY, _Role.TYPE)
     is_target = column.role == _Role.TARGET
-    has_words = column.has_errors or any(column.meaning(row) != "missing" for row in column.cells)
+    # In `Event,Type` with `Fall,Normal`, the type qualifies the event.
+    categories = [each for each in columns[: columns.index(column)] if each.role == _Role.CATEGORY and each.has_words]
+    is_qualifier = column.role == _Role.TYPE and bool(categories)
     conditions = [
         is_label and column.states_both and not VIDEO_LEVEL.fits(column.name),
         is_label and column.has_only_labels and column.separates,
         is_label and column.has_only_labels,
         is_label and column.has_labels,
         is_label,
-        (is_kind or is_target) and "normal" in column.stated and column.separates,
+        (is_kind or is_target) and "normal" in column.stated and column.separates and not is_qualifier,
         is_target and column.has_only_labels and "abnormal" in column.meanings.values(),
-        column.role == _Role.CATEGORY and has_words and not column.is_binary,
-        is_kind and has_words,
+        column.role == _Role.CATEGORY and column.has_words and not column.is_binary,
+        is_kind and column.has_words,
         is_kind or (is_target and bool(column.stated)),
     ]
     return conditions.index(True) if any(conditions) else None
