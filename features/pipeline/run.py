@@ -120,7 +120,9 @@ class Run:
             return {name: needed & self.videos.usable for name, needed in self.needed.items()}
         return {name: self.missing(name) for name in self.stages.features}
 
-    # Video selection
+    # Video selection. `trained_splits` chooses a model's splits, `training_rows` the videos in them that suit its
+    # supervision, and `trained_on` tells the usable ones from the failed. `_offered_rows` and `_validated_on` do the
+    # last two for validation videos. A supervision `taught` of "" leaves out abnormal training videos; None keeps all.
 
     def select(self, names: Iterable[str], splits: Sequence[str], taught: Supervision | None = None) -> VideoSelection:
         """Select the videos of these splits that have all these features and suit the supervision `taught`."""

@@ -88,7 +88,7 @@ class EarlierRun:
         manifest = self.manifest
         name = manifest.origin or manifest.config or "a config"
         is_here = manifest.project == project_id(Path.cwd())
-        return name if is_here else f"{name} of {manifest.owner} in {manifest.path}"
+        return name if is_here else f"{name} of the user {manifest.owner} in {manifest.path}"
 
 
 @dataclass(frozen=True)
