@@ -196,10 +196,33 @@ def test_a_copy_has_the_last_finished_model(retraining, features, monkeypatch, p
     assert copied.named == original.named and {key for _, key in copied.keys()} <= stored("../archive")  # noqa: SIM118
 
 
-@pytest.mark.parametrize(("time", "warns"), [(9.0, True), (1.0, False)])
-def test_a_part_of_a_later_run_names_the_features_that_it_displaces(tmp_path, caplog, time, warns):
+def test_a_part_with_other_settings_takes_no_name_until_the_rest_follows(tmp_path, caplog):
     store = Store(tmp_path / "lab", create=True)
-    put(store, FIRST, Dis(), "a")
-    add_manifest(store, manifest(tmp_path, {"a": FIRST}))
-    add_manifest(store, manifest(tmp_path, {"b": SECOND}, time=time, recipes="33" * 32, partial=True))
-    assert ("its earlier flow can only be read by recipe" in caplog.text) == warns
+    earlier = manifest(tmp_path, {"a": FIRST, "b": SECOND})
+    later = manifest(tmp_path, {"a": PRIVATE, "b": "88" * 32}, time=9.0, recipes="33" * 32, partial=True)
+    for key in (FIRST, SECOND, PRIVATE):
+        put(store, key, Dis(), "a")
+    add_manifest(store, earlier)
+    add_manifest(store, later)
+    library = Library(store, "all")
+    assert [library.key("lobby", video, "flow") for video in "ab"] == [FIRST, SECOND]
+    assert {each.key for each in library.variants("lobby", "a", "flow")} == {FIRST, PRIVATE}
+    assert "still refer to a run with other settings" in caplog.text
+    put(store, "88" * 32, Dis(), "b")
+    add_manifest(store, later)
+    assert Library(store, "all").key("lobby", "a", "flow") == PRIVATE
+
+
+def test_a_replaced_video_keeps_its_name_until_its_new_features_are_copied(tmp_path):
+    store, new = Store(tmp_path / "lab", create=True), "88" * 32
+    for key in KEYS.values():
+        put(store, key, Dis(), "a")
+    add_manifest(store, manifest(tmp_path, KEYS))
+    later = manifest(tmp_path, {"a": FIRST}, time=9.0, partial=True)
+    later.datasets["lobby"]["b"] = "dd" * 32
+    later.features["lobby"]["flow"]["dd" * 32] = new
+    add_manifest(store, later)
+    assert Library(store, "all").key("lobby", "b", "flow") == SECOND
+    put(store, new, Dis(), "b")
+    add_manifest(store, later)
+    assert {video: Library(store, "all").key("lobby", video, "flow") for video in KEYS} == KEYS | {"b": new}

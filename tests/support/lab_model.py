@@ -272,10 +272,10 @@ class LabModel:
         self.complete -= {config for config in CONFIGS if self.settings[config]["learned"]}
 
     def _copy(self, project, line, target, name):
-        files, names = self._files([target]), self._listed_videos(target)
+        files, names = self._files([target]), self._readable_names(target)
         self._command(project, line)
         if name not in DATASETS:
-            assert names <= self._listed_videos(target), "a partial copy removed a name"
+            assert names <= self._readable_names(target), "a partial copy removed a name"
         new = {(key, ""): (key, _values(file)) for key, file in self._files([target]).items() if key not in files}
         self.promises.append(Promise("earlier", "", "", "lobby", [target], new))
         self._expect_other_model()
@@ -398,11 +398,18 @@ class LabModel:
         files = self._files(STORES[project])
         return {name: (key, _values(files[key])) for name, key in keys.items() if key in files}
 
-    def _listed_videos(self, store):
+    def _readable_names(self, store):
+        """Return the names of all projects that lead to an artifact in a store."""
         if not (self.folder / store / "format").exists():
             return set()
-        manifests = Library(Store(self.folder / store), "all").roots
-        return {(each.name, video) for each in manifests for videos in each.datasets.values() for video in videos}
+        files, names = self._files([store]), set()
+        for each in Library(Store(self.folder / store), "all").roots:
+            for dataset, videos in each.datasets.items():
+                pairs = [(video, kind) for video in videos for kind in each.features[dataset]]
+                names |= {(each.name, *pair) for pair in pairs if each.key(dataset, *pair) in files}
+            for kind, keys in each.named.items():
+                names |= {(each.name, name, kind) for name, key in keys.items() if key in files}
+        return names
 
     def _files(self, stores):
         return {file.name[:64]: file for store in stores[::-1] for file in (self.folder / store).glob("objects/*/*")}

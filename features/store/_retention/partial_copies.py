@@ -1,28 +1,104 @@
-"""Joining two copies of a config's manifest, so that copying a part of a dataset removes no video's name."""
+"""Joining two copies of a config's manifest, so that copying a part of a dataset removes no name."""
 
 import json
+from collections.abc import Callable, Iterator
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from features.store.layout import kind_of
 from features.store.manifest import Manifest
+from features.store.selection import restrict_to_videos
+
+# Whether the target has the artifact of this kind and key once the copy is done.
+IsStored = Callable[[str, str], bool]
 
 
-def joined(existing: Manifest, incoming: Manifest) -> Manifest:
-    """Return the manifest that becomes current: the later run's, with the videos that a partial one leaves out."""
+def joined(existing: Manifest, incoming: Manifest, is_stored: IsStored) -> Manifest:
+    """Return the manifest that becomes current.
+
+    That is the later run's. If only a part of it is copied, the earlier run keeps the names that would otherwise lead
+    to nothing. With other settings, it keeps all, since one name must not mix two recipes.
+    """
     if existing.time == incoming.time and existing.recipes == incoming.recipes:
-        return _join_one_run(existing, incoming)
+        return _join_one_run(existing, incoming, is_stored)
     newer, older = (incoming, existing) if incoming.time >= existing.time else (existing, incoming)
-    return _filled(newer, older) if newer.partial else newer
+    if not newer.partial:
+        return newer
+    later = _filled(_without_uncopied_replacements(newer, older, is_stored), older)
+    # Whoever copies a model or its results means to use them.
+    if _has_other_results(newer, older, is_stored) or not any(displaced_names(older, later, is_stored)):
+        return later
+    if newer.recipes == older.recipes:
+        return replace(later, named=older.named)
+    if newer is existing:
+        return later
+    return replace(_filled(existing, incoming), partial=True)
 
 
-def _join_one_run(existing: Manifest, incoming: Manifest) -> Manifest:
+def displaced_names(former: Manifest, current: Manifest, is_stored: IsStored) -> Iterator[str]:
+    """Yield the features and results whose name leads to a stored artifact in `former`, but not in `current`."""
+
+    def is_displaced(kind: str, before: str | None, now: str | None) -> bool:
+        return bool(before and before != now and is_stored(kind, before) and not (now and is_stored(kind, now)))
+
+    for dataset, features in former.features.items():
+        for name in features:
+            videos = former.datasets[dataset]
+            keys = ((former.key(dataset, video, name), current.key(dataset, video, name)) for video in videos)
+            if any(is_displaced(kind_of(name), before, now) for before, now in keys):
+                yield name
+    for kind, named in former.named.items():
+        if any(is_displaced(kind, key, current.named.get(kind, {}).get(name)) for name, key in named.items()):
+            yield kind
+
+
+def _has_other_results(manifest: Manifest, other: Manifest, is_stored: IsStored) -> bool:
+    """Return whether the target has a model, scores or an evaluation that only the first manifest lists."""
+    return any(
+        key not in other.named.get(kind, {}).values() and is_stored(kind, key)
+        for kind, named in manifest.named.items()
+        for key in named.values()
+    )
+
+
+def _without_uncopied_replacements(newer: Manifest, older: Manifest, is_stored: IsStored) -> Manifest:
+    """Leave out the videos whose content has changed, if none of their new features is in the target."""
+
+    def is_uncopied_replacement(dataset: str, video: str) -> bool:
+        if not _has_other_content(newer, older, dataset, video):
+            return False
+        keys = {name: newer.key(dataset, video, name) for name in newer.features.get(dataset, ())}
+        return not any(key and is_stored(kind_of(name), key) for name, key in keys.items())
+
+    return _without_videos(newer, is_uncopied_replacement)
+
+
+def _without_videos(manifest: Manifest, is_left_out: Callable[[str, str], bool]) -> Manifest:
+    kept = {
+        dataset: {video for video in videos if not is_left_out(dataset, video)}
+        for dataset, videos in manifest.datasets.items()
+    }
+    is_whole = all(len(kept[dataset]) == len(videos) for dataset, videos in manifest.datasets.items())
+    return manifest if is_whole else restrict_to_videos(manifest, kept)
+
+
+def _has_other_content(one: Manifest, other: Manifest, dataset: str, video: str) -> bool:
+    return other.datasets.get(dataset, {}).get(video) not in (None, one.datasets[dataset][video])
+
+
+def _join_one_run(existing: Manifest, incoming: Manifest, is_stored: IsStored) -> Manifest:
     """Parts of one run add up. Until 0.5.0 they were not marked, so an unmarked manifest may be a part too."""
     if existing.partial and not incoming.partial:
-        return incoming  # without the videos that an earlier run has contributed
+        return incoming  # without the names that an earlier run has kept
+    # An earlier run may have kept a video's name until now.
+    incoming = _without_uncopied_replacements(incoming, existing, is_stored)
+    existing = _without_videos(existing, partial(_has_other_content, existing, incoming))
     fuller, other = sorted((incoming, existing), key=_completeness, reverse=True)
-    kinds = dict.fromkeys([*fuller.named, *other.named])
-    named = {kind: {**other.named.get(kind, {}), **fuller.named.get(kind, {})} for kind in kinds}
+    brings_results = _has_other_results(incoming, existing, is_stored)
+    first, second = (incoming, existing) if brings_results else (existing, incoming)
+    kinds = dict.fromkeys([*first.named, *second.named])
+    named = {kind: {**second.named.get(kind, {}), **first.named.get(kind, {})} for kind in kinds}
     return replace(_filled(fuller, other), named=named, partial=existing.partial and incoming.partial)
 
 
