@@ -167,8 +167,8 @@ class TestNames:
         assert features("show", "videos/test/2/poses")[0] == 0
         code, _, error = features("show", "videos/train/1/poses")
         assert code == 2 and "differs between the configs" in error
-        configs = re.findall(r"'.*?'|config\.yaml(?=[,;])", error.split("between the configs ")[1])
-        assert len(configs) == 2
+        configs = re.findall(r"'.*?'|config\.yaml(?=[,;])", error.split("between the configs ")[1].split("choose")[0])
+        assert len(configs) == 2, error
         for config in configs:
             assert features("show", "videos/train/1/poses", "--config-file", *shlex.split(config))[0] == 0
         features("import", "poses", "published")

@@ -183,7 +183,7 @@ def make_project(folder: Path) -> None:
     assert "\ndataset: plaza\n" in demo
     Path("config.yaml").write_text(demo.replace("dataset: plaza", "dataset: {name: plaza, clips: 1, size: 160x120}"))
     run("config.yaml")
-    (rendered,) = Path("work/datasets").glob("*")
+    (rendered,) = Path("work/datasets").glob("*/")
     for name in ("njust", "NJUST-Anomaly"):  # the same layout
         (data / name).symlink_to(rendered.absolute())
     # The built-in labels cover the full-length clips.
