@@ -33,7 +33,7 @@ from features.utils._packages import (
 )
 from features.utils.formatting import format_count, format_size
 from features.utils.quoting import quote_shell
-from features.utils.system import usable_cores
+from features.utils.system import NVIDIA_GPUS, usable_cores
 
 EXAMPLE = """
 features doctor
@@ -57,7 +57,7 @@ OPTIONAL_PACKAGES = {
     "pyarrow": "features export --format parquet",
     "rerun-sdk": "features explore",
 }
-_DRIVER_VERSION_FILE = Path("/proc/driver/nvidia/version")
+_DRIVER_VERSION_FILE = NVIDIA_GPUS.with_name("version")
 
 
 @dataclass(frozen=True)

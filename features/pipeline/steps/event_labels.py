@@ -196,9 +196,10 @@ class DetectionCache:
 
     def _is_new(self, name: str, event: DescribedEvent) -> bool:
         """Return whether this is a type of vehicle absent from the normal videos. False for an unseen camera."""
-        if not (name and event.rarity and self._usual_classes):
+        is_vehicle = name not in ("", _with_article("person"))  # tested first, since the normal videos take time
+        if not (is_vehicle and event.rarity and self._usual_classes):
             return False
-        return name not in map(_with_article, ("person", *self._usual_classes))
+        return name not in map(_with_article, self._usual_classes)
 
     @cached_property
     def _usual_classes(self) -> frozenset[str]:
