@@ -58,6 +58,7 @@ SKIPPED_COMMANDS = {
     "chmod ": "it needs a group of users",
     "pip install ": "it needs a package index",
     "pip uninstall ": "it changes this environment",
+    "srun ": "it needs a cluster with a GPU",
     "apptainer ": "it needs Apptainer",
     "snakemake --cores 4 --sdm conda": "it needs conda",
     "features weights get ": "it needs the internet",
