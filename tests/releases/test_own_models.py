@@ -6,6 +6,8 @@ import numpy as np
 import pytest
 
 import features
+from features.config.stages import unfreeze_recipe
+from features.extract.clips._function import FunctionRecipe
 from tests.releases.keep import OWN_CONFIG
 from tests.releases.samples import install_sample, release_samples
 from tests.support.lab import Lab, computed, write_video
@@ -29,3 +31,10 @@ def test_stored_models_score_a_new_video_without_training(sample, tmp_path, monk
     for model, scores in recorded.items():
         assert np.ptp(scores) > 0
         np.testing.assert_allclose(read_scores(model, "test/new"), scores, rtol=1e-5)
+
+
+def test_a_recipe_of_code_that_changes_the_working_folder_still_opens():
+    parameters = {"code": {"idea.py": "0" * 64}}
+    frozen = {"kind": "clips", "backend": "idea.py:embed", "version": FunctionRecipe.version}
+    plain = unfreeze_recipe({**frozen, "parameters": parameters})
+    assert unfreeze_recipe({**frozen, "parameters": {**parameters, "moves": True}}).digest == plain.digest
