@@ -18,7 +18,7 @@ THREAD_VARIABLES = (
     "VECLIB_MAXIMUM_THREADS",
 )
 # Options of the default profile that make no difference to the jobs of a new plan.
-_NEUTRAL_OPTIONS = ("rerun-triggers", "rerun-incomplete", "nolock", "printshellcmds", "show-failed-logs")
+_NEUTRAL_OPTIONS = ("rerun-triggers", "rerun-incomplete", "nolock", "printshellcmds", "show-failed-logs", "quiet")
 
 
 def can_run_directly(run: Run, cores: int) -> bool:
