@@ -43,7 +43,7 @@ def _stored_steps(plan: Plan, run: Run) -> Iterator[tuple[str, Batch]]:
         "survey": [plan.dataset],
         "train": [stage.label for stage in plan.stages.models if not stage.learned],
         "score": [stage.label for stage in plan.stages.models],
-        "evaluate": [plan.dataset],
+        "evaluate": [run.called],
     }
     for rule, names in steps.items():
         due = {batch.name for batch in plan.batches.get(rule, ())}
