@@ -14,7 +14,7 @@ import secrets
 import socket
 import zipfile
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -91,6 +91,19 @@ class ScanTable:
 EMPTY_TABLE = ScanTable({}, np.empty((0, 2), np.uint64), np.empty(0, ROW_DTYPE))
 
 
+_dry_runs: list[object] = []  # not a context variable, since other threads look up videos too
+
+
+@contextmanager
+def _without_writing() -> Iterator[None]:
+    """Add nothing to any scan cache in the block. A dry run would otherwise note what it learns about old entries."""
+    _dry_runs.append(None)
+    try:
+        yield
+    finally:
+        _dry_runs.pop()
+
+
 class ScanLog:
     """The log segments and snapshot in one folder. Segments in the folders `others` are also read."""
 
@@ -101,6 +114,8 @@ class ScanLog:
 
     def append(self, *lines: Mapping[str, Any]) -> None:
         """Append lines to this process's segment. Raises StoreError if the folder is not writable."""
+        if _dry_runs:
+            return
         data = b"".join(json.dumps(line, separators=(",", ":")).encode() + b"\n" for line in lines)
         prefix = f"{socket.gethostname()}-{os.getpid()}-"
         if not self._segment.startswith(prefix):  # first write by this process, which may be a fork

@@ -174,3 +174,24 @@ def test_a_feature_target_stores_edited_labels_once(project):
     assert dry_run("clips", *LOCAL) == {"survey": 1, "clips": 1}
     assert real_run("clips", *LOCAL) == {"survey": 1}
     assert dry_run("clips", *LOCAL) == {"clips": 1}  # only the target itself
+
+
+def test_a_dry_run_notes_nothing_in_the_scan_cache(tmp_path, monkeypatch):
+    """A video that was indexed right after it was written is read again later, and a run then notes that."""
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.delenv("FEATURES_PLAN", raising=False)
+    write_project(models=[])
+    with monkeypatch.context() as patch:
+        patch.setattr("features.video.signature.SETTLED_NS", 10**15)
+        run_in_process()
+    time.sleep(2)  # until the videos have settled
+
+    def contents():
+        return {path: path.read_bytes() for path in Path("store").rglob("*") if path.is_file()}
+
+    before = contents()
+    snakemake(*LOCAL, "--dry-run")
+    assert main(["plan"]) == 0
+    assert contents() == before
+    run_in_process()
+    assert any(path.parent.name == "sources" for path, _ in contents().items() - before.items())

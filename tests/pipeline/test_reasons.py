@@ -71,11 +71,6 @@ def run():
     return computed(plan)
 
 
-def project_files():
-    """The scan cache is left out: it notes when a video that was indexed right after it was written has settled."""
-    return sorted(path for path in Path().rglob("*") if path.parent != Path("store/sources"))
-
-
 def planned():
     return inspect_run(load_config(Path("config.yaml")), "config.yaml")
 
@@ -204,7 +199,7 @@ def test_an_input_is_named_without_its_parameters(project, capsys):
         "cubes: reads flow",
         "distance: reads cubes; training again",
     ]
-    before = project_files()
+    before = sorted(Path().rglob("*"))
     assert main(["plan"]) == 0
     assert "\n".join(["", "", *expected, "", ""]) in capsys.readouterr().out
     assert brief_plan(planned()).splitlines()[1] == expected[0]
@@ -212,7 +207,7 @@ def test_an_input_is_named_without_its_parameters(project, capsys):
     first, second, _ = json.loads(capsys.readouterr().out)["reasons"]
     assert first == {"name": "flow", "step": "compute", "causes": [expected[0][6:]], "reads": []}
     assert second == {"name": "cubes", "step": "compute", "causes": [], "reads": ["flow"]}
-    assert project_files() == before
+    assert sorted(Path().rglob("*")) == before
     for name in ("v/test/slow/flow", "v/test/slow/cubes", "v/distance/model", "v/test/slow/boxes"):
         assert main(["why", name]) == 0
         assert ("config.yaml now asks for another artifact" in capsys.readouterr().out) == ("boxes" not in name)

@@ -51,3 +51,9 @@ def point_to_store(run: Any) -> None:
     for name, advice in STORE_COMMANDS.items():
         if method := getattr(run, name, None):
             setattr(run, name, partial(call_and_advise, method, advice))
+
+
+def is_dry_run(run: Any) -> bool:
+    """Return whether Snakemake got `-n`. Unlike `run.dryrun`, this is known while the Snakefile is read."""
+    settings = getattr(run, "output_settings", None)
+    return bool(settings and settings.dryrun)
