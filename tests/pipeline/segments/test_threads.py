@@ -3,6 +3,7 @@
 import gc
 import multiprocessing
 import os
+import queue
 import signal
 import threading
 import weakref
@@ -202,20 +203,21 @@ def test_sigterm_does_not_wait_for_a_stalled_decoder(lab, monkeypatch, videos):
     for seed in range(1, videos):
         write_video(lab.videos / "test" / f"{seed}.mp4", frames=FRAMES, seed=seed)
     job, main = last_job(lab, {"flow": FLOW["flow"]}, segment=0), threading.get_ident()
-    receive, calls, ended = Decoder._receive, count(), []
+    receive, calls, ended = Decoder._receive, count(), queue.SimpleQueue()
 
     def stalling(decoder, path):
-        if next(calls) != 2:
+        if threading.get_ident() == main or next(calls) != 2:
             return receive(decoder, path)
         decoder._process.send_signal(signal.SIGSTOP)
         signal.pthread_kill(main, signal.SIGTERM)
-        ended.append(decoder._process.wait(TIMEOUT))
+        ended.put(decoder._process.wait(TIMEOUT))
         return receive(decoder, path)
 
     monkeypatch.setattr(Decoder, "_receive", stalling)
     with pytest.raises(KeyboardInterrupt, match="terminated"):
         run(job)
-    assert ended == [-signal.SIGKILL] and not job.receipt.failed
+    # A thread that the signal catches while it is being started is not joined, so it may report later.
+    assert ended.get(timeout=TIMEOUT) == -signal.SIGKILL and not job.receipt.failed
 
 
 def run_until_killed(folder):
