@@ -202,12 +202,12 @@ def test_an_input_is_named_without_its_parameters(project, capsys):
     before = sorted(Path().rglob("*"))
     assert main(["plan"]) == 0
     assert "\n".join(["", "", *expected, "", ""]) in capsys.readouterr().out
-    assert brief_plan(planned()).splitlines()[1] == expected[0]
     assert main(["plan", "--json"]) == 0
     first, second, _ = json.loads(capsys.readouterr().out)["reasons"]
     assert first == {"name": "flow", "step": "compute", "causes": [expected[0][6:]], "reads": []}
     assert second == {"name": "cubes", "step": "compute", "causes": [], "reads": ["flow"]}
     assert sorted(Path().rglob("*")) == before
+    assert brief_plan(planned()).splitlines()[1] == expected[0]  # a real run, which may write to the scan cache
     for name in ("v/test/slow/flow", "v/test/slow/cubes", "v/distance/model", "v/test/slow/boxes"):
         assert main(["why", name]) == 0
         assert ("config.yaml now asks for another artifact" in capsys.readouterr().out) == ("boxes" not in name)
