@@ -4,8 +4,9 @@ An export folder may contain unrelated files, so nothing is overwritten silently
 """
 
 import filecmp
+import glob
 import logging
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -20,13 +21,17 @@ from features.utils.atomic import (
 from features.utils.formatting import format_count, printable
 
 _LOGGER = logging.getLogger("features")
+_NAMED_FILES = 4  # examples in a warning
 
 
 @contextmanager
-def staged_export(out: Path, replace: bool, whole: Sequence[Path] = ()) -> Iterator[Path]:
+def staged_export(
+    out: Path, replace: bool, whole: Sequence[Path] = (), video_folder: Path | None = None
+) -> Iterator[Path]:
     """Yield a staging folder for an export, and move its files to `out` when the block succeeds.
 
     Trainers read every file in the folders listed in `whole`, so these must be new or already identical.
+    `video_folder` has the files of the videos, which a format may put into a subfolder for each video or class.
 
     Raises ConfigError if an existing file would change (`check_no_overwrite`, `check_folder_unchanged`). After any
     error, `out` is unchanged.
@@ -52,18 +57,31 @@ def staged_export(out: Path, replace: bool, whole: Sequence[Path] = ()) -> Itera
         for path, target in targets.items():
             make_folder(target.parent)
             path.replace(target)
-        _warn_of_other_files(out, set(targets.values()))
+        patterns = {_sibling_pattern(target, out, video_folder) for target in targets.values()}
+        if others := _describe_other_files(out, patterns, targets.values()):
+            _LOGGER.warning("%s; to keep exports apart, use an empty folder", others)
     finally:
         remove_path(staging)
 
 
-def _warn_of_other_files(out: Path, written: set[Path]) -> None:
-    """Warn of files of the same type beside the written ones, which a loader that globs would read too."""
-    types = {(path.parent, path.suffix) for path in written}
-    beside = {path for folder in {folder for folder, _ in types} for path in folder.glob("[!.]*")} - written
-    if others := [path for path in beside if (path.parent, path.suffix) in types and path.is_file()]:
-        found = f"{out} also has {format_count(len(others), 'file')} that this export did not write, e.g. {min(others)}"
-        _LOGGER.warning("%s; to keep exports apart, use an empty folder", printable(found))
+def _sibling_pattern(file: Path, out: Path, video_folder: Path | None) -> str:
+    """Return the glob, relative to `out`, of the files that a loader would read together with `file`."""
+    folder = video_folder if video_folder and file.is_relative_to(video_folder) else file.parent
+    levels = ["[!.]*"] * len(file.relative_to(folder).parts)
+    return "/".join([*map(glob.escape, folder.relative_to(out).parts), *levels]) + glob.escape(file.suffix)
+
+
+def _describe_other_files(out: Path, patterns: Iterable[str], written: Collection[Path]) -> str:
+    """Name the files in `out` that match a glob but were not written now, outermost first; "" if there are none.
+
+    They are never deleted, since a name does not prove who wrote a file.
+    """
+    matches = {path for pattern in patterns for path in out.glob(pattern)}.difference(written)
+    others = sorted(filter(Path.is_file, matches), key=lambda path: (len(path.parts), path.suffix, path))
+    if not others:
+        return ""
+    count, examples = format_count(len(others), "file"), ", ".join(map(str, others[:_NAMED_FILES]))
+    return printable(f"{out} also has {count} that this export did not write, e.g. {examples}")
 
 
 def check_no_overwrite(made: Path, out: Path, files: Sequence[Path] = ()) -> None:
