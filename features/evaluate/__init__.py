@@ -6,7 +6,7 @@ Start with `evaluation`, which turns the scores of all systems into one results 
 - What a model is compared with: `baselines`, `by_place`, `oracles`.
 - Frame and video metrics: `metrics`, `_video_level`, `_segment_map`, `_classification`; `curves` for plots.
 - Spatial metrics: `localisation`, `cells`, `tracking`.
-- What a result proves: `_intervals` and `_jackknife`; `_caveats` and `_tuning`.
+- What a result proves: `_intervals` and `_jackknife`; `_caveats`, `_seeds` and `_tuning`.
 - Alarms: `alarms` is the rule, `timelines` joins a recorder's files, and `alarm_metrics` evaluates them.
 - Events: `events` ranks them; `descriptions` and `object_names` put them into words.
 """

@@ -26,7 +26,7 @@ class EvaluationRecipe(Recipe):
     kind: ClassVar[str] = "evaluation"
     backend: ClassVar[str] = "protocols"
 
-    version: ClassVar[int] = 7
+    version: ClassVar[int] = 8
 
     protocols: dict[str, int]
     baselines: dict[str, int]

@@ -4,7 +4,7 @@ import re
 from collections.abc import Sequence
 from dataclasses import replace
 
-from features.evaluate._caveats import ground_truth, saw_test_labels
+from features.evaluate._caveats import ground_truth, has_identical_seeds, saw_test_labels
 from features.evaluate.evaluation import ResultRow
 from features.report.data import ModelInfo, ReportData
 
@@ -16,9 +16,9 @@ UNTRAINED_ROW = ", untrained"  # follows the name of such a feature in the table
 
 
 def shared_caveats(rows: Sequence[ResultRow]) -> list[str]:
-    """Return the caveats of every row. A use of the test labels stays in its row, where it decides the ranking."""
+    """Return the caveats of every row. Those that decide a ranking or a verdict stay in their rows."""
     common = (caveat for row in rows[:1] for caveat in row.caveats if all(caveat in each.caveats for each in rows))
-    return [caveat for caveat in common if not saw_test_labels([caveat])]
+    return [caveat for caveat in common if not saw_test_labels([caveat]) and not has_identical_seeds([caveat])]
 
 
 def state_once(data: ReportData, of_input: bool = True) -> tuple[ReportData, list[str]]:

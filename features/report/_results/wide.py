@@ -6,7 +6,7 @@ from string import ascii_lowercase
 from features.evaluate._caveats import saw_test_labels
 from features.report._results.latex import escape, format_line, format_value, varied_features
 from features.report._results.networks import describe_differences
-from features.report._results.rows import FRAME_METRICS, Group, Row, group_of
+from features.report._results.rows import FRAME_METRICS, Group, Row, group_of, shown_spread
 from features.report.columns import MetricColumn
 
 Column = Group
@@ -26,7 +26,7 @@ def format_wide(rows: Sequence[Row], metrics: Mapping[Column, MetricColumn]) -> 
         if row is None or row.get(key) is None:
             return "--"
         is_best = winner is not None and row[key] == winner[key] and _is_fair(row)
-        marks = ",".join(map(_letter, sorted(notes.setdefault(note, len(notes)) for note in _notes(row, cells))))
+        marks = ",".join(map(_letter, sorted(notes.setdefault(note, len(notes)) for note in _notes(row, key, cells))))
         text = rf"\textbf{{{format_value(row, key)}}}" if is_best else format_value(row, key)
         return text + (rf"\textsuperscript{{{marks}}}" if marks else "")
 
@@ -121,9 +121,10 @@ def _best(rows: Sequence[Row], metric: MetricColumn) -> Row | None:
     return (max if metric.more_is_better else min)(candidates, key=lambda row: row[metric.key], default=None)
 
 
-def _notes(row: Row, line: Cells) -> list[str]:
+def _notes(row: Row, key: str, line: Cells) -> list[str]:
     """Return a result's footnotes: what it is, its caveats, and the parts in which its line's methods differ."""
-    seeds = f"mean ± standard deviation of {row['seeds']} seeds" if row["seeds"] > 1 else "one trained model"
+    varies = shown_spread(row, key) is not None
+    seeds = f"mean ± standard deviation of {row['seeds']} seeds" if varies else "one trained model"
     return [
         seeds if row["role"] == "model" else row["model"],
         *filter(None, [varied_features(row), *row["caveat"].split("; ")]),

@@ -42,7 +42,7 @@ def table_lines(data: ReportData, title: str) -> list[str]:
     columns = {first.title: marked, **_further_columns(data, table, first, others)}
     names = [re.sub(r"\) \(baseline\)$", " baseline)", format_name(table, row)) for row in table.rows]
     videos = format_count(len(data.evaluation.videos), f"{data.scored} video")
-    spread = " (± SD over seeds)" if table.families else ""
+    spread = " (± SD over seeds)" if table._shows_spreads else ""
     return [
         f"{title}: results on {videos} under the protocol {table.protocol.name}, in per cent{spread}",
         *_fit_to_width(names, columns),

@@ -1,0 +1,76 @@
+"""Seeds with identical scores are marked in every format, and give no verdict on a method."""
+
+import csv
+import io
+import json
+from pathlib import Path
+
+import pytest
+
+from features.evaluate._seeds import REMEDY
+from tests.support.commands import commands
+from tests.support.lab import Lab, write_video
+from tests.support.pages import page_text
+
+pytestmark = pytest.mark.integration
+
+IDEA = """
+import numpy as np
+
+np.random.seed(1)  # the run's seed overrides this one
+
+class Idea:
+    reads = ("frames",)
+
+    def __init__(self, distinct=0):
+        self.distinct = distinct
+
+    def fit(self, videos, seed):
+        if self.distinct:
+            np.random.seed(seed % self.distinct)
+        return {"noise": np.random.rand(14)}
+
+    def score(self, state, video):
+        return state["noise"] + 0.8 * (abs(np.arange(14) - 6.5) < 3)
+"""
+MARK = "3 seeds with identical scores"
+
+
+def run_seeds(**distinct: int) -> Lab:
+    """Run three seeds of each named model, whose code reduces them to so many different ones."""
+    lab = Lab(Path.cwd())
+    Path("idea.py").write_text(IDEA)
+    write_video(lab.videos / "train/a.mp4", seed=9)
+    (lab.videos / "labels/test").mkdir(parents=True)
+    for number in range(6):
+        write_video(lab.videos / f"test/{number}.mp4", seed=number)
+        (lab.videos / f"labels/test/{number}.csv").write_text("\n".join("00001111110000"))
+    models = [{"name": "idea.py:Idea", "label": k, "distinct": n, "seeds": [0, 1, 2]} for k, n in distinct.items()]
+    lab.run(features={}, models=models)
+    return lab
+
+
+def test_every_format_has_the_mark_instead_of_a_spread(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    page, features = page_text(run_seeds(fixed=1)), commands(capsys)
+    formats = [["--html", "runs.html"], ["--latex"], ["--latex", "--wide"], ["--compare", "fixed", "fixed"]]
+    tables = [features("runs", *options)[1] for options in formats]
+    for text in (page, *tables, Path("work/summary.txt").read_text(), Path("runs.html").read_text()):
+        assert MARK in text and "±" not in text and r"\pm" not in text
+    assert "for this trained model only" in page
+    (listed,) = json.loads(features("runs", "--json")[1])
+    assert (listed["caveats"], listed["lead_scope"], listed["deviations"]["ap"]) == ([MARK], "trained model", 0)
+
+
+def test_only_different_seeds_are_evidence_about_a_method(tmp_path, monkeypatch, capsys, caplog):
+    monkeypatch.chdir(tmp_path)
+    run_seeds(fixed=1, partly=2, advised=3, imported=0)
+    assert sum(REMEDY in message for message in caplog.messages) == 1
+    capsys.readouterr()
+    rows = csv.DictReader(io.StringIO(commands(capsys)("runs", "--csv")[1]))
+    assert {row["model"]: (row["caveat"], row["lead_scope"]) for row in rows if row["role"] == "model"} == {
+        "fixed": (MARK, "trained model"),
+        "partly": (f"2 of {MARK}", "trained model"),
+        "advised": ("", "method"),
+        "imported": ("", "method"),
+    }
