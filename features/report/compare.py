@@ -125,6 +125,12 @@ class RunComparison:
             notes.append(f"The store has no recipe for {' and '.join(unknown)}; run its config again.")
         return notes
 
+    @property
+    def _metric_notes(self) -> list[str]:
+        """The notes under the table of metrics."""
+        has_f1 = any(change.metric.key == "f1" for protocol in self.protocols for change in self.figures(protocol))
+        return [f"{self.after._threshold_caveat}, except with leave-one-out."] if has_f1 else []
+
     def to_json(self) -> dict[str, Any]:
         """Return a JSON-serialisable dict."""
         return {

@@ -70,7 +70,7 @@ def with_label_sets(library: Library, runs: Sequence[StoredRun], masks: bool = F
             truths = {key: _read_ground_truth(library, run) for key, run in evaluations.items()}
             named = _name_sets(_partition(list(truths.values()), masks))
             names |= {(dataset, key): named.get(truth.content, "") for key, truth in truths.items()}
-    return [_with_caveat(run, name) if (name := names.get((run.dataset, run.evaluation))) else run for run in runs]
+    return [with_caveat(run, name) if (name := names.get((run.dataset, run.evaluation))) else run for run in runs]
 
 
 def _read_ground_truth(library: Library, run: StoredRun) -> GroundTruth:
@@ -155,7 +155,7 @@ def _describe(videos: Sequence[LabelledVideo], with_videos: bool) -> str:
     )
 
 
-def _with_caveat(run: StoredRun, caveat: str) -> StoredRun:
+def with_caveat(run: StoredRun, caveat: str) -> StoredRun:
     """Add a caveat to a run's model and to its baselines."""
 
     def marked(rows: Sequence[ResultRow]) -> tuple[ResultRow, ...]:
