@@ -35,8 +35,12 @@ def evaluation_grid(height: int, width: int) -> Grid:
 
 def sample_cell_centres(drawn: np.ndarray, grid: Grid) -> np.ndarray:
     """Sample a pixel map at the centre of each cell. Returns (rows, columns)."""
-    y, x = (((np.arange(n) + 0.5) * side / n).astype(int) for n, side in zip(grid, drawn.shape, strict=True))
-    return drawn[np.ix_(y, x)]
+    return drawn[np.ix_(*_cell_centres(drawn.shape, grid))]
+
+
+def _cell_centres(shape: tuple[int, ...], grid: Grid) -> list[np.ndarray]:
+    """Return the pixel rows and the pixel columns of the cells' centres."""
+    return [((np.arange(n) + 0.5) * side / n).astype(int) for n, side in zip(grid, shape, strict=True)]
 
 
 def cell_metrics(videos: dict[str, LabelledFrames]) -> dict[str, MetricValue]:

@@ -7,7 +7,14 @@ import numpy as np
 
 from features.errors import DatasetError
 from features.evaluate.baselines import CONSTANT_BASELINE
-from features.evaluate.cells import MIN_ABNORMAL_FRACTION, cell_metrics, evaluation_grid, sample_cell_centres
+from features.evaluate.cells import (
+    MIN_ABNORMAL_FRACTION,
+    ScoreMaps,
+    _cell_centres,
+    cell_metrics,
+    evaluation_grid,
+    sample_cell_centres,
+)
 from features.evaluate.evaluation import LocalisationResult, System
 from features.evaluate.metrics import LabelledFrames, MetricValue, auc, equal_error_rate
 from features.extract.cells.grid import Grid, pool_to_cells, upsample_cells
@@ -53,31 +60,20 @@ def rbdc_tbdc(
     scores  (detections,): the score of each detection
     frames  total number of frames in all videos
 
-    Detections are processed by decreasing score. Each detects every region in its frame with an IoU of at least `beta`,
-    and is a false positive if there is none. A track is detected once the fraction `alpha` of its regions is.
+    A detection detects every region in its frame with an IoU of at least `beta`, and is a false positive if there is
+    none. A track is detected once the fraction `alpha` of its regions is. Each distinct score gives one point of the
+    curves, whereas the authors' script takes equal scores in the order of the videos.
 
     Raises ValueError if there are no ground-truth regions.
     """
-    found_at, rate = _curve(truth, detections, scores, frames, beta)
-    steps = len(scores)
-    return _region_area(found_at, rate), _area(rate, _track_detection_rate(truth, tracks, found_at, steps, alpha))
-
-
-def _curve(
-    truth: RegionBoxes, detections: RegionBoxes, scores: np.ndarray, frames: int, beta: float
-) -> tuple[np.ndarray, np.ndarray]:
-    """Return the rank at which each region is detected, and the cumulative false positives per frame, (ranks + 1,)."""
     if len(truth.frame) == 0:
         raise ValueError("there is no ground-truth region, so RBDC and TBDC are undefined")
-    found_at, false = _match_detections(truth, detections, np.argsort(-scores, kind="stable"), beta)
-    return found_at, np.concatenate([[0.0], np.cumsum(false) / frames])
-
-
-def _region_area(found_at: np.ndarray, rate: np.ndarray) -> float:
-    """Compute RBDC: the area under the curve of region detection rate against false positives per frame."""
-    steps = len(rate) - 1
-    detected = np.cumsum(np.bincount(found_at[found_at < steps], minlength=steps)) if steps else np.zeros(0)
-    return _area(rate, np.concatenate([[0.0], detected]) / len(found_at))
+    found_at, false = _match_detections(truth, detections, np.argsort(-scores), beta)
+    accepted = np.append(0, np.unique(-scores, return_counts=True)[1].cumsum())  # detections at each threshold
+    rate = np.append(0, false.cumsum())[accepted] / frames
+    of_regions = np.searchsorted(np.sort(found_at), accepted) / len(found_at)
+    of_tracks = _track_detection_rate(truth, tracks, found_at, len(scores), alpha)[accepted]
+    return _area(rate, of_regions), _area(rate, of_tracks)
 
 
 def _match_detections(
@@ -126,11 +122,8 @@ def _track_detection_rate(
 def _area(rate: np.ndarray, detected: np.ndarray) -> float:
     """Integrate a curve up to one false positive per frame, extending a shorter curve with its last value."""
     keep = rate <= 1
-    x, y = rate[keep], detected[keep]
-    if x[-1] != 1:
-        # False positives are added one at a time, so any curve that passes 1 has a point exactly at 1.
-        x, y = np.append(x, 1.0), np.append(y, y[-1])
-    return float(np.trapezoid(y, x))
+    at_limit = np.interp(1.0, rate, detected)
+    return float(np.trapezoid(np.append(detected[keep], at_limit), np.append(rate[keep], 1.0)))
 
 
 def mask_regions(mask: np.ndarray) -> np.ndarray:
@@ -143,11 +136,11 @@ def mask_regions(mask: np.ndarray) -> np.ndarray:
 
 
 def score_map(objects: np.ndarray, height: int, width: int, floor: float) -> np.ndarray:
-    """Paint boxes into a float32 (height, width) map of maximum scores, with `floor` outside all boxes.
+    """Paint boxes into a (height, width) map of maximum scores, as precise as they are, with `floor` outside all boxes.
 
     `objects` is (n, 5): x1, y1, x2, y2, score. Corners are rounded up, as LBR-SPR does when cropping and scoring.
     """
-    pixels = np.full((height, width), floor, np.float32)
+    pixels = np.full((height, width), floor, np.result_type(objects, np.float32))
     corners = np.ceil(objects[:, :4]).astype(np.int64).clip(0)
     for (x1, y1, x2, y2), score in zip(corners, objects[:, 4], strict=True):
         np.maximum(pixels[y1:y2, x1:x2], score, out=pixels[y1:y2, x1:x2])
@@ -172,11 +165,13 @@ class MaskedVideo:
 
     masks          returns an iterator over one bool (h, w) mask per frame, True for anomalous pixels; any resolution
     height, width  frame size in pixels
+    known          bool (frames,): the frames with a known label, which alone are evaluated; None for all
     """
 
     masks: Callable[[], Iterator[np.ndarray]]
     height: int
     width: int
+    known: np.ndarray | None = None
 
 
 class _Predictions:
@@ -194,9 +189,12 @@ class _Predictions:
         self.cells: dict[str, list[np.ndarray]] = {}
         self.attention: list[float] = []
 
-    def begin(self, name: str, number: int, scale: np.ndarray) -> None:
-        """Load the predictions for a video. `scale` converts frame pixels to mask pixels."""
+    def begin(self, name: str, number: int, video: MaskedVideo, shape: tuple[int, ...]) -> None:
+        """Load the predictions for a video whose masks have this shape."""
         objects = np.empty((0, 6)) if self.system.objects is None else finite_objects(self.system.objects(name))
+        if video.known is not None:
+            objects = objects[np.isin(objects[:, 0], np.flatnonzero(video.known))]
+        scale = shape[1] / video.width, shape[0] / video.height
         self._rows = objects * [1.0, *scale, *scale, 1.0]
         self._maps = None if self.system.maps is None else self.system.maps(name)
         self.objects.append(np.column_stack([np.full(len(objects), number), self._rows]))
@@ -205,16 +203,37 @@ class _Predictions:
     def see(self, frame: int, mask: np.ndarray, grid: Grid | None) -> None:
         """Compare one frame's predictions with its mask, and also cell by cell if there is a `grid`."""
         if self._maps:
-            pixel_scores = upsample_cells(self._maps.scores[frame], *mask.shape)
-            if self._maps.attention is not None and mask.any():
-                attention = self._maps.attention[frame]
-                self.attention.append(float((attention * pool_to_cells(mask, attention.shape)).sum()))
+            self._see_maps(self._maps, frame, mask, grid)
         else:
             first, last = np.searchsorted(self._rows[:, 0], (frame, frame + 1))
-            pixel_scores = score_map(self._rows[first:last, 1:], mask.shape[0], mask.shape[1], -np.inf)
+            self._see_objects(self._rows[first:last, 1:], mask, grid)
+
+    def _see_maps(self, maps: ScoreMaps, frame: int, mask: np.ndarray, grid: Grid | None) -> None:
+        pixel_scores = upsample_cells(maps.scores[frame], *mask.shape)
         self.pixels.append(pixel_level_score(pixel_scores, mask))
         if grid:
             self._cells.append(sample_cell_centres(pixel_scores, grid).ravel())
+        if maps.attention is not None and mask.any():
+            attention = maps.attention[frame]
+            self.attention.append(float((attention * pool_to_cells(mask, attention.shape)).sum()))
+
+    def _see_objects(self, objects: np.ndarray, mask: np.ndarray, grid: Grid | None) -> None:
+        """Paint only the pixels that decide, since whole frames would take minutes for an hour of normal video."""
+        if mask.any():
+            y, x = np.flatnonzero(mask.any(axis=1)), np.flatnonzero(mask.any(axis=0))
+            self.pixels.append(pixel_level_score(_sample_score_map(objects, y, x), mask[y][:, x]))
+        else:
+            corners = np.ceil(objects[:, :4]).clip(0, mask.shape[::-1] * 2)
+            has_pixels = (corners[:, 2:] > corners[:, :2]).all(axis=1)
+            self.pixels.append(float(objects[has_pixels, 4].max(initial=-np.inf)))
+        if grid:
+            self._cells.append(_sample_score_map(objects, *_cell_centres(mask.shape, grid)).ravel())
+
+
+def _sample_score_map(objects: np.ndarray, y: np.ndarray, x: np.ndarray) -> np.ndarray:
+    """Return these ascending rows and columns of the objects' `score_map`, with -inf outside all boxes."""
+    corners = [np.searchsorted(pixels, objects[:, column]) for column, pixels in enumerate((x, y, x, y))]
+    return score_map(np.column_stack([*corners, objects[:, 4]]), len(y), len(x), -np.inf)
 
 
 def evaluate_localisation(
@@ -244,13 +263,14 @@ def localisation_metrics(
     for number, (name, video) in enumerate(videos.items()):
         for frame, mask in enumerate(video.masks()):
             if frame == 0:
-                scale = np.array([mask.shape[1] / video.width, mask.shape[0] / video.height])
                 grid = evaluation_grid(*mask.shape) if by_cells else None
                 for each in predictions:
-                    each.begin(name, number, scale)
+                    each.begin(name, number, video, mask.shape)
+            if video.known is not None and not video.known[frame]:
+                continue
             boxes = mask_regions(mask)
             truth.append(np.column_stack([np.full((len(boxes), 2), (number, frame), np.float64), boxes]))
-            abnormal.append(float(mask.mean()))
+            abnormal.append(np.count_nonzero(mask) / mask.size)
             if grid:
                 cell_labels.setdefault(name, []).append(pool_to_cells(mask, grid).ravel() >= MIN_ABNORMAL_FRACTION)
             for each in predictions:
@@ -331,7 +351,8 @@ def _system_metrics(
 def _fill_unscored(scores: np.ndarray) -> np.ndarray:
     """Replace the -inf of unscored locations with a finite score below all others."""
     marked = np.isfinite(scores)
-    return np.where(marked, scores, scores[marked].min(initial=0.0) - 1.0)
+    lowest = scores[marked].min(initial=0.0)
+    return np.where(marked, scores, min(lowest - 1.0, np.nextafter(lowest, -np.inf)))
 
 
 def _chance_level(abnormal_fraction: np.ndarray, labels: Mapping[str, np.ndarray]) -> LocalisationResult:

@@ -36,9 +36,7 @@ def test_second_run_recomputes_only_corrected_results(
 ) -> None:
     """Frames sampled at 10 of 25 fps are unevenly spaced, but 3f63f9d computed speeds from the mean interval."""
     corrected = {"objects", "train", "score"} if "3f63f9d" in request.node.name else set()
-    with_correct_intervals = ("6383816e", "c598f48d", "85376b77", "205738d8")
-    if not any(release in request.node.name for release in with_correct_intervals):
-        corrected.add("evaluate")
+    corrected.add("evaluate")  # up to 0.6.0, tied scores were ranked by video
     for wrong in (corrected, set()):
         status, output, _ = features(*AGAIN, "--config", f"features={LOBBY_FEATURES}")
         assert status == 1 and "1 failure" in output  # the broken video
