@@ -1,0 +1,34 @@
+"""Resume at every step under Accelerate, with a loader that it prepares and with one that it does not."""
+
+from itertools import product
+
+from accelerate import Accelerator
+from torch.utils.data import DataLoader
+
+from tests.support.trainers.common import BATCH, COUNT, EPOCHS, SAMPLERS, assert_whole_epochs
+
+
+def train(accelerator, make, prepared, workers, step=0, state=None):
+    rank = {} if prepared else {"rank": accelerator.process_index, "world_size": accelerator.num_processes}
+    sampler = make(seed=1, **rank)
+    loader = DataLoader(range(COUNT), BATCH, sampler=sampler, num_workers=workers, drop_last=prepared)
+    if prepared:
+        loader = accelerator.prepare(loader)
+    if state:
+        sampler.load_state_dict(state)
+    for epoch in range(sampler.epoch, EPOCHS):
+        for batch in loader:
+            step += 1
+            seen = (step - epoch * len(loader)) * (loader.total_batch_size if prepared else BATCH)
+            yield epoch, batch.tolist(), sampler.state(seen)
+
+
+if __name__ == "__main__":
+    accelerator = Accelerator(cpu=True)
+    for make, prepared, workers in product(SAMPLERS.values(), (False, True), (0, 1)):
+        whole = list(train(accelerator, make, prepared, workers))
+        assert_whole_epochs([each[:2] for each in whole], drop_last=prepared)
+        for step, (_, _, state) in enumerate(whole, 1):
+            resumed = list(train(accelerator, make, prepared, workers, step, state))
+            assert resumed == whole[step:], (prepared, workers, step, resumed, whole)
+    print("all resumed runs agree")

@@ -1,0 +1,98 @@
+"""Resume under Lightning from a checkpoint of every step and of every epoch's end. The argument is a folder."""
+
+import logging
+import os
+import sys
+import warnings
+from pathlib import Path
+
+import lightning
+import torch
+from lightning.pytorch.callbacks import ModelCheckpoint
+from torch.utils.data import DataLoader
+
+from tests.support.trainers.common import BATCH, COUNT, EPOCHS, SAMPLERS, assert_whole_epochs
+
+CASES = [
+    ("shuffled", False, {}),
+    ("streamed", True, {}),
+    ("streamed", False, {"num_workers": 1, "drop_last": True}),
+    ("shuffled", True, {"num_workers": 1, "persistent_workers": True}),
+]
+
+
+class Model(lightning.LightningModule):
+    saved = None
+
+    def __init__(self, make, options):
+        super().__init__()
+        self.weight = torch.nn.Parameter(torch.zeros(()))
+        self.make, self.options, self.steps = make, options, []
+
+    def train_dataloader(self):
+        self.sampler = self.make(seed=1, rank=self.global_rank, world_size=self.trainer.world_size)
+        if self.saved:
+            self.sampler.load_state_dict(self.saved)
+        return DataLoader(range(COUNT), BATCH, sampler=self.sampler, **self.options)
+
+    def on_train_batch_start(self, batch, index):
+        self.saved = self.sampler.state(len(self.sampler) if self.trainer.is_last_batch else (index + 1) * BATCH)
+
+    def on_save_checkpoint(self, checkpoint):
+        checkpoint["sampler"] = self.saved
+
+    def on_load_checkpoint(self, checkpoint):
+        self.saved = checkpoint["sampler"]
+
+    def training_step(self, batch, index):
+        self.steps.append((self.current_epoch, batch.tolist()))
+        return self.weight * batch.sum()
+
+    def val_dataloader(self):
+        return DataLoader(range(1))
+
+    def validation_step(self, batch, index):
+        return None
+
+    def configure_optimizers(self):
+        return torch.optim.SGD(self.parameters(), 0.1)
+
+
+def train(name, validates, options, savers=None, checkpoint=None):
+    model = Model(SAMPLERS[name], options)
+    lightning.Trainer(
+        accelerator="cpu",
+        devices=int(os.environ["WORLD_SIZE"]),
+        use_distributed_sampler=False,
+        max_epochs=EPOCHS,
+        limit_val_batches=int(validates),
+        callbacks=savers,
+        enable_checkpointing=bool(savers),
+        logger=False,
+        enable_progress_bar=False,
+        enable_model_summary=False,
+    ).fit(model, ckpt_path=checkpoint)
+    return model.steps
+
+
+def check(folder, name, validates, options):
+    savers = [
+        ModelCheckpoint(folder, f"{when}-{{step}}", save_top_k=-1, **{when: 1})
+        for when in ("every_n_train_steps", "every_n_epochs")
+    ]
+    whole = train(name, validates, options, savers)
+    assert_whole_epochs(whole, options.get("drop_last"))
+    checkpoints = sorted(folder.glob("*.ckpt"))
+    assert len(checkpoints) == len(whole) + EPOCHS
+    for checkpoint in checkpoints:
+        step = int(checkpoint.stem.rpartition("=")[2])
+        resumed = train(name, validates, options, checkpoint=checkpoint)
+        assert resumed == whole[step:], (checkpoint, resumed, whole[step:])
+
+
+if __name__ == "__main__":
+    warnings.simplefilter("ignore")
+    logging.disable(logging.INFO)
+    for number, case in enumerate(CASES):
+        check(Path(sys.argv[1], str(number)), *case)
+    print("all resumed runs agree")
