@@ -81,6 +81,7 @@ nav:
       - reference/own-code.md
       - reference/api.md
       - reference/plugin-api.md
+      - reference/folder.md
       - reference/datasets.md
       - reference/metrics.md
       - reference/store-format.md

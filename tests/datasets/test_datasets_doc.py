@@ -9,6 +9,8 @@ from features.registry import BUILTIN, find
 
 
 def section(project: Path, name: str) -> str:
+    if name == "folder":
+        return (project / "docs/reference/folder.md").read_text(encoding="utf-8")
     text = (project / "docs/reference/datasets.md").read_text(encoding="utf-8")
     return re.split(r"^## ", text.split(f"\n## {name}\n")[1], flags=re.MULTILINE)[0]
 

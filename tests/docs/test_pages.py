@@ -384,6 +384,7 @@ SKIPPED_BLOCKS = {
     'features.run("idea.yaml"': "it needs the page's files; tests/docs/test_own_code_guide.py runs it",
     '"farneback": ': "it is a line of a dictionary",
     "search(store, ": "it needs real networks; tests/cli/test_find.py has small ones",
+    "(lightning.LightningModule)": "it needs Lightning; tests/pipeline/test_torch_trainers.py runs these hooks",
     "<key>.flow.h5": "this store has no HDF5; tests/store/formats reads some",
 }
 
@@ -407,7 +408,6 @@ def names() -> dict[str, Any]:
         "features": features,
         "store": library,
         "model": torch.nn.Linear(1, 1),
-        "seen": 8,
     }
 
 
