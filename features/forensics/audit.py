@@ -341,7 +341,7 @@ def evaluate_alarms(
         rows.append(ScorerAlarms(name, level, test.figures(level)))
     if terms.fps is None:
         rows = [replace(row, figures=_in_frames(row.figures)) for row in rows]
-    return AlarmTable(_describe_threshold(own[1], terms), terms.fps is not None, tuple(rows))
+    return AlarmTable(_describe_threshold(own[1], labels, terms), terms.fps is not None, tuple(rows))
 
 
 def _in_frames(figures: AlarmMetrics) -> AlarmMetrics:
@@ -357,8 +357,9 @@ def _scale_metric(figure: MetricValue, factor: float) -> MetricValue:
     return figure if figure.value is None else replace(figure, value=figure.value * factor)
 
 
-def _describe_threshold(test: AlarmEvaluator, terms: AlarmOptions) -> str:
-    where = "normal test videos" if test.has_normal_videos else "normal frames (every test video has an anomaly)"
+def _describe_threshold(test: AlarmEvaluator, labels: ByVideo, terms: AlarmOptions) -> str:
+    reason = "an anomaly" if all(1 in each for each in labels.values()) else "abnormal, unlabelled or unscored frames"
+    where = "normal test videos" if test.has_normal_videos else f"normal frames (every test video has {reason})"
     normal_footage = f"{format_duration(3600 * test.hours)} of {where}"
     fps_note = "" if terms.fps else f". The frame rate is unknown, so {ASSUMED_FPS:g} fps is assumed"
     if terms.threshold is not None:
