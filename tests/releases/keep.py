@@ -14,6 +14,7 @@ Run this once, with the code of the release, and commit `tests/golden/releases/C
     extracted     a project after `features run VIDEOS --config clips=...`, with a class without `fit` and an export
     pinned        a project with TSN's TV-L1, and a stateless function with a sharded Hub model, named with its commit
     tabled        a project with a table of time ranges, stabilised flow, a pin, and a second config with `learned`
+    folded        a project with a workbook, an own and a built-in model with `folds`, and the pin of a reader
     programs      the examples, the Python blocks of the documentation, and the config files
     surface.json  commands, options, config keys, names in configs, targets, documented imports
     names.json    every importable name without an underscore, with its signature
@@ -54,6 +55,7 @@ from tests.releases.samples import RELEASES
 from tests.releases.signatures import public_names
 from tests.support.lab import Lab, a_narrow_network, write_video
 from tests.support.paths import PROJECT
+from tests.support.workbooks import Merged, write_workbook
 
 VIDEOS_CONFIG: dict[str, Any] = {
     "features": {"flow": "dis", "boxes": "motion", "cubes": "lbrspr"},
@@ -130,6 +132,29 @@ TABLED_CONFIG: dict[str, Any] = {
     "models": ["unusual"],
 }
 LEARNED_CONFIG: dict[str, Any] = {"root": "yard", "features": {}, "models": [], "learned": "videos"}
+FOLDED_CONFIG: dict[str, Any] = {
+    "features": {"clips": {"backend": "import", "format": "rtfm"}},
+    "published": {"clips": "clips"},
+    "models": [
+        {"name": "mean.py:Mean", "label": "own", "folds": 2},
+        {"name": "mean.py:Mean", "label": "plain"},
+        {"name": "arnet", "epochs": 1, "sample_size": 1, "folds": 2},
+    ],
+}
+MEAN_MODEL = """\
+import numpy as np
+
+
+class Mean:
+    reads = ("clips",)
+    supervision = "videos"
+
+    def fit(self, videos):
+        self.mean = np.mean([video.open("clips")["features"][:].mean() for video in videos])
+
+    def score(self, video):
+        return video.open("clips")["features"][:].mean((1, 2)) - self.mean
+"""
 RANGE_TABLE = "Video,Start,End,Label\nrun.mp4,0:00.2,0:00.6,fall\nrun.mp4,0:00.6,0:00.8,normal\n"
 SHARDS_CODE = """\
 from safetensors.numpy import load_file
@@ -325,6 +350,27 @@ def keep_tabled(folder: Path) -> None:
     shutil.rmtree(folder / "work")
 
 
+def keep_folded(folder: Path) -> None:
+    """Record cross-validated models on a workbook's labels, and the pin of a project that lists the store second."""
+    lab, random = Lab(folder), np.random.default_rng(0)
+    (folder / "clips").mkdir()
+    (folder / "mean.py").write_text(MEAN_MODEL, encoding="utf-8")
+    for seed, video in enumerate(("train/walk", "train/dash", "test/stroll", "test/run")):
+        write_video(lab.videos / f"{video}.mp4", frames=48, seed=seed)
+        np.save(folder / "clips" / f"{Path(video).name}_i3d.npy", random.random((3, 10, 8), np.float32))
+    ranges = [["dash.mp4", "0:00.2", "0:01"], [Merged("run.mp4", 2), "0:00.2", "0:00.4"], [None, "0:01", "0:01.2"]]
+    write_workbook(lab.videos / "labels" / "anomalies.xlsx", [["Video", "Start", "End"], *ranges])
+    lab.run(**FOLDED_CONFIG)
+    (reader := folder / "reader").mkdir()
+    shared = {"root": "../videos", "published": {"clips": "../clips"}, "store": ["store", "../store"], "models": []}
+    (reader / "config.yaml").write_text(json.dumps(FOLDED_CONFIG | shared), encoding="utf-8")
+    with chdir(reader):
+        Lab(reader).run(**FOLDED_CONFIG | shared)
+        assert main(["pin", "videos"]) == 0
+    shutil.rmtree(reader)
+    shutil.rmtree(folder / "work")
+
+
 def keep_programs(folder: Path) -> None:
     """Record the examples, configs and Python blocks. The blocks of each page form one program."""
     shutil.copytree(PROJECT / "examples", folder / "examples", ignore=shutil.ignore_patterns("__pycache__"))
@@ -450,6 +496,7 @@ PARTS: dict[str, Callable[[Path], None]] = {
     "extracted": keep_extracted,
     "pinned": keep_pinned,
     "tabled": keep_tabled,
+    "folded": keep_folded,
     "programs": keep_programs,
 }
 

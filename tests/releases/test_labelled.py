@@ -78,7 +78,8 @@ def test_gc_keeps_the_per_video_scores(features: Run) -> None:
 @pytest.mark.integration
 def test_a_run_reuses_everything_and_scores_a_new_video_with_the_stored_models(lab: Lab, request) -> None:
     done = computed(lab.run(**LABELLED_CONFIG))
-    refitted = 0 if "205738d8" in request.node.name else 1  # `unusual`, whose stationary cue 0.5.0 corrected
+    is_recent = any(release in request.node.name for release in ("205738d8", "d23289df"))
+    refitted = 0 if is_recent else 1  # `unusual`, whose stationary cue 0.5.0 corrected
     assert set(done) <= {"index", "train", "score", "evaluate"}
     assert len(done.get("train", ())) == len(done.get("score", ())) == refitted
     parts = listed_parts("videos/unusual", "scores")
