@@ -29,6 +29,8 @@ LABEL_COLUMNS = [
     ("Activity", "normal", ["running"]),
     ("Status", "Normal", ["Abnormal"]),
 ]
+# The cells for an unknown label, in the columns that can have one.
+UNKNOWN_CELLS = {"Label": ["unknown", "Unsure", "?"], "label": [-1], "is_anomaly": ["?"], "Category": ["unknown"]}
 DECOYS = [
     {"x": [0, 1, 50], "y": [0, 1, 30]},
     {"target": [2, 3, "door"]},
@@ -52,12 +54,13 @@ FRAME_UNITS = [
 
 @dataclass(frozen=True)
 class Span:
-    """The frames from `start` to before `stop`. Without them, a row for a normal video."""
+    """The frames from `start` to before `stop`. Without them, a row for a whole video, normal or unknown."""
 
     video: str
     start: int | None = None
     stop: int | None = None
     abnormal: bool = False
+    unknown: bool = False
 
 
 @pytest.fixture(scope="module")
@@ -86,6 +89,14 @@ def draw_spans(rng, stamps, with_normal):
     return spans
 
 
+def draw_unknown_spans(rng, spans, stamps):
+    """Draw unknown rows: some of the videos without a row, and ranges that may overlap the other rows'."""
+    with_ranges = dict.fromkeys(span.video for span in spans if span.start is not None)
+    unlisted = [video for video in stamps if all(span.video != video for span in spans)]
+    rows = [Span(video, *sorted(rng.sample(range(len(stamps[video])), 2))) for video in with_ranges]
+    return [replace(row, unknown=True) for row in [*rows, *map(Span, unlisted)] if rng.random() < 0.7]
+
+
 def bound_columns(unit, spans, stamps):
     start, end, cell = unit
     columns = {start: [], end: []}
@@ -100,6 +111,9 @@ def draw_table(rng, stamps):
     """Return the true rows, column name -> cells, and the names of the columns that must be read."""
     label = rng.choice([None, None, *LABEL_COLUMNS])
     spans = draw_spans(rng, stamps, with_normal=bool(label))
+    unknown = UNKNOWN_CELLS.get(label[0]) if label else None
+    if unknown:
+        spans += draw_unknown_spans(rng, spans, stamps)
     suffix = rng.choice(["", ".mp4"])
     columns = {rng.choice(["Video", "File name", "clip"]): [span.video + suffix for span in spans]}
     times = bound_columns(rng.choice(TIME_UNITS), spans, stamps)
@@ -112,7 +126,9 @@ def draw_table(rng, stamps):
         columns |= pair
     if label:
         name, normal, abnormal = label
-        columns[name] = [rng.choice(abnormal) if span.abnormal else normal for span in spans]
+        columns[name] = [
+            rng.choice(abnormal if span.abnormal else unknown if span.unknown else [normal]) for span in spans
+        ]
     read = [*columns]
     for decoy in rng.sample(DECOYS, rng.randint(0, 3)):
         if label or "Type" not in decoy:  # alone, it would name the anomaly
@@ -151,10 +167,12 @@ def read_labels(root, path, stamps):
 
 
 def true_labels(spans, stamps):
-    labels = {video: [0] * len(each) for video, each in stamps.items()}
+    labels = {video: np.zeros(len(each), int) for video, each in stamps.items()}
+    for span in (span for span in spans if span.unknown):
+        labels[span.video][span.start : span.stop] = -1
     for span in (span for span in spans if span.abnormal):
-        labels[span.video][span.start : span.stop] = [1] * (span.stop - span.start)
-    return labels
+        labels[span.video][span.start : span.stop] = 1
+    return {video: each.tolist() for video, each in labels.items()}
 
 
 SEEDS = [range(20), pytest.param(range(20, 500), marks=pytest.mark.slow)]

@@ -31,8 +31,8 @@ def save_network(
     channel, row, value = expects
     number = TensorProto.FLOAT16 if half else TensorProto.FLOAT
     constants = {
-        "starts": np.array([channel, row, 0]),
-        "ends": np.array([channel + 1, row + 1, 1]),
+        "starts": np.array([channel, row, SIDE // 2]),
+        "ends": np.array([channel + 1, row + 1, SIDE // 2 + 1]),
         "axes": np.array([1, 2, 3]),
         "column": np.array([-1, 1, 1]),
         "value": np.float32(value),

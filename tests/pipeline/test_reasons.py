@@ -162,6 +162,17 @@ class Editor:
 EDITS = [name for name in vars(Editor) if not name.startswith("_")]
 
 
+def check_nothing_else_is_named(reasons, expected):
+    """A line names only the videos, files and options that were edited, and only if its work depends on them."""
+    mention = re.compile(r"(?:train|test)/\w+|\w+\.(?:py|npy)|\w+(?= changed)")
+    for name, reason in reasons.items():
+        # New content concerns every line, and any other edit only its own.
+        causes = [phrase for owner, phrase in expected if owner == name or "not indexed" in phrase]
+        named = set(mention.findall(" ".join(reason.causes)))
+        assert named <= set(mention.findall(" ".join(causes))), reason
+        assert reason.step != "train" or not any(each.startswith("test/") for each in named), reason
+
+
 def check_announcement(edits):
     """Make these edits, and compare the dry run with the receipts of the run that follows."""
     expected = [edit() for edit in edits]
@@ -172,6 +183,7 @@ def check_announcement(edits):
     done = run()
     for name, phrase in expected:
         assert phrase in text[name], text
+    check_nothing_else_is_named(reasons, expected)
     assert to_do == {name: len(done[name]) for name in FEATURES if name in done}
     assert {name for name, reason in reasons.items() if reason.step == "compute"} == set(to_do)
     step = reasons["distance"].step if "distance" in reasons else ""
@@ -255,6 +267,26 @@ def test_removed_videos_protocols_and_deleted_models(project):
     run()
     set_option("motion", backend="dis")
     assert lines()[0] == "motion: added to the config"
+
+
+@pytest.mark.integration
+def test_a_model_names_only_the_videos_and_labels_that_it_trains_on(project):
+    Path("idea.py").write_text(CODE + '\nclass Taught(Distance):\n    supervision = "frames"\n')
+    set_keys(models=["idea.py:Distance", "idea.py:Taught"])
+    write_labels("train/a", "0\n" * 12)
+    write_labels("train/b", "0\n" * 6 + "1\n" * 6)
+    run()
+    for video in ("train/b", "test/fast"):
+        write_labels(video, "0\n" * 3 + "1\n" * 9)
+    Path("v/test/slow.mp4").unlink()
+    Path("v/labels/test/slow.txt").unlink()
+    assert lines()[:2] == [
+        "distance: 1 removed video (test/slow); scoring again",
+        "taught: labels changed for 1 video (train/b); training again",
+    ]
+    assert not any("train/" in line for line in lines()[2:])
+    edit_code("np.ones(1) * 1", "np.ones(1) * 2")
+    assert lines()[0] == "distance: idea.py changed; training again"
 
 
 @pytest.mark.integration

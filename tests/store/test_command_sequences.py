@@ -86,6 +86,43 @@ FIXED = {
         ("gc", "a", "lobby"),
     ],
 }
+# Without a model, a smaller dataset has no artifact that the larger one lacks.
+LARGER = [("edit", A, "model"), ("video", "lobby", "add", "train"), ("run", A)]
+SHRINK = [("video", "lobby", "remove", "train"), ("run", A)]
+PIN, PUSH = ("pin", "a", "lobby"), ("push", "a", "archive", "lobby")
+SHRINKING = {
+    "two pins": [PIN, *SHRINK, PIN, ("gc", "a", ALL_OLD), ("expect", "lab", 3, 2)],
+    "a reader's two pins": [
+        ("edit", READER, "model"),
+        ("run", READER),
+        ("pin", "r", "lobby"),
+        *SHRINK,
+        ("run", READER),
+        ("pin", "r", "lobby"),
+        ("gc", "a", "lobby"),
+    ],
+    "a pin of the rest": [*SHRINK, PIN, ("gc", "a", ALL_OLD), ("expect", "lab", 2, 2)],
+    "two pushes": [PUSH, *SHRINK, PUSH, ("expect", "archive", 3, 2)],
+    "a part, then the whole": [
+        PUSH,
+        *SHRINK,
+        ("push", "a", "archive", "lobby/test"),
+        ("expect", "archive", 3, 3),
+        PUSH,
+        ("expect", "archive", 3, 2),
+    ],
+    "an older copy that is pulled": [PUSH, *SHRINK, ("pull", "a", "archive", "lobby"), ("expect", "lab", 3, 2)],
+    "the grace period": [
+        ("wait", 20),
+        *SHRINK,
+        ("wait", 10),
+        ("gc", "a", ""),
+        ("expect", "lab", 3, 2),
+        ("wait", 10),
+        ("gc", "a", ""),
+        ("expect", "lab", 2, 2),
+    ],
+}
 # Other seeds: SEQUENCE_SEEDS=100:300 pytest tests/store/test_command_sequences.py -m slow
 SEEDS = range(*map(int, os.environ.get("SEQUENCE_SEEDS", "0:20").split(":")))
 
@@ -93,6 +130,11 @@ SEEDS = range(*map(int, os.environ.get("SEQUENCE_SEEDS", "0:20").split(":")))
 @pytest.mark.parametrize("name", FIXED)
 def test_a_sequence_that_once_lost_something(name, tmp_path):
     play(FIXED[name], tmp_path)
+
+
+@pytest.mark.parametrize("name", SHRINKING)
+def test_a_dataset_shrinks_between_two_commands(name, tmp_path):
+    play([*LARGER, *SHRINKING[name]], tmp_path)
 
 
 @pytest.mark.slow

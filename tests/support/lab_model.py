@@ -225,6 +225,11 @@ class LabModel:
             ):
                 self.working.discard("r/config.yaml")
 
+    def expect(self, store, stored, listed):
+        """Check how many videos' features a store has, and how many videos it lists. Promises cover no removals."""
+        assert sum(".motion." in file.name for file in self._files([store]).values()) == stored
+        assert len(Library(Store(self.folder / store), "all").videos("lobby")) == listed
+
     def release_everything(self):
         """Check that the stores are intact, and that nothing is kept once nobody uses it."""
         for project in ("a", "r"):

@@ -110,8 +110,10 @@ class TestImport:
         assert len(imported(published, ArrayVideo(walkers(2), names=(name,)))) == 2
 
     def test_boxes_are_scaled_with_the_frames(self, published):
-        table = imported(published, ArrayVideo(walkers(7), source_scale=2))[0]
-        np.testing.assert_array_equal(table[0, :4], [0, 0.5, 1, 1.5])
+        video = ArrayVideo(walkers(7), source_scale=2)
+        video.height //= 2
+        expected = [[0, 0.25, 1, 0.75, np.nan, -1], [2, 1.25, 3, 1.75, np.nan, -1]]
+        np.testing.assert_array_equal(imported(published, video)[0], expected)
 
     def test_boxes_of_skipped_frames_are_dropped(self, published):
         video = ArrayVideo(walkers(3))

@@ -86,6 +86,15 @@ class TestMmdet(BoxesConformance):
         return self.load(machine)
 
 
+def test_corners_are_scaled_to_the_frame_and_scores_are_not(folder):
+    """Both frames give the network the same input."""
+    detector = recipe(folder, config="rtmdet_nano.py", weights="random", floor=0).load(Machine(batch=1))
+    (frame,) = walkers(1, 240, 320)
+    small, large = detector.detect([frame, frame.repeat(2, axis=0).repeat(2, axis=1)])
+    assert len(small) and (small[:, 4] > 0).all() and (small[:, 5] == 0).all()
+    np.testing.assert_allclose(large, small * [2, 2, 2, 2, 1, 1], rtol=1e-5)
+
+
 @pytest.mark.slow
 def test_untrained_network_is_initialised_from_its_seed(folder):
     recipes = [recipe(folder, config="rtmdet_nano.py", weights="random", seed=seed, floor=0) for seed in (1, 1, 2)]

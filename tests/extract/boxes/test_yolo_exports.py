@@ -20,6 +20,8 @@ from tests.extract.onnx_models import CELLS, FRAME, PLAIN_BGR, SIDE, one_row, sa
 
 BOX = [30, 8, 50, 48, 0.9, 1]  # frame coordinates
 CENTRED, TOP_LEFT, CORNERS = [20, 30, 10, 20], [20, 14, 10, 20], [15, 20, 25, 40]  # the same box on the canvas
+# This frame is scaled by a quarter, and a centred canvas has 8 columns of padding to its left.
+PORTRAIT, PORTRAIT_BOX = np.tile(FRAME[0, 0], (256, 192, 1)), [28, 80, 68, 160, 0.9, 1]
 V8 = one_row(CELLS, [*CENTRED, 0.1, 0.9]).T
 RAW_YOLOX = one_row(CELLS, [20 / 8, 14 / 8, np.log(10 / 8), np.log(20 / 8), 1, 0, 0.9])
 DETECT = {"task": "detect", "names": {0: "head", 1: "person"}, "imgsz": [SIDE, SIDE]}
@@ -74,8 +76,9 @@ def detector(folder, name="net.onnx", **options):
 @pytest.mark.parametrize("export", EXPORTS)
 def test_each_export_gives_the_box(tmp_path, export):
     save_network(tmp_path / "net.onnx", **EXPORTS[export])
-    tables = detector(tmp_path).load(Machine(batch=2)).detect([FRAME] * 5)
-    np.testing.assert_allclose(tables, [[BOX]] * 5, atol=0.05)
+    tables = detector(tmp_path).load(Machine(batch=2)).detect([FRAME] * 5 + [PORTRAIT])
+    last = [60, 16, 100, 96, 0.9, 1] if "YOLOX" in export else PORTRAIT_BOX
+    np.testing.assert_allclose(tables, [[BOX]] * 5 + [[last]], atol=0.05)
 
 
 @pytest.mark.parametrize("export", EXPORTS)
@@ -167,6 +170,9 @@ def test_pose_exports_need_no_boxes(tmp_path, export):
     assert recipe.reads == ()
     np.testing.assert_allclose(boxes, [BOX[:5]], atol=0.01)
     np.testing.assert_allclose(joints, [[[40, 8 + 2 * joint, 0.7] for joint in range(17)]], atol=0.01)
+    ((boxes, joints),) = recipe.load(Machine()).persons([PORTRAIT])
+    np.testing.assert_allclose(boxes, [PORTRAIT_BOX[:5]], atol=0.01)
+    np.testing.assert_allclose(joints, [[[48, 80 + 4 * joint, 0.7] for joint in range(17)]], atol=0.01)
 
 
 def test_a_pose_export_with_other_keypoints_is_rejected(tmp_path):

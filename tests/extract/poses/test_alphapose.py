@@ -107,14 +107,17 @@ class TestFrames:
         assert json.loads((checkout / "seen.json").read_text())["indir"]
 
     def test_poses_follow_frame_sampling_and_scaling(self, checkout, tmp_path):
-        """Every second frame, at half the size."""
-        folder_video(tmp_path / "images", spots(7))
+        """Every second frame, at half the width and a quarter of the height."""
+        native = poses(backend(checkout), folder_video(tmp_path / "images", spots(7)))
         video = with_path(ArrayVideo(np.zeros((4, 48, 64, 3), np.uint8), source_scale=2), tmp_path / "images")
         video.numbers = np.array([0, 2, 4, 6])
         video.index = video.index.__class__(**{**vars(video.index), "frames": 7})
+        video.height = 24
+        scale = [0.5, 0.25, 0.5, 0.25, 1, 1, *[0.5, 0.25, 1] * 17]
         for number, rows in zip((0, 2, 4, 6), poses(backend(checkout), video), strict=True):
-            np.testing.assert_allclose(rows[0, JOINTS][:2], np.array(spot_position(number)) / 2, atol=1)
-            np.testing.assert_allclose(rows[0, 2:4] - rows[0, :2], [10, 20])
+            np.testing.assert_allclose(rows[0, JOINTS][:2], np.array(spot_position(number)) / (2, 4), atol=1)
+            np.testing.assert_allclose(rows[0, 2:4] - rows[0, :2], [10, 10])
+            np.testing.assert_allclose(rows, native[number] * scale)
 
     def test_frames_without_persons_are_empty(self, checkout, tmp_path):
         pixels = spots(4)

@@ -74,6 +74,12 @@ def test_a_one_stage_network_needs_no_boxes(tmp_path):
     single = backend.persons([spots(3)[2]])[0]
     assert len(single[0]) == len(tables[2])
     np.testing.assert_allclose(single[0][:, 4], tables[2][:, 4], atol=1e-4)
+    # Plain frames of two sizes give the network the same input.
+    small, large = (
+        next(backend.poses(ArrayVideo(np.full((1, side, side, 3), 200, np.uint8))))[0] for side in (128, 256)
+    )
+    assert len(small)
+    np.testing.assert_allclose(large, small * [2, 2, 2, 2, 1, 1, *[2, 2, 1] * 17], rtol=1e-4, atol=1e-4)
 
 
 def test_top_down_network_reads_the_configured_boxes():

@@ -112,6 +112,19 @@ def test_batches_span_frames(tmp_path):
         np.testing.assert_allclose(person[0, :2], spot_position(number), atol=1.5)
 
 
+def test_every_column_of_a_box_that_is_larger_than_the_input(tmp_path):
+    """The padded box is 120 x 160 at (8, 14), so a cell of the 12 x 16 heatmaps has 10 pixels."""
+    number, maps = np.arange(17), np.zeros((1, 17, 16, 12), np.float32)
+    rows, columns, scores = 2 + number % 11, 2 + number % 7, 0.9 - number / 50
+    maps[0, number, rows, columns] = scores
+    constant_net(tmp_path / "net.onnx", {"maps": maps})
+    box = [20, 30, 116, 158, 0.6]
+    video = ArrayVideo(spots(1, 200, 300), upstream={"boxes": Boxes([[[*box, 0, 0]]])})
+    ((table, _),) = recipe(tmp_path).load(Machine()).poses(video)
+    joints = np.column_stack([8 + 10 * columns, 14 + 10 * rows, scores])
+    np.testing.assert_allclose(table, [[*box, scores.mean(), *joints.ravel()]], atol=1e-4)
+
+
 def test_undetected_joint_is_zeroed(tmp_path):
     maps = np.zeros((1, 17, 16, 12), np.float32)
     maps[:, 3, 5, 6] = 0.5

@@ -40,15 +40,15 @@ class TestOneFrameAtATime(TestRtmo):
         rtmo_net(tmp_path / "net.onnx", batch=1, size=(192, 256))
 
 
-def test_boxes_and_joints_are_in_frame_coordinates(tmp_path):
-    """A 96 x 128 frame is scaled by half into the top left of a 64 x 64 canvas."""
+@pytest.mark.parametrize(("height", "width", "scale"), [(96, 128, 2), (256, 100, 4)])
+def test_coordinates_are_scaled_to_the_frame_and_scores_are_not(tmp_path, height, width, scale):
+    """The frame is shrunk into the top left of a 64 x 64 canvas."""
     rtmo_net(tmp_path / "net.onnx")
-    pixels = np.zeros((1, 96, 128, 3), np.uint8)
-    pixels[0, 40:44, 60:64] = 250
-    (rows,) = poses(tmp_path, pixels)
-    np.testing.assert_allclose(rows[0, :4], [40, 0, 80, 80], atol=2)
-    np.testing.assert_allclose(rows[0, JOINTS].reshape(17, 3)[:, 0], 60, atol=2)
-    np.testing.assert_allclose(np.diff(rows[0, JOINTS].reshape(17, 3)[:, 1]), 2, atol=1e-3)
+    pixels = np.zeros((1, height, width, 3), np.uint8)
+    pixels[0, 80:84, 60:64] = 204
+    box = [60 - 10 * scale, 80 - 20 * scale, 60 + 10 * scale, 80 + 20 * scale, 0.8]
+    joints = np.array([[60, 80 + joint * scale, 0.8 * (1 - joint / 100)] for joint in range(17)])
+    np.testing.assert_allclose(poses(tmp_path, pixels), [[[*box, joints[:, 2].mean(), *joints.ravel()]]], atol=1e-4)
 
 
 def test_all_scores_are_kept(tmp_path):
