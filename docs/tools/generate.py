@@ -188,7 +188,8 @@ def _format_default(field: FieldInfo) -> str:
 def _format_choices(field: FieldInfo) -> str:
     values = [value for value in get_args(field.annotation) if value] if get_origin(field.annotation) is Literal else []
     listed = " or ".join(f"`{value}`" for value in values)
-    return f" ({listed})" if len(values) > 1 and listed not in (field.description or "") else ""
+    described = all(f"`{value}`" in (field.description or "") for value in values)
+    return f" ({listed})" if len(values) > 1 and not described else ""
 
 
 def _registry_table() -> Iterator[str]:
@@ -206,11 +207,14 @@ def _source_table() -> Iterator[str]:
         options = {"part": "ped1", "labels": "masks"} if name == "ucsd" else {}  # these need a second file
         for source in find("dataset", name)(None, Path(), **options).data_sources():
             datasets.setdefault(source, []).append(f"`{name}`")
+    files: dict[tuple[str, ...], list[str]] = {}  # those that differ only in name share a row
     for source, names in datasets.items():
         how = "; ".join(filter(None, ("`--get-data`" if source.sha256 else "manually", source.note)))
         size = format_size(source.size) if source.size else ""
-        cells = (", ".join(names), f"[{source.name}]({source.url})", ", ".join(source.holds), size, source.terms, how)
-        yield f"| {' | '.join(cells)} |"
+        row = (", ".join(names), ", ".join(source.holds), size, source.terms.removeprefix("terms "), how)
+        files.setdefault(row, []).append(f"[{source.name}]({source.url})")
+    for (dataset, *cells), links in files.items():
+        yield f"| {' | '.join([dataset, ', '.join(links), *cells])} |"
 
 
 def _command_tables() -> Iterator[str]:
@@ -247,6 +251,7 @@ TABLES: dict[str, Callable[[], Iterator[str]]] = {
     "commands": _command_tables,
     "documented imports": _import_table,
     "presets of clips": presets.settings_table,
+    "flow of presets": presets.flow_table,
     "origins of presets of clips": presets.source_table,
 }
 

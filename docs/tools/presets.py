@@ -2,22 +2,9 @@
 
 from collections.abc import Iterator
 
-from features.extract.clips.network import NetworkRecipe
 from features.extract.clips.presets import ALL_PRESETS, ClipPreset
 from features.extract.clips.view import CROP_COUNTS, FlowView, View
 
-# Tail rule -> number of clips in a video of n frames.
-CLIP_COUNTS = {
-    "drop": "⌊(n - {length}) / {stride}⌋ + 1",
-    "repeat": "⌈n / {stride}⌉",
-    "repeat-extra": "⌊n / {stride}⌋ + 1",
-    "drop-last": "⌊(n - 1) / {stride}⌋",
-    "one-more": "⌊(n - 1 - {length}) / {stride}⌋ + 1",
-    "half": "⌈(n - {half}) / {stride}⌉",
-    "repeat-long": "⌊n / {stride}⌋; above 20000 frames ⌈n / {stride}⌉",
-    "whole": "1",
-    "long": "⌈n / 8⌉ - 1",
-}
 # Crop scheme -> index of the center crop.
 CENTER_CROP = {"torchvision": 4, "gowtham": 2, "centre-first": 0, "vadclip": 0, "centre-corners": 0}
 # (mean, std) -> the usual way to write this normalization.
@@ -41,12 +28,10 @@ def _format_normalization(view: View) -> str:
     mean, std = view.mean, view.std
     if len(set(mean)) == 1:
         return NORMALIZATIONS.get((mean[0], std[0]), f"(x - {mean[0]:g})/{std[0]:g}")
-    return "per-channel mean and std"
+    return "per channel"
 
 
 def _format_flow(preset: ClipPreset) -> str:
-    if "flow" not in preset.view:
-        return "-"
     view = FlowView(**preset.view["flow"])
     backend, *settings = preset.vectors.values()
     details = f" ({', '.join(map(str, settings))})" if settings else ""
@@ -55,23 +40,31 @@ def _format_flow(preset: ClipPreset) -> str:
 
 def settings_table() -> Iterator[str]:
     """Yield the table of each preset's network and preprocessing."""
-    yield "| preset | network | fps | resize | crops | normalisation | flow | clips in n frames | labels per clip |"
-    yield "|---|---|---|---|---|---|---|---|---|"
+    yield "| preset | network | fps | resize | crops | normalisation | length, stride, [tail](#tail-rules) |"
+    yield "|---|---|---|---|---|---|---|"
     for name, preset in ALL_PRESETS.items():
         if preset.missing:
-            yield f"| `{name}` | {preset.missing} | | | | | | | |"
             continue
         view = View(**{**preset.view, "flow": preset.view.get("flow") if "stream" in preset.view else None})
         network = ", ".join([preset.backend, *(str(value) for value in preset.network.values())])
-        count = CLIP_COUNTS[view.tail].format(length=view.length, stride=view.stride, half=(view.length or 0) // 2)
+        clips = ", ".join(map(str, filter(None, (view.length, view.stride, f"`{view.tail}`"))))
         if view.shown:
-            count += f"; only frame {', '.join(map(str, view.shown))} of each"
+            clips += f"; only frame {', '.join(map(str, view.shown))}"
         rate = "native" if view.fps is None else f"{view.fps:g}"
-        whole = f"{NetworkRecipe.step}" if "steps" in preset.network.values() else "n"
-        labels = whole if view.stride is None else str(view.stride)
-        preprocessing = [_format_resize(view), _format_crops(view), _format_normalization(view), _format_flow(preset)]
-        cells = [network, rate, *preprocessing, count, labels]
+        preprocessing = [_format_resize(view), _format_crops(view), _format_normalization(view)]
+        cells = [network, rate, *preprocessing, clips]
         yield f"| `{name}` | {' | '.join(cells)} |"
+
+
+def flow_table() -> Iterator[str]:
+    """Yield the table of the presets that have a flow stream, with one row for equal settings."""
+    names: dict[str, list[str]] = {}
+    for name, preset in ALL_PRESETS.items():
+        if "flow" in preset.view:
+            names.setdefault(_format_flow(preset), []).append(f"`{name}`")
+    yield "| presets | `backend`, `at`, `levels`, `components` |"
+    yield "|---|---|"
+    yield from (f"| {', '.join(each)} | {settings} |" for settings, each in names.items())
 
 
 def source_table() -> Iterator[str]:
