@@ -4,15 +4,17 @@ from features.utils._label_words import SPREADSHEET_ERROR
 from features.utils.tables import SPLIT, VIDEO, Sheet
 
 
-def data_rows(sheet: Sheet) -> list[int]:
-    """Return the rows that are not comments. In a first column of labels, `#N/A` does not start a comment.
+def data_rows(sheet: Sheet, label: int | None = None) -> list[int]:
+    """Return the rows with a video or a split, except comments. In a first column of labels, `#N/A` starts none.
 
-    Raises DatasetError if a workbook has an error in place of a video or its split.
+    Raises DatasetError if a workbook has an error in place of a video, its split or its cell in the column `label`.
     """
-    sheet.reject_errors([sheet.column(VIDEO), sheet.column(SPLIT)] if sheet.head else [0, 1])
-    has_labels_first = bool(sheet.head) and 0 not in (sheet.column(VIDEO), sheet.column(SPLIT))
-    return [
-        number
-        for number, row in enumerate(sheet.rows)
-        if not row[0].startswith("#") or (has_labels_first and SPREADSHEET_ERROR.fullmatch(row[0]))
+    keys = [sheet.column(VIDEO) or 0, sheet.column(SPLIT) or 0] if sheet.head else [0, 1]
+    firsts = {row: sheet.rows[row][0] for row in sheet._filled_rows(keys)}
+    rows = [
+        row
+        for row, first in firsts.items()
+        if not first.startswith("#") or (0 not in keys and SPREADSHEET_ERROR.fullmatch(first))
     ]
+    sheet._without_stray_errors(rows, keys).reject_errors([*keys, label])
+    return rows

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import numpy as np
 
+from features.datasets.annotations._interval_columns import find_pairs
 from features.datasets.annotations._label_cells import read_labels, unused_columns, with_label_numbers
 from features.datasets.annotations.clip_labels import CLIP_FRAMES
 from features.datasets.annotations.frame_columns import (
@@ -61,6 +62,7 @@ def read_frame_values(
         return _read_headerless(sheet, kind)
     sheet = split_image_paths(sheet)
     names = video_column(sheet)
+    sheet = _without_errors_of_spacers(sheet, names)
     sheet.reject_errors([names, *sheet.columns(FRAME)])
     videos = _group_rows(sheet, names)
     if names is not None and "" in videos:
@@ -146,6 +148,13 @@ def _scatter(path: Path, video: str, numbers: np.ndarray, values: np.ndarray) ->
     result = np.full(len(counts), np.nan)
     result[numbers] = values
     return result
+
+
+def _without_errors_of_spacers(sheet: Sheet, names: int | None) -> Sheet:
+    """Forget the errors in the empty rows of a table of intervals. In a table of frames, every row counts."""
+    if not sheet.errors or sheet.columns(FRAME) or not (pairs := find_pairs(sheet)):
+        return sheet
+    return sheet._without_stray_errors(range(len(sheet.rows)), pairs[0] if names is None else [names, *pairs[0]])
 
 
 def _read_headerless(sheet: Sheet, kind: ColumnKind) -> np.ndarray:

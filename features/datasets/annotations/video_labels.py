@@ -135,9 +135,9 @@ def labels_from_table(sheet: Sheet, notes: list[str], doubtful: set[str] | None 
     Columns and cells that are not used are named in `notes`. Videos whose label is an error or a doubt, such as `#N/A`
     or `unsure`, are added to `doubtful`. Raises DatasetError for an ambiguous or conflicting row.
     """
-    rows, video_column = data_rows(sheet), sheet.column(VIDEO) or 0
+    video_column = sheet.column(VIDEO) or 0
     columns = [_label_column(sheet), sheet.column(CATEGORY)] if sheet.head else [2, None]
-    sheet.reject_errors([columns[1] if columns[0] is None else columns[0]])
+    rows = data_rows(sheet, label=columns[1] if columns[0] is None else columns[0])
     if unused := unused_columns(sheet, (video_column, sheet.column(SPLIT), *columns)):
         advice = "" if columns != [None, None] else "; a column of labels must be named 'label', with 1 for abnormal"
         notes.append(f"columns of {sheet.path.name} that are ignored: {', '.join(unused)}{advice}")

@@ -60,13 +60,14 @@ def read_video_list(path: Path, expected: str = "list of videos") -> list[Listed
     class and frame count, or the annotation file of UCF-Crime or XD-Violence.
     """
     sheet = read_sheet(path, VIDEO, expected=expected)
+    names, column = sheet.column(VIDEO) or 0, sheet.column(FRAMES)
+    keys = [names] if column is None else [names, column]
+    rows = sheet._filled_rows(keys) if sheet.head else range(len(sheet.rows))
+    sheet._without_stray_errors(rows, keys).reject_errors(keys)
     if sheet.head:
-        column = sheet.column(FRAMES)
-        sheet.reject_errors([sheet.column(VIDEO), column])
         counts = np.full(len(sheet.rows), np.nan) if column is None else sheet.numbers(column)
-        pairs = list(zip(sheet.texts(sheet.column(VIDEO) or 0), counts.tolist(), strict=True))
+        pairs = [(sheet.rows[row][names], float(counts[row])) for row in rows]
     else:
-        sheet.reject_errors([0])
         pairs = _parse_headerless([row for row in sheet.rows if not row[0].startswith("# ")])
     videos, crops = list[ListedVideo](), set[str]()
     for name, count in pairs:
