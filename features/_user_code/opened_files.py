@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any
 
 from features._user_code.modules import is_installed
-from features.utils._hashing import file_sha256
+from features.utils._hashing import cached_sha256
 
 # The statistic of an artifact: path -> digest of the files that its code read, but that its key does not cover.
 OPENED_FILES = "opened_files"
@@ -53,18 +53,8 @@ def content_digest(path: Path) -> str:
         return hashlib.sha256(ascii(listed).encode()).hexdigest()
     with suppress(OSError, ValueError):
         if path.is_file():
-            stat = path.stat()
-            # A file system's clock is coarse, so a file that was just written may change again unseen.
-            recent = time.time() - stat.st_mtime < 2 and time.monotonic()
-            return _file_digest(
-                path.absolute(), (stat.st_size, stat.st_mtime_ns, stat.st_ctime_ns, stat.st_ino, recent)
-            )
+            return cached_sha256(path)
     return ""
-
-
-@lru_cache(maxsize=1024)
-def _file_digest(path: Path, signature: object) -> str:
-    return file_sha256(path)
 
 
 def locate_recorded(name: str, code_folder: Path) -> Path:

@@ -20,6 +20,7 @@ from features.forensics.compare.vectors import ChannelHalf, channel_halves
 from features.forensics.match_files import ClipCountRule
 from features.recipe import Context
 from features.registry import find
+from features.utils._hashing import file_version
 from features.utils.formatting import format_count
 
 # Variations for image encoders (CLIP): the sampling rate, the frame within a clip, and the crop. The row count is
@@ -86,9 +87,13 @@ def clip_models_with_dimension(channels: int) -> list[ClipModelName]:
     return [model for model in _LAYERS.values() if EMBEDDING_DIMS[model] == channels]
 
 
-@cache
 def detect_clip_model(path: Path) -> ClipModelName | None:
     """Identify the OpenAI CLIP model in a weights file. Returns None for other or unreadable files."""
+    return _clip_model_of_version(path, path.is_file() and file_version(path))
+
+
+@cache
+def _clip_model_of_version(path: Path, version: object) -> ClipModelName | None:
     try:
         layer = load_state_dict(find_weights(str(path), [path.parent])).get("visual.conv1.weight")
     except WeightsError:

@@ -128,7 +128,9 @@ class Hub(BaseHTTPRequestHandler):
                 kind = {"type": "directory"} if below else {"type": "file"}
                 oid = hashlib.sha1(content, usedforsecurity=False).hexdigest()
                 entries[head] = {**kind, "path": prefix + head, "size": len(content), "oid": oid}
-        self._json([*entries.values()], 200 if entries or not folder else 404, "EntryNotFound")
+        if folder and not entries:
+            return self._json({"error": "not found"}, 404, "EntryNotFound")
+        return self._json([*entries.values()])
 
     def _body(self) -> bytes:
         return self.rfile.read(int(self.headers.get("Content-Length", 0)))

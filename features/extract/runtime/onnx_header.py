@@ -12,6 +12,8 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from features.utils._hashing import file_version
+
 Shape = tuple[int | None, ...]  # None: a dynamic axis
 
 _VARINT, _LENGTH_DELIMITED = 0, 2
@@ -56,14 +58,12 @@ class OnnxHeader:
 
 def read_onnx_header(path: Path) -> OnnxHeader:
     """Parse an ONNX file's structure. It is empty for an invalid file, which onnxruntime reports at load time."""
-    stat = path.stat()
-    return _read_header(path, stat.st_size, stat.st_mtime_ns, stat.st_ino)
+    return _read_header(path, file_version(path))
 
 
 def external_data_files(path: Path) -> tuple[str, ...]:
     """Return an ONNX file's external data files, relative to its directory; () if it has none or is not ONNX."""
-    stat = path.stat()
-    return _external_data_files(path, stat.st_size, stat.st_mtime_ns, stat.st_ino)
+    return _external_data_files(path, file_version(path))
 
 
 def metadata_value(metadata: Mapping[str, str], key: str) -> Any:
@@ -79,23 +79,23 @@ def metadata_value(metadata: Mapping[str, str], key: str) -> Any:
 
 
 @lru_cache(maxsize=16)
-def _read_header(path: Path, size: int, mtime_ns: int, inode: int) -> OnnxHeader:
-    """Parse an ONNX file's header; the arguments after `path` serve as the cache key."""
+def _read_header(path: Path, version: object) -> OnnxHeader:
+    """Parse an ONNX file's header; `version` is the cache key."""
     try:
         with path.open("rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as data:
-            return _parse_model(_Message(data, 0, size))
+            return _parse_model(_Message(data, 0, len(data)))
     except (ValueError, IndexError, RecursionError):
         return OnnxHeader()
 
 
 @lru_cache(maxsize=256)
-def _external_data_files(path: Path, size: int, mtime_ns: int, inode: int) -> tuple[str, ...]:
-    """List an ONNX file's external data files; the arguments after `path` serve as the cache key."""
+def _external_data_files(path: Path, version: object) -> tuple[str, ...]:
+    """List an ONNX file's external data files; `version` is the cache key."""
     try:
         with path.open("rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as data:
             if data.find(b"location") < 0:  # far quicker than visiting every node
                 return ()
-            return tuple(sorted(set(_external_files(_Message(data, 0, size), "model"))))
+            return tuple(sorted(set(_external_files(_Message(data, 0, len(data)), "model"))))
     except (ValueError, IndexError, RecursionError):
         return ()
 

@@ -1,6 +1,8 @@
 """Publishing directly to S3 and the Hub, and pulling from there. An incomplete set gets no card."""
 
 import json
+import subprocess
+import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -162,3 +164,12 @@ def test_interrupted_publish_has_no_manifest_and_resumes(
     assert publish(url)[0] == 0
     assert len(sent) == 5 and len({*sent}) == 4
     assert pull_and_verify(url, tmp_path, monkeypatch)
+
+
+def test_each_opening_sees_what_another_process_has_pushed(template: Lab, hub: type[Hub]) -> None:
+    push = ["push", HUB, "--store", str(template.folder / "store")]
+    assert main([*push[:2], "videos/test/läufer/flow", *push[2:]]) == 0
+    assert features.open(HUB).videos("videos") == ["test/läufer"]
+    subprocess.run([Path(sys.executable).with_name("features"), *push[:2], "videos/flow", *push[2:]], check=True)
+    library = features.open(HUB)
+    assert [library.read("videos", video, "flow")["flow"].ndim for video in library.videos("videos")] == [4] * 4

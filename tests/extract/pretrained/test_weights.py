@@ -3,7 +3,9 @@
 import hashlib
 import os
 import pickle
+import time
 import zipfile
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -14,6 +16,7 @@ from features.errors import ConfigError, MissingWeights, WeightsError
 from features.extract.pretrained.weights import find_weights, load_state_dict, weights_path
 from features.extract.runtime.devices import configure_machine, inference
 from features.extract.runtime.networks import NumpyRunner
+from features.utils import _hashing
 from tests.support.pickles import nested, opcodes
 
 
@@ -176,3 +179,13 @@ def test_file_that_would_crash_or_hang_torch_is_rejected(tmp_path, content, reas
             crafted.writestr(name, content if name.endswith("data.pkl") else intact.read(name))
     with pytest.raises(WeightsError, match=reason):
         load_state_dict(find_weights("net.pth", [tmp_path]))
+
+
+@pytest.mark.parametrize("age", [0, 60])
+def test_weights_that_are_overwritten_with_equal_size_and_time_get_a_new_digest(tmp_path, monkeypatch, age):
+    monkeypatch.setattr(_hashing, "time", SimpleNamespace(time=lambda: time.time() + age, monotonic=time.monotonic))
+    for content in (b"one", b"two"):
+        time.sleep(0.02 if age else 0)  # a tick of the file system's clock
+        (tmp_path / "net.pt").write_bytes(content)
+        os.utime(tmp_path / "net.pt", (1000, 1000))
+        assert find_weights("net.pt", [tmp_path]).sha256 == hashlib.sha256(content).hexdigest()
