@@ -5,7 +5,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from fractions import Fraction
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
 from typing import Any, Literal
 
@@ -45,12 +45,14 @@ class HoldOutOptions(DatasetOptions):
 
 def create_dataset(kind: type[Dataset], root: Path | None, work: Path, values: Mapping[str, Any]) -> Dataset:
     """Create a dataset from its config options, with a hold-out if they ask for one."""
-    offers = kind.offers if isinstance(kind, type) else DatasetOptions  # an entry point may name a function
-    own = offers.model_fields
+    own = getattr(kind, "offers", DatasetOptions).model_fields  # a plug-in may be a function or a proxy
     # A plug-in keeps its own options of these names. A dataset with a validation split handles `scored` itself.
     names = HoldOutOptions.model_fields.keys() - own.keys()
     names |= {"scored"} if "holdout" in names and values.get("holdout") is not None else set()
     dataset = kind(root, work, **{name: value for name, value in values.items() if name not in names})
+    if Dataset not in type(dataset).__mro__:  # a proxy would pass these on, and its own members would go unread
+        for name in (name for name in vars(Dataset) if name.startswith("_checked_")):
+            setattr(dataset, name, partial(vars(Dataset)[name], dataset))
     options = _read_options(dataset.name, {name: value for name, value in values.items() if name in names})
     return HoldOut(dataset, options) if options.holdout or options.scored == VALIDATION else dataset
 
@@ -138,7 +140,7 @@ class HoldOut(Dataset):
         chosen = choose_held_out(categories, self.fraction, self.holdout.holdout_seed)
         if len({known[video].abnormal for video in chosen}) < (2 if self.needs_auc else 1):
             abnormal = sum(annotation.abnormal for annotation in known.values())
-            advice = (
+            advice = "; ".join(self.whole._ignored_labels()) or (
                 "put labelled videos into train/normal/ and train/abnormal/, or into val/ without 'holdout'"
                 if self.own
                 else "tune on a dataset that has them, such as shanghaitech-weak, or on ubnormal's validation videos"

@@ -23,7 +23,7 @@ class Bare(Dataset):
     name = "bare"
 
     def __init__(self, root, work):
-        self.root, self.work = root, work
+        self.root = root
 
     def videos(self):
         return [Video(split, Path(f"{split}.mp4"), split) for split in ("train", "test")]
@@ -75,13 +75,26 @@ class OtherMeanings(Bare):
         return False
 
 
+class Proxy(Members):
+    """It lacks the base class."""
+
+    own, prepare = False, Dataset.prepare
+
+    def __init__(self, root, work):
+        super().__init__()
+        self.inner = Bare(root, work)
+
+    def __getattr__(self, name):
+        return getattr(self.inner, name)
+
+
 def factory(root, work):
     return Bare(root, work)
 
 
 @pytest.fixture(autouse=True)
 def plugins(tmp_path, monkeypatch, typed):
-    names = "Bare", "Declared", "Mixed", "Wrapper", "OtherMeanings", "factory"
+    names = "Bare", "Declared", "Mixed", "Wrapper", "OtherMeanings", "Proxy", "factory"
     groups = {"features.dataset": {name.lower(): f"{__name__}:{name}" for name in names}}
     monkeypatch.syspath_prepend(install(tmp_path / "installed", groups))
     registry._plugin_entries.cache_clear()
@@ -89,7 +102,7 @@ def plugins(tmp_path, monkeypatch, typed):
     registry._plugin_entries.cache_clear()
 
 
-@pytest.mark.parametrize("name", ["declared", "mixed", "wrapper"])
+@pytest.mark.parametrize("name", ["declared", "mixed", "wrapper", "proxy"])
 def test_the_audit_reads_a_plug_ins_members(name, caplog):
     truth = ground_truth_from_dataset(open_dataset(read_config({"dataset": name})), name, ())
     assert truth.fps == 12.5
@@ -110,14 +123,14 @@ def test_only_a_crop_axis_is_replaced_by_the_configs(name, expected):
 
 
 @pytest.mark.integration
-@pytest.mark.parametrize("name", ["bare", "wrapper", "othermeanings"])
+@pytest.mark.parametrize("name", ["bare", "wrapper", "othermeanings", "proxy"])
 def test_a_plug_in_is_planned_and_run(name, typed):
     for seed, split in enumerate(("train", "test")):
         write_video(Path(f"{split}.mp4").absolute(), seed=seed)
     config = {"dataset": name, "features": {"flow": "dis"}, "models": [], "report": "table"}
     Path("config.yaml").write_text(json.dumps(config))
-    assert ("one camera is skipped" in typed("plan")) == (name == "wrapper")
-    assert ("night videos" in typed("run")) == (name == "wrapper")
+    assert ("one camera is skipped" in typed("plan")) == (name in ("wrapper", "proxy"))
+    assert ("night videos" in typed("run")) == (name in ("wrapper", "proxy"))
 
 
 def test_a_wrapper_of_a_built_in_dataset_passes_on_the_annotation_that_enters_keys():
