@@ -5,7 +5,7 @@ import os
 import re
 import sys
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from typing import Any, TextIO
@@ -16,6 +16,7 @@ LOGGER = logging.getLogger("features")
 
 # ANSI escape that clears the line from the cursor to its end.
 CLEAR_LINE = "\x1b[K"
+_LINE_FORMAT = "%(asctime)s %(levelname)s %(message)s"
 # The user's code may print the word too. A program that it runs may leave a line unfinished.
 _ERROR_LINE = re.compile(r"(?![\d :,-]{24}(?:OUTPUT|INFO) ).*?\d\d,\d{3} ERROR (.*)")
 
@@ -24,6 +25,15 @@ def logged_errors(log: Path) -> list[str]:
     """Return the error messages in a job's log, in order. Empty if the job never started."""
     lines = log.read_text(encoding="utf-8", errors="replace").splitlines() if log.exists() else []
     return [match[1] for line in lines if (match := _ERROR_LINE.match(line))]
+
+
+def _append_error(log: Path, message: str) -> None:
+    """Add an error to the log of a job that has ended, perhaps in the middle of a line."""
+    record = logging.makeLogRecord({"msg": message, "levelname": "ERROR"})
+    with suppress(OSError):  # a full disk must not stop the scheduler, which reports the job as failed anyway
+        log.parent.mkdir(parents=True, exist_ok=True)
+        with log.open("a", encoding="utf-8") as file:
+            file.write(f"\n{_EscapingFormatter(_LINE_FORMAT).format(record)}\n")
 
 
 class _EscapingFormatter(logging.Formatter):
@@ -73,7 +83,7 @@ def logging_to(log: Path, rule: str) -> Iterator[None]:
     with _own_stderr() as stderr:
         handlers: list[logging.Handler] = [logging.FileHandler(log, encoding="utf-8"), _TerminalHandler(stderr)]
         handlers[0].addFilter(lambda record: not getattr(record, "renewed", False))
-        handlers[0].setFormatter(_EscapingFormatter("%(asctime)s %(levelname)s %(message)s"))
+        handlers[0].setFormatter(_EscapingFormatter(_LINE_FORMAT))
         handlers[1].setFormatter(_RuleFormatter(rule))
         LOGGER.setLevel(logging.INFO)
         for handler in handlers:

@@ -16,7 +16,8 @@ from dataclasses import replace
 from functools import partial
 
 from features._user_code.references import is_reference
-from features.pipeline._processes.forking import describe_exit, flush_streams, run_and_exit
+from features.pipeline._processes.forking import flush_streams, run_and_exit
+from features.pipeline._processes.killed_jobs import describe_exit
 from features.pipeline.job_logging import LOGGER, logged_errors, logging_to
 from features.pipeline.plan import Batch, Plan, batch_id
 from features.pipeline.receipts import Receipt, read_batch_receipts, write_receipt
@@ -107,7 +108,7 @@ def _run_forked(plan: Plan, rule: str, batch: Batch, run_model: Callable[[Batch]
     status = _wait_for(child)
     if _has_succeeded(plan, rule, batch):
         return ""
-    return f"{(logged_errors(log) or [describe_exit(status)])[-1]} (log: {log})"
+    return f"{(logged_errors(log) or [describe_exit(status, rule)])[-1]} (log: {log})"
 
 
 def _wait_for(child: int) -> int:

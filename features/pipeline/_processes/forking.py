@@ -3,7 +3,6 @@
 import ctypes
 import gc
 import io
-import signal
 import sys
 import traceback
 from collections.abc import Callable
@@ -34,14 +33,6 @@ def run_and_exit(work: Callable[[], None]) -> None:
 def flush_streams() -> None:
     for stream in (sys.stdout, sys.stderr):
         stream.flush()
-
-
-def describe_exit(status: int) -> str:
-    if status == -signal.SIGKILL:
-        return "its process was killed, for example for lack of memory"
-    if status < 0:
-        return f"its process crashed ({signal.strsignal(-status)})"
-    return f"its process ended with status {status} before it had a result"
 
 
 def flush_open_files() -> None:

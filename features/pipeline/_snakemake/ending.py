@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import Any
 
 from features.errors import FeaturesError
+from features.pipeline._processes.killed_jobs import describe_killed_jobs
 from features.pipeline.partial_report import only_models_failed, record_failures, write_partial_report
 from features.pipeline.plan import Plan
 from features.pipeline.receipts import failed_models, failed_videos
@@ -26,6 +27,8 @@ def report_remaining_models(plan: Plan, run: Any, report: str) -> None:
     receipts = [Path(file) for job in run.scheduler.failed for file in job.output]
     failed = [(path.parent.name, path.stem) for path in receipts]
     if not only_models_failed(plan, failed):
+        if killed := describe_killed_jobs(plan):
+            print(f"features: {killed}", file=sys.stderr)
         return
     record_failures(plan, failed)
     try:
