@@ -96,10 +96,13 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _list_catalog(args: argparse.Namespace) -> int:
-    from features.extract.pretrained.catalog import load_catalog
+    from features.extract.pretrained.catalog import _labelled_name, load_catalog
 
     matches = {name: entry for name, entry in load_catalog().items() if args.part.lower() in name.lower()}
-    rows = [(name, entry.size or "?", entry.licence or "not stated", entry.place) for name, entry in matches.items()]
+    rows = [
+        (_labelled_name(name), entry.size or "?", entry.licence or "not stated", entry.place)
+        for name, entry in matches.items()
+    ]
     output.print_result(
         args,
         {name: entry.model_dump() for name, entry in matches.items()},

@@ -5,7 +5,7 @@ its header, and the survey converts the labels again. Such a video has no key un
 """
 
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
@@ -14,10 +14,12 @@ from typing import TypeVar
 
 import numpy as np
 
+from features.datasets.base import Video
 from features.errors import DatasetError, SourceError, StoreError
+from features.utils._text import and_more
 from features.utils.formatting import format_timestamp
 from features.video.confirmation import make_provisional_index
-from features.video.index import VideoIndex
+from features.video.index import VideoIndex, describe_defects
 from features.video.reading import _read_start, make_index, read_header
 from features.video.sampling import exact_seconds
 from features.video.scan import ScanCache
@@ -26,6 +28,7 @@ T = TypeVar("T")
 
 ROUNDING = 0.0005  # seconds: times are written to a millisecond at best
 RATE_TOLERANCE = 0.01
+RATE_OF_FRAMES = "the stated rate is not used; if the frames were counted at it, divide them by it and give seconds"
 MAX_STATED_FRAMES = 10**7  # a header that claims more is not believed
 
 
@@ -36,11 +39,13 @@ class Timeline:
     seconds  float64 (frames,), on a player's clock
     fps      mean frame rate
     timed    False for a folder of images, whose times are arbitrary
+    defects  why the video ends early, or ""
     """
 
     seconds: np.ndarray
     fps: float
     timed: bool = True
+    defects: str = ""
 
     @property
     def frames(self) -> int:
@@ -56,9 +61,8 @@ class Timeline:
         duration = float(self.seconds[-1]) + 1 / self.fps
         # A player may round the duration up.
         if not (0 <= start < duration - ROUNDING and end <= math.ceil(duration - ROUNDING)):
-            raise DatasetError(
-                f"{where} is outside the video, which ends at {format_timestamp(duration)}; correct the times"
-            )
+            advice = self.defects or "correct the times"
+            raise DatasetError(f"{where} is outside the video, which ends at {format_timestamp(duration)}; {advice}")
         bounds = start - ROUNDING, end + (ROUNDING if includes_end else -ROUNDING)
         first, stop = np.searchsorted(self.seconds, bounds).tolist()
         return (first, stop) if first < stop else (max(first - 1, 0), max(first, 1))
@@ -100,13 +104,16 @@ class Timelines:
         self.used = self.used or delay > 0
         return delay
 
-    def contradicting_rate(self, path: Path, stated: float) -> float | None:
-        """Return the frame rate of a video file if it differs from the stated one. Nothing is decoded."""
-        with suppress(SourceError):  # the run reports it
-            if path.is_file():
-                fps = (self._known_index(path) or read_header(path)).fps
-                return fps if abs(stated - fps) > RATE_TOLERANCE * fps else None
-        return None
+    def rate_warnings(self, stated: Iterable[tuple[str, float, Video]], advice: str) -> list[str]:
+        """Warn once if video files contradict these (source, stated rate, video). Nothing is decoded."""
+        found = []
+        for where, rate, video in stated:
+            with suppress(SourceError):  # the run reports it
+                if rate > 0 and video.path.is_file():
+                    fps = (self._known_index(video.path) or read_header(video.path)).fps
+                    if abs(rate - fps) > RATE_TOLERANCE * fps:
+                        found.append(f"{where} states {rate:g} fps, but {video.id} has {fps:.4g} fps")
+        return [f"{first}{and_more(found, 1)}; {advice}" for first in found[:1]]
 
     @cached_property
     def _scans(self) -> ScanCache:
@@ -140,4 +147,4 @@ def _from_index(path: Path, index: VideoIndex) -> Timeline:
     if index.problem and (intact := _from_header(path)):  # the labels may have been made before it was truncated
         lost = np.arange(1, intact.frames - len(seconds) + 1)
         seconds = np.concatenate([seconds, seconds[-1] + lost / index.fps])
-    return Timeline(seconds + index.delay, index.fps, index.clock != "none")
+    return Timeline(seconds + index.delay, index.fps, index.clock != "none", index.problem and describe_defects(index))

@@ -17,6 +17,7 @@ from features.video.seek_table import SeekTable
 
 TimestampSource = Literal["timestamps", "frame rate", "none"]
 MAX_LISTED_TIMES = 3
+_SIZE_CHANGE = "differs in size or orientation"  # in the `problem` of stored indexes, so it must not change
 
 
 class UnadjustedSource(NamedTuple):
@@ -284,6 +285,12 @@ def describe_defects(index: VideoIndex) -> str:
     parts = []
     if index.problem:
         parts.append(f"only partly usable, {index.frames} good frames: {index.problem}")
+    if _SIZE_CHANGE in index.problem:
+        size = f"{index.width + index.width % 2}:{index.height + index.height % 2}"  # H.264 needs even sides
+        command = f"ffmpeg -i VIDEO -vf scale={size}:force_original_aspect_ratio=decrease,pad={size}:-1:-1 NEW.mkv"
+        parts.append(
+            f"a video ends where its size changes, which is common in browser recordings; convert it: {command}"
+        )
     if index.missing:
         preceding = np.searchsorted(index.whole, index.missing) - 1
         times = dict.fromkeys(map(format_timestamp, index.player_seconds[preceding.clip(0)].tolist()))

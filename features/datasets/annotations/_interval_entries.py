@@ -30,7 +30,7 @@ class IntervalEntry:
     """The intervals of one video.
 
     settings  its keys, and those of the file
-    fps       the stated rate of intervals in seconds, or 0
+    fps       the stated rate, or 0. It does not change frame numbers
     delay     the time of the first frame on a player's clock, from which that rate counts
     """
 
@@ -59,6 +59,7 @@ class IntervalEntry:
                     runs.append(self._from_frames(first, last, frames, where))
                 if not 0 <= runs[-1][0] < runs[-1][1] <= frames:
                     advice = 'correct or remove "fps" and "frames"' if self.in_seconds else "check the frame numbering"
+                    advice = (timeline and timeline.defects) or advice
                     raise DatasetError(f"{where}: [{first}, {last}] is outside its {frames} frames; {advice}")
             return IntervalLabels(frames, runs)
 
@@ -118,10 +119,13 @@ def _entry(path: Path, name: str, settings: Mapping[str, Any]) -> IntervalEntry:
         return IntervalEntry(path, name, settings, False, 0.0)
     if unit not in UNITS:
         raise DatasetError(f'{path}: {name}: "unit" is {unit!r}; expected "frames" or "seconds"')
-    rate = float(settings.get("fps") or 0) if UNITS[unit] else 0.0
+    if not UNITS[unit]:  # the rate only serves a warning, so any value is accepted
+        number = re.fullmatch(r"\s*[0-9]+\.?[0-9]*\s*", str(settings.get("fps")))
+        return IntervalEntry(path, name, settings, False, float(number[0]) if number else 0.0)
+    rate = float(settings.get("fps") or 0)
     if not 0 <= rate < math.inf:
         raise DatasetError(f'{path}: {name}: "fps" is {rate:g}; correct or remove it')
-    return IntervalEntry(path, name, settings, UNITS[unit], rate)
+    return IntervalEntry(path, name, settings, True, rate)
 
 
 def _as_number(value: Any) -> Any:

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from features.datasets.formats.base import PoseFormat
+from features.datasets.formats.base import _CONVERT_ADVICE, PoseFormat
 from features.datasets.formats.json_files import read_head
 from features.errors import SourceError
 from features.registry import find, names
@@ -46,5 +46,5 @@ def detect(path: Path) -> PoseFormat:
         match = next((candidate for candidate in formats if candidate.fits(path)), None)
     if match is None:
         expected = ", ".join(candidate.name for candidate in formats)
-        raise SourceError(f"{path} is not in a known pose format ({expected}); download it again, or set its format")
+        raise SourceError(f"{path} is not in a known pose format ({expected}); {_CONVERT_ADVICE}")
     return match

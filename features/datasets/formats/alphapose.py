@@ -5,7 +5,15 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from features.datasets.formats.base import PersonRows, PoseFile, PoseFormat, describe_value, parse_index, xywh_to_xyxy
+from features.datasets.formats.base import (
+    _CONVERT_ADVICE,
+    PersonRows,
+    PoseFile,
+    PoseFormat,
+    describe_value,
+    parse_index,
+    xywh_to_xyxy,
+)
 from features.datasets.formats.json_files import (
     check_entries,
     first_entry,
@@ -77,5 +85,5 @@ def _track_id(idx: Any, where: str) -> int:
     if idx is None or isinstance(idx, list):
         return NO_TRACK_ID
     if isinstance(idx, dict | str):
-        raise SourceError(f"{where}: 'idx' is {describe_value(idx)}, expected a track ID; download the file again")
+        raise SourceError(f"{where}: 'idx' is {describe_value(idx)}, expected a track ID; {_CONVERT_ADVICE}")
     return parse_index(idx, where, "idx")

@@ -13,6 +13,7 @@ from typing import Any
 import numpy as np
 
 from features.datasets.formats.base import (
+    _CONVERT_ADVICE,
     KEYPOINT_VALUES,
     PersonRows,
     PoseFile,
@@ -74,9 +75,7 @@ def _read_poses(path: Path) -> PoseFile:
         for person, entry in _numbered(persons, f"{path}: frame {frame}", "person").items():
             where = f"{path}: person {person}, frame {frame}"
             if not isinstance(entry, list | tuple) or len(entry) != 2:
-                raise SourceError(
-                    f"{where} is {describe_value(entry)}, expected [box, keypoints]; download the file again"
-                )
+                raise SourceError(f"{where} is {describe_value(entry)}, expected [box, keypoints]; {_CONVERT_ADVICE}")
             rows.add(frame, person, _flat(entry[1]), None, xywh_to_xyxy(_flat(entry[0]), where))
     people = rows.people()
     return PoseFile(people, (*rows.remarks, *_misplaced_poses(people)))

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from features.datasets.formats.base import (
+    _CONVERT_ADVICE,
     MAX_ID,
     box_present,
     describe_value,
@@ -38,13 +39,14 @@ def read_json(path: Path, nan: bool = False) -> Any:
             raise SourceError(f"{path} is empty; download it again (a video without people is {{}} or [])")
         return parse_json(text, nan)
     except UnicodeDecodeError as error:
-        raise SourceError(f"{path} is not UTF-8 text (byte {error.start}); download it again") from None
+        raise SourceError(f"{path} is not UTF-8 text (byte {error.start}); {_CONVERT_ADVICE}") from None
     except RecursionError:
         raise SourceError(f"{path} is nested too deeply for a pose file; download it again") from None
     except ValueError as error:
-        raise SourceError(
-            f"{path} is not valid JSON, or is truncated ({_truncate_message(error)}); download it again"
-        ) from None
+        # Only an object or a list that breaks off looks like a failed download. JSON Lines and tables do not.
+        is_cut = text.lstrip()[0] in "[{" and not str(error).startswith("Extra data")
+        advice = "download it again" if is_cut else _CONVERT_ADVICE
+        raise SourceError(f"{path} is not valid JSON, or is truncated ({_truncate_message(error)}); {advice}") from None
 
 
 def _truncate_message(error: Exception) -> str:
@@ -88,7 +90,7 @@ def check_entries(path: Path, content: Any) -> list[dict[str, Any]]:
     for number, entry in enumerate(content):
         if not isinstance(entry, dict):
             raise SourceError(
-                f"{path}: entry {number} is {describe_value(entry)}, expected an object; download the file again"
+                f"{path}: entry {number} is {describe_value(entry)}, expected an object; {_CONVERT_ADVICE}"
             )
     return content
 

@@ -11,7 +11,14 @@ from pathlib import Path
 
 import numpy as np
 
-from features.datasets.formats.base import MAX_POSE_FRAMES, PoseFile, PoseFormat, check_magnitude, warn_boxes_dropped
+from features.datasets.formats.base import (
+    _CONVERT_ADVICE,
+    MAX_POSE_FRAMES,
+    PoseFile,
+    PoseFormat,
+    check_magnitude,
+    warn_boxes_dropped,
+)
 from features.datasets.people import People, describe_row, make_people
 from features.errors import ConfigError, SourceError
 from features.utils.atomic import atomic_write
@@ -77,7 +84,7 @@ def _person_id(file: Path) -> int:
 
 def _read_track(file: Path) -> np.ndarray:
     """Read one person's rows as float64 (n, 35), without rows of zeros."""
-    with reading(file, "table of numbers"):
+    with reading(file, "table of numbers", advice=_CONVERT_ADVICE):
         if not file.read_bytes().removeprefix(BOM_UTF8).strip():
             raise SourceError(f"{file} is empty; download it again")
         rows = np.loadtxt(file, delimiter=",", ndmin=2, comments=None, encoding="utf-8-sig")
@@ -85,10 +92,10 @@ def _read_track(file: Path) -> np.ndarray:
         raise SourceError(f"{file} has {rows.shape[1]} columns, expected {COLUMNS}: frame, x and y of {JOINTS} joints")
     if not np.isfinite(rows).all():
         row = int(np.flatnonzero(~np.isfinite(rows).all(axis=1))[0])
-        raise SourceError(f"{file}: row {row + 1} contains a number that is not finite; download it again")
+        raise SourceError(f"{file}: row {row + 1} contains a number that is not finite; write 0 for a missing joint")
     frames = rows[:, 0]
     if (frames != np.floor(frames)).any() or frames.min() < 0 or frames.max() >= MAX_POSE_FRAMES:
-        raise SourceError(f"{file}: the first column has values that are not frame numbers; download it again")
+        raise SourceError(f"{file}: the first column has values that are not frame numbers; {_CONVERT_ADVICE}")
     if len(np.unique(frames)) < len(frames):
         raise SourceError(f"{file} lists a frame twice; keep one of them")
     for row in rows:

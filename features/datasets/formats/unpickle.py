@@ -79,7 +79,8 @@ def _unpickle(path: Path, data: bytes) -> Any:
         raise SourceError(f"{path} was rejected: it is nested too deeply") from None
     except (pickle.UnpicklingError, EOFError, MemoryError, OverflowError, *_MALFORMED_ERRORS) as error:
         reason = " ".join(str(error).split())[:120] or type(error).__name__
-        raise SourceError(f"{path} is not a complete pickle ({reason}); download it again") from None
+        advice = "download it again" if path.suffix not in (".json", ".txt", ".csv") else "is it another format?"
+        raise SourceError(f"{path} is not a complete pickle ({reason}); {advice}") from None
 
 
 # Errors that Python's unpickler raises for malformed input.

@@ -105,6 +105,12 @@ def find_catalog_entry(name: str) -> CatalogEntry | None:
     return load_catalog().get(PurePath(name).name)
 
 
+def _labelled_name(name: str) -> str:
+    """Return a file's name for a table or an error, with a note if it serves only a user's own function."""
+    entry = find_catalog_entry(name)
+    return f"{name} ({entry.note})" if entry and entry.note.startswith("no built-in backend") else name
+
+
 def suggest_weights(name: str, catalogue: Collection[str] = ()) -> str:
     """Return ` (did you mean 'x'?)` with the most similar catalog name, or "" if none is similar.
 

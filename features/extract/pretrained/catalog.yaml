@@ -23,31 +23,37 @@ FlowNet2-C_checkpoint.pth.tar:
   url: https://drive.google.com/file/d/1elgK52N4EQVi5ywN2Ky4qWvweLh8RE2U
   size: 149 MB
   source: NVIDIA/flownet2-pytorch README at bce69c88
+  note: no built-in backend loads it
 FlowNet2-CS_checkpoint.pth.tar:
   publisher: NVIDIA
   url: https://drive.google.com/file/d/1KyGXiQCiokoMpIFqOYbfA-I3MDU-FsnV
   size: 297 MB
   source: NVIDIA/flownet2-pytorch README at bce69c88
+  note: no built-in backend loads it
 FlowNet2-CSS_checkpoint.pth.tar:
   publisher: NVIDIA
   url: https://drive.google.com/file/d/17FQOz8ec2pXBOiV4zqnkVwjRRyUyymQY
   size: 445 MB
   source: NVIDIA/flownet2-pytorch README at bce69c88
+  note: no built-in backend loads it
 FlowNet2-CSS-ft-sd_checkpoint.pth.tar:
   publisher: NVIDIA
   url: https://drive.google.com/file/d/1AKt20xmjh2Y3Rb-GO5bLs9Ux1tu2AVAt
   size: 445 MB
   source: NVIDIA/flownet2-pytorch README at bce69c88
+  note: no built-in backend loads it
 FlowNet2-S_checkpoint.pth.tar:
   publisher: NVIDIA
   url: https://drive.google.com/file/d/1FAjmmNMCzKH9PidATQSOX-Z1NHbvg0mK
   size: 148 MB
   source: NVIDIA/flownet2-pytorch README at bce69c88
+  note: no built-in backend loads it
 FlowNet2-SD_checkpoint.pth.tar:
   publisher: NVIDIA
   url: https://drive.google.com/file/d/1QiT0bxXF04qLWc3ml0kPPlwmHwp24r75
   size: 173 MB
   source: NVIDIA/flownet2-pytorch README at bce69c88
+  note: no built-in backend loads it
 raft_large_C_T_V1-22a6c225.pth:
   publisher: torchvision
   url: https://download.pytorch.org/models/raft_large_C_T_V1-22a6c225.pth
@@ -556,6 +562,7 @@ i3d_imagenet-pretrained-r50_8xb8-32x2x1-100e_kinetics400-rgb_20220812-e213c223.p
   sha256: e213c223
   unconfirmed: true
   source: mmaction2 configs/recognition/i3d/metafile.yml at 4d6c9347
+  note: no built-in backend loads it
 r2plus1d_18-91a641e6.pth:
   publisher: torchvision
   url: https://download.pytorch.org/models/r2plus1d_18-91a641e6.pth
@@ -597,6 +604,7 @@ RN50.pt:
   licence: MIT
   sha256: afeb0e10f9e5a86da6080e35cf09123aca3b358a0c3e3b6c78a7b63bc04b6762
   source: openai/CLIP
+  note: no built-in backend loads it
 resnet18-f37072fd.pth:
   publisher: torchvision
   url: https://download.pytorch.org/models/resnet18-f37072fd.pth

@@ -19,6 +19,7 @@ from features.extract.pretrained.catalog import (
     HUB_PREFIX,
     HUB_WEIGHTS,
     CatalogEntry,
+    _labelled_name,
     find_catalog_entry,
     hub_url,
     suggest_weights,
@@ -49,7 +50,7 @@ def weights_table(missing: Iterable[Weights]) -> str:
     entries = {weights.name: _catalog_entry_for(weights.name) for weights in _deduplicate_weights(missing)}
     rows = [("file", "size", "licence", "publisher")]
     rows += [
-        (name, entry.size or UNKNOWN, entry.licence or UNKNOWN, entry.publisher or UNKNOWN)
+        (_labelled_name(name), entry.size or UNKNOWN, entry.licence or UNKNOWN, entry.publisher or UNKNOWN)
         for name, entry in entries.items()
     ]
     return "\n".join([*align_columns(rows), _format_total_size(list(entries.values()))])

@@ -180,7 +180,7 @@ def test_pickle_with_invalid_keypoints_is_rejected_quickly(keypoints: Any, messa
 def test_unrecognized_file_error_lists_known_formats(data: bytes, tmp_path: Path) -> None:
     (tmp_path / "clip.json").write_bytes(data)
     with pytest.raises(
-        SourceError, match=r"is not in a known pose format \(tracked-person, alphapose, .*\); download it"
+        SourceError, match=r"is not in a known pose format \(tracked-person, alphapose, .*\); check .* convert"
     ):
         detect(tmp_path / "clip.json")
 
@@ -197,3 +197,26 @@ def test_missing_or_empty_file_is_reported(data: bytes, tmp_path: Path) -> None:
 def test_unknown_format_suggests_closest_name() -> None:
     with pytest.raises(ConfigError, match="did you mean 'tracked-person'"):
         pose_format("tracked_person")
+
+
+_MMPOSE = [{"frame_id": 0, "instances": [{"keypoints": [[1.0, 2.0]] * 17, "keypoint_scores": [0.9] * 17}]}]
+OTHER_FORMATS = {
+    "mmpose": json.dumps(_MMPOSE),
+    "mmpose demo": json.dumps({"meta_info": {"dataset_name": "coco"}, "instance_info": _MMPOSE}),
+    "openpose": json.dumps({"version": 1.3, "people": [{"person_id": [-1], "pose_keypoints_2d": [1.0] * 75}]}),
+    "ultralytics": json.dumps([{"name": "person", "box": {"x1": 1}, "keypoints": {"x": [1.0] * 17, "y": [2.0] * 17}}]),
+    "by frame": json.dumps({"0": {"0": {"joints": [1.0] * 51}}}),
+    "lines": f"{json.dumps(_MMPOSE)}\n" * 2,
+    "yolo text": "0 0.5 0.5 0.1 0.2" + " 0.5 0.5 0.9" * 17,
+}
+
+
+@pytest.mark.parametrize("stated", [None, "coco", "alphapose", "tracked-person", "njust", "chad"])
+@pytest.mark.parametrize("name", OTHER_FORMATS)
+def test_a_sound_file_of_another_format_is_not_called_a_bad_download(tmp_path, name, stated):
+    path = tmp_path / "a.json"
+    path.write_text(OTHER_FORMATS[name])
+    with pytest.raises(SourceError) as error:
+        (pose_format(stated) if stated else detect(path)).load(path)
+    assert "download" not in str(error.value).replace(str(path), "")
+    assert stated or "convert the poses to COCO results" in str(error.value)

@@ -1,0 +1,76 @@
+"""A message names the cause of a failure, not only its effect."""
+
+import io
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+import av
+import numpy as np
+import pytest
+
+from tests.support.typed_commands import typed as typed
+from tests.support.typed_commands import write_videos
+
+
+def write_labels(row):
+    Path("v/labels").mkdir()
+    Path("v/labels/t.csv").write_text(f"Video,Start,End\n{row}\n")
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(
+    "settings", ["models: [rtfm]", "models: [], dataset: {name: folder, scored: validation, holdout: 0.5}"]
+)
+def test_missing_labels_name_the_ignored_table(typed, settings):
+    write_videos("v/train/a", "v/train/b", "v/test/c")
+    write_labels("deleted,0:00,0:01")
+    Path("config.yaml").write_text(f"{{root: v, features: {{clips: 'idea.py:one'}}, {settings}}}")
+    assert re.search(r"t.csv is ignored: .*row 2.*'deleted'", typed("plan", status=2))
+
+
+@pytest.mark.integration
+def test_weights_without_a_backend_are_marked_before_and_after_their_download(typed):
+    import torch
+
+    from features.errors import WeightsError
+    from features.extract.runtime.networks import load_parameters
+
+    name, note = "FlowNet2-S_checkpoint.pth.tar", "no built-in backend loads it"
+    assert typed("weights ls").count(note) == 8 and note not in typed("weights ls FlowNet2_")
+    write_videos("v/test/a")
+    Path("config.yaml").write_text(
+        f"{{root: v, features: {{flow: {{backend: flownet2, weights: {name}}}}}, models: []}}"
+    )
+    assert note in typed("plan")
+    with pytest.raises(WeightsError, match=note):
+        load_parameters(torch.nn.Linear(1, 1), {}, name, "FlowNet2")
+
+
+def raw_h264(width, height):
+    """Encode two seconds. Like a browser's recording, such a stream states no length."""
+    with av.open(data := io.BytesIO(), "w", "h264") as container:
+        stream = container.add_stream("libx264", rate=25, width=width, height=height)
+        for level in range(50):
+            container.mux(
+                stream.encode(av.VideoFrame.from_ndarray(np.full((height, width, 3), level, np.uint8), "rgb24"))
+            )
+        container.mux(stream.encode())
+    return data.getvalue()
+
+
+@pytest.mark.integration
+def test_a_recording_that_changes_size_gets_a_command_that_converts_it(typed):
+    Path("v/test").mkdir(parents=True)
+    Path("v/test/a.h264").write_bytes(raw_h264(64, 48) + raw_h264(128, 72))
+    write_labels("a,0:03,0:03.5")
+    Path("config.yaml").write_text("{root: v, features: {flow: dis}, models: []}")
+    advice = re.search(r"ends at 0:02.0; .*its size changes.*: (ffmpeg .* NEW.mkv)", typed("plan"))
+    assert advice
+    if not shutil.which("ffmpeg"):
+        pytest.skip("following the advice needs the ffmpeg program")
+    Path("v/test/a.h264").rename("VIDEO")
+    subprocess.run(advice[1].split(), check=True, capture_output=True)
+    Path("NEW.mkv").rename("v/test/a.mkv")
+    assert "1 range of anomalies" in typed("plan")
