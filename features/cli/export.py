@@ -149,7 +149,7 @@ def _export_dataset(args: argparse.Namespace, notes: list[str]) -> tuple[list[st
 
 def _export_videos(args: argparse.Namespace, notes: list[str]) -> tuple[list[str], list[str]]:
     """Export the selected videos. Return lines on what was written and on each skipped video."""
-    from features.cli._short_forms.latest_run import select_videos, skipped_folder_notes
+    from features.cli._short_forms.latest_run import drop_outdated_scores, select_videos, skipped_folder_notes
     from features.exchange.export.artifacts import export_artifacts
     from features.exchange.export.clips import export_clips
     from features.exchange.export.poses import export_poses
@@ -158,8 +158,9 @@ def _export_videos(args: argparse.Namespace, notes: list[str]) -> tuple[list[str
     library, videos, config = select_videos(args)
     if len({video for _, video in videos}) < len(videos):
         raise ConfigError("two of these datasets have videos with the same name; export them to separate folders")
-    notes += _opening_notes(args, dict.fromkeys(dataset for dataset, _ in videos), library.roots)
-    notes += skipped_folder_notes(args, library)
+    datasets = dict.fromkeys(dataset for dataset, _ in videos)
+    outdated = drop_outdated_scores(library, datasets) if args.what == "scores" else []
+    notes += [*_opening_notes(args, datasets, library.roots), *outdated, *skipped_folder_notes(args, library)]
     if args.what not in ("clips", "poses") or args.format in TABLE_SUFFIXES:
         return export_artifacts(library, videos, args.what, args.out, args.format or "csv", args.replace)
     if args.what == "clips":

@@ -126,7 +126,7 @@ def search(
         )
     network = _embedding_model(library, next(iter(by_key)), weights)
     query = l2_normalise(network.sentence_vectors([sentence], "cpu"))[0]
-    facts = {dataset: library.dataset(dataset) for dataset, _ in by_key.values()}
+    facts = {dataset: library.dataset(dataset, [THINGS]) for dataset in {dataset for dataset, _ in by_key.values()}}
     similarities = [
         _similarities(library, key, facts[dataset][video], dataset, network, query)
         for key, (dataset, video) in by_key.items()

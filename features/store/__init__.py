@@ -6,7 +6,8 @@ Start with `library`, which reads by name, and `store`, which reads and writes o
 - Arrays: `arrays` declares them; `lazy`, `table`, `resized`, `excerpt`, `zarr_group` and `unpacked` read them.
 - File formats: `zarr_zip`, built on `zipped`, `codecs` and `ranges`; and `hdf5`.
 - Writing: `commit` is atomic, and `leases` prevent double work. `segments` and `parts` hold partial results.
-- Names: a `manifest` maps them to keys; `naming`, `selection`, `video_metadata`.
+- Names: a `manifest` maps them to keys; `naming`, `selection`, `video_metadata`. `_listings` has the rule for which
+  videos a dataset has.
 - Integrity: `checksums`, `invariants`, `verify`.
 - Origins: `provenance`, `recipe_diff`.
 - Disk space: `usage`, `gc`. `_retention` has the rule for what is in use.

@@ -2,7 +2,7 @@
 
 import argparse
 import os
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from functools import cache, partial
 from pathlib import Path
@@ -17,7 +17,7 @@ from features.config.schema import Config
 from features.errors import ConfigError, FeaturesError
 from features.store.library import Library
 from features.store.manifest import Manifest
-from features.store.naming import FOLDER_DATASET
+from features.store.naming import FOLDER_DATASET, ambiguity_error
 
 
 def select_videos(args: argparse.Namespace) -> tuple[Library, list[tuple[str, str]], Callable[[], Config]]:
@@ -33,7 +33,34 @@ def select_videos(args: argparse.Namespace) -> tuple[Library, list[tuple[str, st
             f"no run of this project has {args.what}; specify the videos whose {args.what} to export, e.g. plaza/test; "
             f"`features ls` lists them{hint}"
         )
-    return library, [pair for name in names for pair in stores.select_videos(library, name)], cache(config)
+    videos = [pair for name in names for pair in stores.select_videos(library, name)]
+    _reject_moved_videos(library, videos)
+    return library, videos, cache(config)
+
+
+def _reject_moved_videos(library: Library, videos: Sequence[tuple[str, str]]) -> None:
+    """Raise StoreError if two lists, such as those of two projects, would export one video under two names."""
+    names: dict[tuple[str, str | None], str] = {}
+    for dataset, video in videos:
+        other = names.setdefault((dataset, library.source(dataset, video)), video)
+        roots = library._current_roots(dataset)
+        if not any(video in root.datasets[dataset] and other in root.datasets[dataset] for root in roots):
+            raise ambiguity_error(f"the name of one video ({other}, {video})", roots)
+
+
+def drop_outdated_scores(library: Library, datasets: Iterable[str]) -> list[str]:
+    """Leave out the scores from before a dataset changed, if it has current ones. Return a note on each such run."""
+    notes = []
+    for dataset in datasets:
+        scored = [each for each in library._listings(dataset) if has_result(each.stored, "scores")]
+        outdated = [each for each in scored if each.change]
+        has_current = len(outdated) < len(scored)
+        effect = "some scores are left out" if has_current else "the scores may be outdated"
+        notes += [f"{effect}: {each.outdated_message(each.change)}" for each in outdated]
+        if has_current:
+            dropped = [each.stored for each in outdated]
+            library._take_results_from([root for root in library.roots if root not in dropped])
+    return notes
 
 
 def select_dataset(args: argparse.Namespace) -> tuple[Config, Callable[[], Library]]:
@@ -95,9 +122,9 @@ def _has_store(args: argparse.Namespace) -> bool:
 
 
 def _open_run(args: argparse.Namespace, run: Manifest) -> Library:
-    """Open the library with the names of one run."""
-    library = open_project(args)
-    library.roots = [run]
+    """Open the library with the results of one run. A later run that the options allow decides the videos."""
+    library = open_requested(args, list(run.datasets))
+    library._take_results_from([run])
     return library
 
 

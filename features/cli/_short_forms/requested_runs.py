@@ -7,7 +7,6 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 from features.cli._short_forms.export_heading import has_result
 from features.cli.shared import configs, stores
@@ -17,6 +16,7 @@ from features.config._own_configs import own_config, own_project
 from features.config.schema import Config
 from features.errors import ConfigError, FeaturesError
 from features.pipeline.run_loader import open_dataset
+from features.store._listings import dataset_options
 from features.store._run_times import last_run_time
 from features.store.library import Library
 from features.store.manifest import Manifest
@@ -130,13 +130,13 @@ def _of_stated_dataset(
 
 def _of_dataset(roots: Sequence[Manifest], config: Config) -> list[Manifest]:
     """Select the manifests that have the name or the folder of a config's dataset, and preferably its options."""
-    name, options = "", _dataset_options(config.asked)
+    name, options = "", dataset_options(config.asked)
     with suppress(ConfigError):  # such as the demo's dataset with the `root` of other videos
         name = dataset_of(config)
     found = [root for root in roots if name in root.datasets and not _is_elsewhere(root, config)]
     if config.dataset_name in ("folder", "plaza") and not config.given_name:  # `root` may be all that is stated
         found = found or [root for root in roots if _has_read(root, config.root)]
-    found = _prefer(found, lambda root: _dataset_options(root.asked) == options)
+    found = _prefer(found, lambda root: dataset_options(root.asked) == options)
     # A benchmark's manifests record no folder, but the config that `features run` generated does.
     return _prefer(found, lambda root: not (root.origin and config.root) or _has_read(root, config.root))
 
@@ -161,10 +161,3 @@ def _has_read(root: Manifest, wanted: Path | None) -> bool:
         with suppress(FeaturesError):
             folder = expand_path(str(configs.config_values(file).get("root") or ""))
     return bool(folder and wanted and os.path.realpath(folder) == os.path.realpath(wanted))
-
-
-def _dataset_options(asked: Mapping[str, Any]) -> dict[str, str]:
-    """Return the options of a dataset as text, as which Snakemake passes those of --config."""
-    dataset = asked.get("dataset")
-    options = dataset if isinstance(dataset, Mapping) else {}
-    return {name: str(value).lower() for name, value in options.items() if name not in ("name", "as")}

@@ -5,6 +5,7 @@ from itertools import chain
 from pathlib import Path
 from typing import Any
 
+from features.errors import StoreError
 from features.store.copying import ArtifactId
 from features.store.layout import kind_of
 from features.store.library import Library
@@ -35,7 +36,7 @@ def video_rows(
 
     Only the videos and features in the manifests `roots` are listed; the default is all of the library's.
 
-    Raises NotStored if a video has no metadata in the store.
+    Raises NotStored if a video has no metadata in the store, and StoreError if a config's videos are outdated.
     """
     roots = library.roots if roots is None else roots
     wanted = _group_artifacts(roots, files)
@@ -44,6 +45,8 @@ def video_rows(
     for dataset, by_feature in wanted.items():
         if dataset not in with_metadata and covered.issuperset(chain(*by_feature.values())):
             continue  # an earlier release stored the same videos under another dataset name
+        if outdated := next((each for each in library._listings(dataset) if each.change), None):
+            raise StoreError(outdated.outdated_message(outdated.change))  # it may name videos that were withdrawn
         for video in library.dataset(dataset).videos:
             feature_names = [name for name in by_feature if any(root.key(dataset, video.id, name) for root in roots)]
             artifacts = {name: (kind_of(name), library.key(dataset, video.id, name) or "") for name in feature_names}

@@ -1,13 +1,12 @@
 """What the manifests say about a video: which one a path or a short name means, and its labels."""
 
-import json
 from pathlib import Path, PurePath
 
 import numpy as np
 
 from features.datasets.discovery.file_types import is_video_name
 from features.datasets.discovery.videos import normalize_nfc
-from features.errors import NotStored, StoreError
+from features.errors import NotStored
 from features.store.library import Library
 from features.store.video_metadata import DatasetMetadata
 from features.utils._text import and_more
@@ -57,20 +56,17 @@ def _spellings(name: str) -> set[str]:
 def _sources(library: Library) -> dict[Name, str]:
     """Return the digest of each video, from the newest manifest that has it."""
     sources: dict[Name, str] = {}
-    for root in library.roots:
-        for dataset, videos in root.datasets.items():
-            for video, source in videos.items():
+    for dataset in dict.fromkeys(name for root in library.roots for name in root.datasets):
+        for listing in library._unchecked_listings(dataset):
+            for video, source in listing.manifest.datasets[dataset].items():
                 sources.setdefault((dataset, video), source)
     return sources
 
 
 def stored_labels(library: Library, dataset: str, video: str, frames: int) -> np.ndarray | None:
     """Return a video's frame labels from the newest config that sampled this many frames, if it has any."""
-    for root in library.roots_of(dataset):
-        try:
-            metadata = DatasetMetadata(dataset, dict(json.loads(root.facts.get(dataset) or "{}"))).get(video)
-        except (ValueError, TypeError):
-            raise StoreError(f"cannot read the labels of {dataset} from {root.path}; run its config again") from None
+    for listing in library._listings(dataset):
+        metadata = DatasetMetadata(dataset, listing.rows).get(video)
         if metadata and metadata.frames == frames:
             return None if metadata.labels is None else np.asarray(metadata.labels)
     return None

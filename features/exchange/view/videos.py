@@ -31,11 +31,15 @@ from features.video.source import source_digest
 
 def find_listed_video(config: Config, dataset: str, video: str) -> Video | None:
     """Find a video in the config's dataset. Return None if the dataset name differs or the video is not listed."""
+    return _listed_videos(config, dataset).get(video)
+
+
+def _listed_videos(config: Config, dataset: str) -> dict[str, Video]:
     listing = open_dataset(config)
     # Earlier releases named every folder dataset `folder`.
     if dataset not in (config.called(listing.name), config.given_name or listing.name):
-        return None
-    return next((entry for entry in listed_with_validation(config, listing) if entry.id == video), None)
+        return {}
+    return {video.id: video for video in listed_with_validation(config, listing)}
 
 
 def find_video_index(library: Library, video: Video) -> VideoIndex | None:
@@ -85,7 +89,7 @@ def open_video(
     Raises NotStored if these scores are not stored or do not cover the video.
     """
     model = (scores or "")[len(dataset) + 1 :]
-    manifests = [root for root in library.roots_of(dataset) if scores in root.named.get("scores", {})]
+    manifests = [root for root in library._current_roots(dataset) if scores in root.named.get("scores", {})]
     own = manifests[0].features.get(dataset, {}) if manifests else {}
     kinds = dict.fromkeys(map(kind_of, [*own, *library.kinds(dataset)]))
     names = {kind: manifests[0].feature(model, kind) if manifests else kind for kind in kinds}

@@ -50,7 +50,7 @@ def stored_inputs(
     dataset = library.called(dataset)
     reader = _reader(library, dataset, model, supervision, labelled=split == "train")
     manifest = reader.manifest
-    metadata = Library(library.store, manifest.project, manifest.config).dataset(dataset)
+    metadata = next(each for each in library._listings(dataset) if each.manifest is manifest).metadata()
     videos = _training_videos(metadata.videos, reader) if split == "train" else metadata.split("test")
     if split == VALIDATION:
         videos = _validation_videos(metadata.split(VALIDATION), videos, manifest, dataset, model)
@@ -97,8 +97,8 @@ def _with_stored_labels(video: Features, stored: VideoMetadata) -> Features:
 
 def _reader(library: Library, dataset: str, model: str | None, supervision: Any, labelled: bool) -> _Reader:
     """Combine the models of the newest config that has any in question: the named one, or else the user's classes."""
-    manifests = [each for each in library.roots_of(dataset) if not each.frozen.get("learned") or not labelled]
-    manifests = manifests or library.roots_of(dataset)
+    manifests = [each for each in library._current_roots(dataset) if not each.frozen.get("learned") or not labelled]
+    manifests = manifests or library._current_roots(dataset)
     known = [label for each in manifests for label in each.frozen.get("models", {})]
     require_known(dataset, filter(None, [model]), known, "model")
     for manifest in manifests:
