@@ -26,8 +26,13 @@ def frame_labels(run: Run, row: int) -> np.ndarray | None:
 def _native_labels(run: Run, video: Video, index: VideoIndex) -> np.ndarray | None:
     """Return int8 (frames,) labels for all decodable frames, before sampling."""
     labels = run._dataset_of(video).labels_for(video.id, int(index.whole[-1]) + 1)
-    positions = None if labels is None else index.places(len(labels))
-    return labels if labels is None or positions is None else labels[positions]
+    return None if labels is None else _of_decodable_frames(labels, index)
+
+
+def _of_decodable_frames(labels: np.ndarray, index: VideoIndex) -> np.ndarray:
+    """Drop the labels of the frames that a video lacks, for the evaluation, the store and exports alike."""
+    positions = index.places(len(labels))
+    return labels if positions is None else labels[positions]
 
 
 def frame_masks(run: Run, row: int) -> Callable[[], Iterator[np.ndarray]] | None:

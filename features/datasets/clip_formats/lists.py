@@ -30,7 +30,7 @@ class ClipVideo:
 
     labels   int8 (frames,): 1 abnormal, 0 normal, -1 unknown; None if there are no labels
     rows     number of clips or segments
-    aligned  whether row k covers source frames 16 k to 16 k + 15, as all trainers assume
+    aligned  whether row k covers the frames 16 k to 16 k + 15 of `labels`, as all trainers assume
     """
 
     name: str

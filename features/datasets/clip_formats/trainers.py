@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from operator import attrgetter
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 
 import numpy as np
 
@@ -216,6 +216,7 @@ class TrainerLayout:
     segments  whether it reads 32 L2-normalised segments, pooled by Sultani's rule
     place     returns a video's path within the feature folder
     check     raises ConfigError for videos that the trainer cannot use
+    timing    how it maps rows to frames: as `clips` of 16, as single `frames`, or `spread` evenly over the video
     """
 
     format: ClipFormat
@@ -224,6 +225,7 @@ class TrainerLayout:
     segments: bool = False
     place: Callable[[ClipVideo], str] = attrgetter("name")
     check: Callable[[Sequence[ClipVideo]], None] = _accept_all
+    timing: Literal["clips", "frames", "spread"] = "clips"
 
 
 NORMAL_CLASS = "Normal"
@@ -266,9 +268,9 @@ TRAINERS: Mapping[str, TrainerLayout] = {
     ),
     "xd": TrainerLayout(CropFilesFormat(), lists.write_xd_lists, "{}", check=lists.check_labels_in_names),
     "vadclip": TrainerLayout(CropFilesFormat(half=True), lists.write_vadclip_lists),
-    "lagovad": TrainerLayout(SingleCropFormat(half=True), lists.write_lagovad_list),
+    "lagovad": TrainerLayout(SingleCropFormat(half=True), lists.write_lagovad_list, timing="spread"),
     "anomalyclip": TrainerLayout(
-        SingleCropFormat(), write_anomalyclip_labels, place=_by_class, check=require_per_frame_features
+        SingleCropFormat(), write_anomalyclip_labels, place=_by_class, check=require_per_frame_features, timing="frames"
     ),
     "cliptsa": TrainerLayout(
         SingleCropFormat(),
@@ -277,7 +279,7 @@ TRAINERS: Mapping[str, TrainerLayout] = {
     "arnet": TrainerLayout(ArNetFormat(), write_arnet_labels, _ARNET),
     "lad2000": TrainerLayout(ArNetFormat(), write_lad2000_labels, _ARNET, check=require_all_labels),
     "mist": TrainerLayout(MistFormat(), write_mist_labels, check=require_test_labels),
-    "sultani": TrainerLayout(SultaniFormat(), write_sultani_labels, segments=True, place=_by_set),
+    "sultani": TrainerLayout(SultaniFormat(), write_sultani_labels, segments=True, place=_by_set, timing="spread"),
 }
 
 

@@ -14,6 +14,7 @@ from features.config.schema import Config
 from features.datasets.base import Split, Video
 from features.datasets.clip_formats.lists import write_objects
 from features.errors import ConfigError, NotStored
+from features.exchange.export._frames import REMOVE_SAMPLING, decodable_frames
 from features.exchange.export.cube_files import DatasetPaths, FrameCubes, iter_frame_cubes
 from features.exchange.export.cube_layouts import CubeTrainer, cube_trainer
 from features.exchange.export.output import check_folder_unchanged, file_names, staged_export
@@ -28,6 +29,7 @@ from features.store.library import Library
 from features.store.video_metadata import VideoMetadata
 from features.utils.atomic import make_folder
 from features.utils.formatting import format_count
+from features.video.scan import open_scan_cache
 from features.video.source import list_images
 
 SPLITS: tuple[Split, Split] = ("train", "test")
@@ -43,9 +45,14 @@ class ExportVideo:
 
     @property
     def frames(self) -> Sequence[str]:
-        """The frame names: the image file stems for an image folder, otherwise zero-padded indices."""
-        if self.video.path.is_dir() and len(images := list_images(self.video.path)) == self.facts.frames:
-            return [image.stem for image in images]
+        """The frame names: the stems of a folder's images if each is one frame, otherwise zero-padded indices.
+
+        The trainers sort the names as text, so stems such as `9` and `10` are replaced too.
+        """
+        stems = [image.stem for image in list_images(self.video.path)] if self.video.path.is_dir() else []
+        repeats_frames = (np.diff(self.facts.seconds) == 0).any()
+        if len(stems) == self.facts.frames and not repeats_frames and stems == sorted(set(stems)):
+            return stems
         return [f"{number:06d}" for number in range(self.facts.frames)]
 
 
@@ -98,15 +105,34 @@ def export_for_cube_trainer(
         missing += lacking
         if videos and not lacking:
             parts.append((split, _sorted_videos(job, videos)))
+    notes = _renumbering_notes(job, parts) if dataset.name in trainer.places else []
     folders = [job.path(template, split) for split, _ in parts for template in trainer.folders.get(kind, ())]
     with staged_export(out, replace, folders) as staging:
         staged_job = dataclasses.replace(job, out=staging)
         written = [line for split, clips in parts for line in WRITERS[kind](staged_job, split, clips)]
     written = [line.replace(str(staging), str(out), 1) for line in written]
-    if kind == "labels" and trainer.lengths and dataset.name not in trainer.places:
+    if kind == "labels" and trainer.lengths and (notes or dataset.name not in trainer.places):
         frames = [clip.facts.frames for _, clips in parts for clip in clips]
         written.append(f"set in {trainer.lengths}: testing_video_num {len(frames)}, testing_frames_cnt {frames}")
-    return [*written, f"dataset name for the trainer: {job.place.name}"], missing
+    return [*written, *notes, f"dataset name for the trainer: {job.place.name}"], missing
+
+
+def _renumbering_notes(job: CubeExport, parts: Sequence[tuple[Split, Sequence[ExportVideo]]]) -> list[str]:
+    """Return a note if a benchmark's own frames and labels, which the trainer expects, do not fit the export.
+
+    Raises ConfigError if the trainer can read no others.
+    """
+    scans = open_scan_cache(job.library.store)
+    for clip in (clip for _, clips in parts for clip in clips):
+        source = job.library.source(job.dataset, clip.video.id)
+        length = decodable_frames(scans, clip.video, source).original_length()
+        if length != clip.facts.frames:
+            problem = f"the features of {clip.video.id} count {clip.facts.frames} frames instead of {length}"
+            if job.layout == "lbrspr" and job.place.name != "avenue":
+                advice = f"{REMOVE_SAMPLING}, and restore any missing frames"
+                raise ConfigError(f"{problem}, but lbrspr reads the original masks of {job.place.name}; {advice}")
+            return [f"  {problem}; export frames and labels too, in place of the benchmark's, or {REMOVE_SAMPLING}"]
+    return []
 
 
 def _missing_artifacts(job: CubeExport, videos: Sequence[Video], kind: str) -> list[str]:

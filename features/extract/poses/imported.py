@@ -19,7 +19,7 @@ from features.recipe import Context
 from features.registry import require_name
 from features.utils.formatting import format_count
 from features.video.rate import constant_rate_numbers
-from features.video.source import list_images
+from features.video.source import list_frames, list_images
 
 AUTO = "auto"
 # Logs irregularities in files that are still imported.
@@ -96,7 +96,10 @@ class ImportedPoses(PoseBackend):
     def _read_pose_file(self, path: Path, video: VideoInput) -> People:
         """Read and validate precomputed poses, aligned to the video's frame indices and orientation."""
         file_format = detect(path) if self.recipe.format == AUTO else pose_format(self.recipe.format)
-        file = file_format.load(path, _image_names(video))
+        names = _image_names(video)
+        file = file_format.load(path, names)
+        if file.matched and len(names) > video.index.frames:
+            _reject_shifted_images(file.people, video)
         if file.permuted and self.recipe.unpadded == "refuse":
             raise SourceError(
                 f"{path.name}: {file.permuted}; pad the keys, or set 'unpadded: sort' to sort them by number"
@@ -153,6 +156,14 @@ class ImportedPoses(PoseBackend):
             )
         kept = people.only(np.isin(people.frames, image_indices))  # the other images duplicate a frame
         return replace(kept, frames=np.searchsorted(image_indices, kept.frames)), ""
+
+
+def _reject_shifted_images(people: People, video: VideoInput) -> None:
+    """Raise SourceError if poses follow an undecodable image, which has a position in the folder but is no frame."""
+    missing = set(video.index.missing)
+    for position, (number, name) in enumerate(list_frames(video.path).numbered().items()):
+        if number in missing and (people.frames >= position).any():
+            raise SourceError(f"{video.path / name} cannot be decoded, which would shift the later poses; delete it")
 
 
 def _image_names(video: VideoInput) -> list[str]:
