@@ -88,9 +88,10 @@ class Listing:
         if self._train_and_test(self.stored) != self._train_and_test(self.latest):
             return "videos"
         try:
-            return "" if all(self.rows.get(video) == row for video, row in self._stored_rows.items()) else "labels"
+            pairs = [(row, self.rows.get(video, row)) for video, row in self._stored_rows.items()]
         except StoreError:
             return "labels"
+        return "labels" if any(self._is_relabelled(*pair) for pair in pairs) else ""
 
     def outdated_message(self, change: str) -> str:
         config = quote_shell(self.stored.origin or self.stored.config or "")
@@ -142,11 +143,17 @@ class Listing:
 
     def _updated(self, own: Row, latest: Row) -> Row:
         labels = latest.labels if own.ticks == latest.ticks else self._resampled_labels(own, latest)
-        # Only a run that trains on test videos derives a category where the dataset states none.
-        may_be_derived = labels == own.labels and (labels is not None or not self.stored.place)
-        keeps_category = may_be_derived and not (own.category and latest.category)
-        category = own.category if keeps_category else latest.category
+        is_unchanged = (own.split, own.labels) == (latest.split, labels)
+        category = latest.category or (own.category if is_unchanged and self._may_derive_category(own) else "")
         return own._replace(split=latest.split, category=category, labels=labels)
+
+    def _may_derive_category(self, row: Row) -> bool:
+        """Return whether a run that trains on test videos gives this one a category, even if other runs give none."""
+        return row.labels is not None or not self.stored.place
+
+    def _is_relabelled(self, own: Row, current: Row) -> bool:
+        is_derived = not own.category and self._may_derive_category(own)
+        return own != (current._replace(category="") if is_derived else current)
 
     def _resampled_labels(self, own: Row, latest: Row) -> list[list[int]] | None:
         """Return the latest labels of the frames in `own`. If it has further frames, the common ones must agree."""

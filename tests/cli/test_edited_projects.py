@@ -1,0 +1,129 @@
+"""After any edits, what a user takes from a project equals what a new store gives, also in folders used before."""
+
+import re
+import shutil
+from contextlib import chdir
+from pathlib import Path
+
+import pytest
+
+import features
+from features.pipeline import launcher
+from features.torch import Bags
+from tests.support.commands import commands
+from tests.support.edited_project import CURATION, OTHER_EDITS, EditedProject
+from tests.support.in_process import in_this_process
+from tests.support.seeds import slow_seeds
+
+pytestmark = pytest.mark.integration
+
+FIXED = {"curation": [["second_config", "remove", "rename", "move", "relabel"]]}
+EXPORTS = {
+    "plain": "export clips v --format plain --replace --out",
+    "folders": "export clips --format arnet --replace --out",
+    "layout": "export clips --layout lad2000 --replace --out",
+    "scores": "export scores v/test --replace --out",
+    "labels": "export labels --replace --out",
+}
+FIGURES = {"figures": "runs --figures"}
+
+
+def draw_steps(rng):
+    """Draw the edits between runs. A second config runs before at least one step's curation."""
+    steps = [[*rng.sample(OTHER_EDITS, rng.randint(0, 2)), *rng.choices(CURATION, k=rng.randint(1, 3))] for _ in "ab"]
+    rng.choice(steps).insert(0, "second_config")
+    return steps
+
+
+def read_results(run):
+    """Return what the readers and the tables say in the current folder."""
+    store, bags = features.open("store"), Bags("store", "v", "clips", segments=None)
+    return {
+        "videos": store.videos("v"),
+        "metadata": store.dataset("v").videos,
+        "keys": [store.key("v", video, "clips") for video in store.videos("v")],
+        "bags": [(bag["video"], bag["label"], bag["features"].tolist()) for bag in bags],
+        "inputs": [video.id for video in store.inputs("v", "train")],
+        "ls": re.findall(r"(?:train|test)/\w+", run("ls", "v")[1]),
+        "latex": run("runs", "--latex")[:2],
+    }
+
+
+def fill_folders(run, outputs):
+    """Run the commands that fill a folder. Return folder -> its files, and the command's warnings."""
+    filled = {}
+    for folder, words in outputs.items():
+        status, _, warnings = run(*words.split(), folder)
+        assert status == 0, warnings
+        filled[folder] = {str(path): path.read_bytes() for path in Path(folder).rglob("*") if path.is_file()}, warnings
+    return filled
+
+
+def copy_inputs(source, target):
+    shutil.copytree(source / "v", target / "v")
+    for name in ("idea.py", "config.yaml"):
+        shutil.copy(source / name, target)
+    return target
+
+
+def assert_current(reused, new):
+    """Check that a folder has the new files, and that exactly its other files were reported."""
+    for folder, (files, warnings) in reused.items():
+        expected = new[folder][0]
+        assert expected and [name for name in expected if files.get(name) != expected[name]] == []
+        outdated = files.keys() - expected.keys()
+        assert sum(map(int, re.findall(r"also has (\d+) file", warnings))) == len(outdated), (outdated, warnings)
+        assert not outdated or any(name in warnings for name in outdated)
+
+
+@pytest.mark.parametrize("seed", [*FIXED, *slow_seeds(4)])
+def test_edited_project_gives_the_results_of_a_new_store(seed, tmp_path, monkeypatch, capsys):
+    project, run = EditedProject(tmp_path / "edited", seed), commands(capsys)
+    outputs = EXPORTS if seed in FIXED or seed % 4 else EXPORTS | FIGURES  # figures take longer than all the rest
+    monkeypatch.setattr(launcher, "run_workflow", in_this_process)
+    monkeypatch.chdir(project.folder)
+    project.run()
+    fill_folders(run, outputs)
+    for number, edits in enumerate(FIXED.get(seed) or draw_steps(project.random)):
+        for edit in edits:
+            getattr(project, edit)()
+        project.run()
+        with chdir(copy_inputs(project.folder, tmp_path / str(number) / "edited")):
+            assert run("run", "--cores", 1)[0] == 0
+            results, folders = read_results(run), fill_folders(run, outputs)
+        on_disk = [f"{path.parent.name}/{path.stem}" for path in project.videos()]
+        assert sorted(features.open("store").videos("v")) == on_disk, edits
+        assert read_results(run) == results, edits
+        assert features.open("store").dataset("v", ["boxes"]).videos == results["metadata"], edits
+        assert_current(fill_folders(run, outputs), folders)
+
+
+def test_results_of_an_older_config_after_curation(tmp_path, monkeypatch, capsys):
+    project, run = EditedProject(tmp_path / "edited"), commands(capsys)
+    monkeypatch.setattr(launcher, "run_workflow", in_this_process)
+    monkeypatch.chdir(project.folder)
+    wanted = project.config["features"] | {"boxes": "motion"}
+    older = {"features": wanted, "models": [{"name": "idea.py:Distance", "label": "older"}], "work": "older"}
+    project.run("older.yaml", **older)
+    project.colleague()
+    Path("v/train/tb.avi").rename("v/test/tx.avi")
+    Path("v/test/ec.avi").unlink()
+    project.run()
+
+    def exported(out, *words):
+        assert run("export", "boxes", *words, "--out", out)[0] == 0
+        return sorted(path.name[:2] for path in Path(out).iterdir())
+
+    assert exported("latest") == exported("named", "v") == ["ea", "eb", "ta", "tx"]
+    assert exported("own", "--config-file", "older.yaml") == ["ea", "eb", "ec", "ta", "tb"]
+    assert [video.id for video in features.open("store").inputs("v", "train", "older")] == ["train/ta"]
+    assert run("view", "v/test/tx", "--kind", "boxes", "--out", "tx.mp4")[0] == 0
+    status, _, error = run("export", "boxes", "v", "--project", "all", "--out", "all")
+    assert status == 2 and "one video (test/tx, train/tb) differs between the projects" in error
+
+    status, out, notes = run("export", "scores", "v/test", "--out", "scores")
+    assert status == 0 and "older" not in out
+    assert "left out: the videos of 'v' have changed since the config older.yaml ran; run it again" in notes
+    project.run("older.yaml", **older)
+    status, out, notes = run("export", "scores", "v/test", "--out", "both")
+    assert status == 0 and "older, distance" in out and "left out" not in notes
