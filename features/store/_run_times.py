@@ -1,11 +1,12 @@
 """When a config last ran. A run with nothing to do leaves the store alone, so its project records the time."""
 
+import hashlib
+import json
 import logging
 import time
 from pathlib import Path
 
 from features.errors import FeaturesError
-from features.store.digest import digest
 from features.store.manifest import Manifest, new_manifest
 from features.utils.atomic import write_text
 
@@ -30,4 +31,6 @@ def last_run_time(project: Path, store: Path, manifest: Manifest) -> float:
 
 
 def _record_path(store: Path, manifest: Manifest) -> Path:
-    return FOLDER / digest("run", [ascii(str(store.resolve())), manifest.name])[:32]
+    # This is `digest("run", ...)`, whose package readers need not have. For ASCII text, the JSON is the same.
+    text = json.dumps([ascii(str(store.resolve())), manifest.name], separators=(",", ":"))
+    return FOLDER / hashlib.sha256(f"run\0{text}".encode()).hexdigest()[:32]

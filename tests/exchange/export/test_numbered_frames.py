@@ -303,10 +303,10 @@ def test_intervals_of_a_damaged_benchmark_video_count_its_original_frames(tmp_pa
 def test_cube_trainers_cannot_use_the_original_frames_of_a_sampled_benchmark(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(launcher, "run_workflow", in_this_process)
-    for first, folder in enumerate([Path("ped/UCSDped2/Train/Train001"), Path("ped/UCSDped2/Test/Test001")]):
+    for frames, folder in ((120, Path("ped/UCSDped2/Train/Train001")), (180, Path("ped/UCSDped2/Test/Test001"))):
         folder.mkdir(parents=True)
-        for number in range(1, 9):
-            Image.fromarray(numbered(first + number, *SIZE)).save(folder / f"{number:03}.tif")
+        for number in range(1, frames + 1):
+            Image.fromarray(numbered(number, 32, 32)).save(folder / f"{number:03}.tif")
     Path("ped/UCSDped2/Test/UCSDped2.m").write_text("TestVideoFile{end+1}.gt_frame = [5:8];\n")
     wanted = {"frames": {"every": 2}, "boxes": "motion"}
     Path("config.yaml").write_text(
@@ -317,4 +317,4 @@ def test_cube_trainers_cannot_use_the_original_frames_of_a_sampled_benchmark(tmp
     export("labels --layout hf2vad", "hf2vad")
     out, error = capsys.readouterr()
     assert "original masks of UCSDped2; remove 'every' and 'fps'" in error
-    assert "testing_frames_cnt [4]" in out and "export frames and labels too" in out
+    assert "testing_frames_cnt [90]" in out and "export frames and labels too" in out
