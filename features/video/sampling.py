@@ -45,6 +45,10 @@ class Sampling:
         omitted = (("scaler", "opencv"), ("resampling", "previous"))
         return {name: value for name, value in asdict(self).items() if (name, value) not in omitted}
 
+    def _nominal_rate(self, source_fps: float) -> float:
+        """Return the sampled frames per second, given the mean frame rate of the source."""
+        return self.fps or source_fps / self.every
+
     def __post_init__(self) -> None:
         """Raise ValueError for invalid parameters."""
         if self.policy not in ("native", "every", "fps"):

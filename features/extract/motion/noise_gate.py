@@ -21,7 +21,12 @@ MIN_CAMERA_CELLS = 0.1  # fraction of the cells that must confirm a motion of th
 
 
 def gated_velocities(
-    previous: np.ndarray, current: np.ndarray, compute_flow: Callable[[], np.ndarray], grid: Grid, elapsed: float
+    previous: np.ndarray,
+    current: np.ndarray,
+    compute_flow: Callable[[], np.ndarray],
+    grid: Grid,
+    elapsed: float,
+    side: np.ndarray | float | None = None,
 ) -> np.ndarray:
     """Return each cell's velocity, float32 (2, rows, columns), in shorter frame sides per second.
 
@@ -29,16 +34,18 @@ def gated_velocities(
 
     previous, current  greyscale frames, uint8 (height, width), `elapsed` seconds apart
     compute_flow       returns their flow in pixels, float32 (height, width, 2); not called if no cell has changed
+    side               the shorter side in these pixels; (2, 1, 1) for x and y if the frames were stretched
     """
     previous, current = previous.astype(np.float32), current.astype(np.float32)
     change = pool_to_cells((current - previous) ** 2, grid)
     if change.max() <= MIN_CHANGE:
         return np.zeros((2, *grid), np.float32)
-    flow, scale = compute_flow(), min(previous.shape) * elapsed
+    flow = compute_flow()
+    scale = np.asarray((min(previous.shape) if side is None else side) * elapsed, np.float32)
     residual = _residual_change(previous, current, flow, grid)
     # A cell has few pixels, so its residual can be low by chance. The frame's typical residual makes up for that.
     moving = _exceeds(change, residual + np.median(residual))
-    velocities = pool_to_cells(flow, grid).transpose(2, 0, 1) / np.float32(scale)
+    velocities = pool_to_cells(flow, grid).transpose(2, 0, 1) / scale
     background = np.zeros_like(velocities)
     if moving.mean() >= MIN_CAMERA_CELLS:
         (camera,), (speed,) = estimate_camera_motion(velocities[None])
