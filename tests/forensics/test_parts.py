@@ -172,7 +172,7 @@ class TestCounts:
     @pytest.mark.parametrize(
         ("frames", "clips", "best"),
         [
-            # Clip counts of real precomputed features; see the table in `docs/features/clips.md`.
+            # Clip counts of real precomputed features; see the tail rules in `docs/features/clips.md`.
             ({"01_001": 764, "01_047": 1056}, (48, 67), "repeat-extra"),
             ({"Assault006": 8096, "Abuse": 100}, (506, 7), "repeat"),
             ({"a": 481, "b": 480}, (30, 29), "drop-last"),

@@ -23,7 +23,7 @@ COMMANDS = [
         "detectors",
         "small_people",
     ),
-    *("xclip", "smolvlm", "lbrspr_released", "summary lbrspr-no-flow", "peers", "throughput"),
+    *("xclip", "smolvlm", "lbrspr_released", "summary lbrspr-no-flow", "peers", "throughput", "frame_prediction"),
     *("false_alarms shanghaitech", "false_alarms avenue", "quiet_cameras", "large_store", "tvl1"),
     *("unusual ped2", "unusual shanghaitech", "unusual skeletons", "unusual plaza", "unusual plaza --no-networks"),
 ]
