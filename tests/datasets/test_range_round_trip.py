@@ -205,7 +205,25 @@ def test_an_error_cell_is_named_or_has_no_effect(videos, tmp_path, name, seeds):
         except DatasetError as error:
             assert column in read and f"row {line}: {column!r} is " in str(error), (seed, columns)
         else:
-            assert column not in read and labels == true_labels(spans, stamps), (seed, columns)
+            is_spacer = spans[row].start is None and column == read[0]  # it has lost its video, and has no range
+            assert (column not in read or is_spacer) and labels == true_labels(spans, stamps), (seed, columns)
+
+
+@pytest.mark.parametrize("seeds", SEEDS, ids=["few", "many"])
+@pytest.mark.parametrize("name", ["t.xlsx", "t.ods"])
+def test_errors_in_spacers_and_totals_have_no_effect(videos, tmp_path, name, seeds):
+    root, stamps = videos
+    for seed in seeds:
+        rng = random.Random(f"{name}{seed}")
+        spans, columns, read = draw_table(rng, stamps)
+        columns["No"] = [*range(100, 100 + len(spans))]
+        for row, title in ((len(spans), "Total"), (rng.randint(0, len(spans)), None)):
+            faulty = rng.choice([read[:1], rng.sample(read[1:], rng.randint(1, len(read) - 1))])
+            extra = {column: Formula(rng.choice([None, "#N/A"])) for column in faulty} | {"No": title}
+            for column, cells in columns.items():
+                cells.insert(row, extra.get(column))
+        write_workbook(tmp_path / name, [[*columns], *zip(*columns.values(), strict=True)])
+        assert read_labels(root, tmp_path / name, stamps) == true_labels(spans, stamps), (seed, columns)
 
 
 @pytest.mark.parametrize("seeds", SEEDS, ids=["few", "many"])
