@@ -12,11 +12,10 @@ from pathlib import Path
 
 from features.cli.shared import arguments, output, stores
 from features.errors import NotStored, StoreError
-from features.store._links import writable_path
+from features.store._retention.kept import delete_pin
 from features.store._retention.pins import Pin, PinResult, find_pins, holder_folder, holder_id, pin_manifest
-from features.store.commit import delete_file
 from features.store.linked import with_linked_stores
-from features.store.manifest import manifest_path, project_id
+from features.store.manifest import project_id
 from features.store.naming import ALL_PROJECTS, resolve_folder_alias
 from features.store.store import Store
 from features.utils.formatting import format_count
@@ -120,7 +119,7 @@ def _unpin_dataset(args: argparse.Namespace, store: Store, name: str, unavailabl
         raise NotStored(f"{name!r} is not pinned in {store}; `features pin` lists all pins")
     for pin in selected:
         try:
-            delete_file(writable_path(pin.store, manifest_path(pin.name)))
+            delete_pin(pin.store, pin.name)
         except StoreError as error:
             yield f"{name} stays pinned in {pin.store}: {error}"
     yield from (f"{name} may stay pinned in {path}, which does not open; mount it and repeat" for path in unavailable)

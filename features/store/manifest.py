@@ -38,6 +38,7 @@ _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,99}")
 _DIGITS = 64
 _NO_DIGEST = "0" * _DIGITS
 PIN_SUFFIX = ".pin"
+_READER_PREFIX = "reader-"  # see `features.store._retention.roles`
 # Expected type of each field. Manifests from earlier versions may lack some of them.
 _FIELD_TYPES = {
     **dict.fromkeys(("project", "owner", "path", "place", "recipes"), str),
@@ -238,7 +239,7 @@ def project_id(path: Path) -> str:
 
 def project_of(name: str) -> str:
     """Extract the project ID from a manifest name."""
-    return name.partition(".")[0]
+    return name.partition(".")[0].removeprefix(_READER_PREFIX)
 
 
 def is_superseded(name: str) -> bool:

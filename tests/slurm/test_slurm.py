@@ -359,6 +359,7 @@ def kill_a_writer(run: Run) -> None:
 def test_a_job_that_needs_more_memory_gets_it(shared: Path, local: dict[str, np.ndarray]) -> None:
     run = Run(shared, "memory")
     run.end(run.submit("--set-resources", "flow_batch:mem_mb=300 if attempt == 1 else 3000"))
+    assert re.search("its job was killed .*xceeded.*flow_batch:mem_mb=N", (run.folder / "log.txt").read_text())
     assert same(run.flow(), local)
 
 

@@ -1,12 +1,16 @@
 """The copies of manifests that protect earlier and pinned results from `features gc`."""
 
 from collections.abc import Collection
+from contextlib import suppress
 from dataclasses import replace
+from pathlib import Path
 
 from features.errors import StoreError
-from features.store._retention.roles import READER_MARK, REPLACED_MARK, Role, role_of
+from features.store._links import writable_path
+from features.store._retention.roles import READER_MARK, REPLACED_MARK, Role, original_name, role_of
+from features.store.commit import delete_file
 from features.store.digest import digest
-from features.store.manifest import PIN_SUFFIX, Manifest
+from features.store.manifest import _READER_PREFIX, PIN_SUFFIX, Manifest, manifest_path
 from features.store.remote import RemoteStore
 from features.store.selection import restrict_to_videos
 from features.store.store import Store
@@ -61,8 +65,19 @@ def write_reader_pin(store: Store, pin: Manifest, held: Collection[str]) -> None
         for dataset, kinds in part.features.items()
     }
     named = {kind: {name: key for name, key in keys.items() if key in held} for kind, keys in part.named.items()}
-    part = replace(part, features=features, named=named)
-    store.write_root(f"{part.name}{READER_MARK}{_keys_digest(part)}{PIN_SUFFIX}", part)
+    part = replace(part, features=features, named=named, origin="")  # 0.5.0 finds any manifest by its origin
+    ending = f"{READER_MARK}{_keys_digest(part)}{PIN_SUFFIX}"
+    placeholder = f"{_READER_PREFIX}{part.project}.{digest('reader', [part.name, ending])[:16]}"
+    store.write_root(placeholder, Manifest(part.project, part.owner, part.path, time=0.0))
+    store.write_root(placeholder + ending, part)
+    with suppress(StoreError):  # the same pin as 0.6.0 named it; the new one protects as much
+        delete_pin(store.path, part.name + ending)
+
+
+def delete_pin(store: Path, name: str) -> None:
+    """Delete a pin, and then its placeholder if it has one."""
+    for each in (name, original_name(name)) if name.startswith(_READER_PREFIX) else (name,):
+        delete_file(writable_path(store, manifest_path(each)))
 
 
 def _with_videos_of(manifest: Manifest, keys: Collection[str]) -> Manifest:

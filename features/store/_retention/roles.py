@@ -2,11 +2,14 @@
 
 Earlier versions read the same folder. To them, a replaced manifest is a superseded one and a reader's pin is a pin, so
 their `gc` keeps at least as much.
+
+0.5.0 takes names from any pin whose original manifest is not in the store. So a reader's pin has an empty manifest as
+its original, the placeholder. The prefix of both names keeps earlier versions from selecting the reader's project.
 """
 
 from enum import Enum, auto
 
-from features.store.manifest import is_pin, is_superseded
+from features.store.manifest import _READER_PREFIX, is_pin, is_superseded
 
 REPLACED_MARK = ".replaced-"
 READER_MARK = ".reader-"
@@ -24,6 +27,8 @@ IN_USE = (Role.CURRENT, Role.PIN, Role.READER_PIN)
 
 
 def role_of(name: str) -> Role:
+    if name.startswith(_READER_PREFIX):
+        return Role.READER_PIN
     if is_pin(name):
         return Role.READER_PIN if READER_MARK in name else Role.PIN
     if is_superseded(name):
