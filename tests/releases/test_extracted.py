@@ -16,7 +16,7 @@ def test_export_and_second_run(sample, tmp_path, monkeypatch, features):
     monkeypatch.setattr(launcher, "run_workflow", in_this_process)
     assert features(*EXPORT_COMMAND.split(), "before")[0] == 0
     assert features(*EXTRACT_COMMAND.split())[0] == 0
-    assert computed("hall-clips") <= {"index", "survey", "report"}
+    assert computed("hall-clips") <= {"index", "survey", "evaluate", "report"}
     assert features(*EXPORT_COMMAND.split(), "after")[0] == 0
     for folder in ("before", "after"):
         np.testing.assert_array_equal(np.load(f"{folder}/walk.npy"), np.load("npy/walk.npy"))

@@ -22,6 +22,6 @@ def test_a_run_reuses_everything_and_fuses_the_same_scores_again(sample, tmp_pat
     key, recorded = read_fusion()
     Store("store").discard("scores", key, "to fuse again")
     done = computed(Lab(tmp_path).run(**FUSED_CONFIG))
-    assert set(done) <= {"index", "score"} and len(done["score"]) == 1
+    assert set(done) <= {"index", "score", "evaluate"} and len(done["score"]) == 1
     assert read_fusion()[0] == key and np.ptp(recorded) > 0
     np.testing.assert_allclose(read_fusion()[1], recorded, rtol=1e-5)

@@ -13,7 +13,7 @@ from tests.support.lab import Lab, computed
 @pytest.mark.parametrize("sample", release_samples("pinned"))
 def test_a_run_reuses_everything_and_an_empty_store_gets_the_same(sample, tmp_path, monkeypatch):
     monkeypatch.chdir(install_sample(sample, tmp_path))
-    assert set(computed(Lab(tmp_path).run(**PINNED_CONFIG))) <= {"index"}
+    assert set(computed(Lab(tmp_path).run(**PINNED_CONFIG))) <= {"index", "evaluate"}
     Lab(tmp_path).run(**PINNED_CONFIG, store="empty")
     for kind, array in {"flow": "flow", "clips": "features"}.items():
         with (

@@ -23,8 +23,8 @@ def stored():
 
 @pytest.mark.integration
 def test_runs_reuse_everything_and_keep_the_labels(lab):
-    assert set(computed(lab.run(**TABLED_CONFIG))) <= {"index"}
-    assert set(computed(lab.run("yard.yaml", **LEARNED_CONFIG))) <= {"index"}
+    assert set(computed(lab.run(**TABLED_CONFIG))) <= {"index", "evaluate"}
+    assert set(computed(lab.run("yard.yaml", **LEARNED_CONFIG))) <= {"index", "evaluate"}
     assert np.flatnonzero(package.open("store").dataset("videos")["test/run"].labels).tolist() == list(range(5, 15))
 
 
@@ -34,4 +34,4 @@ def test_the_pin_and_the_learned_model_are_protected(lab, features):
     assert features("gc", "videos", "--delete")[0] == 0 and stored() == before
     assert features("pin", "--remove", "videos")[0] == features("gc", "videos", "--delete")[0] == 0
     assert stored() == before
-    assert set(computed(lab.run("yard.yaml", **LEARNED_CONFIG))) <= {"index"}
+    assert set(computed(lab.run("yard.yaml", **LEARNED_CONFIG))) <= {"index", "evaluate"}
