@@ -80,12 +80,16 @@ def test_only_objects_of_uneven_videos_with_every_get_new_keys():
     assert times(0.0, every=3)["times"] != TRUE_TIMES
 
 
+def write_timed_video(name, uneven, seed):
+    """Write a video of 25 frames per second, in which the probes measure 2 pixels per sampled frame."""
+    jitter = np.random.default_rng(seed).integers(0, 5, 31) * uneven
+    Path(name).parent.mkdir(parents=True)
+    write_video(Path(f"{name}.mkv"), 31, stamps=(np.arange(31) * 40 + jitter).tolist())
+
+
 def write_project(uneven_training):
-    """Write videos of 25 frames per second, in which the probes measure 2 pixels per sampled frame."""
-    for seed, (name, uneven) in enumerate({"train/a": uneven_training, "test/b": True}.items()):
-        jitter = np.random.default_rng(seed).integers(0, 5, 31) * uneven
-        Path(f"v/{name}").parent.mkdir(parents=True)
-        write_video(Path(f"v/{name}.mkv"), 31, stamps=(np.arange(31) * 40 + jitter).tolist())
+    write_timed_video("v/train/a", uneven_training, seed=0)
+    write_timed_video("v/test/b", uneven=True, seed=1)
     Path("probes.py").write_text(PROBES)
     config = {"root": "v", "report": "table", "features": OBJECTS, "models": ["probes.py:Speed"]}
     Path("config.yaml").write_text(json.dumps(config))
@@ -111,7 +115,7 @@ def test_a_stored_model_gets_the_unit_of_its_training_videos(typed, monkeypatch,
     with monkeypatch.context() as patch:
         patch.setattr(ObjectsRecipe, "times", FeatureRecipe.times)  # the keys of 0.6.0
         typed("run")
-    Path("v/test").rename("new")
+    write_timed_video("new/b", uneven=True, seed=2)
     Path("new.yaml").write_text("{root: new, learned: config.yaml, report: table, work: scored}")
     typed("run --config-file new.yaml")
     assert speed_and_rate("new", "b") == pytest.approx(expected, rel=0.01)
