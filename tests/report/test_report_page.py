@@ -3,6 +3,7 @@
 import base64
 import hashlib
 import re
+import sys
 from dataclasses import replace
 from itertools import pairwise
 
@@ -16,7 +17,15 @@ from features.evaluate.events import DescribedEvent
 from features.evaluate.metrics import MetricValue
 from features.models.events import AnomalyEvent
 from features.report.cards import MAX_CARDS
-from features.report.data import PersonTimeline, Preview, ProvenanceEntry, ReportData, ReportVideo, VideoFailure
+from features.report.data import (
+    PersonTimeline,
+    Preview,
+    ProvenanceEntry,
+    ReportData,
+    ReportVideo,
+    VideoFailure,
+    WorkStats,
+)
 from features.report.page import render_page, write_page
 from tests.report.sample import HOSTILE, metric_values, sample, with_persons
 from tests.support.pages import Page
@@ -361,3 +370,10 @@ def test_writing_replaces_the_page_atomically(tmp_path):
     assert [entry.name for entry in path.parent.iterdir()] == ["report.html"]
     assert path.read_text(encoding="utf-8") == render_page(sample())
     assert path.stat().st_mode & 0o400
+
+
+def test_work_is_drawn_as_shares_of_the_total_without_matplotlib(monkeypatch):
+    monkeypatch.setitem(sys.modules, "matplotlib", None)
+    page = Page(render_page(empty(work=[WorkStats("flow", 0, 1, 0, 0.0, 300), WorkStats("boxes", 0, 1, 0, 0.0, 100)])))
+    shares = [float(cell["style"].removeprefix("--share:")) for cell in page.all("td") if "style" in cell]
+    assert shares == [0, 0.75, 0, 0.25]

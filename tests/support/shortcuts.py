@@ -6,14 +6,13 @@ from functools import wraps
 from importlib import import_module
 
 import pytest
-from markupsafe import Markup
 
 from features.store.commit import Disk
 from tests.support.paths import TESTS
 
 
 def skip_unobserved_work(item: pytest.Item, patch: pytest.MonkeyPatch) -> None:
-    """Wait for no disk, and outside tests/report, draw neither the page's bar charts nor `work/figures`.
+    """Wait for no disk, and outside tests/report, do not draw `work/figures`.
 
     A module that needs the disk or the figures sets `FSYNC = True` or `FIGURES = True`.
     """
@@ -21,10 +20,9 @@ def skip_unobserved_work(item: pytest.Item, patch: pytest.MonkeyPatch) -> None:
     if not getattr(module, "FSYNC", False):  # fstat, too, rejects a closed descriptor
         patch.setattr(os, "fsync", os.fstat)
         patch.setattr(Disk, "sync", staticmethod(os.fstat))
-    if "features.pipeline.steps.report" in sys.modules and not item.path.is_relative_to(TESTS / "report"):
-        _replace(patch, "features.report.charts", "plot_bars", Markup())
-        if not getattr(module, "FIGURES", False):
-            _replace(patch, "features.pipeline.steps.report", "write_figures", [])
+    needs_figures = getattr(module, "FIGURES", False) or item.path.is_relative_to(TESTS / "report")
+    if "features.pipeline.steps.report" in sys.modules and not needs_figures:
+        _replace(patch, "features.pipeline.steps.report", "write_figures", [])
 
 
 def _replace(patch, module, name, result):
