@@ -79,3 +79,14 @@ def test_figures_of_earlier_results_are_named(typed, project, monkeypatch):
     assert "paper/roc.svg" in typed("runs --figures paper")
     in_subfolders = len(list(Path("paper").glob("v-*/**/*.svg")))
     assert f"also has {in_subfolders + 2} files" in typed("runs --figures paper --config-file other.yaml")
+
+
+@pytest.mark.integration
+def test_the_table_comes_first_and_single_videos_last(typed, project, monkeypatch):
+    for module in ("figures", "score_figures"):
+        monkeypatch.setattr(f"features.report._results.{module}.save_figure", lambda _, stem, *rest: print(stem) or [])
+    typed("run --config clips=idea.py:two")
+    progress, stems = typed("runs --figures paper").split("2 runs, in percent")
+    assert [stem.count("/") for stem in stems.split()] == [2] * 8 + [3] * 8
+    assert "figures of single videos: 1 of 4" in progress and "features.clips=idea.py:two)" in progress
+    assert "\npaper/roc\n" in typed("runs --figures paper --config none")

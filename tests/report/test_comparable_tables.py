@@ -50,7 +50,17 @@ def add(tmp_path, monkeypatch):
     Path("helper.py").write_text("GAIN = 1")
     store, numbers = Store("store", create=True), count()
 
-    def add_run(dataset="avenue", labels=LABELS, model=OWN, features=None, videos="a", every=1, caveats=(), **options):
+    def add_run(
+        dataset="avenue",
+        labels=LABELS,
+        model=OWN,
+        features=None,
+        videos="a",
+        every=1,
+        caveats=(),
+        names=None,
+        **options,
+    ):
         features = (features or {"flow": "dis"}) | ({"frames": {"every": every}} if every > 1 else {})
         config = read_config({"features": features, "models": [model | options]})
         frozen, number = resolve(config, dataset).frozen(), next(numbers)
@@ -70,6 +80,7 @@ def add(tmp_path, monkeypatch):
         row = ["test", "", 8 // every, 8, 8, [1, 25], encode_runs(np.arange(0, 8, every)), None]
         root = Manifest("mine", "user", "/p", number, {dataset: {}}, {}, named, f"{number}.yaml", frozen=frozen)
         root = replace(root, asked=config.asked, facts={dataset: json.dumps(dict.fromkeys(videos, row))})
+        root = replace(root, **(names or {}))
         store.write_root(root.name, root)
 
     return add_run
@@ -199,3 +210,30 @@ def test_the_list_states_a_caveat_once(add, runs):
     text = runs()
     (mark,) = re.findall(r"(\S+) ground-truth poses", text)
     assert text.count(f"{mark}\n") == 2
+
+
+TRIAL = "models.idea.k=2"
+# How `features run` and plain Snakemake record a run with --config.
+TRIAL_NAMES = [{"config": "work/config.yaml", "origin": f"c.yaml {TRIAL}"}, {"config": f"c.yaml {TRIAL}"}]
+FORMATS = ([], ["--json"], ["--csv"], ["--latex"], ["--latex", "--wide"])
+
+
+@pytest.mark.parametrize("names", TRIAL_NAMES)
+def test_a_trial_names_its_overrides_and_can_be_left_out(add, runs, names):
+    add(label="final", names={"config": "c.yaml"})
+    alone = [runs(*words) for words in FORMATS]
+    add(label="tried", k=2, names=names)
+    assert all(TRIAL in runs(*words) for words in FORMATS)
+    runs("--html", "runs.html")
+    assert Path("runs.html").read_text().count(TRIAL) == 1
+    overrides = {row["model"]: row["overrides"] for row in csv.DictReader(io.StringIO(runs("--csv")))}
+    assert overrides == {"tried": TRIAL, "final": "", "ramp": ""}
+    assert [runs(*words, "--config", "none") for words in FORMATS] == alone
+    assert runs("--latex", "--config-file", "c.yaml", "--config", "none", "root=v") == alone[3]
+
+
+def test_a_model_that_a_trial_shares_with_its_file_keeps_one_plain_row(add, runs):
+    add(names={"config": "c.yaml"})
+    alone = runs("--latex"), runs("--latex", "--wide")
+    add(names=TRIAL_NAMES[0])
+    assert (runs("--latex"), runs("--latex", "--wide")) == alone

@@ -1,12 +1,14 @@
 """The options of a model and of its features, as exports list them beside its results."""
 
 import json
+import re
 from collections.abc import Mapping
 from typing import Any
 
 from features._user_code.references import is_reference
 from features.store._omitted_defaults import restore_defaults
 from features.store.manifest import Manifest
+from features.store.naming import _OVERRIDE_START
 
 
 def model_options(manifest: Manifest, label: str) -> dict[str, Any] | None:
@@ -59,3 +61,8 @@ def _plain(value: Any) -> Any:
     if value.keys() == {"kind", "backend", "version", "parameters"}:
         return value["backend"]
     return {name: _plain(entry) for name, entry in value.items()}
+
+
+def config_overrides(manifest: Manifest) -> str:
+    """Return the words of --config that set a run apart from its config file, such as `models.idea.seeds=[0]`."""
+    return " ".join(re.split(_OVERRIDE_START, manifest.origin or manifest.config or "")[1:])

@@ -21,6 +21,7 @@ WIDTH, LEFT, GAP, TITLE, LEADERS, CURVE, AXIS = 700, 56, 6, 26, 18, 110, 44
 TILE = (WIDTH - LEFT - (FRAMES - 1) * GAP) / FRAMES
 ANOMALY_SHADE, ANOMALY_INK = "#fbdcc8", "#d55e00"
 SHADES = {1: ("ground truth: abnormal", ANOMALY_SHADE), UNKNOWN_LABEL: ("not labelled", "#e8eaed")}
+Bounds = tuple[float, float, float, float]  # left, bottom, width and height, as fractions of the figure
 
 
 @dataclass(frozen=True)
@@ -73,15 +74,15 @@ def draw_strips(figure: "Figure", strips: dict[str, Strip], limits: tuple[float,
     top = total = sum(strip.height for strip in strips.values())
     legend: dict[str, Any] = {}
 
-    def add_axes(left: float, top: float, width: float, height: float) -> Any:
-        return figure.add_axes((left / WIDTH, (top - height) / total, width / WIDTH, height / total))
+    def bounds(left: float, top: float, width: float, height: float) -> Bounds:
+        return left / WIDTH, (top - height) / total, width / WIDTH, height / total
 
     for title, strip in strips.items():
         figure.text(LEFT / WIDTH, (top - TITLE + GAP) / total, title, size=9, verticalalignment="bottom")
-        curve = add_axes(LEFT, top - TITLE - strip.image_height - LEADERS, WIDTH - LEFT, CURVE)
+        curve = figure.add_axes(bounds(LEFT, top - TITLE - strip.image_height - LEADERS, WIDTH - LEFT, CURVE))
         legend |= _draw_curve(curve, strip, limits, scorer)
         for column, frame in enumerate(strip.images):
-            tile = add_axes(LEFT + column * (TILE + GAP), top - TITLE, TILE, strip.image_height)
+            tile = bounds(LEFT + column * (TILE + GAP), top - TITLE, TILE, strip.image_height)
             _draw_frame(tile, curve, strip, frame)
         top -= strip.height
     figure.legend(legend.values(), legend, loc="upper left", bbox_to_anchor=(LEFT / WIDTH, 0), ncols=3, borderaxespad=0)
@@ -101,7 +102,7 @@ def _draw_curve(axes: Any, strip: Strip, limits: tuple[float, float], scorer: st
     return legend
 
 
-def _draw_frame(tile: Any, curve: Any, strip: Strip, frame: int) -> None:
+def _draw_frame(tile: Bounds, curve: Any, strip: Strip, frame: int) -> None:
     """Show a frame, outlined if it is abnormal, with a line to its point on the curve."""
     from matplotlib.patches import ConnectionPatch
 
@@ -111,11 +112,25 @@ def _draw_frame(tile: Any, curve: Any, strip: Strip, frame: int) -> None:
         strip.numbers[frame],
         strip.scores[frame],
     )
-    tile.imshow(strip.images[frame], interpolation="none")  # embeds the pixels, instead of resampling them
-    tile.set(xticks=[], yticks=[])
-    for spine in tile.spines.values():
-        spine.set(visible=True, color=colour, linewidth=2 if abnormal else 0.5)
+    foot = _add_image(curve, strip.images[frame], tile, colour, 2 if abnormal else 0.5)
     line: dict[str, Any] = {"color": colour, "linewidth": 0.6, "clip_on": False}
     top = curve.get_ylim()[1]
     curve.plot([number, number], [score, top], marker="o", markersize=3.5, markevery=[0], **line)
-    tile.figure.add_artist(ConnectionPatch((0.5, 0), (number, top), tile.transAxes, curve.transData, **line))
+    curve.figure.add_artist(ConnectionPatch(foot, (number, top), curve.figure.transFigure, curve.transData, **line))
+
+
+def _add_image(axes: Any, pixels: np.ndarray, tile: Bounds, colour: str, outline: float) -> tuple[float, float]:
+    """Centre an image in a tile, and return the middle of its lower edge. Axes of its own would be slow."""
+    from matplotlib.image import AxesImage
+    from matplotlib.patches import Rectangle
+    from matplotlib.transforms import Bbox
+
+    figure, space = axes.figure, Bbox.from_bounds(*tile)
+    figure.suppressComposite = True  # with `interpolation="none"`, embeds the pixels instead of resampling them
+    figure_aspect = figure.bbox.height / figure.bbox.width
+    box = space.shrunk_to_aspect(pixels.shape[0] / pixels.shape[1], space, figure_aspect).anchored("C", space)
+    image = AxesImage(axes, extent=(box.x0, box.x1, box.y0, box.y1), interpolation="none", clip_on=False)
+    image.set(data=pixels, transform=figure.transFigure)
+    figure.add_artist(image)
+    figure.add_artist(Rectangle((box.x0, box.y0), box.width, box.height, fill=False, color=colour, linewidth=outline))
+    return (box.x0 + box.x1) / 2, box.y0

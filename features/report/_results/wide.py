@@ -6,7 +6,15 @@ from string import ascii_lowercase
 from features.evaluate._caveats import saw_test_labels
 from features.report._results.latex import escape, format_line, format_value, varied_features
 from features.report._results.networks import describe_differences
-from features.report._results.rows import FRAME_METRICS, Group, Row, group_of, shown_spread
+from features.report._results.rows import (
+    FRAME_METRICS,
+    Group,
+    Row,
+    distinct_rows,
+    group_of,
+    override_note,
+    shown_spread,
+)
 from features.report.columns import MetricColumn
 
 Column = Group
@@ -64,12 +72,11 @@ def format_wide(rows: Sequence[Row], metrics: Mapping[Column, MetricColumn]) -> 
 def _model_cells(rows: Sequence[Row]) -> dict[str, Cells]:
     """Return row name -> column -> result. If a label stands for several models, each is followed by its configs."""
     by_label: dict[str, dict[Column, list[Row]]] = {}
-    for row in (row for row in rows if row["role"] == "model"):
-        column = by_label.setdefault(row["model"], {}).setdefault(group_of(row), [])
-        # Two configs may share a model. Their baselines, and so its lead, may differ.
-        shown = ("recipe", "options", "feature_options", "seeds", "caveat", "videos", *FRAME_METRICS)
-        if not any(all(row.get(name) == other.get(name) for name in shown) for other in column):
-            column.append(row)
+    # Two configs may share a model. Their baselines, and so its lead, may differ.
+    shown = ("model", "recipe", "options", "feature_options", "seeds", "caveat", "videos", *FRAME_METRICS)
+    models = (row for row in rows if row["role"] == "model")
+    for row in distinct_rows(models, lambda row: (group_of(row), *map(row.get, shown))):
+        by_label.setdefault(row["model"], {}).setdefault(group_of(row), []).append(row)
     table: dict[str, Cells] = {}
     for label, columns in by_label.items():
         lines = _align(columns)
@@ -127,7 +134,7 @@ def _notes(row: Row, key: str, line: Cells) -> list[str]:
     seeds = f"mean ± standard deviation of {row['seeds']} seeds" if varies else "one trained model"
     return [
         seeds if row["role"] == "model" else row["model"],
-        *filter(None, [varied_features(row), *row["caveat"].split("; ")]),
+        *filter(None, [override_note(row), varied_features(row), *row["caveat"].split("; ")]),
         *describe_differences(row.get("networks") or {}, [each.get("networks") or {} for each in line.values()]),
     ]
 
