@@ -18,8 +18,8 @@ from functools import cache
 from importlib.machinery import EXTENSION_SUFFIXES, FrozenImporter, PathFinder
 from pathlib import Path
 
+from features._user_code.import_path import inherited_path, job_scripts_last
 from features.errors import ConfigError
-from features.installation import workflow_folder
 
 Import = ast.Import | ast.ImportFrom
 # Libraries even if they are built from source. A process cannot import them twice.
@@ -150,7 +150,7 @@ class Program:
             parent, _, last = name.rpartition(".")
             if parent:
                 package = self._locate(parent)
-                location = _search(last, package.folders) if package else None
+                location = _search(last, job_scripts_last(package.folders)) if package else None
             else:
                 location = None if name == "features" else self._locate_top(name)
             if location is None:
@@ -181,12 +181,6 @@ def locate_entry(file: Path) -> tuple[str, Path, list[Path]]:
     # In a package, a module named like the package must not hide it.
     hides = root != file.parent and _search(parts[0], [file.parent])
     return ".".join(parts), file, list(dict.fromkeys([root, file.parent] if hides else [file.parent, root]))
-
-
-def inherited_path() -> list[str]:
-    """Return this process's import path without the folder of the job scripts, whose names are also common ones."""
-    scripts = os.path.realpath(workflow_folder() / "scripts")
-    return [each for each in sys.path if os.path.realpath(each) != scripts]
 
 
 def is_main_block(node: ast.If) -> bool:

@@ -1,5 +1,6 @@
 """The standard streams of the user's code in a job: its output goes to the job's log, and it cannot wait for input."""
 
+import gc
 import io
 import logging
 import os
@@ -37,6 +38,23 @@ def output_to(file: Path, write_line: Callable[[str], None]) -> Iterator[None]:
         yield
     finally:
         _logs.pop()
+
+
+def job_log_file() -> Path | None:
+    """Return the log of the current job; None outside a job."""
+    return _logs[-1].file if _logs else None
+
+
+def write_to_job_log(line: str) -> None:
+    """Log a line that the user's code has printed in another process."""
+    _logs[-1].write_line(line)
+
+
+def flush_open_files() -> None:
+    """Write the buffers of Python's files. Those in the user's variables are in cycles, which no exit collects."""
+    for file in (each for each in gc.get_objects() if issubclass(type(each), io.IOBase)):
+        with suppress(OSError, ValueError):  # it is closed
+            file.flush()
 
 
 @contextmanager

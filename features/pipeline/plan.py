@@ -20,6 +20,7 @@ from typing import Any
 
 import numpy as np
 
+from features._user_code.import_path import inherited_path
 from features.cluster.resources import MAX_BATCH_CORES
 from features.config.schema import Config, read_config
 from features.config.stages import Stages
@@ -104,6 +105,8 @@ class Plan:
     _labeler: Mapping[str, Any] | None = field(default=None, repr=False, kw_only=True)
     # The dataset's serialised `ConfigFacts`. Plans of earlier releases have none.
     _config_facts: Mapping[str, Any] | None = field(default=None, repr=False, kw_only=True)
+    # Where planning looked for the user's modules. Plans of earlier releases have none.
+    _import_path: Sequence[str] | None = field(default_factory=inherited_path, repr=False, kw_only=True)
 
     def device(self, rule: str) -> str:
         """Return the device of a rule's jobs."""
@@ -280,6 +283,7 @@ def load_plan(folder: Path) -> Plan:
         origin=header.get("origin", ""),
         _labeler=header.get("labeler"),
         _config_facts=header.get("config_facts"),
+        _import_path=header.get("import_path"),
     )
 
 
@@ -305,6 +309,7 @@ def _serialise_header(plan: Plan) -> dict[str, Any]:
         "origin": plan.origin,
         "labeler": plan._labeler,
         "config_facts": plan._config_facts,
+        "import_path": plan._import_path,
     }
 
 

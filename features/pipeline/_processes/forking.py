@@ -1,12 +1,9 @@
 """Running a job in a forked process, which saves importing the package again."""
 
 import ctypes
-import gc
-import io
 import sys
 import traceback
 from collections.abc import Callable
-from contextlib import suppress
 
 # What the process of every model in a shared job would import on first use.
 MODEL_IMPORTS = (
@@ -33,10 +30,3 @@ def run_and_exit(work: Callable[[], None]) -> None:
 def flush_streams() -> None:
     for stream in (sys.stdout, sys.stderr):
         stream.flush()
-
-
-def flush_open_files() -> None:
-    """Write the buffers of Python's files. Those in the user's variables are in cycles, which no exit collects."""
-    for file in (each for each in gc.get_objects() if issubclass(type(each), io.IOBase)):
-        with suppress(OSError, ValueError):  # it is closed
-            file.flush()
