@@ -2,8 +2,8 @@
 
 import ast
 import inspect
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from contextvars import ContextVar
 from typing import Any, ClassVar, Self
 
@@ -11,6 +11,7 @@ import numpy as np
 
 from features._user_code.declarations import parameters_of
 from features._user_code.function_objects import function_digest, registered_function
+from features._user_code.process import ScriptEnvironment
 from features._user_code.references import IN_MEMORY, split_reference
 from features.errors import ConfigError, UserCodeError
 from features.extract._user_code import (
@@ -171,6 +172,11 @@ def _is_text(result: Any) -> bool:
 def own_functions(recipe: FeatureRecipe) -> list[UserFunctionRecipe]:
     """Return the user's functions that a feature's jobs call."""
     return [each for each in (recipe, *recipe.backends) if isinstance(each, UserFunctionRecipe)]
+
+
+def own_environment(recipe: FeatureRecipe) -> Callable[[], AbstractContextManager[None]]:
+    """Return a context that keeps the variables that a feature's functions set from others in the same process."""
+    return ScriptEnvironment().active if own_functions(recipe) else nullcontext
 
 
 def as_float32(values: np.ndarray) -> np.ndarray:

@@ -14,6 +14,7 @@ from features.config.stages import Stages
 from features.datasets.base import Video
 from features.errors import ConfigError
 from features.evaluate.scores import Scores, SpeedMeasures
+from features.extract._user_function import own_environment
 from features.extract.feature import Machine, VideoInput
 from features.extract.frames.stored import StoredFrames
 from features.extract.runtime._own_code import plugins_on
@@ -67,7 +68,7 @@ class CachedModel:
     """A trained model whose arrays are cached in memory on first read."""
 
     def __init__(self, model: Artifact) -> None:
-        self.meta, self.names = model.meta, model.names
+        self.key, self.meta, self.names = model.key, model.meta, model.names
         self._model, self._arrays = model, dict[str, np.ndarray]()
 
     def __getitem__(self, name: str) -> np.ndarray:
@@ -93,6 +94,7 @@ class LiveScorer:
         self.shortest = 2 * stage.recipe.window / stages.sampling.fps if stages.sampling.fps else 0.0
         self.label, self._features = stage.label, stages.below(stage)
         self._settings = partial(plugins_on, machine.device, stage.recipe, *self._features.values())
+        self._environments = {kind: own_environment(recipe) for kind, recipe in self._features.items()}
         with self._settings():
             self._extractors = {kind: recipe.load(machine) for kind, recipe in self._features.items()}
             self.model = stage.recipe.load(machine)
@@ -152,7 +154,10 @@ class LiveScorer:
             frames = upstream.get("frames")
             video = ChunkInput(Video("live", Path(), "test"), index, Sampling(), read, frames, pictures=piece.pictures)
             inputs = {"source": index.digest, **{name: artifact.key for name, artifact in read.items()}}
-            with store.create(kind, _placeholder_key(0), recipe=recipe, inputs=inputs) as out:
+            with (
+                self._environments[kind](),
+                store.create(kind, _placeholder_key(0), recipe=recipe, inputs=inputs) as out,
+            ):
                 self._extractors[kind].extract(video, out, _silent)
             upstream[kind] = store.open(kind, _placeholder_key(0))
 

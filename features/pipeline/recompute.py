@@ -11,6 +11,7 @@ from features.config.stages import Stages
 from features.datasets.base import Video
 from features.datasets.precomputed.boxes import video_input_digests
 from features.errors import NotStored, SourceError
+from features.extract._user_function import own_environment
 from features.pipeline.run_loader import open_run
 from features.pipeline.sources import cached_index, file_digests
 from features.pipeline.steps.extract_video import Extraction
@@ -66,7 +67,9 @@ def _recompute_one(config: Config, stages: Stages, name: str, video: Video, scra
     if index is None or not all(files.values()):
         raise SourceError(f"{video.id} changed while its artifacts were compared; run the command again")
     key = stages.keys(index.digest, files, index.rate, bool(index.gaps), video.id)[name]
-    extraction.write(video, index, scratch)
+    environment = own_environment(extraction.recipe)
+    with environment():
+        extraction.write(video, index, scratch)
     with extraction.store.open(kind, key) as stored, scratch.open(kind, key) as fresh:
         return RecomputeDifference(
             kind, video.id, key, {name: max_abs_difference(stored[name], fresh[name]) for name in stored.names}
