@@ -3,6 +3,7 @@
 This module, `features.torch`, `features.errors` and `features.plugin` are the public API.
 """
 
+import os as _os
 from typing import TYPE_CHECKING, Any
 
 from features._compat import install
@@ -34,6 +35,10 @@ _LAZY_EXPORTS = {
 
 install()
 _torchvision_hook.install()
+if "MPLBACKEND" in _os.environ:  # here, because every command and every job passes
+    from features.utils._environment import drop_missing_backend as _drop_missing_backend
+
+    _drop_missing_backend()
 
 
 def _load_export(name: str) -> Any:

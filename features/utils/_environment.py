@@ -1,13 +1,24 @@
-"""Settings for a process without a user name or a writable home, as under `docker run --user`."""
+"""Repairs of an inherited environment: no user name or writable home, as in a container, or a notebook's backend."""
 
 import getpass
 import os
 import pwd
 import tempfile
+from importlib.util import find_spec
 from pathlib import Path
 
 # Variable -> the subfolder of the user's cache that holds downloaded models.
 MODEL_CACHES = {"HF_HOME": "huggingface", "TORCH_HOME": "torch"}
+# The short names of notebooks' plotting backends -> the package that has each.
+NOTEBOOK_BACKENDS = {"inline": "matplotlib_inline", "widget": "ipympl", "ipympl": "ipympl"}
+
+
+def drop_missing_backend() -> None:
+    """Unset MPLBACKEND if its package is missing, or Matplotlib fails. A command in a notebook's cell inherits it."""
+    backend = os.environ.get("MPLBACKEND", "")
+    package = backend.partition("module://")[2].partition(".")[0] or NOTEBOOK_BACKENDS.get(backend)
+    if package and not find_spec(package):
+        del os.environ["MPLBACKEND"]
 
 
 def ensure_user_name() -> None:
