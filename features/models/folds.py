@@ -5,16 +5,20 @@
 The labelled test videos are split into folds. Each fold is scored by a model that was not trained on it.
 """
 
-from collections.abc import Sequence
+import logging
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from functools import cached_property, partial
 from pathlib import Path
 from typing import Annotated, Any, ClassVar, Literal
 
 from pydantic import Field, SerializeAsAny
 
+from features._user_code.references import is_reference
 from features.errors import ConfigError, DatasetError
 from features.extract.feature import Machine
 from features.extract.parameters import validate_options
+from features.models._isolation.parent import NotPortable, Work, run_isolated
 from features.models._progress import training_part
 from features.models.base import Features, Model, ModelRecipe, ProgressCallback, Supervision, Workload
 from features.models.scores import ConcatScoresWriter
@@ -24,6 +28,7 @@ from features.store.artifact import Artifact, ArtifactWriter
 from features.store.lazy import LazyArray
 from features.utils.formatting import format_count
 
+_LOGGER = logging.getLogger(__name__)
 SAME_VIDEOS = "same-videos"
 
 
@@ -40,6 +45,8 @@ class FoldsRecipe(ModelRecipe):
 
     model: SerializeAsAny[ModelRecipe]
     folds: Annotated[int, Field(ge=2, le=1000)] | Literal["same-videos"]
+    # Not an option. It keeps a model whose folds had a process each apart from one of an earlier release.
+    isolated: bool = Field(False, exclude_if=lambda isolated: not isolated)
 
     @classmethod
     def around(cls, model: ModelRecipe, folds: Any) -> "FoldsRecipe":
@@ -49,7 +56,8 @@ class FoldsRecipe(ModelRecipe):
         """
         if not model.taught:
             raise ConfigError(f"model {model.backend!r} does not use labels, so it needs no folds; remove 'folds'")
-        return validate_options(cls, f"model {model.backend}", {"model": model, "folds": folds})
+        values = {"model": model, "folds": folds, "isolated": _needs_isolation(model, folds)}
+        return validate_options(cls, f"model {model.backend}", values)
 
     @property
     def _unwrapped(self) -> ModelRecipe:
@@ -60,7 +68,7 @@ class FoldsRecipe(ModelRecipe):
         return self.folds if isinstance(self.folds, int) else 0
 
     def _for_training(self) -> ModelRecipe:
-        return type(self)(model=self.model._for_training(), folds=self.folds)
+        return type(self)(model=self.model._for_training(), folds=self.folds, isolated=self.isolated)
 
     @property
     def _validation(self) -> Literal["", "optional", "required"]:
@@ -146,7 +154,13 @@ class CrossValidation(Model[FoldsRecipe]):
 
     def __init__(self, recipe: FoldsRecipe, machine: Machine) -> None:
         super().__init__(recipe, machine)
-        self.model = recipe.model.load(machine)
+        self._machine = machine
+
+    @cached_property
+    def model(self) -> Model[Any]:
+        """The wrapped model in this process."""
+        model: Model[Any] = self.recipe.model.load(self._machine)
+        return model
 
     def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: ProgressCallback) -> None:
         """Train one model per fold. Their arrays are named `fold-0.<name>` and so on."""
@@ -159,7 +173,7 @@ class CrossValidation(Model[FoldsRecipe]):
             folder = resume / f"fold-{number}"
             folder.mkdir(exist_ok=True)
             with training_part(number, 1, len(folds)):
-                self.model.train(train_videos, writer, folder, progress)
+                self._run_fold(partial(_train_fold, train_videos, folder), writer, progress)
             statistics.append(writer.facts)
         out.note(folds=folds, facts=statistics)
 
@@ -172,11 +186,41 @@ class CrossValidation(Model[FoldsRecipe]):
         joined = ConcatScoresWriter(out)
         for number, fold_statistics in enumerate(statistics["facts"]):
             held_out = [video for video in videos if fold_of.get(video.source, 0) == number]
-            if held_out:
-                self.model.score(
-                    _FoldArtifact(model, _fold_prefix(number), fold_statistics), held_out, joined, progress
-                )
+            work = partial(_score_fold, _FoldArtifact(model, _fold_prefix(number), fold_statistics), held_out)
+            if number == 0 and len(held_out) == len(videos):  # as for a live stream. No other fold gets this process
+                work(self.model, joined, progress)
+            elif held_out:
+                self._run_fold(work, joined, progress)
         joined.close()
+
+    def _run_fold(self, work: Work, out: Any, progress: ProgressCallback) -> None:
+        recipe = self.recipe.model
+        if not _needs_isolation(recipe, self.recipe.folds):
+            return work(self.model, out, progress)
+        try:
+            return run_isolated(recipe, self._machine, work, out, progress)
+        except NotPortable as error:
+            message = "%s: the folds share one process (%s), so the model must keep no state outside its instance"
+            _LOGGER.warning(message, recipe.backend, error)
+        return work(recipe.load(self._machine), out, progress)
+
+
+def _needs_isolation(model: ModelRecipe, folds: int | str) -> bool:
+    """Return whether there are several folds of the user's class or of a plug-in."""
+    is_built_in = type(model).__module__.startswith("features.") and not is_reference(model.backend)
+    return folds != SAME_VIDEOS and not is_built_in
+
+
+def _train_fold(
+    videos: Sequence[Features], resume: Path, model: Model[Any], out: Any, progress: ProgressCallback
+) -> None:
+    model.train(videos, out, resume, progress)
+
+
+def _score_fold(
+    trained: Any, videos: Sequence[Features], model: Model[Any], out: Any, progress: ProgressCallback
+) -> None:
+    model.score(trained, videos, out, progress)
 
 
 def split_into_folds(sources: Sequence[str], folds: int | str) -> list[list[str]]:
@@ -215,6 +259,10 @@ class _FoldWriter:
     def note(self, **facts: Any) -> None:
         """Collect the statistics of this fold's model."""
         self.facts |= facts
+
+    def credit(self, meta: Mapping[str, Any]) -> None:
+        """Record the software and the code that trained this fold."""
+        self._out.credit(meta)
 
 
 class _FoldArtifact:

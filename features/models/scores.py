@@ -219,6 +219,10 @@ class ConcatScoresWriter:
         self._sources += sources
         self._remarks += [remark for remark in remarks if remark not in self._remarks]
 
+    def credit(self, meta: Mapping[str, Any]) -> None:
+        """Record the software and the code that a model ran, as `ArtifactWriter.credit` does."""
+        self._out.credit(meta)
+
     def close(self, *remarks: str) -> None:
         """Record the sources of all models, and `remarks` followed by the models' own remarks."""
         if self._empty_frames:

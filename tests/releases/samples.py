@@ -35,7 +35,7 @@ def install_sample(sample: Path, folder: Path) -> Path:
     """Copy a sample into a folder and rewrite its paths as if it had been created there."""
     shutil.copytree(sample, folder, dirs_exist_ok=True)
     roots = sorted((folder / "store" / "roots").glob("*.json"))
-    former = json.loads(roots[0].read_bytes())
+    former = json.loads(next(file for file in roots if ".reader-" not in file.name).read_bytes())
     moved = {former["path"]: str(folder), former["project"]: project_id(folder)}
     for file in [*roots, *folder.glob("work/*/config.yaml")]:
         text = file.read_text(encoding="utf-8")

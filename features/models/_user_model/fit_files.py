@@ -100,6 +100,7 @@ class FitFiles:
         self._writes = may_write(self._training)
         self._named = {os.path.abspath(file): file.is_absolute() for file in code.named_files(self._training)}
         self._opened: set[str] = set()
+        self._inherited: set[str] = set()  # files that were there before this training, and that it has read
         self._inputs, self._process, self._has_warned = 0, os.getpid(), False
 
     def changed(self, role: str) -> list[str]:
@@ -157,6 +158,8 @@ class FitFiles:
     def _note_input(self, path: str, absolute: bool) -> None:
         if self._watch.is_data(path):
             self._inputs += 1
+            if self._resumed == math.inf and not self._is_new(path):
+                self._inherited.add(path)
             unclear = self._writes and (path.endswith(WEIGHTS_SUFFIXES) or self._is_new(path))
             entry = Entry("unclear" if unclear else "input", self._watch.name(path, absolute))
             if not (known := self._entries.get(path)) or known[:2] != entry[:2] or not known.matches(path):
@@ -185,10 +188,21 @@ class FitFiles:
         inputs = {each.name: each.digest for each in islice(hashed, MAX_RECORDED)}
         written = {path: each.name for path, each in reversed(self._entries.items()) if each.role == "output"}
         written = {path: self._watch.name(path, absolute=False) for path in self._unseen_outputs()} | written
+        self._warn_if_continued(sorted(self._inherited & written.keys()))
         existing = islice(filter(os.path.isfile, written), MAX_RECORDED)
         outputs = {written[path]: content_digest(Path(path)) for path in existing}
         store = {OPENED_STORE: any(each.role == "store" for each in entries)}
         return self._code.opened_files(written.values(), inputs) | store | ({OUTPUTS: outputs} if outputs else {})
+
+    def _warn_if_continued(self, paths: list[str]) -> None:
+        """Warn of files that pass from one training to the next, as when a repository resumes from its `last.pt`."""
+        if paths:
+            LOGGER.warning(
+                "%s: fit read %s and then overwrote it, so it may continue another fold or seed; save only into the "
+                "folder of its parameter 'checkpoints'",
+                self._code.where,
+                os.path.relpath(paths[0]),
+            )
 
     def _unseen_outputs(self) -> Iterator[str]:
         """Yield the files that have changed during this attempt, in the folders where a library may have saved them."""

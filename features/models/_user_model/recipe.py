@@ -88,6 +88,9 @@ class UserClassRecipe(UserCodeRecipe, ModelRecipe):
             return cls if version == cls.version else None
         return type(cls.__name__, (cls,), {"__module__": cls.__module__, "version": 1})
 
+    def __reduce__(self) -> Any:
+        return _empty_recipe, (self.reference, self.version), self.__getstate__()
+
     @property
     def reads(self) -> tuple[str, ...]:
         """The features that the class lists in `reads`."""
@@ -102,6 +105,13 @@ class UserClassRecipe(UserCodeRecipe, ModelRecipe):
     def taught(self) -> Supervision:
         """The labels that the class requests with `supervision`."""
         return self.supervision
+
+
+def _empty_recipe(reference: str, version: int) -> UserClassRecipe:
+    """Create a recipe for unpickling. Its class is made at run time, so pickle cannot find it by name."""
+    cls = UserClassRecipe.for_reference(reference).of_version(version)
+    assert cls
+    return cls.__new__(cls)
 
 
 def fit_code(source: Source, reference: str) -> dict[str, str]:

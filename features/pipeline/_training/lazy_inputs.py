@@ -1,5 +1,7 @@
 """A model's inputs, which are opened on first use and can be passed to a data loader's workers."""
 
+import pickle
+import zlib
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import chdir
 from dataclasses import dataclass, field, replace
@@ -40,7 +42,13 @@ class Lazy:
 
     def __reduce__(self) -> Any:
         result = self()
-        return (partial, (iter, list(result))) if isinstance(result, Iterator) else (partial, (np.array, result))
+        if isinstance(result, Iterator):  # a dataset's masks fit in memory only if they are compressed
+            return partial, (_decompress, [zlib.compress(pickle.dumps(each), 1) for each in result])
+        return partial, (np.array, result)
+
+
+def _decompress(items: list[bytes]) -> Iterator[Any]:
+    return (pickle.loads(zlib.decompress(each)) for each in items)  # noqa: S301 - the job itself wrote them
 
 
 def portable(truth: FrameTruth) -> FrameTruth:

@@ -1,0 +1,26 @@
+"""A release's fold models open. Those of the user's class train again, since their folds shared one process."""
+
+import numpy as np
+import pytest
+
+import features as package
+from tests.releases.keep import FOLDED_CONFIG
+from tests.releases.samples import install_sample, release_samples
+from tests.support.lab import Lab, computed
+
+
+def own_scores():
+    with package.open("store").read_named("videos/own", "scores") as artifact:
+        return artifact["scores"][:]
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("sample", release_samples("folded"))
+def test_only_the_own_model_with_folds_trains_again(sample, tmp_path, monkeypatch):
+    monkeypatch.chdir(install_sample(sample, tmp_path))
+    recorded = own_scores()
+    done = computed(Lab(tmp_path).run(**FOLDED_CONFIG))
+    assert done["train"] == done["score"] == ["own"] and "clips" not in done
+    np.testing.assert_array_equal(own_scores(), recorded)
+    labels = package.open("store").dataset("videos")["test/run"].labels
+    assert np.flatnonzero(labels).tolist() == [*range(5, 10), *range(25, 30)]
