@@ -7,6 +7,8 @@ import pickle
 import re
 import sys
 from collections.abc import Collection, Iterator, Mapping
+from contextlib import suppress
+from functools import cache
 from pathlib import PurePath
 from types import FunctionType, MethodType, ModuleType
 from typing import Any
@@ -42,7 +44,8 @@ _ENCODING_ERRORS = (_Unsupported, ValueError, TypeError, RuntimeError)
 class Difference:
     """What must change in the graph `fresh` to make it equal `fitted`. Each comes from its own import of `own` modules.
 
-    changes  [operation, place, value] for each change, as JSON. The operation `lose` marks what cannot be stored
+    changes  [operation, place, value] for each change, as JSON. The operation `lose` marks a value that cannot be
+             stored, and `{"lost": ...}` such a part of a value
     blobs    the data of the arrays, as uint8
     opaque   the places of objects that may differ inside, where no change reaches, such as a cache or a search index
     lost     describes each part that `encode_partly` has left out
@@ -61,10 +64,11 @@ class Difference:
         self.blobs: list[np.ndarray] = []
         self.opaque: list[Place] = []
         self.lost: list[str] = []
-        self._skipped, self._partly = skipped, False
+        self._skipped, self._in_state = skipped, False
         self._own, self._device = own, device
         self._places: dict[int, Place] = {}  # of the objects that both graphs have
         self._paired: set[int] = set()
+        self._storages: dict[int, int] = {}  # address of a new tensor's memory -> that of the fitted one
         self._numbers: dict[int, int] = {}  # of the objects that are stored
         self._alive: list[Any] = []  # so that no ID is used twice
         pending = list(self._compare(fitted, fresh, ()))
@@ -72,17 +76,17 @@ class Difference:
 
     def encode_partly(self, value: Any) -> Any:
         """Encode a value that shares nothing with the graphs. A part that cannot be stored is marked as lost."""
-        self._places, self._numbers, self._partly = {}, {}, True
+        self._places, self._numbers, self._in_state = {}, {}, True
         return self._encode_entry(value)
 
     def _encode_entry(self, value: Any) -> Any:
-        if not self._partly:
-            return self._encode(value)
         numbers, blobs = len(self._numbers), len(self.blobs)
         try:
             return self._encode(value)
         except _ENCODING_ERRORS:
             self._undo(numbers, blobs)
+            if not self._in_state:
+                return {"lost": f"a {type(value).__name__}"}
             self.lost.append(f"the text {value!r:.60}" if isinstance(value, str) else f"a {type(value).__name__}")
             return {"lost": self.lost[-1]}
 
@@ -99,7 +103,9 @@ class Difference:
         alike = type_name(fitted) == type_name(fresh) and id(fitted) not in self._places
         if isinstance(fitted, type | FunctionType):
             alike = alike and fitted.__qualname__ == fresh.__qualname__
-        if ours is None or theirs is None:
+        if alike and self._has_left_storage(fitted, fresh):
+            yield "set", place, fitted
+        elif ours is None or theirs is None:
             equal = id(fitted) not in self._places and not is_generator(fitted) and _is_equal(fitted, fresh)
             in_place = alike and mutable and id(fresh) not in self._paired and _has_same_layout(fitted, fresh)
             if in_place or (equal and not isinstance(fitted, (*SCALARS, str))):
@@ -123,8 +129,19 @@ class Difference:
         for step, value in ours.items():
             if step not in theirs:
                 yield from () if isinstance(value, ModuleType) else [("set", (*place, step), value)]
+            elif is_network(fitted) and step[1] in _hook_tables() and theirs[step]:
+                yield from () if _has_same_hooks(value, theirs[step]) else [("set", (*place, step), value)]
             elif not module or (module, step[1]) not in self._skipped:
                 yield from self._compare(value, theirs[step], (*place, step))
+
+    def _has_left_storage(self, fitted: Any, fresh: Any) -> bool:
+        """Return whether only the new tensor shares memory with another, as with `spectral_norm`. A fill hits both."""
+        if not is_tensor(fitted):
+            return False
+        with suppress(RuntimeError, ValueError):  # sparse and uninitialised tensors have no storage
+            ours, theirs = (each.untyped_storage().data_ptr() for each in (fitted, fresh))
+            return bool(theirs and self._storages.setdefault(theirs, ours) != ours)
+        return False
 
     def _pair(self, fitted: Any, fresh: Any, place: Place) -> None:
         self._places[id(fitted)] = place
@@ -217,7 +234,7 @@ class Difference:
         if isinstance(value, enum.Enum):
             return {"named": [name[0], f"{name[1]}.{value.name}"]}
         if isinstance(value, tuple) and hasattr(value, "_fields"):
-            return {"record": name, "entries": [self._encode(entry) for entry in value]}
+            return {"record": name, "entries": [self._encode_entry(entry) for entry in value]}
         try:
             reduced: list[Any] = [*value.__reduce_ex__(2), None]
         except Exception as error:
@@ -227,6 +244,23 @@ class Difference:
         if any(rest) or not ((plain and arguments == (cls,)) or (create is cls and is_constructed(name))):
             raise _Unsupported
         return {"instance": name, "arguments": self._encode(None if plain else arguments), "state": self._encode(state)}
+
+
+def has_lost_part(encoded: Any) -> bool:
+    """Return whether a part of an encoded value, or of a change, is marked as lost."""
+    if isinstance(encoded, dict):
+        return "lost" in encoded or any(map(has_lost_part, encoded.values()))
+    return isinstance(encoded, list) and any(map(has_lost_part, encoded))
+
+
+@cache
+def _hook_tables() -> set[str]:
+    """Name the attributes with a torch module's hooks. Their keys count through the process, so they are no places."""
+    return {name for name in vars(loaded_torch().nn.Module()) if "_hooks" in name}
+
+
+def _has_same_hooks(first: Mapping[int, Any], second: Mapping[int, Any]) -> bool:
+    return len(first) == len(second) and all(map(_is_equal, first.values(), second.values()))
 
 
 def _is_equal(first: Any, second: Any) -> bool:

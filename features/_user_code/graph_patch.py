@@ -3,6 +3,7 @@
 import collections
 import importlib
 import random
+import re
 from collections.abc import Mapping, Sequence
 from types import ModuleType
 from typing import Any
@@ -14,6 +15,7 @@ from features._user_code.object_graph import (
     FACTORIES,
     SCALARS,
     WORDS,
+    LostValueError,
     NotCarried,
     children,
     describe_place,
@@ -24,6 +26,9 @@ from features._user_code.object_graph import (
     set_generator_state,
 )
 
+# An attribute, or a part of a torch module, as it appears in the state of its object.
+_ATTRIBUTE = re.compile(r"\.(?:_modules|__dict__(?:\['_(?:modules|parameters|buffers)'\])?)\['(\w+)'\]")
+
 
 class Patch:
     """Applies the changes of a `Difference` to a new graph. Raises LookupError or ValueError if they do not fit."""
@@ -32,14 +37,21 @@ class Patch:
         self._blobs, self._own, self._device = blobs, own, device
         self._root: dict[str, Any] = {}
         self._objects: dict[int, Any] = {}
+        self._place: list[Sequence[Any]] = []  # of the value that is being decoded, to name a lost one
+        self._in_state = False
 
     def apply(self, root: dict[str, Any], changes: Sequence[Sequence[Any]]) -> None:
         """Change `root` in place. All places refer to the graph as it is before."""
         self._root = root
         parents = [self._at(place[:-1]) for _, place, _ in changes]
-        values = [NotCarried(value) if operation == "lose" else self._decode(value) for operation, _, value in changes]
+        values = [
+            NotCarried(value) if operation == "lose" else self._decode_part(value, *place)
+            for operation, place, value in changes
+        ]
         for (operation, place, _), parent, value in zip(changes, parents, values, strict=True):
             kind, key = place[-1]
+            if operation == "skip":  # it is decoded only because another change may share its parts
+                continue
             if operation == "fill":
                 _fill(self._part(parent, kind, key), value)
             elif not self._is_open(parent) or (kind == "." and key.startswith("__")):
@@ -49,7 +61,23 @@ class Patch:
 
     def decode(self, data: Any) -> Any:
         """Rebuild the value of `Difference.encode_partly`."""
-        return self._decode(data)
+        self._in_state = True
+        return self._decode_part(data, ("[", "state"))
+
+    def _decode_part(self, data: Any, *steps: Sequence[Any]) -> Any:
+        self._place += steps
+        value = self._decode(data)
+        del self._place[-len(steps) :]
+        return value
+
+    def _decode_items(self, entries: Sequence[Any]) -> list[Any]:
+        return [self._decode_part(entry, ("[", number)) for number, entry in enumerate(entries)]
+
+    def _lost(self, description: str) -> NotCarried:
+        place = _ATTRIBUTE.sub(r".\1", describe_place(self._place))
+        if self._in_state:
+            return NotCarried(description, in_state=True, place=place)
+        return NotCarried(f"{place}, {description}")
 
     def _is_open(self, value: Any) -> bool:
         return isinstance(value, list | dict) or children(value, self._own) is not None
@@ -71,7 +99,7 @@ class Patch:
                 raise ValueError(f"{data!r} is not plain text")
             return data
         if "lost" in data:
-            return NotCarried(data["lost"], in_state=True)
+            return self._lost(data["lost"])
         if "at" in data:
             return self._at(data["at"])
         if "same" in data:
@@ -93,7 +121,7 @@ class Patch:
         if "device" in data:
             return self._device
         if "record" in data:
-            return tuple.__new__(self._named(data["record"]), map(self._decode, data["entries"]))
+            return tuple.__new__(self._named(data["record"]), self._decode_items(data["entries"]))
         return self._named(data["named"]) if "named" in data else self._instance(data)
 
     def _from_torch(self, data: dict[str, Any]) -> Any:
@@ -120,15 +148,15 @@ class Patch:
     def _container(self, data: dict[str, Any]) -> Any:
         kind = CONTAINERS[data["container"]]
         if kind in (tuple, set, frozenset):
-            return kind(map(self._decode, data["entries"]))
+            return kind(self._decode_items(data["entries"]))
         extra = {collections.defaultdict: (FACTORIES[data["factory"]],), collections.deque: ((), data["maxlen"])}
         container = self._objects[data["number"]] = kind(*extra.get(kind, ()))
         for entry in data["entries"]:
             if isinstance(container, dict):
                 key = entry[0] if isinstance(entry[0], str) else self._decode(entry[0])
-                container[key] = self._decode(entry[1])
+                container[key] = self._decode_part(entry[1], ("[", key))
             else:
-                container.append(self._decode(entry))
+                container.append(self._decode_part(entry, ("[", len(container))))
         return container
 
     def _generator(self, data: dict[str, Any]) -> Any:
@@ -151,10 +179,13 @@ class Patch:
         constructed = is_constructed(data["instance"])
         instance = cls(*self._decode(data["arguments"]) or ()) if constructed else cls.__new__(cls)
         self._objects[data["number"]] = instance
-        if (state := self._decode(data["state"])) is None:
+        if (state := self._decode_part(data["state"], (".", "__dict__"))) is None:
             return instance
         if hasattr(cls, "__setstate__"):
-            instance.__setstate__(state)
+            try:
+                instance.__setstate__(state)
+            except LostValueError:  # it cannot do without that part, but `score` may do without it
+                return self._lost(f"a {cls.__name__}")
         else:
             for part in state if isinstance(state, tuple) else (state,):  # attributes, then slots
                 for name, value in (part or {}).items():

@@ -51,13 +51,14 @@ class LostValueError(LookupError):
 class NotCarried:
     """Takes the place of a value that cannot be stored. Any use raises, so that it is never silently replaced."""
 
-    def __init__(self, name: str, in_state: bool = False) -> None:
+    def __init__(self, name: str, in_state: bool = False, place: str = "") -> None:
         self._name = f"{name} in its state" if in_state else name
-        self._in_state = in_state
+        self._in_state, self._place = in_state, f" ({place})" if place else ""
 
     def _fail(self, *arguments: Any, **keywords: Any) -> NoReturn:
         error = LostValueError(
-            f"fit left {self._name}, which cannot be stored; return its arrays from fit, and rebuild it in score"
+            f"fit left {self._name}, which cannot be stored{self._place}; return its arrays from fit, and rebuild it "
+            "in score. For a network or a part of one, create the network in __init__, or return its state_dict"
         )
         error.in_state = self._in_state
         raise error
@@ -66,6 +67,7 @@ class NotCarried:
     __eq__ = __contains__ = __float__ = __index__ = __format__ = __enter__ = __exit__ = _fail
     __sub__ = __rsub__ = __rtruediv__ = __rmatmul__ = __array__ = _fail
     __add__ = __radd__ = __mul__ = __rmul__ = __truediv__ = __matmul__ = __setitem__ = _fail
+    __lt__ = __le__ = __gt__ = __ge__ = __neg__ = __pow__ = _fail
     __hash__ = object.__hash__
 
 

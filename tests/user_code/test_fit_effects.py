@@ -74,6 +74,13 @@ WORKING = {
     "attribute": "class Model(Base): pass",
     "network from fit": TORCH + "class Model(Trained): pass",
     "network from init": TORCH + "class Model(Trained):\n    def __init__(self): self.net = Net(3)",
+    "hooks from init": TORCH
+    + """
+class Model(Trained):
+    def __init__(self):
+        self.net = nn.utils.spectral_norm(nn.Linear(3, 3))
+        self.net.register_forward_hook(lambda module, inputs, output: 2 * output)
+""",
     "module": """
 BANK, SCALE = [], 1
 class Model(Base):

@@ -13,6 +13,7 @@ from pathlib import Path
 from features.datasets.annotations.folder_annotations import format_first_few
 from features.errors import UserCodeError
 from features.extract._user_code import UserCode
+from features.models._user_model.fit_effects import NotRestored
 from features.models._user_model.fit_files import FitFiles
 from features.utils.atomic import make_folder
 from features.utils.quoting import quote_shell
@@ -35,6 +36,16 @@ class Checkpoints:
     def finished(self) -> Path:
         """The file with the outcome of a `fit` that has ended."""
         return self.job_folder / "finished.npz"
+
+    @property
+    def provenance(self) -> Path:
+        """The file with the options, libraries and commit of that `fit`."""
+        return self.job_folder / "provenance.json"
+
+    @property
+    def kept(self) -> Path:
+        """The file that marks checkpoints as the user's to delete, since they hold more than the stored model."""
+        return self.job_folder / "kept"
 
     @property
     def history(self) -> Path:
@@ -70,6 +81,35 @@ class Checkpoints:
     def has_work(self) -> bool:
         """Return whether an earlier attempt has left anything to resume from."""
         return self.finished.exists() or any(names for _, _, names in os.walk(self.folder))
+
+    def with_folds(self) -> "list[Checkpoints]":
+        """Return these checkpoints and those of each fold in them."""
+        return [self, *(Checkpoints(fold) for fold in self.folder.glob("fold-*") if not fold.suffix)]
+
+    def delete(self) -> None:
+        """Delete both folders, unless they are `kept`."""
+        for folder in () if self.kept.exists() else (self.folder, self.job_folder):
+            shutil.rmtree(folder, ignore_errors=True)
+
+    def end_training(self) -> None:
+        """Delete what the stored model repeats. The files of `fit` stay until the model has scored."""
+        for each in self.with_folds():
+            each.finished.unlink(missing_ok=True)
+        if not any(names for folder, _, names in os.walk(self.folder) if not folder.endswith(".job")):
+            self.delete()
+
+    @contextmanager
+    def until_scored(self) -> Iterator[None]:
+        """Delete them if the block succeeds. If the model lacks a value, they stay for good: `score` may load them."""
+        try:
+            yield
+        except NotRestored as error:
+            if not self.has_work():
+                raise
+            make_folder(self.job_folder)
+            self.kept.touch()
+            raise NotRestored(f"{error}; the checkpoints stay in {os.path.relpath(self.folder)}") from error.__cause__
+        self.delete()
 
     def _last_saved(self) -> float:
         return max((file.lstat().st_mtime for file in self.folder.rglob("*")), default=math.inf)

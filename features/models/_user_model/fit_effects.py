@@ -13,12 +13,13 @@ import re
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import PurePath
 from typing import Any, Literal
 
 import numpy as np
 
-from features._user_code.graph_difference import Difference
+from features._user_code.graph_difference import Difference, has_lost_part
 from features._user_code.graph_patch import Patch
 from features._user_code.object_graph import SCALARS, describe_place, find_lost_value
 from features.errors import Newer, UserCodeError
@@ -40,6 +41,10 @@ _HIDDEN_STATE = (
     "score depends on something that fit changed, but that cannot be stored, such as a cache, a closure or an object "
     "of a library; return its arrays from fit, and load them in score"
 )
+
+
+class NotRestored(UserCodeError):
+    """`score` needs something that `fit` made, but that the stored model lacks."""
 
 
 @dataclass(frozen=True)
@@ -104,8 +109,16 @@ class FitEffects:
         """Return the changes for a `FitCheck.restore`."""
         if restore == "failed":  # any use of a suspect must raise
             return replace(self, changes=[*self.changes, *(["lose", at, describe_place(at)] for at in self.opaque)])
-        kept = {"stored": [change for change in self.changes if change[0] != "lose"], "none": []}
-        return replace(self, changes=kept.get(restore, self.changes))
+        stored = [change for change in self.changes if change[0] != "lose"]
+        if restore == "whole":
+            return replace(self, changes=[["skip", *each[1:]] if has_lost_part(each) else each for each in stored])
+        return replace(self, changes={"stored": stored, "none": []}.get(restore, self.changes))
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether nothing is known or suspected to be lost."""
+        loses = any(change[0] == "lose" for change in self.changes)
+        return not (loses or self.opaque or has_lost_part([self.changes, self.returned]))
 
     def warn_if_large(self, where: str) -> None:
         """Warn if the changes take much space, as when `fit` keeps its training data, and name the largest."""
@@ -203,13 +216,16 @@ class FitCheck:
     """Whether a restored instance scored like the fitted one.
 
     recipe   digest of the recipe whose `score` was used; "" if the check did not take place
-    restore  the changes that it needed: all, those that can be stored, or none. `failed` if nothing helped
+    restore  the changes that it needed: all, those that can be stored, those that can be stored whole, or none.
+             `failed` if nothing helped
     files    path -> digest of the files that `fit` wrote and `score` read
+    passed   whether it did. Only the training job knows this
     """
 
     recipe: str = ""
-    restore: Literal["all", "stored", "none", "failed"] = "all"
+    restore: Literal["all", "stored", "whole", "none", "failed"] = "all"
     files: Mapping[str, str] = field(default_factory=dict)
+    passed: bool = field(default=False, compare=False)
 
     def statistics(self) -> dict[str, Any]:
         """Return the statistics that record it in a model."""
@@ -226,7 +242,7 @@ class FitCheck:
         if self.recipe != recipe:
             self._warn_unchecked(instance.code, effects)
         elif self.restore == "failed":
-            raise UserCodeError(f"{_HIDDEN_STATE} ({instance.code.where})")
+            raise NotRestored(f"{_HIDDEN_STATE} ({instance.code.where})")
         effects.selected(self.restore).apply(instance)
 
     def _warn_unchecked(self, code: UserCode, effects: FitEffects) -> None:
@@ -253,15 +269,15 @@ def check_effects(
 
     A `score` that rebuilds its network from the state may need the new instance's own values.
     """
-    expected, needs_lost, tried = score(fitted), False, set[int]()
-    for restore in ("all", "stored", "none"):
-        if len((candidate := effects.selected(restore)).changes) in tried:
+    expected, needs_lost, tried = score(fitted), False, list[Any]()
+    for restore in ("all", "stored", "whole", "none"):
+        if (candidate := effects.selected(restore)).changes in tried:
             continue
-        tried.add(len(candidate.changes))
+        tried.append(candidate.changes)
         try:
             candidate.apply(instance := next(instances))
-            if _scores_alike(expected, instance, score):
-                return FitCheck(recipe, restore, instance.code.files_written_since(fitted.code))
+            if _scores_alike(expected, score(instance), partial(score, fitted)):
+                return FitCheck(recipe, restore, instance.code.files_written_since(fitted.code), passed=True)
         except UserCodeError as error:
             needs_lost |= find_lost_value(error) is not None
     return FitCheck(recipe, "all" if needs_lost else "failed")  # scoring names the value that is lost
@@ -281,14 +297,14 @@ def new_instance(fitted: Instance, create: Callable[[UserCode], Instance], warn:
         return fitted.unconstructed()
 
 
-def _scores_alike(expected: np.ndarray, instance: Instance, score: Callable[[Instance], np.ndarray]) -> bool:
-    """Return whether an instance gives these scores, apart from rounding and its own randomness."""
-    actual, finite = score(instance), np.isfinite(expected)
+def _scores_alike(expected: np.ndarray, actual: np.ndarray, repeat: Callable[[], np.ndarray]) -> bool:
+    """Return whether scores agree, apart from rounding and the randomness that `repeat` shows in the expected ones."""
+    finite = np.isfinite(expected)
     if actual.shape != expected.shape or (np.isfinite(actual) != finite).any():
         return False
     values = expected[finite].astype(np.float64)
     error = np.abs(actual[finite] - values).max(initial=0)
     if error == 0 or error <= 1e-4 * np.ptp(values):
         return True
-    noise = np.abs(score(instance)[finite].astype(np.float64) - actual[finite]).max()
+    noise = np.abs(repeat()[finite] - values).max()
     return bool(error <= 10 * noise)

@@ -2,9 +2,10 @@
 
 import copy
 import inspect
+import json
 import logging
 from collections.abc import Callable, Sequence
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 from dataclasses import replace
 from functools import partial
 from itertools import chain, count
@@ -15,6 +16,7 @@ import numpy as np
 
 from features._user_code.object_graph import find_lost_value, is_tensor
 from features._user_code.opened_files import OPENED_STORE
+from features._user_code.provenance import code_metadata
 from features._user_code.training_code import score_disabled
 from features.datasets._splits import VALIDATION
 from features.errors import UserCodeError
@@ -26,18 +28,21 @@ from features.models._user_model.fit_effects import (
     FitCheck,
     FitEffects,
     Instance,
+    NotRestored,
     check_effects,
     find_effects,
     new_instance,
 )
 from features.models._user_model.fit_files import OUTPUTS, FitFiles, require_outputs
 from features.models._user_model.fit_state import RETURNED, TENSORS, FitOutcome, join_state, split_state
+from features.models._user_model.lost_networks import save_networks
 from features.models._user_model.object_scores import probe_video
 from features.models._user_model.recipe import UserClassRecipe, as_names
 from features.models._user_model.scores import UserScores, UserScoresWriter, read_result, scored_values
 from features.models.bags import sort_by_digest
 from features.models.base import Features, Model, ProgressCallback
 from features.store.artifact import Artifact, ArtifactWriter
+from features.store.store import software_versions
 
 LOGGER = logging.getLogger(__name__)
 
@@ -65,16 +70,29 @@ class UserClassModel(Model[UserClassRecipe]):
         files, finished = checkpoints.prepare(self._code), checkpoints.finished
         if outcome := FitOutcome.load(finished):
             progress("an earlier attempt has finished fit; storing its result")
+            out.credit(self._earlier_provenance(checkpoints))
             return self._store(outcome, out)
         inputs = [self._guarded(each) for each in sort_by_digest(videos)]
         with checkpoints.named_in_errors():
             outcome, run_check = self._fit(inputs, checkpoints, files, progress)
+        with suppress(OSError):  # without it, the model can still be stored
+            checkpoints.provenance.write_text(json.dumps(self._provenance()), encoding="ascii")
         outcome.save(finished)  # `score` may crash the process
         check = run_check()
         outcome = replace(outcome, statistics={**outcome.statistics, **check.statistics()})
         if check != FitCheck(self.recipe.digest):  # without this record, the next attempt would restore it otherwise
             outcome.save(finished)
         return self._store(outcome, out)
+
+    def _provenance(self) -> dict[str, Any]:
+        return {"software": software_versions(), "seconds": 0, **code_metadata(self.recipe)}
+
+    def _earlier_provenance(self, checkpoints: Checkpoints) -> dict[str, Any]:
+        """Return the options, libraries and commit of the attempt that trained; today's if it has left no record."""
+        with suppress(OSError, ValueError):
+            return dict(json.loads(checkpoints.provenance.read_bytes()))
+        with self._code.running():
+            return self._provenance()
 
     def _store(self, outcome: FitOutcome, out: ArtifactWriter) -> None:
         if outcome.statistics.get(OPENED_STORE):  # perhaps only in an earlier attempt
@@ -108,7 +126,14 @@ class UserClassModel(Model[UserClassRecipe]):
         }
         statistics |= {name: value for name, value in facts.items() if value}
         outcome = FitOutcome(arrays, effects, statistics)
-        return outcome, partial(self._check, fitted, fresh, rest, outcome, videos)
+
+        def run_check() -> FitCheck:
+            check = self._check(fitted, fresh, rest, outcome, videos)
+            if not check.passed and not effects.is_complete:
+                save_networks(fitted, rest, checkpoints.folder)
+            return check
+
+        return outcome, run_check
 
     def _check(
         self, fitted: Instance, fresh: Instance, rest: Any, outcome: FitOutcome, videos: Sequence[Features]
@@ -146,7 +171,8 @@ class UserClassModel(Model[UserClassRecipe]):
             except UserCodeError as error:
                 require_outputs(instance.code, outputs)  # the weights of another model may not even load
                 advice = _advice(error, outcome.statistics.get(TENSORS, []), check.recipe == self.recipe.digest)
-                raise UserCodeError(f"{error}{advice}") from error.__cause__
+                failure = NotRestored if find_lost_value(error) else UserCodeError
+                raise failure(f"{error}{advice}") from error.__cause__
             writer.add(video, result)
             progress(f"video {number} of {len(videos)}: {video.frames} frames")
         read = require_outputs(instance.code, outputs)

@@ -21,6 +21,7 @@ def checkpoint_notices(run: Run) -> Iterator[str]:
         return
     for stage in run.stages.models:
         if run.store.has("model", key := run.model_key(stage)):
+            found.pop(key, None)  # they stay until the model has scored
             continue
         own = Checkpoints(root / key)
         has_work, earlier = found.pop(key, None), [each for each in own.earlier() if found.pop(each.folder.name, None)]
@@ -45,5 +46,4 @@ def _is_outdated(checkpoints: Checkpoints, stage: ModelStage) -> bool:
     model = stage.recipe._unwrapped
     if not isinstance(model, UserCodeRecipe):
         return False
-    parts = [checkpoints, *map(Checkpoints, (fold for fold in checkpoints.folder.glob("fold-*") if not fold.suffix))]
-    return any(changed_entries(read_journal(each.journal, model.folder), "input") for each in parts)
+    return any(changed_entries(read_journal(each.journal, model.folder), "input") for each in checkpoints.with_folds())

@@ -1,9 +1,8 @@
 """The `train` and `score` steps: train a model, score videos with it, and store both results."""
 
-import shutil
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, ExitStack, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -19,6 +18,7 @@ from features.extract.runtime.devices import configure_machine
 from features.extract.runtime.gpus import GpuMonitor
 from features.models._fusion import Fusion
 from features.models._user_model.checkpoints import Checkpoints
+from features.models._user_model.recipe import UserClassRecipe
 from features.models.base import Features, Model
 from features.models.scores import SCORES
 from features.pipeline._coverage.missed_people import warn_of_missed_people
@@ -66,7 +66,7 @@ def train_model(job: Job) -> Receipt:
     run = open_job_run(job)
     stage = run.stages.model(job.name)
     key = run.model_key(stage)
-    checkpoint_folder = job.plan.config.work / "checkpoints" / key
+    checkpoints = _checkpoints(job, key)
 
     training = run.trained_on(stage)
     _require_any(training, run.trained_splits(stage), labelled=stage.recipe.taught == "pixels")
@@ -86,16 +86,18 @@ def train_model(job: Job) -> Receipt:
         warn_of_missed_people(run)
         if warning := withheld_warning(run, stage):
             LOGGER.warning("%s: %s", stage.label, warning)
-        make_folder(checkpoint_folder)
+        make_folder(checkpoints.folder)
         validation_videos = [_open_validation_video(run, row, stage) for row in validation.used]
-        model.train([*videos, *validation_videos], out, checkpoint_folder, LOGGER.info)
+        model.train([*videos, *validation_videos], out, checkpoints.folder, LOGGER.info)
         if validation_videos:
             out.note(**{VALIDATION_SOURCES: validation_sources(run, stage)})
 
     output = StepOutput("model", key, stage.recipe, videos=training, more=other_inputs, taught=is_supervised)
     receipt = _compute_output(job, run, stage, output, train)
-    shutil.rmtree(checkpoint_folder, ignore_errors=True)
-    shutil.rmtree(Checkpoints(checkpoint_folder).job_folder, ignore_errors=True)
+    if isinstance(stage.recipe._unwrapped, UserClassRecipe):
+        checkpoints.end_training()
+    else:
+        checkpoints.delete()
     return receipt
 
 
@@ -127,12 +129,17 @@ def score_model(job: Job) -> Receipt:
     other_inputs |= _metadata_inputs(run, stage, selection)
     other_inputs |= run.member_inputs(stage)
     output = StepOutput("scores", run.scores_key(stage), stage.scores, videos=selection, more=other_inputs)
-    receipt = _compute_output(job, run, stage, output, score)
+    with nullcontext() if stage.learned else _checkpoints(job, model_key).until_scored():
+        receipt = _compute_output(job, run, stage, output, score)
     receipt.repaired += parts.repaired
     if reused_parts:
         # Later plans take the speed of scoring from this, and reuse would make it look faster than it is.
         receipt.frames = 0
     return receipt
+
+
+def _checkpoints(job: Job, key: str) -> Checkpoints:
+    return Checkpoints(job.plan.config.work / "checkpoints" / key)
 
 
 def _open_scores(run: Run, label: str, stack: ExitStack) -> Scores:
