@@ -22,6 +22,7 @@ from features.extract._user_code import UserCodeRecipe, opened_store_warning, re
 from features.models._user_model.fit_files import OUTPUTS
 from features.models._user_model.recipe import UserClassRecipe
 from features.pipeline._reporting.checkpoint_notices import checkpoint_notices
+from features.pipeline._reporting.renamed_videos import renamed_video_warnings
 from features.pipeline.backend_names import own_backends
 from features.pipeline.run import Run
 from features.recipe import Recipe
@@ -65,7 +66,7 @@ def _grid_notices(run: Run) -> list[str]:
 
 def reuse_warnings(run: Run) -> list[str]:
     """Return a warning for each stored result that is reused although something outside its key may have changed."""
-    return [*dict.fromkeys(_opened_file_warnings(run)), *plugin_warnings(run)]
+    return [*dict.fromkeys(_opened_file_warnings(run)), *renamed_video_warnings(run), *plugin_warnings(run)]
 
 
 def _opened_file_warnings(run: Run) -> Iterator[str]:
@@ -111,7 +112,7 @@ def _mentions_store(recipe: UserCodeRecipe) -> bool:
 
 
 def own_model_notes(run: Run) -> Iterator[str]:
-    """Yield the summary's notes on the scores of the user's classes: their remarks, and files that they share.
+    """Yield the summary's notes on the scores of the user's classes: their remarks, old names and shared files.
 
     If two trainings write one file at the same time, both may end with the content of the later one.
     """
@@ -125,6 +126,7 @@ def own_model_notes(run: Run) -> Iterator[str]:
                 for output in facts.get(OUTPUTS, {}).items():
                     readers[output][run.model_key(stage)] = stage.label
     yield from (f"{format_first_few(labels)}: {remark}" for remark, labels in remarks.items())
+    yield from renamed_video_warnings(run)  # a plan does not know a renamed video until it is indexed
     for (file, _), models in readers.items():
         if len(models) > 1:
             yield (
