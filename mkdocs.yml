@@ -62,6 +62,8 @@ nav:
       - guides/slurm.md
   - How-to:
       - guides/reproduce.md
+      - guides/wrap.md
+      - guides/own-detector.md
       - guides/own-videos.md
       - guides/install.md
       - guides/weights.md

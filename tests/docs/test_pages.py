@@ -382,6 +382,7 @@ def planning_error(example: Example) -> str:
 # Python blocks that cannot run here: substring -> reason.
 SKIPPED_BLOCKS = {
     'features.run("idea.yaml"': "it needs the page's files; tests/docs/test_own_code_guide.py runs it",
+    "from train import": "it needs the page's files; tests/docs/test_wrap_guide.py runs it",
     '"farneback": ': "it is a line of a dictionary",
     "search(store, ": "it needs real networks; tests/cli/test_find.py has small ones",
     "(lightning.LightningModule)": "it needs Lightning; tests/pipeline/test_torch_trainers.py runs these hooks",

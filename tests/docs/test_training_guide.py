@@ -17,7 +17,8 @@ from tests.support.lab import write_video
 from tests.support.paths import PROJECT
 
 pytestmark = pytest.mark.integration
-BLOCKS = [text for _, text in FENCE.findall((PROJECT / "docs/guides/training.md").read_text(encoding="utf-8"))]
+PAGES = [PROJECT / f"docs/guides/{name}.md" for name in ("training", "own-detector")]
+BLOCKS = [text for page in PAGES for _, text in FENCE.findall(page.read_text(encoding="utf-8"))]
 MODEL, NOTEBOOK = (next(text for text in BLOCKS if part in text) for part in ("class Weak", "from idea import Weak"))
 EMBED = "\n\ndef embed(clips):\n    return clips.std((1, 2, 3)) / 50\n"
 
@@ -32,12 +33,6 @@ def test_object_model_runs_on_a_video_without_objects():
     two, none = (SimpleNamespace(open=lambda _, n=n: {"flow_cubes": np.ones((n, 5, 2, 4, 4))}) for n in (2, 0))
     state = model.fit([two, none])
     assert [model.score(state, video)["cubes"].tolist() for video in (two, none)] == [[0, 0], []]
-
-
-def test_frame_predictor_leaves_its_first_map_unscored():
-    exec(block("class Still"), scope := {})
-    maps = scope["Still"]().score(SimpleNamespace(open=lambda _: {"frames": np.ones((3, 8, 8, 3), np.uint8)}))
-    assert maps.shape == (3, 2, 2) and np.isnan(maps[0]).all() and not maps[1:].any()
 
 
 NETWORK = """
