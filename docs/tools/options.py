@@ -38,6 +38,13 @@ DEFAULT_OVERRIDES = {
 FIELD_DESCRIPTION = re.compile(r"^(\w+(?:, \w+)*)(?: |\n) +(\S.*(?:\n {2,}.*)*)", re.MULTILINE)
 # Docstrings use Python literals, but configs are YAML.
 YAML_LITERALS = {"None": "`null`", "True": "`true`", "False": "`false`"}
+# Docstrings explain these for each network, but the manual does so once.
+SHARED_EXPLANATIONS = {
+    r"`float32`, or `tf32`, which lets NVIDIA .* bits": "or [`tf32`](../guides/snakemake.md#gpus)",
+    r"`float32`; `tf32`, `float16` and .* results": "or [`tf32`, `float16`, `bfloat16`](../guides/snakemake.md#gpus)",
+    r"`float32`; `tf32` \(NVIDIA GPUs\) and .* results": "or [`tf32`, `bfloat16`](../guides/snakemake.md#gpus)",
+    r"`random` initialises [\w ]+, for test[\w ]+ only": "[`random`](../guides/weights.md#random-weights) for tests",
+}
 MAX_DEFAULT_LENGTH = 45  # characters
 
 
@@ -79,8 +86,14 @@ def _collect_defaults(classes: Mapping[str, type[BaseModel]]) -> dict[tuple[str,
     for name, cls in classes.items():
         for option, description in describe_options(cls).items():
             default = DEFAULT_OVERRIDES.get((name, option), _format_default(cls.model_fields[option], description))
-            defaults.setdefault((option, description), {})[name] = default
+            defaults.setdefault((option, _link_explanations(description)), {})[name] = default
     return defaults
+
+
+def _link_explanations(description: str) -> str:
+    for pattern, link in SHARED_EXPLANATIONS.items():
+        description = re.sub(pattern, link, description)
+    return description
 
 
 def select_classes(selector: str) -> Mapping[str, type[BaseModel]]:
