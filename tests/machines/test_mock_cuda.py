@@ -140,6 +140,33 @@ def test_own_code_stays_on_the_chosen_device(environment, tmp_path):
     assert counts["cuda:1"] and counts["float32"] and not counts["cuda:0"] and not counts["tf32"]
 
 
+FOLDED = """
+import torch
+
+
+class Folded:
+    reads = ("frames",)
+    supervision = "videos"
+    trainings = torch.zeros(1).cuda()
+
+    def fit(self, videos, device):
+        assert str(self.trainings.device) == device == "cuda:1"
+        self.trainings += 1
+
+    def score(self, video):
+        return self.trainings.repeat(video.frames)
+"""
+
+
+def test_each_fold_starts_afresh_on_the_chosen_device(environment, tmp_path):
+    (tmp_path / "idea.py").write_text(FOLDED)
+    (labels := tmp_path / "videos" / "labels").mkdir(parents=True)
+    (labels / "anomalies.csv").write_text("Video,Start,End\nläufer.mp4,0:00.1,0:00.3\n", encoding="utf-8")
+    models = [{"name": "idea.py:Folded", "folds": 2}]
+    run_project(tmp_path, environment, device="cuda:1", models=models, report="table")
+    assert set(features.open(tmp_path / "store").read_named("videos/folded", "scores")["scores"][:]) == {1}
+
+
 PUBLISHED = """
 import torch
 

@@ -4,6 +4,7 @@ import numpy as np
 import pytest
 
 import features as package
+from tests.pipeline.test_own_code import notices
 from tests.releases.keep import FOLDED_CONFIG
 from tests.releases.samples import install_sample, release_samples
 from tests.support.lab import Lab, computed
@@ -19,6 +20,7 @@ def own_scores():
 def test_only_the_own_model_with_folds_trains_again(sample, tmp_path, monkeypatch):
     monkeypatch.chdir(install_sample(sample, tmp_path))
     recorded = own_scores()
+    assert "the isolation of its folds" in str(notices(Lab(tmp_path), **FOLDED_CONFIG))
     done = computed(Lab(tmp_path).run(**FOLDED_CONFIG))
     assert done["train"] == done["score"] == ["own"] and "clips" not in done
     np.testing.assert_array_equal(own_scores(), recorded)

@@ -11,7 +11,7 @@ from features.config.schema import read_config
 from features.config.stages import unfreeze_recipe
 from features.errors import ConfigError, UserCodeError
 from features.pipeline.launcher import rule_progress
-from features.pipeline.partial_report import record_failures
+from features.pipeline.partial_report import record_failures, write_partial_report
 from tests.pipeline.test_own_code import VIDEO, notices, run, steps
 from tests.user_code.corpus import write
 from tests.user_code.test_fit_effects import CONFIG, HEAD
@@ -134,6 +134,18 @@ def test_training_is_not_done_if_every_model_failed(lab):
     plan, _ = run(lab, **CONFIG)
     record_failures(plan, [("train", batch.id) for batch in plan.batches["train"]])
     assert [each.rule for each in rule_progress(plan) if each.failed] == ["train"]
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(("method", "rule", "work"), [("fit", "train", "training"), ("score", "score", "scoring")])
+def test_the_repair_of_a_failed_model_is_an_edit_of_the_same_config(lab, method, rule, work):
+    source, config = HEAD + f"class Model(Base):\n    def {method}(self, video): return ", CONFIG | {"report": "table"}
+    Path("idea.py").write_text(source + "1 / 0")
+    plan, _ = run(lab, **config)
+    record_failures(plan, [(rule, batch.id) for batch in plan.batches[rule]])
+    write_partial_report(plan, 1)
+    Path("idea.py").write_text(source + "np.ones(video.frames)")
+    assert notices(lab, **config) == [f"model: idea.py changed; {work} again"]
 
 
 @pytest.mark.integration

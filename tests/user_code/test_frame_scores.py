@@ -44,6 +44,7 @@ def test_margins_take_the_nearest_score(result):
             r"shape \(3,\) for a; expected one value per frame \(5\), or maps \(5, rows, columns\); pad .* NaN",
         ),
         (np.ones((3, 4, 4)), "pad an unscored start or end"),
+        ({"maps": np.ones((3, 4, 4)), "frames": np.ones(3)}, "pad an unscored start or end"),
         (np.ones((5, 1, 4)), r"shape \(5, 1, 4\)"),
         (np.ones((5, 3, 4, 4)), r"shape \(5, 3, 4, 4\)"),
         (np.ones((5, 0, 4)), r"shape \(5, 0, 4\)"),

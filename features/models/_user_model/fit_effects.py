@@ -46,6 +46,9 @@ _HIDDEN_STATE = (
 class NotRestored(UserCodeError):
     """`score` needs something that `fit` made, but that the stored model lacks."""
 
+    def __str__(self) -> str:
+        return Exception.__str__(self)  # shortening would cut its remedy. The error that it quotes is limited already
+
 
 @dataclass(frozen=True)
 class Instance:

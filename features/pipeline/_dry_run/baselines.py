@@ -126,10 +126,16 @@ class Baselines:
             return Baseline(self.last, stage.label, model_differences(self.last.models[stage.label], stage.recipe))
         candidates = [
             Baseline(earlier, stage.label, model_differences(earlier.models[stage.label], stage.recipe))
-            for earlier in self._others
-            if stage.label in earlier.models and self._has_model(earlier, stage.label)
+            for earlier in self._model_runs
+            if stage.label in earlier.models and (earlier.is_own or self._has_model(earlier, stage.label))
         ]
         return min(candidates, key=_distance, default=None)
+
+    @cached_property
+    def _model_runs(self) -> list[EarlierRun]:
+        """`_others`, in which this config's earlier runs count as its own: its last manifest omits a failed model."""
+        own = self.last and (self.last.title, self.last.dataset)
+        return [replace(each, is_own=True) if (each.title, each.dataset) == own else each for each in self._others]
 
     @cached_property
     def _others(self) -> list[EarlierRun]:

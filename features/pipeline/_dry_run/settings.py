@@ -67,6 +67,9 @@ class Difference:
         return f"the recipe version of {self.path[-1]}" if self.topic == "version" else ".".join(self.path)
 
 
+_NOW_ISOLATED = Difference(("isolated",), "value", "false", "true")
+
+
 def feature_differences(before: Any, recipe: FeatureRecipe, earlier_entry: Any, entry: Any) -> list[Difference]:
     """Compare a feature's own parameters with a stored recipe. Those of the features that it reads are left out.
 
@@ -85,6 +88,9 @@ def model_differences(before: Any, recipe: Recipe) -> list[Difference]:
     current = _with_folds_as_option(_with_defaults(recipe.content()))
     model = recipe.model if isinstance(recipe, FoldsRecipe) else recipe
     differences = _with_declared_defaults(list(_compare(earlier, current, (), ())), [model])
+    if _NOW_ISOLATED in differences:  # it is not an option, so it is named only if nothing else explains the training
+        differences.remove(_NOW_ISOLATED)
+        differences = differences or [Difference(("the isolation of its folds",), "added")]
     return [replace(each, path=("name",)) if each.path == ("backend",) else _untyped(each) for each in differences]
 
 
