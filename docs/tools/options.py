@@ -24,7 +24,17 @@ NESTED_CLASSES = {
     "clips flow": "features.extract.clips.view:FlowView",
 }
 # Fields that a config does not set: recorded values, and nested classes whose options it sets directly.
-HIDDEN_FIELDS = {"arguments", "checkout", "own", "release", "keep", "view", "per_axis_scale", "per_source_frame"}
+HIDDEN_FIELDS = {
+    "arguments",
+    "checkout",
+    "own",
+    "release",
+    "keep",
+    "view",
+    "isolated",
+    "per_axis_scale",
+    "per_source_frame",
+}
 # Defaults that depend on the rest of the config, or that differ from the default of the recipe's field.
 DEFAULT_OVERRIDES = {
     ("lbrspr", "use_flow"): "",

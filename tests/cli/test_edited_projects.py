@@ -120,6 +120,8 @@ def test_results_of_an_older_config_after_curation(tmp_path, monkeypatch, capsys
     assert run("view", "v/test/tx", "--kind", "boxes", "--out", "tx.mp4")[0] == 0
     status, _, error = run("export", "boxes", "v", "--project", "all", "--out", "all")
     assert status == 2 and "one video (test/tx, train/tb) differs between the projects" in error
+    status, _, error = run("publish", "published", "v/boxes", "--title", "Boxes", "--licence", "CC-BY-4.0")
+    assert status == 2 and "have changed since the config older.yaml ran" in error
 
     status, out, notes = run("export", "scores", "v/test", "--out", "scores")
     assert status == 0 and "older" not in out

@@ -64,7 +64,7 @@ class RemoteWriter(ConcatScoresWriter):
         """Append rows to an array."""
         self._send(methodcaller("append", name, np.asarray(rows)))
 
-    def note(self, *lists: Sequence[str], **facts: Any) -> None:  # type: ignore[override]
+    def note(self, *lists: Sequence[str], **facts: Any) -> None:
         """Add statistics."""
         self._send(methodcaller("note", *lists, **facts))
 
