@@ -36,7 +36,7 @@ def evaluation_grid(height: int, width: int) -> Grid:
 def sample_cell_centres(drawn: np.ndarray, grid: Grid) -> np.ndarray:
     """Sample a pixel map at the centre of each cell. Returns (rows, columns)."""
     y, x = _cell_centres(drawn.shape, grid)
-    return drawn[np.ix_(y, x)]
+    return np.asarray(drawn[np.ix_(y, x)])
 
 
 def _cell_centres(shape: tuple[int, ...], grid: Grid) -> list[np.ndarray]:
