@@ -15,6 +15,7 @@ import numpy as np
 
 from features.errors import NotStored, StoreError
 from features.store.manifest import Manifest
+from features.store.selection import restrict_to_videos
 from features.store.video_metadata import DatasetMetadata
 from features.utils.quoting import quote_shell
 from features.utils.run_lengths import _expand_runs, encode_runs
@@ -74,6 +75,11 @@ class Listing:
         rows = {video: self._updated(own[video], row) if video in own else row for video, row in latest.items()}
         return (rows or own) | {video: own[video] for video in self._validation_videos}
 
+    def updated_manifest(self) -> Manifest:
+        """Return `manifest` with `rows` as its metadata, for a store that lacks the latest run."""
+        manifest = restrict_to_videos(self.manifest, self.manifest.datasets)  # without the keys of removed videos
+        return replace(manifest, facts={self.dataset: json.dumps(self.rows, separators=(",", ":"))})
+
     def metadata(self) -> DatasetMetadata:
         """Wrap `rows`. Raises NotStored if the config last ran with a version that stored none."""
         if not self.stored.facts.get(self.dataset):
@@ -97,7 +103,7 @@ class Listing:
         config = quote_shell(self.stored.origin or self.stored.config or "")
         return (
             f"the {change} of {self.dataset!r} have changed since the config {config} ran; run it again, "
-            "or choose it with --config-file (in Python, config= in features.open)"
+            "or choose one config with --config-file (in Python, config= in features.open)"
         )
 
     @cached_property

@@ -120,6 +120,12 @@ def test_results_of_an_older_config_after_curation(tmp_path, monkeypatch, capsys
     assert run("view", "v/test/tx", "--kind", "boxes", "--out", "tx.mp4")[0] == 0
     status, _, error = run("export", "boxes", "v", "--project", "all", "--out", "all")
     assert status == 2 and "one video (test/tx, train/tb) differs between the projects" in error
+    for number, part in enumerate(("v/boxes", "v/test")):
+        assert run("pull", "store", part, "--store", f"copy{number}")[0] == 0
+        copy = features.open(f"copy{number}")
+        assert sorted(copy.videos("v")) == ["test/ea", "test/eb", "test/tx", "train/ta"]
+        assert copy.dataset("v", ["boxes"]).videos == features.open("store").dataset("v", ["boxes"]).videos
+        assert copy.store.has("boxes", copy.key("v", "test/tx", "boxes"))
     status, _, error = run("publish", "published", "v/boxes", "--title", "Boxes", "--licence", "CC-BY-4.0")
     assert status == 2 and "have changed since the config older.yaml ran" in error
 
