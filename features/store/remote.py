@@ -54,7 +54,9 @@ class RemoteStore:
     def __init__(self, address: str, create: bool = False) -> None:
         self.path = address.rstrip("/")
         self._create = create
-        open_filesystem(self.path)[0].invalidate_cache()  # fsspec keeps listings for the life of the process
+        filesystem, _ = open_filesystem(self.path)
+        with suppress(AttributeError):  # fsspec registers any class, also one without its cache
+            filesystem.invalidate_cache()  # it keeps listings for the life of the process
         if create and not self.exists("format"):
             self.write("format", f"{LAYOUT}\n".encode())
         else:
