@@ -180,6 +180,14 @@ class TestClipsWithOtherNames:
         truth = {video: np.load(root / f"gt/test_frame_mask/{table[video]}.npy") for video in table if "test/" in video}
         assert {video: set(labels.tolist()) for video, labels in truth.items()} == {"test/walk": {0}, "test/fall": {1}}
 
+    def test_abnormal_training_videos_get_a_note(self, export, capsys):
+        assert export() == 0 and "takes as normal" not in capsys.readouterr().out
+        Path("code").rename("earlier")
+        write_video(Path("videos/train/abnormal/dash.mp4"), self.FRAMES)
+        pose_format("alphapose").write(crowd(persons=1, frames=self.FRAMES), Path("published/train/abnormal/dash.json"))
+        assert main(["import", "poses", "published"]) == export() == 0
+        assert "pose/train has abnormal videos, which STG-NF takes as normal" in capsys.readouterr().out
+
     def test_existing_masks_of_other_clips_are_rejected(
         self, export: Callable[[], int], capsys: pytest.CaptureFixture[str]
     ) -> None:
