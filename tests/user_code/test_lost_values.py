@@ -8,7 +8,7 @@ import pytest
 from features._user_code import provenance
 from features.models._user_model.model import UserClassModel
 from tests.pipeline.test_own_code import edit, notices, run, steps, stored
-from tests.user_code.test_fit_effects import CONFIG, TORCH
+from tests.user_code.test_fit_effects import CONFIG, STOPPING, TORCH
 from tests.user_code.test_training import scores, write
 
 pytestmark = pytest.mark.integration
@@ -51,6 +51,11 @@ def test_checkpoints_stay_if_only_test_videos_need_a_lost_value(lab):
     write(TORCH + EXTRAS.replace("args.one", "args.hook() if video.split == 'test' else rows(video)[:, 0]"))
     folder = run(lab, **CONFIG)[1]["model"].partition("the checkpoints stay in ")[2]
     assert Path(folder, "last.pt").exists() and not any("abandoned" in line for line in notices(lab, **CONFIG))
+
+
+def test_a_cache_that_fit_changed_is_named(lab):
+    write(STOPPING["cache"][0])
+    assert "it may be in idea.mean" in run(lab, **CONFIG)[1]["model"]
 
 
 def test_the_weights_of_a_lost_network_score_without_a_new_training(lab):

@@ -27,7 +27,7 @@ from features.extract._user_code import UserCode
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
 from features.utils._text import and_more
-from features.utils.formatting import format_size
+from features.utils.formatting import format_size, printable
 
 LOGGER = logging.getLogger(__name__)
 # The arrays of a model, both uint8. No name of a state has a hyphen and no number.
@@ -245,7 +245,9 @@ class FitCheck:
         if self.recipe != recipe:
             self._warn_unchecked(instance.code, effects)
         elif self.restore == "failed":
-            raise NotRestored(f"{_HIDDEN_STATE} ({instance.code.where})")
+            suspects = ", ".join(map(describe_place, effects.opaque[:3]))
+            hint = f"; it may be in {printable(suspects):.200}" if suspects else ""
+            raise NotRestored(f"{_HIDDEN_STATE}{hint} ({instance.code.where})")
         effects.selected(self.restore).apply(instance)
 
     def _warn_unchecked(self, code: UserCode, effects: FitEffects) -> None:
