@@ -129,4 +129,5 @@ def test_frame_scores_equal_those_of_the_reference_code(shared, run):
     assert compared == 2530  # 2,529 and the lowest, whose score also fills our unscored frames
     with library.read_named("poselift", "evaluation") as stored:
         row = Evaluation.from_json(stored.meta["statistics"]["result"]).row("stgnf", "stgnf-per-video")
-    assert row.metrics["micro_auc"].value == pytest.approx(0.6366, abs=5e-5)
+    # SciPy gives this once the lowest score is subtracted. Without that, rounding on its plateaus gives 0.6366.
+    assert row.metrics["micro_auc"].value == pytest.approx(0.63646, abs=5e-5)
