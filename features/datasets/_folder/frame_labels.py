@@ -95,20 +95,33 @@ class FolderFrameLabels:
         if folder is None:
             return None
         ids = ids_by_name({video.id: video.path for video in self.split.videos})
+        sources = self._collect_sources(folder, ids)
+
+        ids = with_spellings(ids, sources)
+        left_out = {name: video for name, video in ids_by_name(self.files.paths).items() if name not in ids}
+        listed = {name: labels for name, labels in sources.items() if name not in left_out}
+        unlisted = {left_out[name]: labels for name, labels in sources.items() if name in left_out}
+        return self._with_inherited(self._match_names(folder, listed, ids), unlisted)
+
+    def _collect_sources(self, folder: Path, ids: Mapping[str, str]) -> dict[str, Path | FrameLabels]:
+        """Return name -> labels, from the files of single videos, the file of intervals and npz files."""
         files = {name: path for name, path in find_label_files(folder, ids).items() if not self._is_table(path)}
         intervals = read_video_intervals(
             folder / INTERVALS_FILE, self.split, self._timelines, self.notes, self.unreadable
         )
-        for name in files.keys() & intervals.keys():
-            raise DatasetError(f"{files[name]} and {INTERVALS_FILE} both have labels of {name}; remove one")
+        if both := sorted(files.keys() & intervals.keys()):
+            raise DatasetError(f"{files[both[0]]} and {INTERVALS_FILE} both have labels of {both[0]}; remove one")
+
         archived = read_label_archives(folder, ids_by_name(self.files.paths) | ids, self.files.notes)
         for name in sorted(archived.keys() & {ids.get(name, name) for name in (*files, *intervals)}):
             del archived[name]
             self.files.notes.append(f"the labels of {name} in an npz file are ignored, because it has others")
-        ids = with_spellings(ids, [*files, *intervals])
-        left_out = {name: video for name, video in ids_by_name(self.files.paths).items() if name not in ids}
-        all_labels: dict[str, Path | FrameLabels] = {**files, **intervals, **archived}
-        listed = {name: labels for name, labels in all_labels.items() if name not in left_out}
+        return {**files, **intervals, **archived}
+
+    def _match_names(
+        self, folder: Path, listed: dict[str, Path | FrameLabels], ids: Mapping[str, str]
+    ) -> dict[str, Path | FrameLabels]:
+        """Return video ID -> labels. Raises DatasetError for an unknown video, or two names of one."""
         unmatched = [name for name in listed if name not in ids]
         for name in [
             name for name in unmatched if not self._is_valid_label_source(listed[name])
@@ -126,7 +139,12 @@ class FolderFrameLabels:
             raise DatasetError(
                 f"{folder} has labels of {duplicate} and of {ids[duplicate]}, which are the same video; remove one"
             )
-        unlisted = {left_out[name]: labels for name, labels in all_labels.items() if name in left_out}
+        return by_video
+
+    def _with_inherited(
+        self, by_video: dict[str, Path | FrameLabels], unlisted: Mapping[str, Path | FrameLabels]
+    ) -> dict[str, Path | FrameLabels]:
+        """Give each video without labels those of a duplicate that is not listed."""
         inherited = {
             video: unlisted[name] for video, names in self.split.aliases.items() for name in names if name in unlisted
         }

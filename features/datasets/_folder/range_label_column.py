@@ -187,8 +187,8 @@ class LabelColumn:
     def _reject_errors(self) -> None:
         self._sheet.reject_errors(self.used)
         for column in self._used:
-            for row in (row for row in self._ranges if is_error_text(column.cells[row])):
-                raise DatasetError(f"{self._where(row)}: {_quote(column, row)}; correct it")
+            if faulty := [row for row in self._ranges if is_error_text(column.cells[row])]:
+                raise DatasetError(f"{self._where(faulty[0])}: {_quote(column, faulty[0])}; correct it")
 
     def _where(self, row: int) -> str:
         return f"{self._sheet.path} row {self._sheet.lines[row]}"

@@ -163,26 +163,49 @@ def _read_headerless(sheet: Sheet, kind: ColumnKind) -> np.ndarray:
     An additional index column is allowed.
     """
     rows = [" ".join(row).split() for row in sheet.rows]
-    first_cells = [row[0] for row in rows if row]
-    numbered = first_cells[:1] == ["0"] and first_cells[1:] and not any(map(INTEGER.fullmatch, first_cells[1:]))
-    if numbered or not sheet.rows[0][0]:
-        rows = rows[1:]  # pandas writes an empty header, or the column's number
+    if _has_pandas_header(sheet, rows):
+        rows = rows[1:]
     lines = sheet.lines[len(sheet.lines) - len(rows) :]
-    widths = {len(row) for row in rows}
-    spaced = all(len(row) == 1 for row in sheet.rows)
-    if widths == {2} and _is_row_index([row[0] for row in rows]):
-        rows = [row[1:] for row in rows]
-    elif kind is SCORE and sheet.separator == "," and _has_decimal_commas(rows):
-        rows = [[".".join(row)] for row in rows]
-    elif len(rows) > 1 and widths != {1} and not (spaced and widths != {2} and all(map(NUMBER.fullmatch, rows[0]))):
+    rows = _value_cells(sheet, rows, kind)
+
+    column = replace(
+        sheet,
+        rows=[[cell] for row in rows for cell in row],
+        lines=[line for row, line in zip(rows, lines, strict=True) for _ in row],
+    )
+    return read_labels(column, 0) if kind is LABEL else column.numbers(0)
+
+
+def _has_pandas_header(sheet: Sheet, rows: Sequence[Sequence[str]]) -> bool:
+    """Return whether the first row is what pandas writes for an unnamed column: an empty cell, or the number 0."""
+    if not sheet.rows[0][0]:
+        return True
+    first_cells = [row[0] for row in rows if row]
+    return len(first_cells) > 1 and first_cells[0] == "0" and not any(map(INTEGER.fullmatch, first_cells[1:]))
+
+
+def _value_cells(sheet: Sheet, rows: list[list[str]], kind: ColumnKind) -> list[list[str]]:
+    """Drop an index column, or join the halves of decimal commas. Raises DatasetError if other columns remain."""
+    if set(map(len, rows)) == {2} and _is_row_index([row[0] for row in rows]):
+        return [row[1:] for row in rows]
+    if kind is SCORE and sheet.separator == "," and _has_decimal_commas(rows):
+        return [[".".join(row)] for row in rows]
+    if not _is_flat_list(sheet, rows):
         first_line = (sheet.separator or " ").join(sheet.rows[0])[:80]
         raise DatasetError(
             f"{sheet.where(0)}: found {first_line!r}; expected column names, such as video, frame, {kind.name}, or "
             "one number per line, with a decimal point"
         )
-    cells = [([cell], line) for row, line in zip(rows, lines, strict=True) for cell in row]
-    column = replace(sheet, rows=[cell for cell, _ in cells], lines=[line for _, line in cells])
-    return read_labels(column, 0) if kind is LABEL else column.numbers(0)
+    return rows
+
+
+def _is_flat_list(sheet: Sheet, rows: Sequence[Sequence[str]]) -> bool:
+    """Return whether the values are one row, one column, or numbers with spaces between them that wrap over lines."""
+    widths = set(map(len, rows))
+    if len(rows) <= 1 or widths == {1}:
+        return True
+    has_only_spaces = all(len(row) == 1 for row in sheet.rows)
+    return has_only_spaces and widths != {2} and all(map(NUMBER.fullmatch, rows[0]))
 
 
 def _has_decimal_commas(rows: Sequence[Sequence[str]]) -> bool:

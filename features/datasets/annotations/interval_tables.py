@@ -101,8 +101,9 @@ def _read_intervals(sheet: Sheet, videos: Mapping[str, np.ndarray], pair: Pair) 
 
 
 def _require_bounds(intervals: _Intervals) -> None:
-    for row in np.flatnonzero(np.isnan(intervals.starts + intervals.ends))[:1]:
-        raise DatasetError(f"{intervals.sheet.where(row)}: {_NO_BOUNDS}")
+    unbounded = np.flatnonzero(np.isnan(intervals.starts + intervals.ends))
+    if unbounded.size:
+        raise DatasetError(f"{intervals.sheet.where(unbounded[0])}: {_NO_BOUNDS}")
 
 
 def _has_frame_numbers(sheet: Sheet, column: int, kind: ColumnKind) -> bool:
@@ -123,8 +124,9 @@ def _expand_pairs(
     _require_bounds(intervals)
     _reject_seconds(first.sheet, pairs[0], intervals)
     values = _values(sheet, value, kind)
-    for row in np.flatnonzero(np.isnan(values))[:1] if kind is LABEL else ():
-        raise DatasetError(f"{sheet.where(row)}: the interval has no label; write -1 if it is unknown")
+    unlabelled = np.flatnonzero(np.isnan(values))
+    if unlabelled.size and kind is LABEL:
+        raise DatasetError(f"{sheet.where(unlabelled[0])}: the interval has no label; write -1 if it is unknown")
     expanded = normal | _expand(intervals, values, _includes_end(intervals, sheet.head[pairs[0][1]]), kind)
     return {video: expanded[video] for video in first.videos}
 
@@ -288,8 +290,9 @@ def _expand(intervals: _Intervals, values: np.ndarray, includes_end: bool, kind:
     # The audit decides where scores begin: it knows the lengths of the videos.
     origin = int((kind is LABEL or bool(lengths)) and _counts_from_one(intervals))
     starts, stops = intervals.starts - origin, intervals.ends - origin + includes_end
-    for row in np.flatnonzero((starts < 0) | (stops <= starts))[:1]:
-        raise DatasetError(f"{sheet.where(row)}: the interval is empty or negative; expected 0 <= start <= end")
+    invalid = np.flatnonzero((starts < 0) | (stops <= starts))
+    if invalid.size:
+        raise DatasetError(f"{sheet.where(invalid[0])}: the interval is empty or negative; expected 0 <= start <= end")
     sizes = {video: lengths.get(video, int(stops[rows].max())) for video, rows in intervals.videos.items()}
     if sum(map(abs, sizes.values())) > MAX_FRAMES:
         raise DatasetError(
@@ -298,13 +301,18 @@ def _expand(intervals: _Intervals, values: np.ndarray, includes_end: bool, kind:
     only_anomalies = kind is LABEL and bool(lengths) and bool((values > 0).all())
     expanded = {}
     for video, rows in intervals.videos.items():
-        for row in rows[stops[rows] > sizes[video]][:1]:
-            raise DatasetError(f"{sheet.where(row)}: the interval ends after the video's {sizes[video]:,} frames")
-        for row in () if only_anomalies else rows[1:][starts[rows[1:]] < stops[rows[:-1]]][:1]:
+        beyond = rows[stops[rows] > sizes[video]]
+        if beyond.size:
+            raise DatasetError(f"{sheet.where(beyond[0])}: the interval ends after the video's {sizes[video]:,} frames")
+
+        earlier, later = rows[:-1], rows[1:]
+        overlapping = later[starts[later] < stops[earlier]]
+        if overlapping.size and not only_anomalies:
             raise DatasetError(
-                f"{sheet.where(row)}: the interval from 'start' to 'end' overlaps another; "
+                f"{sheet.where(overlapping[0])}: the interval from 'start' to 'end' overlaps another; "
                 f"give each frame one {kind.name}"
             )
+
         frames = expanded[video] = np.full(sizes[video], 0.0 if only_anomalies else np.nan)
         for row in rows:
             frames[int(starts[row]) : int(stops[row])] = values[row]
@@ -315,9 +323,10 @@ def _expand(intervals: _Intervals, values: np.ndarray, includes_end: bool, kind:
 
 def _require_labels(sheet: Sheet, video: str, labels: np.ndarray) -> None:
     """Raise DatasetError if any frame is covered by no interval (its label is NaN)."""
-    for frame in np.flatnonzero(np.isnan(labels))[:1]:
+    uncovered = np.flatnonzero(np.isnan(labels))
+    if uncovered.size:
         raise DatasetError(
             f"{sheet.path}: no interval from 'start' to 'end' covers frame "
-            f"{frame}{f' of {video}' if video else ''}; add "
+            f"{uncovered[0]}{f' of {video}' if video else ''}; add "
             "rows for the normal frames, or list only anomalies and add a column 'frames' with the video's length"
         )

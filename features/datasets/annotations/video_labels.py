@@ -136,41 +136,104 @@ def labels_from_table(sheet: Sheet, notes: list[str], doubtful: set[str] | None 
     or `unsure`, are added to `doubtful`. Raises DatasetError for an ambiguous or conflicting row.
     """
     video_column = sheet.column(VIDEO) or 0
-    columns = [_label_column(sheet), sheet.column(CATEGORY)] if sheet.head else [2, None]
-    rows = data_rows(sheet, label=columns[1] if columns[0] is None else columns[0])
-    if unused := unused_columns(sheet, (video_column, sheet.column(SPLIT), *columns)):
-        advice = "" if columns != [None, None] else "; a column of labels must be named 'label', with 1 for abnormal"
-        notes.append(f"columns of {sheet.path.name} that are ignored: {', '.join(unused)}{advice}")
-    label_cells, class_cells = (_cells(sheet, rows, column) for column in columns)
-    stated = _categories(label_cells)
-    # Next to a label, `none` means that there is no class.
-    classes = _categories({row: cell for row, cell in class_cells.items() if not stated or cell.lower() != "none"})
-    for row in (row for row, cell in stated.items() if NUMERIC_CELL.fullmatch(cell)):
-        raise DatasetError(
-            f"{sheet.where(row)}: the label is {stated[row]}; expected 0, 1, normal, abnormal or a category name"
-        )
-    if not stated and any(map(NUMERIC_CELL.fullmatch, classes.values())):
-        classes = dict.fromkeys(classes, "?")  # class indices do not say which class is normal
-    names, cells = (stated, label_cells) if stated or not classes else (classes, class_cells)
-    if names and {NORMAL, ABNORMAL}.isdisjoint(names.values()):  # such as `indoor` and `outdoor`
+    label_column = _label_column(sheet) if sheet.head else 2
+    class_column = sheet.column(CATEGORY) if sheet.head else None
+    rows = data_rows(sheet, label=class_column if label_column is None else label_column)
+    notes += _ignored_column_notes(sheet, video_column, label_column, class_column)
+
+    cells = _read_label_cells(sheet, rows, label_column, class_column)
+    if cells.labels and {NORMAL, ABNORMAL}.isdisjoint(cells.labels.values()):  # such as `indoor` and `outdoor`
         notes.append(f"the labels in {sheet.path.name} are ignored: no video is marked normal or abnormal")
         return {}
-    _check_categories(sheet, names, len(rows), notes)
-    unread = {
-        row: cells.get(row) or class_cells[row] for row in rows if row not in names and (row in cells or row in classes)
-    }
-    if unread:
-        counts = Counter(unread.values())
-        examples = ", ".join(f"{cell!r} ({format_count(count, 'row')})" for cell, count in counts.items())
-        notes.append(f"cells of {sheet.path.name} that give their video no label: {examples}")
+    _check_categories(sheet, cells.labels, len(rows), notes)
+    notes += _unread_cell_notes(sheet, cells.unread.values())
+
+    videos = {row: normalize_nfc(sheet.rows[row][video_column]) for row in rows}
     if doubtful is not None:
-        doubts = (row for row, cell in unread.items() if cell.lower() not in EMPTY_CELLS)
-        doubtful.update(normalize_nfc(sheet.rows[row][video_column]) for row in doubts)
+        doubtful.update(videos[row] for row in cells.doubtful_rows)
+    return _labels_by_video(sheet, videos, cells)
+
+
+@dataclass(frozen=True)
+class _LabelCells:
+    """What the columns of labels and categories say, by row.
+
+    labels   `NORMAL`, `ABNORMAL` or a category, from the column that decides
+    classes  the same from the column of categories
+    unread   the text of the cells that give their row no label
+    """
+
+    labels: Mapping[int, str]
+    classes: Mapping[int, str]
+    unread: Mapping[int, str]
+
+    @property
+    def doubtful_rows(self) -> list[int]:
+        """The rows whose cell is an error or a doubt, rather than empty."""
+        return [row for row, cell in self.unread.items() if cell.lower() not in EMPTY_CELLS]
+
+
+def _read_label_cells(
+    sheet: Sheet, rows: Sequence[int], label_column: int | None, class_column: int | None
+) -> _LabelCells:
+    """Read both columns. The categories decide only if no row has a label."""
+    label_cells = _cells(sheet, rows, label_column)
+    class_cells = _cells(sheet, rows, class_column)
+    stated = _categories(label_cells)
+    _reject_numbers(sheet, stated)
+    classes = _read_classes(class_cells, has_labels=bool(stated))
+
+    labels = stated or classes
+    cells = class_cells if classes and not stated else label_cells
+    filled = cells.keys() | classes.keys()
+    unread = {row: cells.get(row) or class_cells[row] for row in rows if row in filled and row not in labels}
+    return _LabelCells(labels, classes, unread)
+
+
+def _reject_numbers(sheet: Sheet, labels: Mapping[int, str]) -> None:
+    """Raise DatasetError for a number that means neither normal nor abnormal."""
+    if rows := [row for row, cell in labels.items() if NUMERIC_CELL.fullmatch(cell)]:
+        raise DatasetError(
+            f"{sheet.where(rows[0])}: the label is {labels[rows[0]]}; "
+            "expected 0, 1, normal, abnormal or a category name"
+        )
+
+
+def _read_classes(cells: Mapping[int, str], has_labels: bool) -> dict[int, str]:
+    """Return row -> category."""
+    if has_labels:  # next to a label, `none` means that there is no class
+        return _categories({row: cell for row, cell in cells.items() if cell.lower() != "none"})
+    classes = _categories(cells)
+    if any(map(NUMERIC_CELL.fullmatch, classes.values())):
+        return dict.fromkeys(classes, "?")  # class indices do not say which class is normal
+    return classes
+
+
+def _ignored_column_notes(sheet: Sheet, video: int, label: int | None, category: int | None) -> list[str]:
+    """Return a note on the columns other than these and the split."""
+    unused = unused_columns(sheet, (video, sheet.column(SPLIT), label, category))
+    if not unused:
+        return []
+    note = f"columns of {sheet.path.name} that are ignored: {', '.join(unused)}"
+    if label is None and category is None:
+        note += "; a column of labels must be named 'label', with 1 for abnormal"
+    return [note]
+
+
+def _unread_cell_notes(sheet: Sheet, cells: Collection[str]) -> list[str]:
+    if not cells:
+        return []
+    examples = ", ".join(f"{cell!r} ({format_count(count, 'row')})" for cell, count in Counter(cells).items())
+    return [f"cells of {sheet.path.name} that give their video no label: {examples}"]
+
+
+def _labels_by_video(sheet: Sheet, videos: Mapping[int, str], cells: _LabelCells) -> dict[str, VideoLabel]:
+    """Merge the rows of each video. Raises DatasetError if they contradict each other."""
     labels: dict[str, VideoLabel] = {}
-    for row in names:
-        video = normalize_nfc(sheet.rows[row][video_column])
-        label = VideoLabel(_with_class(names[row], classes.get(row, ""), sheet.where(row)), sheet.where(row))
-        labels[video] = merge_labels(video, labels.get(video), label)
+    for row, stated in cells.labels.items():
+        video = videos[row]
+        category = _with_class(stated, cells.classes.get(row, ""), sheet.where(row))
+        labels[video] = merge_labels(video, labels.get(video), VideoLabel(category, sheet.where(row)))
     return labels
 
 

@@ -83,20 +83,59 @@ def read_video_list(path: Path, expected: str = "list of videos") -> list[Listed
 def _parse_headerless(rows: Sequence[Sequence[str]]) -> list[tuple[str, float]]:
     """Parse the lines of a list without a header into (video, frame count or NaN)."""
     lines = [" ".join(" ".join(row).split()) for row in rows]
-    annotated = [match for line in lines if len(line) <= MAX_NAME_LENGTH and (match := ANNOTATION_LINE.fullmatch(line))]
+    annotated = [match for line in lines if (match := _match_annotation(line))]
     if len(annotated) == len(lines):
         return [(match["name"], float(match["before"] or match["after"] or "nan")) for match in annotated]
+
     cells = [row if len(row) > 1 else _split_trailing_numbers(row[0]) for row in rows]
-    if len({name for name, *_ in cells}) < len(cells) == len(set(lines)) and all(len(row) == 1 for row in rows):
-        return [(line, math.nan) for line in lines]  # names such as `clip 1`
-    numbers = [[int(cell) for cell in rest if NUMBER.fullmatch(cell)] for _, *rest in cells]
-    if all(len(each) == 2 and each[0] >= MAX_CLASSES and each[1] in (0, 1) for each in numbers):
-        return [(name, float(each[0])) for (name, *_), each in zip(cells, numbers, strict=True)]  # frames, label
-    # Several numbers are anomaly bounds, or a class and a frame count. A single 0 or 1 is a label.
-    borders = any(len(each) > 2 or (len(each) == 2 and each[0] >= MAX_CLASSES) for each in numbers)
-    if borders or all(each in ([], [0], [1]) for each in numbers):
-        return [(name, math.nan) for name, *_ in cells]
-    return [(name, float(rest[-1]) if rest and NUMBER.fullmatch(rest[-1]) else math.nan) for name, *rest in cells]
+    names = [row[0] for row in cells]
+    if _names_end_in_numbers(rows, lines, names):
+        return [(line, math.nan) for line in lines]
+
+    counts = _frame_counts([row[1:] for row in cells])
+    return list(zip(names, counts, strict=True))
+
+
+def _match_annotation(line: str) -> re.Match[str] | None:
+    """Match a line such as `a.mp4 Abuse 100 250 -1 -1`."""
+    return ANNOTATION_LINE.fullmatch(line) if len(line) <= MAX_NAME_LENGTH else None
+
+
+def _names_end_in_numbers(rows: Sequence[Sequence[str]], lines: Sequence[str], names: Sequence[str]) -> bool:
+    """Return whether only their numbers tell the lines apart, as in `clip 1` and `clip 2`."""
+    names_repeat = len(set(names)) < len(names)
+    lines_differ = len(set(lines)) == len(lines)
+    return names_repeat and lines_differ and all(len(row) == 1 for row in rows)
+
+
+def _frame_counts(rows: Sequence[Sequence[str]]) -> list[float]:
+    """Return the frame count of each line, or NaN, given the cells after its name."""
+    numbers = [[int(cell) for cell in cells if NUMBER.fullmatch(cell)] for cells in rows]
+    if all(map(_is_count_and_label, numbers)):
+        return [float(count) for count, _ in numbers]
+    if any(map(_are_anomaly_bounds, numbers)) or all(map(_is_at_most_a_label, numbers)):
+        return [math.nan] * len(rows)
+    return [_final_count(cells) for cells in rows]
+
+
+def _is_count_and_label(numbers: list[int]) -> bool:
+    """Return whether these are the numbers of a line such as `a.mp4 1500 1`."""
+    return len(numbers) == 2 and numbers[0] >= MAX_CLASSES and numbers[1] in (0, 1)
+
+
+def _are_anomaly_bounds(numbers: list[int]) -> bool:
+    """Return whether these are the numbers of a line such as `a.mp4 100 250` or `a.mp4 5 90 100 250`."""
+    return len(numbers) > 2 or (len(numbers) == 2 and numbers[0] >= MAX_CLASSES)
+
+
+def _is_at_most_a_label(numbers: list[int]) -> bool:
+    """Return whether these are the numbers of a line such as `a.mp4` or `a.mp4 1`."""
+    return numbers in ([], [0], [1])
+
+
+def _final_count(cells: Sequence[str]) -> float:
+    """Return the frame count of a line such as `a.mp4 1500` or, with a class, `a.mp4 3 1500`; NaN if it has none."""
+    return float(cells[-1]) if cells and NUMBER.fullmatch(cells[-1]) else math.nan
 
 
 def _split_trailing_numbers(line: str) -> list[str]:
