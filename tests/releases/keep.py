@@ -1,8 +1,9 @@
 """Records the output and the public interface of a release, to test later versions against.
 
-    python -m tests.releases.keep COMMIT
+    python -m tests.releases.keep COMMIT PART...
 
-Run this once, with the code of the release, and commit `tests/golden/releases/COMMIT.tar.xz`:
+Run this once, with the code of the release, and commit `tests/golden/releases/COMMIT.tar.xz`. Name `programs`, and
+the parts whose stored form is new in the release. The four files at the end are always recorded.
 
     videos        a store of a folder of videos, one of which is broken, in both file formats
     people        a store of poses and tracks, with a model that has an alarm threshold
@@ -15,6 +16,7 @@ Run this once, with the code of the release, and commit `tests/golden/releases/C
     pinned        a project with TSN's TV-L1, and a stateless function with a sharded Hub model, named with its commit
     tabled        a project with a table of time ranges, stabilised flow, a pin, and a second config with `learned`
     folded        a project with a workbook, an own and a built-in model with `folds`, and the pin of a reader
+    trials        a project with a second config, a deleted video, and trials with another model option and other labels
     programs      the examples, the Python blocks of the documentation, and the config files
     surface.json  commands, options, config keys, names in configs, targets, documented imports
     names.json    every importable name without an underscore, with its signature
@@ -36,7 +38,7 @@ import re
 import shutil
 import sys
 import tempfile
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import chdir, redirect_stdout
 from pathlib import Path
 from typing import Any
@@ -53,6 +55,7 @@ from features.registry import BUILTIN, find, names
 from tests.releases.archives import ARCHIVES, pack
 from tests.releases.samples import RELEASES
 from tests.releases.signatures import public_names
+from tests.support.edited_project import EditedProject
 from tests.support.lab import Lab, a_narrow_network, write_video
 from tests.support.paths import PROJECT
 from tests.support.workbooks import Merged, write_workbook
@@ -371,6 +374,18 @@ def keep_folded(folder: Path) -> None:
     shutil.rmtree(folder / "work")
 
 
+def keep_trials(folder: Path) -> None:
+    """Record a project whose runs have found different videos and labels."""
+    project = EditedProject(folder)
+    project.run("second.yaml", features={"boxes": "motion"}, models=[], work="work/second")
+    (folder / "v/train/tb.avi").unlink()
+    project.run()
+    (folder / "other.csv").write_text("Video,Start frame,End frame\nea,2,6\n", encoding="utf-8")
+    for override in ("models.distance.power=1", "dataset.labels=other.csv"):
+        assert main(["run", "--cores", "1", "--config", override]) == 0
+    shutil.rmtree(folder / "work")
+
+
 def keep_programs(folder: Path) -> None:
     """Record the examples, configs and Python blocks. The blocks of each page form one program."""
     shutil.copytree(PROJECT / "examples", folder / "examples", ignore=shutil.ignore_patterns("__pycache__"))
@@ -458,6 +473,11 @@ JSON_COMMANDS = {
     "people": ("runs --project all", "pin --project all"),
     "labelled": ("runs --project all",),
     "fused": ("runs --project all",),
+    "folded": ("runs --project all", "pin --project all"),
+    "trials": (
+        *("runs --project all", "ls --project all", "ls v --project all", "du", "gc", "verify"),
+        *(f"{command} v/test/ea/clips --project all" for command in ("show", "why", "provenance")),
+    ),
     "lobby": (
         *("ls --project all", "ls lobby --project all", "du", "gc", "verify"),
         *(f"{command} lobby/run/flow --project all" for command in ("show", "why", "provenance")),
@@ -497,6 +517,7 @@ PARTS: dict[str, Callable[[Path], None]] = {
     "pinned": keep_pinned,
     "tabled": keep_tabled,
     "folded": keep_folded,
+    "trials": keep_trials,
     "programs": keep_programs,
 }
 
@@ -517,12 +538,12 @@ def require_new_version(version: str) -> None:
             raise SystemExit(f"release {file.parent.name} has version {version}; raise it in pyproject.toml")
 
 
-def keep_release(release: Path) -> None:
-    """Write all parts of a release's sample, and its interface, to a folder."""
-    for part in PARTS:
+def keep_release(release: Path, parts: Sequence[str]) -> None:
+    """Write these parts of a release's sample, and its interface, to a folder."""
+    for part in parts:
         keep(release, part)
     (release / "version.txt").write_text(f"{features.__version__}\n", encoding="utf-8")
-    answered = {part: answers(release / part) for part in JSON_COMMANDS}
+    answered = {part: answers(release / part) for part in parts if part in JSON_COMMANDS}
     for name, kept in {"surface.json": surface(), "answers.json": answered}.items():
         (release / name).write_text(json.dumps(kept, indent=1, sort_keys=True) + "\n", encoding="utf-8")
     modules = (f"{json.dumps(module)}: {json.dumps(listed)}" for module, listed in public_names().items())
@@ -533,5 +554,5 @@ if __name__ == "__main__":
     require_new_version(features.__version__)
     with tempfile.TemporaryDirectory() as scratch:
         os.environ["HF_HUB_CACHE"] = scratch  # a cached detector would label the sample's events
-        keep_release(release := Path(scratch, sys.argv[1]))
+        keep_release(release := Path(scratch, sys.argv[1]), sys.argv[2:] or list(PARTS))
         pack([release], ARCHIVES / f"{release.name}.tar.xz")

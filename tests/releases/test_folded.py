@@ -1,4 +1,4 @@
-"""A release's fold models open. Those of the user's class train again, since their folds shared one process."""
+"""A release's fold models open. Those of the user's class train again if their folds shared one process."""
 
 import numpy as np
 import pytest
@@ -20,9 +20,10 @@ def own_scores():
 def test_only_the_own_model_with_folds_trains_again(sample, tmp_path, monkeypatch):
     monkeypatch.chdir(install_sample(sample, tmp_path))
     recorded = own_scores()
-    assert "the isolation of its folds" in str(notices(Lab(tmp_path), **FOLDED_CONFIG))
+    shared_a_process = sample.parent.name == "d23289df"
+    assert ("the isolation of its folds" in str(notices(Lab(tmp_path), **FOLDED_CONFIG))) == shared_a_process
     done = computed(Lab(tmp_path).run(**FOLDED_CONFIG))
-    assert done["train"] == done["score"] == ["own"] and "clips" not in done
+    assert done.get("train") == done.get("score") == (["own"] if shared_a_process else None) and "clips" not in done
     np.testing.assert_array_equal(own_scores(), recorded)
     labels = package.open("store").dataset("videos")["test/run"].labels
     assert np.flatnonzero(labels).tolist() == [*range(5, 10), *range(25, 30)]
