@@ -122,14 +122,14 @@ def test_without_flow_the_weights_are_not_applied(store: Store, video: VideoFact
 
 
 def test_cubes_of_an_untrained_block_get_the_maximum_score(store: Store, video: VideoFactory, tmp_path: Path) -> None:
-    recipe = LbrsprRecipe(use_flow=False, blocks=(4, 1), **TINY)
+    recipe = LbrsprRecipe(use_flow=False, blocks=(4, 1), big_number=33, **TINY)
     trained, other = video("a", [1]), video("b", [12])
     model = train(store, "a", recipe, [trained], tmp_path)
     assert len(model.meta["statistics"]["blocks"]) == 1
     objects = score(store, "b", model, recipe, [other]).objects(other.source)
     row = model.meta["statistics"]["blocks"][0]["row"]
     elsewhere = ((objects[:, 2] + objects[:, 4]) / 2 / (158 / 4)).astype(int) != row
-    assert elsewhere.any() and (objects[elsewhere, 5] == 20).all() and (objects[~elsewhere, 5] != 20).all()
+    assert elsewhere.any() and (objects[elsewhere, 5] == 33).all() and (objects[~elsewhere, 5] != 33).all()
 
 
 def test_scalar_parameters_round_trip(store: Store, video: VideoFactory, tmp_path: Path) -> None:
