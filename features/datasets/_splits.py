@@ -4,7 +4,7 @@ Validation videos are never trained on. They are the test videos if there are no
 validation`, and are skipped otherwise.
 """
 
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 
 from features.datasets._notes import HAS_TEST_SPLIT, HOLDOUT_IS_UNUSED
 from features.datasets.annotations._split_table import data_rows
@@ -42,8 +42,11 @@ def parts_from_folders(videos: Collection[str], scored: str = "test") -> dict[st
     return {} if set(parts.values()) == {VALIDATION} and scored != VALIDATION else parts
 
 
-def parts_from_table(sheet: Sheet) -> dict[str, str]:
-    """Return video name -> part. Raises DatasetError for an invalid row, or a video that is trained on and held out."""
+def parts_from_table(sheet: Sheet, video_of: Callable[[str], str] = str) -> dict[str, str]:
+    """Return video -> part, where `video_of` tells which video a name means.
+
+    Raises DatasetError for an invalid row, or a video that is trained on and held out.
+    """
     by_video: dict[str, str] = {}
     names, splits = (sheet.column(VIDEO) or 0, sheet.column(SPLIT) or 0) if sheet.head else (0, 1)
     for number in data_rows(sheet):
@@ -51,7 +54,7 @@ def parts_from_table(sheet: Sheet) -> dict[str, str]:
         part = PARTS.get(row[splits].lower()) if sheet.head or len(row) in (2, 3) else None
         if part is None:
             raise DatasetError(f"{sheet.where(number)}: expected id,train, id,val or id,test, found {','.join(row)!r}")
-        name = normalize_nfc(row[names])
+        name = video_of(normalize_nfc(row[names]))
         both = {by_video.setdefault(name, part), part}
         if both == {"test", VALIDATION}:  # many projects validate on their test videos
             by_video[name] = "test"

@@ -1,11 +1,13 @@
 """What the root of a `folder` dataset contains: videos by ID, a split file and a folder of labels."""
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
-from functools import cached_property
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from functools import cache, cached_property
 from pathlib import Path
 
 from features.datasets._folder.options import FolderOptions
+from features.datasets._folder.range_table import open_range_table
+from features.datasets._folder.video_names import VideoNames
 from features.datasets._splits import parts_from_table
 from features.datasets.annotations._interval_entries import read_entries
 from features.datasets.annotations.folder_labels import INTERVALS_FILE, find_label_files
@@ -20,7 +22,7 @@ from features.datasets.discovery.videos import (
     videos_by_id,
 )
 from features.errors import DatasetError
-from features.utils.tables import SPLIT, TABLE_SUFFIXES, VIDEO, WORKBOOK_SUFFIXES, Sheet, normalize_spaces, read_sheet
+from features.utils.tables import SPLIT, TABLE_SUFFIXES, VIDEO, WORKBOOK_SUFFIXES, Sheet, read_sheet
 
 POSES_ADVICE = (
     "; for poses without videos, put NAME_alphapose_tracked_person.json in pose/train and pose/test, and set "
@@ -69,30 +71,38 @@ class FolderFiles:
         """Return folder ID -> (video name -> path) for the folders under `root` that hold frames of several videos."""
         if self.options.prefixes == "none":
             return {}
-        is_named = (lambda name: name in self._named) if root == self.folder else (lambda name: False)
-        return separate_videos(paths, self.work, is_named, self.notes)
+        named = cache(lambda: self._named(paths) if root == self.folder else set())  # few datasets need it
+        return separate_videos(paths, self.work, lambda video: video in named(), self.notes)
+
+    def _named(self, paths: Mapping[str, Path]) -> set[str]:
+        """Return the IDs among `paths` that the split file or the frame labels of single videos name."""
+        names = VideoNames(self.folder, paths)
+        typed = [*(parts_from_table(self.split_table) if self.split_table else ()), *self.label_names(names)]
+        return {videos[0] for videos in map(names.find, typed) if len(videos) == 1}
 
     @cached_property
-    def _named(self) -> set[str]:
-        """The names that the split file or the frame labels give to videos."""
-        names = set(parts_from_table(self.split_table)) if self.split_table else set()
-        if self.labels_folder:
-            names |= {*find_label_files(self.labels_folder), *read_entries(self.labels_folder / INTERVALS_FILE)}
-        return names
+    def range_tables(self) -> list[Path]:
+        """The files in `labels/` that have the columns of a table of ranges."""
+        return list(filter(is_range_table, list_tables(self.labels_folder))) if self.labels_folder else []
+
+    def label_names(self, names: VideoNames) -> list[str]:
+        """Return the names that label files and the file of intervals give to videos."""
+        if self.labels_folder is None:
+            return []
+        files = find_label_files(self.labels_folder)
+        of_videos = [name for name, path in files.items() if names.by_full_name(name) or path not in self.range_tables]
+        return [*of_videos, *read_entries(self.labels_folder / INTERVALS_FILE)]
 
     def _without_normal(self, paths: dict[str, Path], duplicates: Iterable[Sequence[str]]) -> dict[str, Path]:
         """Remove the videos of the option `normal`, which may name a folder under the root, under all their names."""
-        normal, root = self.options.normal and self.options.normal.resolve(), self.folder.resolve()
-        if normal is None or not normal.is_relative_to(root):
+        root = self.folder.resolve()
+        if self.options.normal is None or not _is_in(self.options.normal, {root}):
             return paths
-        linked = {
-            name for names in duplicates if any(normal in (root / each).parents for each in names) for name in names
-        }
-        others = {
-            name: path
-            for name, path in paths.items()
-            if name not in linked and not path.resolve().is_relative_to(normal)
-        }
+
+        normal = _locations(self.options.normal)
+        inside = {name for name, path in paths.items() if normal & {*(root / name).parents} or _is_in(path, normal)}
+        inside.update(*[names for names in duplicates if not inside.isdisjoint(names)])
+        others = {name: path for name, path in paths.items() if name not in inside}
         if not others:
             raise DatasetError(
                 f"{self.folder} has no videos besides the normal ones; add videos to score, or omit the normal ones to "
@@ -144,6 +154,16 @@ class FolderFiles:
         raise DatasetError(f"dataset 'folder': there is no file {name}, here or in {self.folder}; check 'labels'")
 
 
+def _locations(path: Path) -> set[Path]:
+    """Return where an entry is and, if it is a link, where it leads. DVC and git-annex make each file a link."""
+    return {path.resolve(), path.parent.resolve() / path.name} if path.is_symlink() else {path.resolve()}
+
+
+def _is_in(path: Path, folders: Collection[Path]) -> bool:
+    """Return whether an entry or its target is, or is under, one of these resolved paths."""
+    return any(location.is_relative_to(folder) for location in _locations(path) for folder in folders)
+
+
 def _require_videos(root: Path, notes: list[str], duplicates: list[list[Path]] | None = None) -> dict[str, Path]:
     """Return ID -> path of the videos under a folder, or of a single video. Raises DatasetError if none."""
     paths = videos_by_id(root, notes, duplicates) if root.exists() else {}
@@ -181,14 +201,9 @@ def list_tables(folder: Path) -> list[Path]:
     return [path for path in tables if not path.name.startswith((".", "~$")) and path.is_file()]
 
 
-def with_spellings(known: Mapping[str, str], names: Iterable[str]) -> dict[str, str]:
-    """Extend `known` (name -> video ID) by the `names` that match a key up to the kind of whitespace."""
-    normalized = {normalize_spaces(name): video for name, video in known.items()}
-    return {name: video for name in names if (video := normalized.get(normalize_spaces(name)))} | dict(known)
-
-
-def ids_by_name(videos: Mapping[str, Path]) -> dict[str, str]:
-    """Map each name that a file may use for a video to its ID: the ID itself, with or without the suffix."""
-    suffixes = {name: path.suffix if is_video_name(path.name) else "" for name, path in videos.items()}
-    longer = {name.removesuffix(suffix) + suffix: name for name, suffix in suffixes.items()}
-    return longer | {name: name for name in videos}
+def is_range_table(path: Path) -> bool:
+    """Return whether a file has the columns of a table of ranges."""
+    try:
+        return open_range_table(path) is not None
+    except DatasetError:
+        return False

@@ -1,21 +1,23 @@
 """The frame labels of a `folder` dataset: which file in `labels/` belongs to which video."""
 
 import re
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from functools import cached_property
 from pathlib import Path
 
-from features.datasets._folder.files import ids_by_name, list_tables, with_spellings
+from features.datasets._folder.files import list_tables
 from features.datasets._folder.intervals_file import read_video_intervals
+from features.datasets._folder.label_archives import read_label_archives
 from features.datasets._folder.range_labels import RangeLabels, label_videos
 from features.datasets._folder.range_table import COLUMNS, RangeTable, open_range_table
 from features.datasets._folder.split import FolderSplit
+from features.datasets._folder.video_names import ids_by_name
 from features.datasets._timeline import Timelines
-from features.datasets.annotations._label_archives import read_label_archives
 from features.datasets.annotations.folder_annotations import format_first_few
-from features.datasets.annotations.folder_labels import INTERVALS_FILE, find_label_files, open_labels
+from features.datasets.annotations.folder_labels import INTERVALS_FILE, READABLE_SUFFIXES, find_label_files, open_labels
 from features.datasets.annotations.labels import FrameLabels
-from features.datasets.discovery.videos import LABELS_FOLDER, normalize_nfc
+from features.datasets.discovery._links import files_once
+from features.datasets.discovery.videos import LABELS_FOLDER
 from features.errors import DatasetError
 from features.utils.formatting import format_count
 from features.utils.tables import WORKBOOK_SUFFIXES, Sheet
@@ -79,10 +81,8 @@ class FolderFrameLabels:
     def _tables(self) -> dict[Path, Sheet | DatasetError]:
         """The tables in `labels/` that are not named after a video, each with its ranges or why it has none."""
         folder = self.files.labels_folder
-        if not (names := {path: normalize_nfc(path.stem) for path in (list_tables(folder) if folder else ())}):
-            return {}
-        videos = with_spellings(ids_by_name(self.files.paths), names.values())
-        return {path: _open_table(path) for path, name in names.items() if name not in videos}
+        tables = list_tables(folder) if folder else []
+        return {path: _open_table(path) for path in tables if not self.split.names.by_full_name(path.stem)}
 
     def _is_table(self, path: Path) -> bool:
         named = self.files.named_table
@@ -94,65 +94,80 @@ class FolderFrameLabels:
         folder = self.files.labels_folder
         if folder is None:
             return None
-        ids = ids_by_name({video.id: video.path for video in self.split.videos})
-        sources = self._collect_sources(folder, ids)
+        listed = {video.id: video.path for video in self.split.videos}
+        by_id = self._match_names(folder, self._collect_sources(folder, listed), listed)
 
-        ids = with_spellings(ids, sources)
-        left_out = {name: video for name, video in ids_by_name(self.files.paths).items() if name not in ids}
-        listed = {name: labels for name, labels in sources.items() if name not in left_out}
-        unlisted = {left_out[name]: labels for name, labels in sources.items() if name in left_out}
-        return self._with_inherited(self._match_names(folder, listed, ids), unlisted)
+        for video, labels in read_label_archives(folder, self.split.names, self.files.notes).items():
+            if by_id.setdefault(video, labels) is not labels:
+                self.files.notes.append(f"the labels of {video} in an npz file are ignored, because it has others")
 
-    def _collect_sources(self, folder: Path, ids: Mapping[str, str]) -> dict[str, Path | FrameLabels]:
-        """Return name -> labels, from the files of single videos, the file of intervals and npz files."""
-        files = {name: path for name, path in find_label_files(folder, ids).items() if not self._is_table(path)}
+        by_video = self._with_inherited(by_id, listed)
+        return by_video | self._other_files(folder, listed.keys() - by_video.keys())
+
+    def _collect_sources(self, folder: Path, listed: Mapping[str, Path]) -> dict[str, Path | FrameLabels]:
+        """Return name -> labels, from the files of single videos and the file of intervals."""
+        files = {}
+        for name, path in find_label_files(folder, ids_by_name(listed)).items():
+            if self._is_table(path):
+                continue
+            if self.split.names.by_full_name(name) or self._has_labels(path):
+                files[name] = path
+            else:  # such as classes.txt
+                self.files.notes.append(f"{path} contains no labels and is ignored")
+
         intervals = read_video_intervals(
             folder / INTERVALS_FILE, self.split, self._timelines, self.notes, self.unreadable
         )
         if both := sorted(files.keys() & intervals.keys()):
             raise DatasetError(f"{files[both[0]]} and {INTERVALS_FILE} both have labels of {both[0]}; remove one")
-
-        archived = read_label_archives(folder, ids_by_name(self.files.paths) | ids, self.files.notes)
-        for name in sorted(archived.keys() & {ids.get(name, name) for name in (*files, *intervals)}):
-            del archived[name]
-            self.files.notes.append(f"the labels of {name} in an npz file are ignored, because it has others")
-        return {**files, **intervals, **archived}
+        return {**files, **intervals}
 
     def _match_names(
-        self, folder: Path, listed: dict[str, Path | FrameLabels], ids: Mapping[str, str]
+        self, folder: Path, sources: Mapping[str, Path | FrameLabels], listed: Collection[str]
     ) -> dict[str, Path | FrameLabels]:
-        """Return video ID -> labels. Raises DatasetError for an unknown video, or two names of one."""
-        unmatched = [name for name in listed if name not in ids]
-        for name in [
-            name for name in unmatched if not self._is_valid_label_source(listed[name])
-        ]:  # such as classes.txt
-            self.files.notes.append(f"{listed.pop(name)} contains no labels and is ignored")
-            unmatched.remove(name)
-        if unmatched:
+        """Return ID -> labels. Raises DatasetError for an unknown or ambiguous name, or two of a listed video."""
+        names = self.split.names
+        if unknown := [name for name in sources if not names.find(name)]:
             raise DatasetError(
-                f"{folder} has labels for {format_count(len(unmatched), 'unknown video')}, e.g. {unmatched[0]}; "
+                f"{folder} has labels for {format_count(len(unknown), 'unknown video')}, e.g. {unknown[0]}; "
                 f"put labels in labels/ID.npy, with the ID that `features ls` shows"
             )
-        by_video = {ids[name]: labels for name, labels in listed.items()}
-        if len(by_video) < len(listed):
-            duplicate = next(name for name in listed if ids[name] != name and ids[name] in listed)
-            raise DatasetError(
-                f"{folder} has labels of {duplicate} and of {ids[duplicate]}, which are the same video; remove one"
-            )
-        return by_video
+
+        name_of: dict[str, str] = {}
+        for name in sources:
+            video = names.identify(name, str(folder))
+            if video in name_of and video in listed:
+                both = " and of ".join(sorted([name, name_of[video]], reverse=True))
+                raise DatasetError(f"{folder} has labels of {both}, which are the same video; remove one")
+            name_of[video] = name
+        return {video: sources[name] for video, name in name_of.items()}
 
     def _with_inherited(
-        self, by_video: dict[str, Path | FrameLabels], unlisted: Mapping[str, Path | FrameLabels]
+        self, by_id: Mapping[str, Path | FrameLabels], listed: Collection[str]
     ) -> dict[str, Path | FrameLabels]:
-        """Give each video without labels those of a duplicate that is not listed."""
+        """Return the labels of the listed videos: their own, or else those of a duplicate."""
+        own = {video: labels for video, labels in by_id.items() if video in listed}
         inherited = {
-            video: unlisted[name] for video, names in self.split.aliases.items() for name in names if name in unlisted
+            video: by_id[name] for video, names in self.split.aliases.items() for name in names if name in by_id
         }
-        return by_video | {video: labels for video, labels in inherited.items() if video not in by_video}
+        return own | {video: labels for video, labels in inherited.items() if video not in own}
 
-    def _is_valid_label_source(self, labels: Path | FrameLabels) -> bool:
+    def _other_files(self, folder: Path, unlabelled: set[str]) -> dict[str, Path]:
+        """Find workbooks and linked files with short names. They may be the user's notes, so other labels win."""
+        names = self.split.names
+        files = {}
+        for path in files_once(folder) if unlabelled else ():
+            if path.suffix.lower() not in READABLE_SUFFIXES or self._is_table(path):
+                continue
+            name = path.relative_to(folder).with_suffix("").as_posix()
+            videos = names.find(name)
+            if videos and unlabelled.issuperset(videos) and self._has_labels(path):
+                files[names.require(name, str(folder))] = path
+        return files
+
+    def _has_labels(self, path: Path) -> bool:
         try:
-            return not isinstance(labels, Path) or bool(open_labels(labels, self.files.work / "mask_labels"))
+            return bool(open_labels(path, self.files.work / "mask_labels"))
         except DatasetError:
             return False
 

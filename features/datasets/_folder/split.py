@@ -4,7 +4,8 @@ from collections.abc import Mapping
 from functools import cached_property
 from pathlib import Path
 
-from features.datasets._folder.files import FolderFiles, ids_by_name, with_spellings
+from features.datasets._folder.files import FolderFiles
+from features.datasets._folder.video_names import VideoNames
 from features.datasets._notes import HAS_TEST_SPLIT
 from features.datasets._splits import (
     PARTS,
@@ -59,6 +60,12 @@ class FolderSplit:
         paths, splits = self.files.paths | normal, splits | dict.fromkeys(normal, "train")
         order = natural_sorted(splits)
         return [Video(name, paths[name], split) for split in SPLITS for name in order if splits[name] == split]
+
+    @cached_property
+    def names(self) -> VideoNames:
+        """The names of all videos, including those that are skipped."""
+        listed = {video.id: video.path for video in self.videos}
+        return VideoNames(self.files.folder, self.files.paths | listed, self.aliases)
 
     @cached_property
     def video_labels(self) -> dict[str, VideoLabel]:
@@ -145,16 +152,21 @@ class FolderSplit:
     def _parts_from_file(self, sheet: Sheet, paths: Mapping[str, Path]) -> dict[str, str]:
         """Read which part of the dataset each video is in, and keep any video-level labels that the table has."""
         listed = parts_from_table(sheet)
-        by_name = with_spellings(ids_by_name(paths), listed)
-        unknown = [name for name in listed if name not in by_name]
+        names = VideoNames(self.files.folder, paths, {group[0]: group[1:] for group in self.files.duplicates if group})
+        unknown = [name for name in listed if not names.find(name)]
         if unknown:
             raise DatasetError(
                 f"{sheet.path} lists {len(listed)} videos, of which {len(unknown)} are not under {self.files.folder}: "
                 f"{', '.join(unknown[:3])}; correct the ids or the root"
             )
+        by_name = {name: names.identify(name, str(sheet.path)) for name in listed}
+        parts = parts_from_table(sheet, lambda name: by_name[name])
+
         if self.options.labels != "none":
             doubtful: set[str] = set()
             labels = labels_from_table(sheet, self.files.notes, doubtful)
             self.doubtful = {by_name[name] for name in doubtful}
-            self._table_labels = {by_name[name]: label for name, label in labels.items()}
-        return {by_name[name]: part for name, part in listed.items()}
+            for name, label in labels.items():
+                video = by_name[name]
+                self._table_labels[video] = merge_labels(video, self._table_labels.get(video), label)
+        return parts

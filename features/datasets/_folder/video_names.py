@@ -1,14 +1,20 @@
 """Which video of a `folder` dataset a typed name means."""
 
-from collections.abc import Callable
-from pathlib import PurePosixPath
+from collections.abc import Callable, Mapping, Sequence
+from functools import cached_property
+from pathlib import Path, PurePosixPath
 
-from features.datasets._folder.files import ids_by_name
-from features.datasets._folder.split import FolderSplit
 from features.datasets.annotations.folder_annotations import format_first_few
+from features.datasets.discovery.file_types import is_video_name
+from features.datasets.discovery.videos import normalize_nfc
 from features.errors import DatasetError
 from features.registry import nearest
 from features.utils.tables import normalize_spaces
+
+
+def _plain(name: str) -> str:
+    """Drop the differences that a reader cannot see: the Unicode form, and the kind of space."""
+    return normalize_spaces(normalize_nfc(name))
 
 
 def _loosely(name: str) -> str:
@@ -16,31 +22,82 @@ def _loosely(name: str) -> str:
     return name.lstrip("0") or "0" if name.isdecimal() else name.casefold()
 
 
-class VideoNames:
-    """The names of all videos under the root: IDs, their ends and longer paths, with or without the suffix."""
+def ids_by_name(videos: Mapping[str, Path]) -> dict[str, str]:
+    """Map the full names of each video to its ID: the ID itself, with or without the suffix."""
+    suffixes = {name: path.suffix if is_video_name(path.name) else "" for name, path in videos.items()}
+    longer = {name.removesuffix(suffix) + suffix: name for name, suffix in suffixes.items()}
+    return longer | {name: name for name in videos}
 
-    def __init__(self, split: FolderSplit) -> None:
-        listed_as = {alias: video for video, aliases in split.aliases.items() for alias in aliases}
-        paths = split.files.paths | {video.id: video.path for video in split.videos}
-        self._root = split.files.folder.absolute().name
-        self._ids = {normalize_spaces(name): listed_as.get(video, video) for name, video in ids_by_name(paths).items()}
-        self._exact, self._loose = self._by_end(str), self._by_end(_loosely)
+
+def _ends(name: str) -> list[str]:
+    """Return `a/b/c`, `b/c` and `c` for `a/b/c`."""
+    parts = name.split("/")
+    return ["/".join(parts[start:]) for start in range(len(parts))]
+
+
+class VideoNames:
+    """The names of the videos in `paths`: IDs, their ends and longer paths, with or without the suffix.
+
+    `aliases` maps the ID under which a video is listed to those of its duplicates.
+    """
+
+    def __init__(
+        self, root: Path, paths: Mapping[str, Path], aliases: Mapping[str, Sequence[str]] | None = None
+    ) -> None:
+        self._roots = [PurePosixPath(_plain(str(path))) for path in (root.absolute(), root.resolve())]
+        self._listed_as = {alias: video for video, others in (aliases or {}).items() for alias in others}
+        ids = ids_by_name(paths)
+        self._ids = {_plain(name): video for name, video in ids.items()} | ids
+
+    @cached_property
+    def _exact(self) -> dict[str, set[str]]:
+        return self._by_end(str)
+
+    @cached_property
+    def _loose(self) -> dict[str, set[str]]:
+        return self._by_end(_loosely)
+
+    @cached_property
+    def _stems(self) -> dict[str, set[str]]:
+        """For `a.avi` and `a.mp4`, whose IDs keep the suffix."""
+        return self._by_end(lambda name: name.rpartition(".")[0] if is_video_name(name) else name)
 
     def _by_end(self, spelling: Callable[[str], str]) -> dict[str, set[str]]:
         videos: dict[str, set[str]] = {}
         for name, video in self._ids.items():
-            parts = name.split("/")
-            for start in range(len(parts)):
-                videos.setdefault(spelling("/".join(parts[start:])), set()).add(video)
+            for end in _ends(name):
+                videos.setdefault(spelling(end), set()).add(video)
         return videos
 
-    def find(self, name: str) -> list[str]:
-        """Return the IDs of the videos that a name fits best."""
-        path = str(PurePosixPath(normalize_spaces(name).replace("\\", "/").strip('"')))
-        below_root = f"/{path}".rpartition(f"/{self._root}/")[2]
-        if video := self._ids.get(name) or self._ids.get(path) or self._ids.get(below_root):
+    def _below_root(self, path: PurePosixPath) -> list[str]:
+        """Return what may be the part of a path below the root, which may since have been moved."""
+        inside = [str(path.relative_to(root)) for root in self._roots if path.is_relative_to(root)]
+        starts = [depth for depth, part in enumerate(path.parts, 1) if part == self._roots[0].name]
+        return inside + ["/".join(path.parts[start:]) for start in reversed(starts)]
+
+    def by_full_name(self, name: str) -> str | None:
+        """Return the ID that a name spells out, with or without the suffix."""
+        return self._ids.get(normalize_nfc(name)) or self._ids.get(_plain(name))
+
+    def candidates(self, name: str) -> list[str]:
+        """Return the IDs that a name fits best. Duplicates keep their own."""
+        if video := self.by_full_name(name):
             return [video]
-        return sorted(self._exact.get(path) or self._loose.get(_loosely(path)) or ())
+
+        path = str(PurePosixPath(_plain(name).replace("\\", "/").strip('"')))
+        for full_name in (path, *self._below_root(PurePosixPath(path))):
+            if full_name in self._ids:
+                return [self._ids[full_name]]
+        return sorted(self._exact.get(path) or self._loose.get(_loosely(path)) or self._stems.get(path) or ())
+
+    def find(self, name: str) -> list[str]:
+        """Return the IDs of the videos that a name fits best. A duplicate counts as the video that is listed."""
+        return sorted({self._listed_as.get(video, video) for video in self.candidates(name)})
+
+    def identify(self, name: str, where: str) -> str:
+        """Like `require`, but a name that fits only a duplicate gives that duplicate's ID."""
+        videos = self.candidates(name)
+        return videos[0] if len(videos) == 1 else self.require(name, where)
 
     def require(self, name: str, where: str) -> str:
         """Return the ID of the one video with this name. Raises DatasetError, which starts with `where`."""

@@ -1,11 +1,11 @@
 """Frame labels of many videos in one npz file, with one array per video, as NWPU Campus ships them."""
 
-from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
 import numpy as np
 
+from features.datasets._folder.video_names import VideoNames
 from features.datasets.annotations.folder_annotations import format_first_few
 from features.datasets.annotations.folder_labels import map_255_to_1
 from features.datasets.annotations.labels import FrameLabels
@@ -29,29 +29,26 @@ class ArrayLabels(FrameLabels):
         return self.values
 
 
-def read_label_archives(folder: Path, ids: Mapping[str, str], notes: list[str]) -> dict[str, FrameLabels]:
-    """Return video ID -> labels from the npz files in a folder. `ids` maps the names of videos to their IDs.
+def _list_archives(folder: Path, names: VideoNames) -> list[Path]:
+    """List the npz files, except those of one video, which are reported as unreadable."""
+    return [path for path in sorted(folder.glob("[!.]*.[nN][pP][zZ]")) if not names.by_full_name(path.stem)]
 
-    An array is named by a video's ID, or by its end if only one video has that. What is not read is named in `notes`.
-    """
-    by_end: dict[str, set[str]] = {}
-    for name, video in ids.items():
-        parts = name.split("/")
-        for start in range(1, len(parts)):
-            by_end.setdefault("/".join(parts[start:]), set()).add(video)
+
+def read_label_archives(folder: Path, names: VideoNames, notes: list[str]) -> dict[str, FrameLabels]:
+    """Return video ID -> labels from the npz files in a folder. What is not read is named in `notes`."""
     found: dict[str, list[FrameLabels]] = {}
-    for path in sorted(folder.glob("[!.]*.[nN][pP][zZ]")):
-        if normalize_nfc(path.stem) in ids:  # one video's file, which is reported as unreadable
-            continue
+    for path in _list_archives(folder, names):
         ignored: dict[str, list[str]] = {}
         for name, values in _read_arrays(path, notes).items():
-            videos, labels = [ids[name]] if name in ids else [*by_end.get(name, ())], _as_labels(values)
+            videos = names.find(name)
+            labels = _as_labels(values)
             if len(videos) == 1 and labels is not None:
-                found.setdefault(videos[0], []).append(ArrayLabels(labels))
+                found.setdefault(names.identify(name, str(path)), []).append(ArrayLabels(labels))
             else:
-                ignored.setdefault(_PROBLEMS[min(len(videos), 2)], []).append(name)
-        for why, names in ignored.items():
-            notes.append(f"arrays of {path.name} that {why} are ignored: {format_first_few(names)}")
+                candidates = f" ({format_first_few(videos)})" if len(videos) > 1 else ""
+                ignored.setdefault(_PROBLEMS[min(len(videos), 2)], []).append(name + candidates)
+        for why, arrays in ignored.items():
+            notes.append(f"arrays of {path.name} that {why} are ignored: {format_first_few(arrays)}")
     if twice := [video for video, arrays in found.items() if len(arrays) > 1]:
         notes.append(f"videos with two arrays of labels get none: {format_first_few(twice)}; remove one of each")
     return {video: arrays[0] for video, arrays in found.items() if len(arrays) == 1}
