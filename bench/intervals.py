@@ -73,7 +73,7 @@ def added_time() -> float:
     ]
     systems += [
         System(each.name, "baseline", {video: each.compute({}, len(row)) for video, row in labels.items()})
-        for each in available_baselines((), annotated=True)
+        for each in available_baselines(())
     ]
 
     def timed(method):

@@ -33,7 +33,7 @@ class Baseline:
     compute      maps (feature -> artifact, number of frames) to float64 (frames,)
     objects      maps (feature -> artifact) to float64 (n, 6): frame, x1, y1, x2, y2, score; None if it scores only
                  frames
-    annotated    whether it is used only for datasets with video-level labels
+    annotated    has no effect; kept for callers
     uses_length  whether its scores grow or shrink with the number of frames, which must then be exact
     """
 
@@ -254,7 +254,6 @@ BASELINES: dict[str, Baseline] = {
             (),
             "minus the number of frames in the video",
             minus_video_length,
-            annotated=True,
             uses_length=True,
         ),
         Baseline(
@@ -263,7 +262,6 @@ BASELINES: dict[str, Baseline] = {
             (),
             "1 in the middle of the video, 0.5 at its ends",
             middle_of_video,
-            annotated=True,
         ),
         Baseline(
             FRAME_DIFFERENCE,
@@ -279,14 +277,10 @@ BASELINES: dict[str, Baseline] = {
 def available_baselines(kinds: Iterable[str], annotated: bool = False) -> tuple[Baseline, ...]:
     """Return the baselines that can be computed from the features `kinds`.
 
-    `annotated` indicates that the dataset has video-level labels, which some baselines require.
+    `annotated` has no effect, since no baseline reads a label.
     """
     features = set(kinds)
-    return tuple(
-        baseline
-        for baseline in BASELINES.values()
-        if features.issuperset(baseline.reads) and (annotated or not baseline.annotated)
-    )
+    return tuple(baseline for baseline in BASELINES.values() if features.issuperset(baseline.reads))
 
 
 def smoothed_name(baseline: str, smoothing: str) -> str:

@@ -79,7 +79,7 @@ def build_evaluation_recipe(
     kinds += [PIXELS] if pixels else []
     return EvaluationRecipe(
         protocols={protocol.name: protocol.version for protocol in find_protocols(protocols)},
-        baselines={baseline.name: baseline.version for baseline in available_baselines(kinds, annotated)},
+        baselines={baseline.name: baseline.version for baseline in available_baselines(kinds)},
         oracles={oracle.name: oracle.version for oracle in ORACLES.values()} if annotated else {},
         smoothings=tuple(sorted(set(smoothings))),
         frames=pixels,

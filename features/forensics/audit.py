@@ -271,7 +271,7 @@ def _reference_scores(labels: ByVideo) -> dict[str, ByVideo]:
     """Compute the scores of the blind baselines, which use no video content, and of the label oracles."""
     blind = {
         baseline.name: {video: baseline.compute({}, len(row)) for video, row in labels.items()}
-        for baseline in available_baselines((), annotated=True)
+        for baseline in available_baselines(())
     }
     return blind | {
         name: {video: oracle.compute(row) for video, row in labels.items()} for name, oracle in ORACLES.items()

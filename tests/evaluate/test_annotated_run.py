@@ -83,7 +83,14 @@ def test_annotated_table_has_oracles_and_abnormal_video_metrics(lab: Lab, annota
 def test_unannotated_table_has_no_oracles_or_classes(lab: Lab) -> None:
     lab.run(**CONFIG)
     rows = read_evaluation(lab).rows
-    assert [row.system for row in rows] == ["everything abnormal", "frame number", "video length", "frame difference"]
+    assert [row.system for row in rows] == [
+        "everything abnormal",
+        "frame number",
+        "video length",
+        "minus video length",
+        "middle of the video",
+        "frame difference",
+    ]
     assert rows[0].metrics["auc_abnormal"].value == 0.5
     page = (lab.folder / "work/report.html").read_text(encoding="utf-8")
     assert "uses test labels" not in page and "By anomaly class" not in page and "trapezoid" not in page

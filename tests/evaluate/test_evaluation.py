@@ -163,15 +163,14 @@ def test_baselines_are_available_if_their_features_are() -> None:
         "everything abnormal",
         "frame number",
         "video length",
+        "minus video length",
+        "middle of the video",
     ]
-    assert len(available_baselines(["boxes", "flow"])) == 7
+    assert len(available_baselines(["boxes", "flow"])) == 9
 
 
-def test_some_baselines_need_annotated_videos() -> None:
-    more = [
-        baseline.name for baseline in available_baselines([], annotated=True) if baseline not in available_baselines([])
-    ]
-    assert more == ["minus video length", "middle of the video"]
+def test_no_baseline_needs_annotated_videos() -> None:
+    assert available_baselines([], annotated=True) == available_baselines([])
 
 
 @pytest.mark.shared

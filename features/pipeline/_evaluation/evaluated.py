@@ -47,7 +47,7 @@ def _without_length_baselines(recipe: EvaluationRecipe, stages: Stages, videos: 
     has_intervals = any(video.annotation and video.annotation.runs for video in evaluated)
     has_label_files = not any(video.annotation for video in evaluated)
     dropped = {baseline.compute for baseline in BASELINES.values() if baseline.uses_length}
-    if not has_intervals:
+    if not (has_intervals or has_label_files):
         dropped.add(middle_of_video)
     if has_label_files or (has_intervals and _clips_have_a_stride(stages)):
         dropped.remove(frame_number)
