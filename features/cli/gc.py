@@ -9,7 +9,6 @@ Its videos are not touched, and what is in use elsewhere is kept.
 """
 
 import argparse
-import math
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
@@ -22,13 +21,12 @@ from features.store.commit import DAY
 from features.store.gc import (
     GRACE_PERIOD,
     UnusedFiles,
-    _release_dataset,
+    _collect_dataset,
+    _collect_store,
     _release_expired,
     _unused_in_store,
-    _unused_of_dataset,
 )
 from features.store.layout import ArtifactFile
-from features.store.linked import _stores_that_read
 from features.store.manifest import project_id, project_of
 from features.store.usage import folder_bytes
 from features.utils.formatting import format_count, format_size, printable
@@ -70,22 +68,21 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Find unused artifacts, and delete them if --delete is set."""
-    store, dataset = stores.open_writable_store(args), getattr(args, "dataset", None)
-    readers = _stores_that_read(store)
+    store = stores.open_writable_store(args)
+    dataset = getattr(args, "dataset", None)
+
     if dataset is None:
         days = round(GRACE_PERIOD / DAY) if args.days is None else args.days
-        references = References(store, days * DAY if args.changed else math.inf, readers)
-        release = _release_expired(references, days * DAY, args.changed)
-        unused = _unused_in_store(references, release, days * DAY)
+        references, release, unused = _collect_store(store, days * DAY, args.changed)
         keepers = find_keepers(references, release)
         notes = [*_stronger_flags(references, unused, args.changed), *_kept_lines(references, keepers)]
         notes += _dataset_advice(references)
     else:
-        days, references = args.days or 0, References(store, reading_stores=readers)
-        release = _release_dataset(references, dataset, days * DAY)
-        unused = _unused_of_dataset(references, release, days * DAY)
+        days = args.days or 0
+        references, release, unused = _collect_dataset(store, dataset, days * DAY)
         keepers = find_keepers(references, release, among=references.keys(references.of_dataset(dataset)))
         notes = [*_release_notes(release, dataset, args.delete), *_kept_lines(references, keepers, dataset)]
+
     result = {"store": str(store), "deleted": args.delete, "kinds": _kinds(unused), "young": unused.young}
     result["kept"] = [_describe_keeper(keeper) for keeper in keepers]
     if args.delete:

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from features.store._garbage.active_runs import announce_run
+from features.store.gc import find_unused
 from features.store.library import Library
 from features.store.manifest import project_id
 from features.store.store import Store
@@ -125,6 +126,17 @@ def test_the_second_store_of_a_config_is_never_cleaned(
     code, _, err = features("gc", *NOW)
     assert (code, "no feature store at absent" in err) == (2, True)
     assert UNUSED in stored_keys(garbage)
+
+
+def test_the_command_and_the_function_keep_what_a_config_reuses(features, garbage, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (Store("first", create=True).path / "roots").mkdir(exist_ok=True)
+    (garbage.path / "roots/mine.json").rename("first/roots/mine.json")
+    Path("config.yaml").write_text(f"store: [first, {garbage.path}]")
+
+    assert [stored.key for stored in find_unused(garbage, grace=-1).artifacts] == [UNUSED]
+    assert features("gc", "--store", garbage.path, *NOW)[0] == 0
+    assert stored_keys(garbage) == {FIRST, SECOND}
 
 
 @pytest.fixture
