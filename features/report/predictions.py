@@ -17,6 +17,7 @@ from features.report.event_table import OUTAGE_TEXTS
 from features.report.frame_info import FrameDetection, FrameInfo, ScoreCurve
 from features.store.artifact import Artifact
 from features.store.table import Table
+from features.utils import formatting
 
 
 def class_name(label: float, classes: Mapping[int, str] | None = None) -> str:
@@ -160,7 +161,8 @@ class VideoInfo:
 
     def at(self, frame: int) -> FrameInfo:
         """Return the information to draw on a frame."""
-        detections, clock = self.things(frame), format_timestamp(float(self.seconds[frame]))
+        detections = self.things(frame)
+        clock = formatting.format_timestamp(float(self.seconds[frame]))
         if self.numbers is not None:
             clock = f"frame {self.numbers[frame]:,}"
         if self.verdict is None:
@@ -218,7 +220,9 @@ def merge_detections(one: FrameDetection, other: FrameDetection) -> FrameDetecti
 
 
 def format_timestamp(seconds: float) -> str:
-    """Format seconds as `m:ss.t` or `h:mm:ss.t`.
+    """Format seconds as `m:ss.t` or `h:mm:ss.t`, rounding down.
+
+    Kept for compatibility; the package calls `features.utils.formatting.format_timestamp`.
 
     >>> format_timestamp(14.26), format_timestamp(3725.0)
     ('0:14.2', '1:02:05.0')

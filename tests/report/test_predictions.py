@@ -29,6 +29,11 @@ def video_info(**known):
     return VideoInfo(np.arange(FRAMES) / 10, **known)
 
 
+def test_a_preview_rounds_times_like_the_event_table():
+    info = VideoInfo(np.array([14.24, 14.26, 59.96]))
+    assert [info.at(frame).clock for frame in range(3)] == ["0:14.2", "0:14.3", "1:00.0"]
+
+
 def test_alarm_highlights_the_highest_scoring_object():
     known = video_info(verdict=make_predictions()).at(50)
     assert known.alarm and (known.clock, known.reason, known.model) == ("0:05.0", "too fast", "model")
