@@ -5,9 +5,12 @@ import io
 import json
 from pathlib import Path
 
+import numpy as np
 import pytest
 
-from features.evaluate._seeds import REMEDY
+from features.evaluate._seeds import REMEDY, with_seed_caveats
+from features.evaluate.evaluation import System, evaluate
+from features.evaluate.protocols import find_protocols
 from tests.support.commands import commands
 from tests.support.lab import Lab, write_video
 from tests.support.pages import page_text
@@ -74,3 +77,16 @@ def test_only_different_seeds_are_evidence_about_a_method(tmp_path, monkeypatch,
         "advised": ("", "method"),
         "imported": ("", "method"),
     }
+
+
+@pytest.mark.parametrize("differing", ["first", "middle", "last", None])
+def test_one_frame_of_any_video_tells_seeds_apart(differing):
+    labels = {video: np.array([0, 1, 0]) for video in ("first", "middle", "last")}
+    seeds = []
+    for seed in (1, 2):
+        scores = {video: np.array([0.0, 5, seed if video == differing else 0]) for video in labels}
+        seeds.append(System(f"idea-{seed}", "model", scores, family="idea"))
+
+    evaluation = with_seed_caveats(evaluate(seeds, labels, find_protocols(["raw"])), seeds)
+    expected = () if differing else ("2 seeds with identical scores",)
+    assert [row.caveats for row in evaluation.rows] == [expected, expected]

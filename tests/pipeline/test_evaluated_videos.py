@@ -66,6 +66,15 @@ def test_a_normal_video_has_empty_masks(project, capsys, folder, normal):
         assert (run["figures"]["pixel_auc"], run["figures"]["cell_ap"], run["caveats"]) == (0.5, 0.5, [])
 
 
+def test_only_the_known_frames_of_a_normal_video_count(project, capsys):
+    add_videos(project, {"theft/a": MASKS, "other/b": np.repeat([0, -1], [6, 8])})
+    project.run(**CONFIG, report="table")
+    runs = {run["model"]: run["figures"] for run in json.loads(commands(capsys)("runs", "--json")[1])}
+    # Six of the 20 known frames have a false positive. The curve rises linearly to that rate.
+    assert runs["boxes"]["rbdc"] == pytest.approx(1 - 6 / 20 / 2)
+    assert runs["maps"]["cell_ap"] == pytest.approx(14 / 20)
+
+
 def test_every_format_says_what_a_metric_leaves_out_or_chose(project, capsys):
     add_videos(project, {"theft/a": MASKS, "normal/b": None, "theft/c": np.ones(14, int)})
     project.run(**CONFIG)

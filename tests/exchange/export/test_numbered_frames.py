@@ -84,6 +84,8 @@ class Project:
 def write_images(folder, frames, lost, form, rng):
     folder.mkdir()
     first, digits = rng.choice([1, 100]), rng.choice([1, 4])
+    if folder.name == "01_0001":
+        first = digits = 1  # as text, 10 comes before 9
     for number in range(frames):
         path = folder / f"{first + number:0{digits}}.png"
         if number not in lost:
@@ -288,6 +290,26 @@ def test_alphapose_invents_no_names_for_images_that_are_gone(project, capsys):
         Path("gone").rename("yard")
     folders = sum("images" in clip.form for clip in project.tested)
     assert (status, capsys.readouterr().out.count("cannot find the images")) == (min(folders, 1), folders)
+
+
+@pytest.mark.parametrize(("length", "stride"), [(12, 8), (8, 6)])
+def test_overlapping_clips_are_not_taken_for_16_original_frames(tmp_path, monkeypatch, capsys, length, stride):
+    """With `every: 2`, a stride of 8 starts clip k at frame 16 k, and a length of 8 spans 16 frames."""
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(launcher, "run_workflow", in_this_process)
+    Path("yard/labels/test").mkdir(parents=True)
+    Path("poses").mkdir()
+    Path("probes.py").write_text(PROBES)
+    clip = write_clip("test/01_0001", "file", random.Random(0))
+    clips = {"backend": "probes.py:numbers", "length": length, "stride": stride, "tail": "drop"}
+    wanted = {"frames": {"every": 2}, "clips": clips}
+    Path("config.yaml").write_text(json.dumps({"root": "yard", "features": wanted, "report": "table"}))
+    assert main(["run", "--cores", "1"]) == 0
+
+    out = export("clips --layout mist", "mist")
+    assert "takes each row for 16 frames" in capsys.readouterr().out
+    sampled = clip.labels(clip.shown[::2])
+    assert np.load(out / f"test_frame_mask/{clip.name}.npy")[: len(sampled)].tolist() == sampled
 
 
 def test_intervals_of_a_damaged_benchmark_video_count_its_original_frames(tmp_path, monkeypatch):
