@@ -84,43 +84,75 @@ def align_scores(
     labelled = {video: row for video, row in scores.items() if video in labels and len(row)}
     if not labelled:
         return dict(scores)
+
     frames = {video: len(labels[video]) for video in labelled}
-    missing = min(int(np.isfinite(row).argmax()) for row in labelled.values())
-    fit, mismatched = infer_layout({video: len(row) for video, row in labelled.items()}, frames)
-    if first is not None and (first or missing or 2 * len(mismatched) >= len(labelled)):
-        return {
-            **scores,
-            **{video: _pad_to_frames(video, row[missing:], frames[video], first) for video, row in labelled.items()},
-        }
-    if numbered and missing:
-        one_based_fit, one_based_mismatched = infer_layout(
-            {video: len(row) - 1 for video, row in labelled.items()}, frames
+    unscored = min(int(np.isfinite(row).argmax()) for row in labelled.values())  # at the start of every video
+    fit = _best_fit(labelled, frames)
+
+    # A stated start of 0 moves nothing, so it keeps a layout that fits most videos, such as one score per clip.
+    fits_most = 2 * fit.mismatches < len(labelled)
+    if first is not None and (first or unscored or not fits_most):
+        padded = {video: _pad_to_frames(video, row[unscored:], frames[video], first) for video, row in labelled.items()}
+        return {**scores, **padded}
+
+    if numbered and unscored and _is_one_based(labelled, frames, fit, unscored):
+        return _without_first(scores)
+
+    if first is None:
+        _reject_equal_shortfall(labelled, frames, fit)
+    return dict(scores)
+
+
+@dataclass(frozen=True)
+class _Fit:
+    """A layout, and the number of videos that it does not fit."""
+
+    layout: ScoreLayout
+    mismatches: int
+
+    @property
+    def rank(self) -> tuple[int, int]:
+        """Lower is better. Of two layouts that fit equally well, the earlier one wins."""
+        return self.mismatches, SCORE_LAYOUTS.index(self.layout)
+
+
+def _best_fit(scores: Mapping[str, np.ndarray], frames: Mapping[str, int]) -> _Fit:
+    layout, mismatched = infer_layout({video: len(row) for video, row in scores.items()}, frames)
+    return _Fit(layout, len(mismatched))
+
+
+def _without_first(scores: Mapping[str, np.ndarray]) -> dict[str, np.ndarray]:
+    return {video: row[1:] for video, row in scores.items()}
+
+
+def _is_one_based(scores: Mapping[str, np.ndarray], frames: Mapping[str, int], fit: _Fit, unscored: int) -> bool:
+    """Return whether a table without a frame 0 counts from 1. Raises DatasetError if it can be read both ways."""
+    if _best_fit(_without_first(scores), frames).rank < fit.rank:
+        return True
+
+    ends_on_last_frame = fit.layout.tail is None and not fit.mismatches
+    if unscored == 1 and ends_on_last_frame:
+        raise DatasetError(
+            "scores are numbered from 1, and each video has one score fewer than frames; pass --scores-from 1 if "
+            "frame 0 is unscored, or --scores-from 0 if frames are numbered from 1 and the last one is unscored"
         )
-        if (len(one_based_mismatched), SCORE_LAYOUTS.index(one_based_fit)) < (
-            len(mismatched),
-            SCORE_LAYOUTS.index(fit),
-        ):
-            return {video: row[1:] for video, row in scores.items()}
-        if missing == 1 and fit.tail is None and not mismatched and first is None:
-            raise DatasetError(
-                "scores are numbered from 1, and each video has one score fewer than frames; pass --scores-from 1 if "
-                "frame 0 is unscored, or --scores-from 0 if frames are numbered from 1 and the last one is unscored"
-            )
-    shortfall, *others = {frames[video] - len(row) for video, row in labelled.items()}
+    return False
+
+
+def _reject_equal_shortfall(scores: Mapping[str, np.ndarray], frames: Mapping[str, int], fit: _Fit) -> None:
+    """Raise DatasetError if all videos lack the same number of scores, since they may be missing at either end."""
+    shortfall, *others = {frames[video] - len(row) for video, row in scores.items()}
+    if others or shortfall <= 0:
+        return
+
     # The same count could also be per-clip scores, but only if they are constant within each clip.
-    if (
-        first is None
-        and not others
-        and shortfall > 0
-        and (mismatched or (fit.each > 1 and not _constant_within_clips(labelled)))
-    ):
+    are_clip_scores = not fit.mismatches and (fit.layout.each == 1 or _constant_within_clips(scores))
+    if not are_clip_scores:
         raise DatasetError(
             f"each video has {format_count(shortfall, 'score')} fewer than frames; "
-            f"pass --scores-from {shortfall} if they "
-            "are missing at the start, or --scores-from 0 if at the end; scores at another frame rate need labels for "
-            "the same frames"
+            f"pass --scores-from {shortfall} if they are missing at the start, or --scores-from 0 if at the end; "
+            "scores at another frame rate need labels for the same frames"
         )
-    return dict(scores)
 
 
 def _pad_to_frames(video: str, scores: np.ndarray, frames: int, first: int) -> np.ndarray:
