@@ -124,8 +124,8 @@ def _parameters(args: argparse.Namespace) -> dict[str, Any]:
     """Return the options that are set. Raises ConfigError for one that does not apply to this kind."""
     names = sorted({name for options in OPTIONS.values() for name in options})
     parameters = {name: value for name in names if (value := getattr(args, name)) is not None}
-    for name in parameters.keys() - {*OPTIONS[args.what]}:
-        raise ConfigError(f"--{name.replace('_', '-')} does not apply to {args.what!r}; omit it")
+    if inapplicable := parameters.keys() - OPTIONS[args.what]:
+        raise ConfigError(f"--{min(inapplicable).replace('_', '-')} does not apply to {args.what!r}; omit it")
     return parameters
 
 

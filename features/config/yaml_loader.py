@@ -95,10 +95,12 @@ def parse_yaml(text: str, key: str = "") -> Any:
         return text.strip()  # on the command line, `#` is part of the path
     check_expansion_limits(node)
     where = f"--config {key}: " if key else ""
-    for name, first, second in _duplicate_keys(node):
+    if duplicate := next(_duplicate_keys(node), None):
+        name, first, second = duplicate
         raise ConfigError(f"{where}{name[:80]!r} appears twice, in lines {first} and {second}; merge the two")
     _keep_names(node, key)
-    for line, advice in _misread(node, loader.construct_object, key):
+    if misread := next(_misread(node, loader.construct_object, key), None):
+        line, advice = misread
         raise ConfigError(f"{where}line {line}: {advice}")
     return loader.construct_document(node)
 

@@ -70,7 +70,8 @@ def score_scales(camera: CameraModel, threshold: float | None) -> dict[str, Scor
         if camera.version == 2:
             share = V2_PERSON_SHARE if name == "persons" and "speed" in cues else 1.0
         tail = camera.rarity.get(name, cue.ranking or cue.prior) if cue.calibrated else None
-        cap, weight = None if name in alarming else threshold, ranking_weight(camera) if cue.relative else 1.0
+        cap = None if name in alarming else threshold
+        weight = ranking_weight(camera) if cue.relative else 1.0
         if cap is None and weight < 1 and not has_evidence(camera, name):
             cap = return_period_threshold(1)  # multiples of a speed that was never observed have no bound of their own
         scales[name] = ScoreScale(tail, share, cap, weight)
