@@ -143,7 +143,7 @@ def _from_header(path: Path) -> Timeline | None:
 
 
 def _from_index(path: Path, index: VideoIndex) -> Timeline:
-    seconds = np.interp(np.arange(index.whole[-1] + 1), index.whole, exact_seconds(index))
+    seconds = np.interp(np.arange(index._original_length), index.whole, exact_seconds(index))
     if index.problem and (intact := _from_header(path)):  # the labels may have been made before it was truncated
         lost = np.arange(1, intact.frames - len(seconds) + 1)
         seconds = np.concatenate([seconds, seconds[-1] + lost / index.fps])

@@ -210,7 +210,7 @@ def ground_truth_from_dataset(dataset: Dataset, name: str, listed: Sequence[List
 def _count_frames(video: Path) -> int:
     from features.video.reading import make_index  # most audits decode nothing
 
-    return int(make_index(video).whole[-1]) + 1
+    return make_index(video)._original_length
 
 
 def _truth_of_annotation(dataset: WeakDataset, name: str, listed: Sequence[ListedVideo]) -> AuditGroundTruth:
@@ -253,8 +253,9 @@ def ground_truth_from_file(path: Path, scores: np.ndarray | ByVideo, listed: Seq
             f"{problem}; to read it as a run does, put it into FOLDER/labels and pass --dataset folder --root FOLDER"
         ) from None
     for video, row in labels.items():
-        for frame in np.flatnonzero(np.isnan(row))[:1]:
-            raise DatasetError(f"{path}: frame {frame} of {video} has no label; write -1 if it is unknown")
+        unlabelled = np.flatnonzero(np.isnan(row))
+        if unlabelled.size:
+            raise DatasetError(f"{path}: frame {unlabelled[0]} of {video} has no label; write -1 if it is unknown")
     return AuditGroundTruth(path.name, {video: map_255_to_1(row) for video, row in labels.items()})
 
 

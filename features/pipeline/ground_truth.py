@@ -25,7 +25,7 @@ def frame_labels(run: Run, row: int) -> np.ndarray | None:
 
 def _native_labels(run: Run, video: Video, index: VideoIndex) -> np.ndarray | None:
     """Return int8 (frames,) labels for all decodable frames, before sampling."""
-    labels = run._dataset_of(video).labels_for(video.id, int(index.whole[-1]) + 1)
+    labels = run._dataset_of(video).labels_for(video.id, index._original_length)
     return None if labels is None else _of_decodable_frames(labels, index)
 
 

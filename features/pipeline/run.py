@@ -348,7 +348,7 @@ class Run:
         index = self.index(row)
         if not index.missing:
             return annotation
-        original_length = int(index.whole[-1]) + 1
+        original_length = index._original_length
         labels = dataset.labels_for(video.id, original_length)
         if labels is None:
             return annotation

@@ -2,8 +2,10 @@
 
 import json
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from typing import Any
 
+from features.errors import StoreError
 from features.store.store import Store
 
 
@@ -11,6 +13,13 @@ def read_metadata(store: Store, kind: str, key: str) -> dict[str, Any]:
     """Read an artifact's metadata. Raises Damaged if the file is corrupt."""
     with store.open(kind, key) as artifact:
         return artifact.meta
+
+
+def _metadata_if_stored(store: Store, kind: str, key: str) -> dict[str, Any]:
+    """Read an artifact's metadata; {} if the key is empty, or the artifact is missing or unreadable."""
+    with suppress(StoreError):
+        return read_metadata(store, kind, key) if key else {}
+    return {}
 
 
 # Metadata fields that record provenance. The others describe the content.

@@ -16,7 +16,7 @@ from zarr.storage import MemoryStore
 
 from features.store.arrays import chunk_shape
 from features.store.lazy import LazyArray
-from features.store.zarr_zip import ZARR_JSON, chunk_indices, chunk_name, pad_chunk
+from features.store.zarr_zip import ZARR_JSON, _layout_document, chunk_indices, chunk_name, pad_chunk
 
 if TYPE_CHECKING:
     from zarr.abc.buffer import Buffer, BufferPrototype
@@ -120,12 +120,7 @@ def _array_document(array: LazyArray, dims: Sequence[str]) -> dict[str, Any]:
     """Return the Zarr v3 metadata (`zarr.json`) that describes a lazy array."""
     attributes = {"units": array.units, "columns": list(array.columns)}
     return {
-        "zarr_format": 3,
-        "node_type": "array",
-        "shape": array.shape,
-        "data_type": array.dtype.name,
-        "chunk_grid": {"name": "regular", "configuration": {"chunk_shape": chunk_shape(array.spec)}},
-        "chunk_key_encoding": {"name": "default", "configuration": {"separator": "/"}},
+        **_layout_document(array.shape, array.dtype.name, chunk_shape(array.spec)),
         "fill_value": 0,
         "codecs": [{"name": "bytes", "configuration": {"endian": "little"}}],
         "attributes": {name: value for name, value in attributes.items() if value},

@@ -114,15 +114,22 @@ def _encode_json(value: Any) -> bytes:
     return json.dumps(value, ensure_ascii=False, allow_nan=False, indent=1).encode()
 
 
-def _array_document(spec: ArraySpec, rows: int) -> dict[str, Any]:
-    """Return the Zarr v3 metadata (`zarr.json`) of an array."""
-    document: dict[str, Any] = {
+def _layout_document(shape: Sequence[int], dtype: str, chunks: Sequence[int]) -> dict[str, Any]:
+    """Return the part of an array's Zarr v3 metadata that does not depend on its encoding."""
+    return {
         "zarr_format": 3,
         "node_type": "array",
-        "shape": [rows, *spec.row_shape],
-        "data_type": spec.dtype,
-        "chunk_grid": {"name": "regular", "configuration": {"chunk_shape": list(chunk_shape(spec))}},
+        "shape": list(shape),
+        "data_type": dtype,
+        "chunk_grid": {"name": "regular", "configuration": {"chunk_shape": list(chunks)}},
         "chunk_key_encoding": {"name": "default", "configuration": {"separator": "/"}},
+    }
+
+
+def _array_document(spec: ArraySpec, rows: int) -> dict[str, Any]:
+    """Return the Zarr v3 metadata (`zarr.json`) of an array."""
+    document = {
+        **_layout_document((rows, *spec.row_shape), spec.dtype, chunk_shape(spec)),
         "fill_value": _fill_value_of(spec),
         "codecs": codecs_for(spec),
         "attributes": spec.attributes(),

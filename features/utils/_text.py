@@ -1,6 +1,6 @@
 """Tables and lists in terminal text."""
 
-from collections.abc import Container, Iterable, Sized
+from collections.abc import Container, Iterable, Sequence, Sized
 
 from features.utils.formatting import printable
 
@@ -15,6 +15,13 @@ def align_columns(rows: Iterable[Iterable[str]], right: Container[int] = ()) -> 
     widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
     formats = [f"{'>' if index in right else '<'}{width}" for index, width in enumerate(widths)]
     return ["  ".join(map(format, row, formats)).rstrip() for row in cells]
+
+
+def align_table(head: Iterable[str], rows: Sequence[Sequence[str]]) -> str:
+    """Format a table. A column is right-aligned if all its cells start with a digit."""
+    columns = enumerate(zip(*rows, strict=True))
+    numeric = [index for index, column in columns if all(cell[:1].isdigit() for cell in column)]
+    return "\n".join(align_columns([head, *rows], right=numeric))
 
 
 def and_more(items: Sized, shown: int) -> str:

@@ -198,6 +198,11 @@ class VideoIndex:
         """The original number of each frame, counting missing frames too: int64 (frames,)."""
         return np.delete(np.arange(self.frames + len(self.missing)), self.missing)
 
+    @property
+    def _original_length(self) -> int:
+        """The length that labels count: the frames up to the last decodable one, including the missing ones."""
+        return int(self.whole[-1]) + 1
+
     def places(self, count: int) -> np.ndarray | None:
         """Align `count` labels or masks with the frames. Returns int64 (frames,) indices, or None on a mismatch.
 
@@ -206,7 +211,7 @@ class VideoIndex:
         """
         if count == self.frames:
             return np.arange(count)
-        fits = count == self.frames + len(self.missing) or (self.problem and count > self.whole[-1])
+        fits = count == self.frames + len(self.missing) or (self.problem and count >= self._original_length)
         return self.whole if fits else None
 
     def to_json(self) -> dict[str, Any]:

@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from features.utils._text import align_columns
+from features.utils._text import align_table
 from features.utils.formatting import printable
 
 if TYPE_CHECKING:
@@ -31,9 +31,7 @@ def _format_json(result: Any) -> str:
 def format_table(head: Sequence[str], rows: Sequence[Sequence[Any]]) -> str:
     """Format rows as aligned columns, with numbers right-aligned and control characters escaped."""
     cells = [[str(cell) for cell in row] for row in rows]
-    columns = enumerate(zip(*cells, strict=True))
-    numeric = [index for index, column in columns if all(cell[:1].isdigit() for cell in column)]
-    return "\n".join(align_columns([map(str, head), *cells], right=numeric))
+    return align_table(map(str, head), cells)
 
 
 def format_findings(findings: Iterable["Finding"]) -> list[str]:

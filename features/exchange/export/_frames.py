@@ -40,7 +40,7 @@ class ExportedFrames:
 
     def original_length(self) -> int:
         """Return the number of frames that the dataset's labels count, which includes the missing ones."""
-        return self.video.recording.frames if self.video.recording else int(self.index().whole[-1]) + 1
+        return self.video.recording.frames if self.video.recording else self.index()._original_length
 
     @property
     def is_renumbered(self) -> bool:

@@ -12,21 +12,20 @@ from features.datasets.people import People
 from features.errors import ConfigError, NotStored
 from features.evaluate.events import _is_mostly_at_maximum
 from features.evaluate.scores import Scores
+from features.exchange.export._frames import _load_index
 from features.extract.poses.table import IDS, read_people
 from features.models.events import median_smooth
 from features.pipeline._training.validation_videos import listed_with_validation
 from features.pipeline.run_loader import open_dataset
-from features.pipeline.sources import cached_index, recording_index
+from features.pipeline.sources import cached_index
 from features.report.footage import Footage
 from features.report.predictions import VideoInfo, VideoPredictions, custom_classes
 from features.store.artifact import Artifact
 from features.store.layout import kind_of
 from features.store.library import Library
 from features.video.index import VideoIndex
-from features.video.reading import make_index
 from features.video.sampling import Sampling
 from features.video.scan import open_scan_cache
-from features.video.source import source_digest
 
 
 def find_listed_video(config: Config, dataset: str, video: str) -> Video | None:
@@ -48,7 +47,10 @@ def find_video_index(library: Library, video: Video) -> VideoIndex | None:
 
 
 def stored_index(library: Library, dataset: str, video: Video) -> VideoIndex | None:
-    """Return the index with which the store's features of a video were computed, if the scan cache has it."""
+    """Return the index with which the store's features of a video were computed, if the scan cache has it.
+
+    Kept for compatibility; the package does not call it.
+    """
     source = library.source(dataset, video.id)
     return open_scan_cache(library.store).index_by_digest(source) if source and video.recording is None else None
 
@@ -58,11 +60,7 @@ def load_index(library: Library, video: Video) -> VideoIndex:
 
     Raises SourceError if the video cannot be read.
     """
-    if cached := find_video_index(library, video):
-        return cached
-    if video.recording is not None:
-        return recording_index(source_digest(video.path), video.recording)
-    return make_index(video.path)
+    return _load_index(open_scan_cache(library.store), video, source=None)
 
 
 @dataclass(frozen=True)

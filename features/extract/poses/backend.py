@@ -1,14 +1,14 @@
 """The interface of `poses` backends, which find the people in each frame, and their shared writer."""
 
 from abc import abstractmethod
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import ClassVar
 
 import numpy as np
 
 from features.datasets.keypoints import COCO17
 from features.datasets.people import People
-from features.extract.feature import BackendRecipe, Extractor, Machine, Progress, VideoInput
+from features.extract.feature import BackendRecipe, Extractor, Machine, Progress, VideoInput, frames_per_block
 from features.extract.poses.table import BOX, PosesWriter, people_to_rows
 from features.store.artifact import ArtifactWriter
 from features.video.display import SQUARE
@@ -93,6 +93,19 @@ class PoseBackend(Extractor):
         out.note(**stats.notes())
         if video.index.display.aspect != SQUARE:
             out.note(stretched=True)  # exports must undo the aspect ratio correction
+
+
+def _estimate_in_frames(
+    video: VideoInput,
+    machine: Machine,
+    batch: int,
+    persons: Callable[[list[np.ndarray]], Iterable[tuple[np.ndarray, np.ndarray]]],
+) -> Iterator[FramePoses]:
+    """Yield each frame's poses from a one-stage network. `persons` maps up to `batch` frames to boxes and keypoints."""
+    for frames in video.blocks(frames_per_block(video.height, video.width, machine.batch)):
+        for start in range(0, len(frames), batch):
+            for boxes, joints in persons(list(frames[start : start + batch])):
+                yield pose_rows(boxes, joints), None
 
 
 def pose_rows(boxes: np.ndarray, joints: np.ndarray) -> np.ndarray:

@@ -10,8 +10,8 @@ from features.errors import WeightsError
 from features.extract.boxes import ultralytics
 from features.extract.boxes.decode import non_max_suppression
 from features.extract.boxes.onnx_layouts import cell_counts
-from features.extract.feature import Machine, VideoInput, frames_per_block
-from features.extract.poses.backend import FramePoses, PoseBackend, pose_rows
+from features.extract.feature import Machine, VideoInput
+from features.extract.poses.backend import FramePoses, PoseBackend, _estimate_in_frames
 from features.extract.poses.network import PoseNetwork
 from features.extract.runtime.onnx_header import OnnxHeader
 from features.extract.runtime.onnx_session import read_custom_header
@@ -54,10 +54,7 @@ class YoloPose(PoseBackend):
 
     def poses(self, video: VideoInput) -> Iterator[FramePoses]:
         """Yield each frame's poses by descending box score, keeping one block of frames in memory."""
-        for frames in video.blocks(frames_per_block(video.height, video.width, self.machine.batch)):
-            for start in range(0, len(frames), self.batch):
-                for boxes, joints in self.persons(list(frames[start : start + self.batch])):
-                    yield pose_rows(boxes, joints), None
+        return _estimate_in_frames(video, self.machine, self.batch, self.persons)
 
     def persons(self, frames: Sequence[np.ndarray]) -> list[tuple[np.ndarray, np.ndarray]]:
         """Return boxes (k, 5) and keypoints (k, 17, 3) in frame pixels for up to `batch` RGB frames (h, w, 3).

@@ -1,20 +1,17 @@
 """What the reasons of features, models and the evaluation share: the run's work, its inputs, and their wording."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
-from typing import Any, Literal
+from typing import Literal
 
 import numpy as np
 
-from features.errors import StoreError
 from features.pipeline._dry_run.baselines import Baseline, Baselines, EarlierRun
 from features.pipeline._dry_run.settings import Difference
 from features.pipeline._dry_run.videos import VideoChange, describe_videos
 from features.pipeline.planner import _has_scores
 from features.pipeline.run import Run
-from features.store.provenance import read_metadata
 
 ADDED = "added to the config"
 MISSING = "deleted or never finished"
@@ -125,10 +122,3 @@ def describe_video_changes(earlier: EarlierRun, changes: Iterable[VideoChange]) 
     renamed = {"replaced, unindexed": "unindexed"}
     phrases = ", ".join(describe_videos((renamed.get(change, change), video) for change, video in changes))
     return [f"compared with {earlier.title}, {phrases}"] if phrases else []
-
-
-def read_stored_metadata(run: Run, kind: str, key: str) -> Mapping[str, Any]:
-    """Return an artifact's metadata; {} if it is not stored."""
-    with suppress(StoreError):
-        return read_metadata(run.store, kind, key) if key else {}
-    return {}

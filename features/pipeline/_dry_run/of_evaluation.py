@@ -4,13 +4,10 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from features.pipeline._dry_run.baselines import EarlierRun
-from features.pipeline._dry_run.comparison import (
-    MISSING,
-    Comparison,
-    read_stored_metadata,
-)
+from features.pipeline._dry_run.comparison import MISSING, Comparison
 from features.pipeline._dry_run.videos import describe_videos
 from features.pipeline.evaluation_key import EVALUATED_SPLITS, resolve_evaluation
+from features.store.provenance import _metadata_if_stored
 
 EVALUATION = "evaluation"
 
@@ -19,7 +16,7 @@ def evaluation_causes(comparison: Comparison, last: EarlierRun) -> Iterator[str]
     """Yield the causes that no model's reason implies."""
     run = comparison.run
     key = last.manifest.named.get(EVALUATION, {}).get(last.dataset, "")
-    causes = list(_protocol_changes(comparison, read_stored_metadata(run, EVALUATION, key)))
+    causes = list(_protocol_changes(comparison, _metadata_if_stored(run.store, EVALUATION, key)))
     if last.has_same_frames:
         rows = [row for row in last.videos.relabelled if run.videos[row].split in EVALUATED_SPLITS]
         causes += describe_videos(("relabelled", run.videos[row].id) for row in rows)

@@ -13,11 +13,11 @@ from features.pipeline._dry_run.comparison import (
     Step,
     describe_settings,
     describe_video_changes,
-    read_stored_metadata,
 )
 from features.pipeline._dry_run.videos import VideoChange
 from features.pipeline._training.validation_videos import wants_validation
 from features.pipeline.run import Run
+from features.store.provenance import _metadata_if_stored
 
 RESULT_KINDS = {"train": "model", "score": "scores"}
 NEW_VALIDATION = "fit now gets validation videos, and the stored model got none"
@@ -102,7 +102,7 @@ def _remaining_causes(comparison: Comparison, stage: ModelStage, step: Step, ear
         yield "waits for videos or files that are not indexed yet, and may have nothing to do"
         return
     kind = RESULT_KINDS[step]
-    stored = read_stored_metadata(comparison.run, kind, earlier.model_key(kind, stage.label))
+    stored = _metadata_if_stored(comparison.run.store, kind, earlier.model_key(kind, stage.label))
     yield from _other_inputs(comparison, stage, step, stored)
 
 

@@ -6,7 +6,7 @@ from typing import Any
 import numpy as np
 
 from features.pipeline.estimates.forecast import Forecast
-from features.utils._text import align_columns
+from features.utils._text import align_table
 from features.utils.formatting import format_duration, format_size
 
 HEAD = ("feature", "videos", "stored", "failed", "to do", "frames", "time", "size")
@@ -42,11 +42,9 @@ def remaining_work(forecast: Forecast, rule: str) -> dict[str, Any]:
 
 
 def format_rows(rows: Sequence[Row]) -> str:
-    """Format the table. A column is right-aligned if all its cells start with a digit."""
+    """Format the counts, time and size of each row as a table."""
     cells = [[*(str(row[name]) for name in COUNTS), _format_time(row), format_size(row["bytes"])] for row in rows]
-    columns = enumerate(zip(*cells, strict=True))
-    numeric = [index for index, column in columns if all(cell[:1].isdigit() for cell in column)]
-    return "\n".join(align_columns([HEAD, *cells], right=numeric))
+    return align_table(HEAD, cells)
 
 
 def _format_time(row: Row) -> str:

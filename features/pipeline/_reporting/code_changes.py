@@ -26,7 +26,7 @@ from features.pipeline._reporting.renamed_videos import renamed_video_warnings
 from features.pipeline.backend_names import own_backends
 from features.pipeline.run import Run
 from features.recipe import Recipe
-from features.store.provenance import read_metadata
+from features.store.provenance import _metadata_if_stored, read_metadata
 from features.utils._text import and_more
 
 # Reading an artifact's metadata takes 3 ms, so only this many of each feature are checked.
@@ -74,7 +74,7 @@ def _opened_file_warnings(run: Run) -> Iterator[str]:
     for name, recipe, artifacts in _stored_by_own_code(run):
         changed: dict[str, None] = {}
         for kind, key in artifacts:
-            metadata = _metadata(run, kind, key)
+            metadata = _metadata_if_stored(run.store, kind, key)
             for facts in _statistics(metadata):
                 changed |= dict.fromkeys(changed_files(facts.get(OPENED_FILES), recipe.folder))
                 if facts.get(OPENED_STORE):
@@ -88,13 +88,6 @@ def _opened_file_warnings(run: Run) -> Iterator[str]:
                 "recompute them, list it in the option 'files', or raise 'version'"
             )
     yield from map(opened_store_warning, filter(_mentions_store, unrecorded.values()))
-
-
-def _metadata(run: Run, kind: str, key: str) -> Mapping[str, Any]:
-    """Return an artifact's metadata; {} if it is not stored."""
-    with suppress(StoreError):
-        return read_metadata(run.store, kind, key)
-    return {}
 
 
 def _statistics(metadata: Mapping[str, Any]) -> list[Mapping[str, Any]]:
@@ -120,7 +113,7 @@ def own_model_notes(run: Run) -> Iterator[str]:
     readers: dict[tuple[str, str], dict[str, str]] = defaultdict(dict)
     for stage in run.stages.models:
         if isinstance(stage.recipe._unwrapped, UserCodeRecipe):
-            for facts in _statistics(_metadata(run, "scores", run.scores_key(stage))):
+            for facts in _statistics(_metadata_if_stored(run.store, "scores", run.scores_key(stage))):
                 for remark in facts.get("remarks", ()):
                     remarks[remark].append(stage.label)
                 for output in facts.get(OUTPUTS, {}).items():

@@ -83,7 +83,8 @@ def build_tiles(run: Run, row: int, nodes: Mapping[str, FeatureNode], folder: Pa
         merged = {sample.tracks_for(name) for name in opened}
         tiles = [_tile(sample, name, nodes, folder) for name in nodes if name not in merged]
         seconds = None if footage.index.clock == "none" else float(footage._player_times[sample.frame])
-        frame, frames = int(footage.source_numbers[sample.frame]), int(footage.index.whole[-1]) + 1
+        frame = int(footage.source_numbers[sample.frame])
+        frames = footage.index._original_length
         stored_row = None if frame == sample.frame else sample.frame
         return SampleFrame(video.id, video.split, frame, frames, seconds, sample.size, tiles, row=stored_row)
 
