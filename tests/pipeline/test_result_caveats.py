@@ -69,7 +69,7 @@ def test_clips_with_a_stride_keep_the_frame_number(lab, capsys, options, kept):
     assert ("frame number" in baselines) == kept and "video length" not in baselines
 
 
-def test_poses_with_frame_labels_keep_the_frame_number(lab, capsys):
+def test_poses_with_frame_labels_keep_the_baselines_on_position(lab, capsys):
     labels = np.repeat([0, 1, 0], [10, 8, 2])
     person = {f"{frame:04d}": {"keypoints": [50.0 + frame, 60.0, 1.0] * 17, "scores": 3.0} for frame in range(24)}
     (lab.videos / "pose/test").mkdir(parents=True)
@@ -79,5 +79,6 @@ def test_poses_with_frame_labels_keep_the_frame_number(lab, capsys):
     Path("idea.py").write_text(FLAT)
     lab.run(dataset={"name": "aihub", "size": "640x480"}, features=poses, models=["idea.py:Flat"], report="table")
     assert "video length" not in table(capsys)
-    auc = 100 * roc_auc_score(labels, np.arange(20))
-    assert f"a baseline is better: frame number, {auc:.1f} %" in Path("work/summary.txt").read_text("utf-8")
+    assert float(table(capsys)["frame number"]["micro_auc"]) == pytest.approx(roc_auc_score(labels, np.arange(20)))
+    auc = 100 * roc_auc_score(labels, 1 - abs(np.arange(20) / 24 - 0.5))
+    assert f"a baseline is better: {MIDDLE}, {auc:.1f} %" in Path("work/summary.txt").read_text("utf-8")
