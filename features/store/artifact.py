@@ -21,6 +21,8 @@ from typing import TYPE_CHECKING, Any, Self, cast
 import numpy as np
 
 from features.errors import Damaged, Newer, StoreError
+from features.store._chunks.borrowed_table import BorrowedArrays
+from features.store._chunks.cache import ReadCache
 from features.store._jpeg_frames import JpegFrames
 from features.store.arrays import Array, ArraySpec, ValueStatistics, chunk_shape, to_stored
 from features.store.checksums import LeafHasher, artifact_digest
@@ -307,6 +309,7 @@ class Artifact:
     def __init__(self, address: str | Path) -> None:
         self.address = address
         self._reader: FormatReader | None = None
+        self._cache = ReadCache()
         self._pid = -1
         self._closed = False
 
@@ -345,6 +348,7 @@ class Artifact:
     def close(self) -> None:
         """Close the file. Reading from the artifact afterwards raises `StoreError`."""
         self._closed = True
+        self._cache.disable()
         self._close_reader()
 
     @property
@@ -370,6 +374,7 @@ class Artifact:
     def _with_small_caches(self) -> Self:
         """Prepare this artifact to be one of hundreds that stay open for random reads, and return it."""
         self._small_caches = True
+        self._cache.disable()
         self._close_reader()
         return self
 
@@ -462,7 +467,9 @@ class Artifact:
             KeyError: There is no array of this name, or the artifact has no `frame_offsets`.
             Damaged: The file is corrupt.
         """
-        return Table(self[name][:], self[name].columns, self["frame_offsets"][:])
+        rows = self[name]
+        values, offsets = self._cache.take(name) or (rows[:], self["frame_offsets"][:])
+        return Table._borrowing(BorrowedArrays(values, offsets, self._cache, name), rows.columns)
 
     def zarr(self) -> "Group":
         """Expose all arrays, in physical units, as a Zarr group for use with dask or xarray.

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
+from features.store._chunks.selection import plan_reads
 from features.store.arrays import Array, ArraySpec, to_physical
 
 if TYPE_CHECKING:
@@ -88,7 +89,11 @@ class LazyArray:
         return self.shape[0]
 
     def __iter__(self) -> Iterator[Array]:
-        return (self[row] for row in range(len(self)))
+        size = self.spec.chunk_rows
+        if size == 1:
+            return (self[row] for row in range(len(self)))
+        # A view would keep its whole chunk alive.
+        return (row.copy() for start in range(0, len(self), size) for row in self[start : start + size])
 
     def __array__(self, dtype: Any = None, copy: bool | None = None) -> Array:
         return np.asarray(self[...], dtype)
@@ -140,24 +145,51 @@ class LazyArray:
         """Read the values of an index that `_plain_entries` has converted."""
         first, *others = expand_index(entries, self.shape)
         cuts = [_split_index(entry, size) for entry, size in zip(others, self.shape[1:], strict=True)]
-        stored, rest = self._read_rows(first, tuple(dense for dense, _ in cuts))
-        values = stored[(rest, *(rest for _, rest in cuts))]
+        window = tuple([dense for dense, _ in cuts])
+        within = tuple([rest for _, rest in cuts])
+        if isinstance(first, int | slice) and not any(map(_has_step, entries)):
+            dense, rest = _split_index(first, len(self))
+            values = self._read_region((dense, *window))[(rest, *within)]
+        elif isinstance(first, int):
+            values = self._gather(_row_numbers([first], len(self)), window, within)[0]
+        else:
+            rows = range(len(self))[first] if isinstance(first, slice) else _row_numbers(first, len(self))
+            values = self._gather(rows, window, within)
         return values if self._raw else to_physical(self.spec, values)
 
-    def _read_rows(self, index: Any, others: tuple[slice, ...]) -> tuple[Array, Any]:
-        """Read a superset of the requested rows. Returns it with the index that selects the requested ones."""
-        if isinstance(index, int | slice):
-            dense, rest = _split_index(index, self.shape[0])
-            return self._read_region((dense, *others)), rest
-        rows = _row_numbers(index, self.shape[0])
-        runs = _covering_slices(rows, self.spec.chunk_rows)
-        parts = [self._read_region((run, *others)) for run in runs]
-        starts = np.array([run.start for run in runs], np.int64)
-        offsets = np.cumsum([0] + [run.stop - run.start for run in runs[:-1]])
-        run_index = np.searchsorted(starts, rows, side="right") - 1
-        return np.concatenate(parts), rows - starts[run_index] + offsets[run_index]
+    def _gather(self, rows: range | Array, window: tuple[slice, ...], within: tuple[Any, ...]) -> Array:
+        """Read `row[window][within]` of some rows, block by block, so that the values between them never pile up."""
+        row_shape = np.broadcast_to(0, self.shape[1:])[window][within].shape
+        values = np.empty((len(rows), *row_shape), self.spec.dtype)
+        for read in plan_reads(rows, self.spec):
+            values[read.target] = self._read_region((read.rows, *window))[(read.selected, *within)]
+        return values
 
     def _read_region(self, region: tuple[slice, ...]) -> Array:
+        """Return a new array of stored values. A read of less than a chunk keeps that chunk for the next one."""
+        rows = region[0]
+        size = self.spec.chunk_rows
+        is_small = 0 < rows.stop - rows.start < min(size, len(self))
+        if not (is_small and self._artifact._cache.enabled):
+            return self._decode(region)
+        parts = [
+            self._chunk_at(start)[(slice(max(0, rows.start - start), rows.stop - start), *region[1:])]
+            for start in range(rows.start - rows.start % size, rows.stop, size)
+        ]
+        return np.concatenate(parts)
+
+    def _chunk_at(self, start: int) -> Array:
+        """Return the cached rows of the chunk that begins at row `start`. The caller must not edit them."""
+        cache = self._artifact._cache
+        latest: tuple[int, Array] | None = cache.get(("chunk", self.name))
+        if latest and latest[0] == start:
+            return latest[1]
+        rows = slice(start, min(start + self.spec.chunk_rows, len(self)))
+        chunk = self._decode((rows, *(slice(0, size) for size in self.shape[1:])))
+        cache.put(("chunk", self.name), (start, chunk), chunk.nbytes)
+        return chunk
+
+    def _decode(self, region: tuple[slice, ...]) -> Array:
         with self._artifact.naming_damage():
             return self._artifact.reader.read(self.name, region)
 
@@ -244,10 +276,5 @@ def _row_numbers(index: Any, size: int) -> Array:
     return rows.astype(np.int64) % size
 
 
-def _covering_slices(rows: Array, chunk_rows: int) -> list[slice]:
-    """Return slices that cover all rows. Rows in the same or adjacent chunks share a slice."""
-    wanted = np.unique(rows)
-    if not wanted.size:
-        return [slice(0, 0)]
-    breaks = np.flatnonzero(np.diff(wanted // chunk_rows) > 1) + 1
-    return [slice(int(part[0]), int(part[-1]) + 1) for part in np.split(wanted, breaks)]
+def _has_step(entry: Any) -> bool:
+    return isinstance(entry, slice) and entry.step not in (None, 1)

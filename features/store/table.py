@@ -2,11 +2,12 @@
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, ClassVar, Self
 
 import numpy as np
 
 from features.errors import StoreError
+from features.store._chunks.borrowed_table import BorrowedArrays
 from features.store.arrays import Array, ArraySpec
 
 if TYPE_CHECKING:
@@ -33,13 +34,41 @@ class Table:
     columns: tuple[str, ...]
     frame_offsets: Array
 
+    # Set on a table from an artifact, in place of `values` and `frame_offsets`, until one of them is used.
+    _borrowed: ClassVar[BorrowedArrays | None] = None
+
+    @classmethod
+    def _borrowing(cls, arrays: BorrowedArrays, columns: tuple[str, ...]) -> Self:
+        table = cls.__new__(cls)
+        vars(table).update(columns=columns, _borrowed=arrays)
+        return table
+
+    def _keep_arrays(self) -> None:
+        if borrowed := self._borrowed:
+            borrowed.keep()
+            vars(self).update(values=borrowed.values, frame_offsets=borrowed.offsets)
+            vars(self).pop("_borrowed", None)
+
+    if not TYPE_CHECKING:  # type checkers would otherwise accept any attribute
+
+        def __getattr__(self, name: str) -> Any:
+            if name in ("values", "frame_offsets"):
+                self._keep_arrays()
+            return object.__getattribute__(self, name)
+
+    def __getstate__(self) -> dict[str, Any]:
+        self._keep_arrays()
+        return vars(self)
+
     @property
     def frames(self) -> int:
         """The number of frames, including those without rows."""
-        return len(self.frame_offsets) - 1
+        borrowed = self._borrowed
+        return len(borrowed.offsets if borrowed else self.frame_offsets) - 1
 
     def __len__(self) -> int:
-        return len(self.values)
+        borrowed = self._borrowed
+        return len(borrowed.values if borrowed else self.values)
 
     def __iter__(self) -> Iterator[dict[str, float]]:
         for frame, row in zip(self.frame_numbers().tolist(), self.values, strict=True):
@@ -56,12 +85,15 @@ class Table:
             i: Frame index. Negative values count from the end.
 
         Returns:
-            A view of `values` with shape (k, columns); k may be 0.
+            The rows, (k, columns); k may be 0. Editing them changes this table, and no other. They are a view of
+            `values` once that has been used. Until then they are a copy, whose edits `values` takes over.
 
         Raises:
             IndexError: The frame index is out of range.
         """
         i = range(self.frames)[i]
+        if borrowed := self._borrowed:
+            return borrowed.frame(i)
         return self.values[self.frame_offsets[i] : self.frame_offsets[i + 1]]
 
     def column(self, name: str) -> Array:

@@ -1,1 +1,1 @@
-"""Locating a few chunks of a Zarr artifact, at a cost that does not grow with its length."""
+"""Reading a few chunks of an artifact, at a cost that does not grow with its length."""
