@@ -10,7 +10,7 @@ BIN := .venv/bin
 READY := .venv/ready
 # Huge pages, as in a run's jobs, make the tests of networks about a tenth faster.
 PYTEST := GLIBC_TUNABLES=glibc.malloc.hugetlb=1 $(BIN)/python -m pytest -n $(or $(CORES),auto) --dist worksteal
-LOCKS := $(addprefix requirements/,base.lock dev.lock torch-cpu.lock torch-cuda.lock torch-cuda12.lock openmmlab.lock)
+LOCKS := $(addprefix requirements/,pip.lock base.lock dev.lock torch-cpu.lock torch-cuda.lock torch-cuda12.lock openmmlab.lock)
 # The build of torch: auto, cpu, cuda, cuda12 or cuda13. See docs/guides/install.md.
 TORCH ?= auto
 # An explicit TORCH replaces the installed build.

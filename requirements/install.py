@@ -11,7 +11,10 @@ import subprocess
 import sys
 import sysconfig
 import tempfile
+import threading
 from collections import deque
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from importlib.metadata import PackageNotFoundError, distribution, distributions
 from pathlib import Path
 
@@ -30,9 +33,23 @@ BUILT = ("torch", "torchvision", *ONNXRUNTIMES)  # packages that differ between 
 FILE = re.compile(
     r" *(?:Downloading|Using cached|Processing) (?:\S*/)?([^/ ]+?)-\d\S*\.(?:whl|gz)(?: \((?:from .*|(\S+) (\w+))\))?$"
 )
-# Thousands of modules that are never imported, or only one at a time.
-NOT_PRECOMPILED = r"site-packages/(.*/tests?|transformers/models)/"
+# Thousands of modules that a run never imports, or only a few of. Python compiles them on their first use.
+RARELY_IMPORTED = (
+    r".*/(tests?|\.mim)",
+    "docutils|mypyc?|networkx|pip|pymdownx|rdflib|torchgen/(api|dest|packaged)",
+    "fontTools/(feaLib|ufoLib|voltLib)",
+    "numba/cuda",
+    "onnxruntime/(quantization|tools|transformers)",
+    "pygments/lexers",
+    "sqlalchemy/(dialects/(mssql|mysql|oracle|postgresql)|testing)",
+    "sympy/(combinatorics|holonomic|physics|stats)",
+    "torch/(_inductor/(autoheuristic|codegen|fx_passes|kernel)|_vendor/quack|testing/_internal)",
+    "transformers/models",
+    "wcwidth/table_grapheme_overrides",
+)
+NOT_PRECOMPILED = f"site-packages/({'|'.join(RARELY_IMPORTED)})/"
 MAX_COMPILERS = 8
+MODULES_PER_COMPILER = 200
 TORCHVISION_HOOK = "_vad_features_torchvision"
 MEGABYTES = {None: 0.0, "kB": 0.001, "MB": 1.0, "GB": 1000.0}
 
@@ -44,19 +61,64 @@ def main(build: str) -> int:
         return 2
     first = "setting up .venv (first run only): 660 MB to download, 2.5 GB on disk, a few minutes"
     print("updating .venv" if is_installed("vad-features") else first, flush=True)
-    error = (
-        install_lock("base")
-        or install_torch(build)
-        or install_lock("dev")
-        or install_lock("openmmlab")
-        or install("this project", 1, "--no-deps", "--no-build-isolation", "--editable", str(HERE.parent))
+    upgrade_pip()
+    error = install_and_compile(
+        lambda: install_lock("base"),
+        lambda: install_torch(build),
+        lambda: install_lock("dev"),
+        lambda: install_lock("openmmlab"),
+        lambda: install("this project", 1, "--no-deps", "--no-build-isolation", "--editable", str(HERE.parent)),
     )
     if error:
         print(error, file=sys.stderr)
         return 1
     install_torchvision_hook()
-    compile_modules()
     return 0
+
+
+def upgrade_pip() -> None:
+    """Install the locked pip, which only saves time. A mirror or a wheel folder may lack it."""
+    if install("pip", 1, "--compile", "--retries", "1", "--require-hashes", "-r", str(HERE / "pip.lock")):
+        show("  pip: the locked version cannot be installed; continuing with the bundled one\n")
+
+
+def install_and_compile(*steps: Callable[[], str]) -> str:
+    """Run the steps until one returns an error message, and return that, or "" on success.
+
+    pip uses one core, so the others write the bytecode of the finished steps. Modules that were there before come last,
+    since pip may replace them.
+    """
+    cores = min(os.cpu_count() or 1, MAX_COMPILERS)
+    free_cores = threading.Semaphore(cores - 1)
+    pool = ThreadPoolExecutor(cores)
+
+    def compile_batch(files: list[str]) -> None:
+        # Like pip, this ignores files that do not compile, such as templates.
+        with free_cores:
+            subprocess.run([sys.executable, "-Sm", "compileall", "-qq", *files], capture_output=True, check=False)
+
+    def submit(modules: set[str]) -> None:
+        files = sorted(modules)
+        for start in range(0, len(files), MODULES_PER_COMPILER):
+            pool.submit(compile_batch, files[start : start + MODULES_PER_COMPILER])
+
+    earlier = list_modules()
+    seen = earlier
+    try:
+        for step in steps:
+            if error := step():
+                return error
+            modules = list_modules()
+            submit(modules - seen)
+            seen = modules
+        show("  compiling modules\n")
+        submit(earlier & seen)
+        free_cores.release()
+        pool.shutdown()
+    finally:
+        free_cores.release()
+        pool.shutdown(cancel_futures=True)
+    return ""
 
 
 def install_torch(build: str) -> str:
@@ -193,16 +255,14 @@ def install(name: str, total: int, *words: str) -> str:
     return ""
 
 
-def compile_modules() -> None:
-    """Write bytecode on several cores. pip uses one, which takes about a minute.
-
-    The project is included because every job and decoder would compile it anew under PYTHONDONTWRITEBYTECODE. Like
-    pip, this ignores files that do not compile, such as templates.
-    """
-    show("  compiling modules\n")
-    folders = [sysconfig.get_path("purelib"), str(HERE.parent / "features")]
-    options = ["-qq", "-j", str(min(os.cpu_count() or 1, MAX_COMPILERS)), "-x", NOT_PRECOMPILED]
-    subprocess.run([sys.executable, "-m", "compileall", *options, *folders], capture_output=True, check=False)
+def list_modules() -> set[str]:
+    """List the files to compile, including the project's: under PYTHONDONTWRITEBYTECODE, every job would do so anew."""
+    modules: set[str] = set()
+    for root in (sysconfig.get_path("purelib"), str(HERE.parent / "features")):
+        for folder, subfolders, names in os.walk(root):
+            subfolders[:] = [name for name in subfolders if not re.search(NOT_PRECOMPILED, f"{folder}/{name}/")]
+            modules.update(f"{folder}/{name}" for name in names if name.endswith(".py"))
+    return modules
 
 
 def install_torchvision_hook() -> None:

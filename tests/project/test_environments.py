@@ -160,13 +160,17 @@ def test_an_update_on_a_login_node_keeps_the_cuda_build(install: Any, build: str
 
 def test_setup_downloads_no_weights(install: Any, tmp_path: Path) -> None:
     install.subprocess = None  # nothing is run but the mock of pip
-    install.sys.stderr, install.compile_modules = sys.stderr, lambda: None
+    install.sys.stderr, install.sys.stdout, install.list_modules = sys.stderr, sys.stdout, set
     install.sysconfig = SimpleNamespace(get_path=lambda name: str(tmp_path))
     if not (PROJECT / "features").is_dir():
         pytest.skip("`make setup` needs a checkout")
     assert install.main("cpu") == 0
     assert sorted(path.suffix for path in tmp_path.iterdir()) == [".pth", ".py"]
+    everything = install.calls.copy()
+    assert everything[:5] == ["pip", "base", "torch-cpu", "dev", "openmmlab"]
     install.failing = [len(install.calls) + 1]
+    assert install.main("cpu") == 0 and install.calls == 2 * everything, "the bundled pip installs the same"
+    install.failing = [len(install.calls) + 2]
     assert install.main("cpu") == 1, "a missing package is an error"
 
 
@@ -188,15 +192,22 @@ def test_a_weekly_job_runs_the_demo_from_a_freely_resolved_wheel() -> None:
     assert re.search(r"install .*whl.*pipeline.*pip check.*features run.*make .* test ", script, flags=re.DOTALL)
 
 
-def test_packages_and_the_project_are_compiled_without_their_tests(install: Any, tmp_path: Path) -> None:
+@pytest.mark.parametrize("cores", [1, 2])
+def test_packages_and_the_project_are_compiled_without_their_tests(install, tmp_path, cores, monkeypatch):
+    def write(*names):
+        for name in names:
+            (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+            (tmp_path / name).write_text("{% if %}" if "template" in name else "x = 1")
+        return ""
+
     used = ["site-packages/a/b.py", "site-packages/a/testing/b.py", "features/a.py"]
-    for name in (*used, "site-packages/a/tests/b.py", "site-packages/a/template.py"):
-        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
-        (tmp_path / name).write_text("{% if %}" if "template" in name else "x = 1")
+    write(*used[1:], "site-packages/a/tests/b.py", "site-packages/a/template.py")
+    monkeypatch.setattr(os, "cpu_count", lambda: cores)
     install.sys, install.HERE = sys, tmp_path / "requirements"
     install.sysconfig = SimpleNamespace(get_path=lambda name: str(tmp_path / "site-packages"))
-    install.compile_modules()
+    assert install.install_and_compile(lambda: write(used[0]), write) == ""
     assert set(tmp_path.rglob("*.pyc")) == {Path(importlib.util.cache_from_source(tmp_path / name)) for name in used}
+    assert install.install_and_compile(lambda: write("site-packages/c.py"), lambda: "failed", pytest.fail) == "failed"
 
 
 def test_editable_install_is_visible_to_conda_jobs() -> None:
