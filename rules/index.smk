@@ -11,7 +11,7 @@ rule prepare:
         PIPELINE.benchmark("prepare")
     conda:
         "../envs/core.yaml"
-    threads: 1
+    threads: PIPELINE.threads("prepare")
     resources:
         mem_mb=PIPELINE.memory(1500),
         gpu=0,

@@ -184,7 +184,7 @@ class Plan:
         left for independent single-threaded features if that finishes sooner.
         """
         batches = self._computing(rule)
-        if rule == "report":  # it has no batches and runs alone
+        if rule in ("prepare", "report"):  # they run alone
             return cores
         if not 0 < len(batches) < cores or not self.stages.threaded(rule):
             return 1

@@ -1,5 +1,6 @@
 """The `plaza` dataset and its options."""
 
+import sys
 from collections.abc import Iterator, Sequence
 from itertools import islice
 from mimetypes import guess_type
@@ -14,12 +15,13 @@ from features.errors import ConfigError
 from features.plaza.actors import FPS, PlazaClip
 from features.plaza.camera import Camera, drone_camera
 from features.plaza.truth import Truth
-from features.plaza.writer import write_clip
+from features.plaza.writer import _write_in_parallel, write_clip
 from features.utils.atomic import atomic_folder, fsync_file
 
 # Increment when the same options would render different frames.
 VERSION = 1
 LAYOUT = ("train/videos", "train/pose", "test/videos", "test/pose", "test/mask")
+_MAX_PROCESSES = 6  # each needs memory for its own frames
 
 
 class PlazaOptions(DatasetOptions):
@@ -82,6 +84,7 @@ class Plaza(Dataset):
         "To run RAFT, YOLO, RTMPose and I3D on your own videos (use chain-small on a laptop CPU):",
         "  features run /my/videos --config-file chain",
     )
+    _processes = 1
 
     def __init__(self, root: Path | None, work: Path, **options: Any) -> None:
         super().__init__(root, work, **options)
@@ -130,6 +133,10 @@ class Plaza(Dataset):
         """Return whether the videos have been rendered. The folder is created atomically."""
         return self.folder.is_dir()
 
+    def _use_cores(self, cores: int) -> None:
+        if sys.platform == "linux":  # the system libraries of macOS may crash in a forked process
+            self._processes = min(cores, _MAX_PROCESSES)
+
     def prepare(self) -> None:
         """Render all clips unless they exist. Takes about 15 ms per frame at 320x240.
 
@@ -142,8 +149,11 @@ class Plaza(Dataset):
             with atomic_folder(self.folder) as folder:
                 for name in LAYOUT:
                     (folder / name).mkdir(parents=True)
-                for truth in self._truths.values():
-                    write_clip(truth.clip, folder)
+                clips = [truth.clip for truth in self._truths.values()]
+                if self._processes > 1:
+                    clips = _write_in_parallel(clips, folder, self._processes)
+                for clip in clips:
+                    write_clip(clip, folder)
                 for path in (*folder.rglob("*"), folder):
                     fsync_file(path)
         except ConfigError:

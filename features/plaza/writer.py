@@ -1,16 +1,21 @@
 """Writers for a clip's video, poses and frame labels in the NJUST-Anomaly layout."""
 
 import json
-from collections.abc import Iterable, Iterator
+import multiprocessing
+import os
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
 import av
+import cv2
 import numpy as np
 
 from features.plaza.actors import FPS, PlazaClip
 from features.plaza.camera import Camera, CropWindow
 from features.plaza.render import add_sensor_noise, render_frame
+from features.plaza.scene import render_scene
 from features.plaza.truth import ABSENT, HIDDEN, VISIBLE, Person, people_in_frame
 
 # Closed one-second GOPs with few B-frames, which every decoder reads correctly. Macroblock tree rate control is off
@@ -47,6 +52,34 @@ def write_clip(clip: PlazaClip, folder: Path) -> None:
     (split_folder / "pose" / f"{clip.number}.json").write_text(json.dumps(poses), encoding="utf-8")
     if clip.split == "test":
         np.save(split_folder / "mask" / f"{clip.number}.npy", labels)
+
+
+def _write_in_parallel(clips: Sequence[PlazaClip], folder: Path, processes: int) -> list[PlazaClip]:
+    """Write clips in forked processes. Return those of any that failed, so that the caller meets the error itself."""
+    shares = [clips[first::processes] for first in range(min(processes, len(clips)))]
+    fork = multiprocessing.get_context("fork")
+    workers = [fork.Process(target=_write_share, args=(share, folder, os.getpid())) for share in shares]
+    with ExitStack() as stack:
+        stack.callback(cv2.setNumThreads, cv2.getNumThreads())
+        cv2.setNumThreads(1)
+        render_scene(clips[0].camera, clips[0].seed)  # cached, for all processes
+        for worker in workers:
+            worker.start()
+            stack.callback(worker.join)
+            stack.callback(worker.kill)
+        for worker in workers:
+            worker.join()
+    return [clip for worker, share in zip(workers, shares, strict=True) if worker.exitcode for clip in share]
+
+
+def _write_share(clips: Sequence[PlazaClip], folder: Path, parent: int) -> None:
+    """Write one process's clips, for as long as its parent lives."""
+    try:
+        for clip in clips:
+            if os.getppid() == parent:
+                write_clip(clip, folder)
+    except (Exception, KeyboardInterrupt):
+        raise SystemExit(1) from None
 
 
 def write_video(path: Path, images: Iterable[np.ndarray], view: Camera | CropWindow) -> None:

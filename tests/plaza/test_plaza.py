@@ -1,5 +1,6 @@
 """The synthetic plaza dataset against its ground truth, per frame and per pixel."""
 
+import errno
 import json
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -12,7 +13,7 @@ import numpy as np
 import pytest
 
 from features.datasets.keypoints import COCO17
-from features.errors import ConfigError
+from features.errors import ConfigError, FeaturesError
 from features.plaza import Plaza, Truth
 from features.plaza.render import PARTS, add_sensor_noise, render_frame
 from features.plaza.writer import write_video
@@ -74,8 +75,22 @@ def test_different_options_use_different_folders(tmp_path: Path) -> None:
     assert Plaza(tmp_path / "root", tmp_path / "work").folder.parent == tmp_path / "root"
 
 
-def test_rendering_twice_gives_the_same_bytes(small: Plaza, tmp_path: Path) -> None:
+def test_a_full_disk_in_a_rendering_process_is_one_error(tmp_path, monkeypatch, capfd):
+    def fail(*_):
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    monkeypatch.setattr("features.plaza.writer.write_video", fail)
+    plaza = Plaza(None, tmp_path, **SMALL)
+    plaza._use_cores(2)
+    with pytest.raises(FeaturesError, match="No space"):
+        plaza.prepare()
+    assert not list(tmp_path.iterdir()) and not capfd.readouterr().err
+
+
+@pytest.mark.parametrize("cores", [1, 4])
+def test_rendering_twice_gives_the_same_bytes(small: Plaza, tmp_path: Path, cores: int) -> None:
     again = Plaza(None, tmp_path, **SMALL)
+    again._use_cores(cores)
     again.prepare()
     for path in small.folder.rglob("*.*"):
         assert (again.folder / path.relative_to(small.folder)).read_bytes() == path.read_bytes(), path.name

@@ -1,5 +1,6 @@
 """The steps before feature extraction: `prepare` renders synthetic videos, and `survey` validates the dataset."""
 
+from features.datasets._holdout import whole_dataset
 from features.datasets._splits import VALIDATION
 from features.datasets.precomputed.boxes import check_boxes
 from features.errors import SourceError
@@ -29,6 +30,7 @@ def prepare(job: Job) -> Receipt:
     dataset = open_planned_dataset(job.plan)
     if dataset.ready():
         return job.receipt(reused=[dataset.name])
+    whole_dataset(dataset)._use_cores(job.threads)
     dataset.prepare()
     return job.receipt(computed=[dataset.name])
 
