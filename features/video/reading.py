@@ -107,7 +107,8 @@ def read_blocks(
         start: First sampled frame to read. Decoding begins at the verified keyframe before it if `index.seekable`, and
             otherwise at the start of the file. The pixels are the same.
         stop: End of the range of sampled frames (exclusive). Defaults to the end of the video.
-        only: Increasing positions within that range of the frames to return. The others are not converted to RGB.
+        only: Increasing positions within that range of the frames to return. The others are not converted to RGB,
+            and are skipped by seeking where possible.
 
     Yields:
         RGB blocks, uint8 (rows, height, width, 3), which the caller may keep and modify.
@@ -128,7 +129,7 @@ def read_blocks(
         end=index.frames if reaches_end else int(numbers[-1]) + 1,
         options={"block": rows, "whole": reaches_end and not index.problem},
         limits=limits,
-        seek=len(numbers) < len(sampled),
+        seek=len(numbers) < len(sampled) or only is not None,
         scaler=sampling.scaler,
     )
     yield from read.blocks(numbers, reader, checksum_cache, only)

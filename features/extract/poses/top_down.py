@@ -1,12 +1,14 @@
 """Box selection and cropping for top-down pose estimators."""
 
 from collections.abc import Callable, Iterator, Sequence
+from itertools import chain, count, islice, repeat
 from typing import Annotated, Literal, Protocol
 
 import cv2
 import numpy as np
 from pydantic import AfterValidator, BeforeValidator, Field
 
+from features.datasets.keypoints import COCO17
 from features.errors import ConfigError, _FeatureMissing
 from features.extract.boxes.backend import COLUMNS, DETECTOR, IMPORTED, MOTION
 from features.extract.boxes.recipe import BoxesRecipe
@@ -51,14 +53,36 @@ class TopDownSettings(Protocol):
 def estimate_in_boxes(
     recipe: TopDownSettings, video: VideoInput, batch: int, persons: KeypointEstimator
 ) -> Iterator[FramePoses]:
-    """Yield each frame's poses in the order of its boxes, keeping one block of frames in memory."""
-    table, first = video.upstream["boxes"].table("boxes"), 0
-    for frames in video.blocks(frames_per_block(video.height, video.width, batch)):
-        tables = [table.frame(first + offset) for offset in range(len(frames))]
-        boxes = [_person_boxes(recipe, rows) for rows in tables]
-        for rows, joints in zip(boxes, persons(frames, boxes), strict=True):
+    """Yield each frame's poses in the order of its boxes. Frames are read in blocks, and only if they have a person."""
+    table = video.upstream["boxes"].table("boxes")
+    has_people = np.array([len(_person_boxes(recipe, table.frame(frame))) > 0 for frame in range(table.frames)])
+    nobody = pose_rows(np.empty((0, 5)), np.empty((0, len(COCO17), 3)))
+    done = 0
+    for numbers, frames in _needed_blocks(video, frames_per_block(video.height, video.width, batch), has_people):
+        boxes = [_person_boxes(recipe, table.frame(number)) for number in numbers]
+        for number, rows, joints in zip(numbers, boxes, persons(frames, boxes), strict=True):
+            yield from repeat((nobody, None), number - done)
             yield pose_rows(rows, joints), None
-        first += len(frames)
+            done = number + 1
+    yield from repeat((nobody, None), video.frames - done)
+
+
+def _needed_blocks(video: VideoInput, rows: int, needed: np.ndarray) -> Iterator[tuple[Sequence[int], np.ndarray]]:
+    """Yield the indices and pixels of the `needed` frames of each block; of all frames if the video cannot skip any.
+
+    The blocks keep their bounds, because the last bits of a network's output depend on its batch.
+    """
+    can_skip = isinstance(video, VideoInput) and video._can_skip_frames
+    if needed.all() or not can_skip:
+        indices = count()
+        for block in video.blocks(rows):
+            yield list(islice(indices, len(block))), block
+    elif needed.any():
+        positions = np.flatnonzero(needed)
+        frames = chain.from_iterable(video._selected_blocks(rows, positions))
+        for numbers in np.split(positions, np.flatnonzero(np.diff(positions // rows)) + 1):
+            yield numbers.tolist(), np.stack(list(islice(frames, len(numbers))))
+        next(frames, None)  # the decoder finishes its checks, and can then be reused
 
 
 def _person_boxes(recipe: TopDownSettings, boxes: np.ndarray) -> np.ndarray:
