@@ -46,6 +46,11 @@ class UserFunctionRecipe(UserCodeRecipe, BackendRecipe):
 
     revision: int | str | None = None
 
+    @property
+    def _incremental(self) -> bool:
+        """True: the function gets the frames of a stream in order, like those of a video."""
+        return True
+
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
         """Build the recipe from a config entry. The function's file is parsed, but not run."""

@@ -123,6 +123,21 @@ class Workload:
         return int(self.frames.sum()) * per_frame
 
 
+@dataclass(frozen=True)
+class _ScoreContext:
+    """The neighbouring rows of a model's input that a score depends on: clips of `clips`, and otherwise frames.
+
+    before, after  numbers of earlier and later rows
+    multiple       an excerpt of a video scores like the whole only if it starts at a multiple of this many rows
+    bounded        whether nothing else matters. If not, this is the context that a live stream provides
+    """
+
+    before: int = 0
+    after: int = 0
+    multiple: int = 1
+    bounded: bool = True
+
+
 class ModelRecipe(Recipe):
     """Base class for model recipes: the hyperparameters of a model, and the inputs that it needs.
 
@@ -243,6 +258,13 @@ class ModelRecipe(Recipe):
         return isinstance(getattr(self, "false_alarms", ""), int | float | None)
 
     @property
+    def _why_no_threshold(self) -> str:
+        """The end of a sentence about a trained model of this recipe that has no alarm threshold."""
+        if self._raises_alarms:
+            return "was trained without normal videos, so it has no alarm threshold"
+        return "sets no alarm threshold"
+
+    @property
     def _keys_alarm_metrics(self) -> bool:
         """Whether the evaluation's key covers alarm metrics. Released keys do for a `false_alarms` of any type."""
         return hasattr(self, "false_alarms")
@@ -264,6 +286,11 @@ class ModelRecipe(Recipe):
     def window(self) -> int:
         """Temporal window of the model, in frames. People who are tracked for fewer frames are not scored."""
         return 1
+
+    @property
+    def _context(self) -> _ScoreContext:
+        """What a score depends on. For unknown code, some history and little delay, or else its window."""
+        return _ScoreContext(max(16, self.window - 1), max(2, self.window - 1), bounded=False)
 
     @property
     def window_advice(self) -> str:

@@ -14,7 +14,7 @@ from scipy.ndimage import uniform_filter
 
 from features.errors import DatasetError
 from features.extract.cells.recipe import COLUMNS
-from features.models.base import Features, Model, ModelRecipe, ProgressCallback, Supervision
+from features.models.base import Features, Model, ModelRecipe, ProgressCallback, Supervision, _ScoreContext
 from features.models.cell_regions import find_regions, label_cells
 from features.models.scores import CELL_SCORES, ScoresWriter
 from features.recipe import Context
@@ -27,6 +27,7 @@ FOREGROUND = COLUMNS.index("foreground")
 CHUNK_FRAMES = 500
 # Neighbourhood sizes (frames, rows, columns) over which cell features are averaged.
 NEIGHBOURHOODS = ((5, 3, 3), (11, 7, 7))
+_MARGIN_FRAMES = max(frames for frames, _, _ in NEIGHBOURHOODS) // 2
 # A frame's score is the mean of its top-k cells, because a single cell is noisy.
 TOP_K_CELLS = 5
 NODE_COLUMNS = ("feature", "limit", "left", "right", "leaf", "value")
@@ -57,6 +58,11 @@ class CellsModelRecipe(ModelRecipe):
     learning_rate: float = Field(0.05, gt=0, le=1)
     # Stored recipes without this field mean True, so True is omitted to keep their keys.
     by_place: bool = Field(True, exclude_if=lambda by_place: by_place)
+
+    @property
+    def _context(self) -> _ScoreContext:
+        """The frames of the largest neighbourhood."""
+        return _ScoreContext(_MARGIN_FRAMES, _MARGIN_FRAMES)
 
     @classmethod
     def resolve(cls, choice: Mapping[str, Any], context: Context) -> Self:
@@ -116,10 +122,9 @@ def iter_chunks(cells: LazyArray | np.ndarray, by_place: bool = True) -> Iterato
 
     Yields the first frame, the foreground mask bool (frames, rows, columns), and the features of the foreground cells.
     """
-    margin = max(frames for frames, _, _ in NEIGHBOURHOODS) // 2
     for start in range(0, cells.shape[0], CHUNK_FRAMES):
-        before = min(start, margin)
-        padded = np.asarray(cells[start - before : start + CHUNK_FRAMES + margin])
+        before = min(start, _MARGIN_FRAMES)
+        padded = np.asarray(cells[start - before : start + CHUNK_FRAMES + _MARGIN_FRAMES])
         chunk = slice(before, before + CHUNK_FRAMES)
         foreground = padded[chunk, ..., FOREGROUND] > 0
         yield start, foreground, cell_features(padded, by_place)[chunk][foreground]

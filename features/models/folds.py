@@ -20,7 +20,7 @@ from features.extract.feature import Machine
 from features.extract.parameters import validate_options
 from features.models._isolation.parent import NotPortable, Work, run_isolated
 from features.models._progress import training_part
-from features.models.base import Features, Model, ModelRecipe, ProgressCallback, Supervision, Workload
+from features.models.base import Features, Model, ModelRecipe, ProgressCallback, Supervision, Workload, _ScoreContext
 from features.models.scores import ConcatScoresWriter
 from features.models.smoothing import Smoothing
 from features.store.arrays import Array, ArraySpec
@@ -130,6 +130,10 @@ class FoldsRecipe(ModelRecipe):
     def window(self) -> int:
         """The wrapped model's window."""
         return self.model.window
+
+    @property
+    def _context(self) -> _ScoreContext:
+        return self.model._context
 
     @property
     def window_advice(self) -> str:

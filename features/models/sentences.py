@@ -29,7 +29,15 @@ from features.extract.clips.table import Clips, read_clips
 from features.extract.clips.transformers import TransformersClipsRecipe
 from features.extract.parameters import validate_options
 from features.extract.pretrained.weights import RANDOM_WEIGHTS, find_weights
-from features.models.base import Features, Model, ModelRecipe, ProgressCallback, Workload, entry_parameters
+from features.models.base import (
+    Features,
+    Model,
+    ModelRecipe,
+    ProgressCallback,
+    Workload,
+    _ScoreContext,
+    entry_parameters,
+)
 from features.models.clip_scoring import clip_to_frame_scores, score_clip_videos
 from features.models.smoothing import Smoothing
 from features.recipe import Context, Weights
@@ -148,6 +156,11 @@ class SentencesRecipe(ModelRecipe):
     def smoothing(self) -> Smoothing | None:
         """The moving average over clips."""
         return Smoothing(f"{self.smooth}-clip mean", self._smooth_frames) if self.smooth > 1 else None
+
+    @property
+    def _context(self) -> _ScoreContext:
+        """The clips of the moving average."""
+        return _ScoreContext(self.smooth // 2, self.smooth // 2)
 
     def _smooth_frames(self, scores: np.ndarray, video: Features) -> np.ndarray:
         """Average frame scores (frames,) within each clip, then smooth them as the model smooths its clip scores."""

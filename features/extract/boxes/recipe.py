@@ -241,6 +241,11 @@ class BoxesRecipe(FrameBasedRecipe, RowPerObject):
         """Whether every backend can work on segments."""
         return all(backend.segmentable for backend in self.backends)
 
+    @property
+    def _incremental(self) -> bool:
+        """Whether every backend can follow a stream."""
+        return all(backend._incremental for backend in self.backends)
+
     def cuts(self, video: VideoInput, machine: Machine) -> Cuts:
         """Cut between blocks, and overlap by the neighbouring frame that motion backends compare with."""
         overlap = int(self.motion is not None)

@@ -9,7 +9,7 @@ from pydantic import Field
 
 from features.errors import _FeatureMissing
 from features.extract.cells.grid import grid_shape, pool_to_cells
-from features.extract.feature import Extractor, PlainRecipe, Progress, VideoInput, frames_per_block
+from features.extract.feature import Extractor, PlainRecipe, Progress, VideoInput, _StreamPart, frames_per_block
 from features.extract.flow.backend import frame_flows
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import FrameBasedRecipe, input_frames_recipe
@@ -64,6 +64,11 @@ class CellsRecipe(PlainRecipe, FrameBasedRecipe, Extractor):
         """The upstream features: flow, and stored frames if they differ from the video's."""
         return ("flow", *self.frames.needed)
 
+    @property
+    def _incremental(self) -> bool:
+        """True: the background model continues from part to part."""
+        return True
+
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """Estimate the size as two bytes per value, of which compression saves four fifths."""
         return frames * int(np.prod(grid_shape(height, width, self.size))) * len(COLUMNS) * 2 // 5
@@ -79,6 +84,8 @@ class CellsRecipe(PlainRecipe, FrameBasedRecipe, Extractor):
         shape = (rows, columns, len(COLUMNS))
         out.add(ArraySpec("cells", "int16", shape, CHUNK_ROWS, dims, scale_factor=1 / STEPS_PER_UNIT, columns=COLUMNS))
         background = _background_subtractor()
+        if isinstance(video, _StreamPart):
+            background = video.states.setdefault(self.kind, background)
         flows = frame_flows(video.upstream["flow"]["flow"], range(video.frames))
         done = 0
         for block in video.blocks(frames_per_block(video.height, video.width, CHUNK_ROWS)):

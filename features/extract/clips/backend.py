@@ -39,6 +39,11 @@ class ClipBackendRecipe(BackendRecipe):
         view = getattr(self, "view", None)
         return view.fps if isinstance(view, View) else None
 
+    @property
+    def _clip_view(self) -> View | None:
+        """The view that the backend passes to `split_into_clips`; None if it may choose its clips otherwise."""
+        return None
+
     def usual_clips(self, frames: int) -> int:
         """Estimate the number of clips in a video with this many frames."""
         return frames // TYPICAL_STRIDE + 1

@@ -7,7 +7,7 @@ import numpy as np
 from features.errors import SourceError
 from features.extract.clips.view import View
 from features.extract.cuts import Segment
-from features.extract.feature import VideoInput
+from features.extract.feature import VideoInput, _StreamPart
 from features.video._resampling import Resampling
 from features.video.sampling import Sampling, sampled_frames
 from features.video.windows import ClipWindows, clip_windows
@@ -76,6 +76,8 @@ def split_into_clips(view: View, video: VideoInput) -> ClipIndices:
 
     Raises SourceError if the video is too short for a clip, or too long to be a single clip.
     """
+    if isinstance(video, _StreamPart) and isinstance(video.clips, ClipIndices):
+        return video.clips
     if video.segment is not None:  # resampling and the tail rule depend on the whole video
         return split_into_clips(view, replace(video, segment=None)).within(video.segment)
     picks = resample_indices(view.fps, video, view.resampling)

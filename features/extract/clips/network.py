@@ -137,6 +137,11 @@ class NetworkRecipe(ClipBackendRecipe):
         """The dimension of the concatenated embeddings of all streams."""
         return None if self.width is None else self.width * len(self.view.streams)
 
+    @property
+    def _clip_view(self) -> View | None:
+        """The view, unless a plug-in has a worker of its own."""
+        return self.view if self.worker.startswith("features.") else None
+
     def usual_clips(self, frames: int) -> int:
         """Estimate the number of clips. It is approximate with a different frame rate or per-step embeddings."""
         view = self.view

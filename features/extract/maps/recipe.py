@@ -79,6 +79,11 @@ class MapsRecipe(FrameBasedRecipe):
         """Activations must be finite."""
         return (Invariant("peaks"),) if self.checks_values else ()
 
+    @property
+    def _incremental(self) -> bool:
+        """True: each frame is computed alone."""
+        return True
+
     def estimated_bytes(self, frames: int, height: int, width: int) -> int:
         """Estimate the size as one byte per value, of which compression saves a third."""
         return frames * (height // self.stride) * (width // self.stride) * TYPICAL_CHANNELS * 2 // 3

@@ -5,7 +5,7 @@ from typing import ClassVar, Literal, Self
 
 from pydantic import Field, model_validator
 
-from features.models.base import BagModelRecipe, Supervision, Workload
+from features.models.base import BagModelRecipe, Supervision, Workload, _ScoreContext
 
 
 class ArNetRecipe(BagModelRecipe):
@@ -48,6 +48,11 @@ class ArNetRecipe(BagModelRecipe):
         if self.skip_padding and self.network != "single":
             raise ValueError("skip_padding needs 'network: single'; convolutions mix the padding into real clips")
         return self
+
+    @property
+    def _context(self) -> _ScoreContext:
+        """The clip alone, or the five of the widest convolution."""
+        return _ScoreContext() if self.network == "single" else _ScoreContext(2, 2)
 
     def estimated_training_seconds(self, workload: Workload) -> float:
         """Estimate the CPU seconds. A batch is padded to its longest video, and Adam updates every parameter."""

@@ -9,7 +9,7 @@ from features.errors import ConfigError
 from features.extract.boxes.backend import DETECTOR
 from features.extract.objects.recipe import ObjectsRecipe
 from features.extract.parameters import validate_options
-from features.models.base import ModelRecipe, entry_parameters
+from features.models.base import ModelRecipe, _ScoreContext, entry_parameters
 from features.recipe import Context
 from features.validation import require_known
 
@@ -104,6 +104,11 @@ class AttributesRecipe(ModelRecipe):
     def reads(self) -> tuple[str, ...]:
         """Only `objects`, which contains all the attributes."""
         return ("objects",)
+
+    @property
+    def _context(self) -> _ScoreContext:
+        """Each object is scored alone, except against its camera's scene, which a live source does not name."""
+        return _ScoreContext(bounded=not self.by_camera)
 
     @property
     def by_camera(self) -> bool:

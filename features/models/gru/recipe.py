@@ -5,7 +5,7 @@ from typing import ClassVar
 from pydantic import Field
 
 from features.extract.runtime._precision import Float32Precision
-from features.models.base import ModelRecipe, Supervision, Workload
+from features.models.base import ModelRecipe, Supervision, Workload, _ScoreContext
 
 
 class GruRecipe(ModelRecipe):
@@ -39,6 +39,11 @@ class GruRecipe(ModelRecipe):
     dropout: float = Field(0.5, ge=0, lt=1)
     seed: int = Field(0, ge=0)
     precision: Float32Precision = "float32"
+
+    @property
+    def _context(self) -> _ScoreContext:
+        """The state depends on all earlier frames, but is trained on short sequences."""
+        return _ScoreContext(before=4 * self.frames, bounded=False)
 
     def estimated_training_seconds(self, workload: Workload) -> float:
         """Estimate the CPU seconds, which depend on the schedule alone."""

@@ -8,7 +8,7 @@ from pydantic import Field
 from features.errors import ConfigError
 from features.extract.cubes.recipe import CubesRecipe
 from features.extract.parameters import validate_options
-from features.models.base import ModelRecipe, Workload, entry_parameters, preset_settings
+from features.models.base import ModelRecipe, Workload, _ScoreContext, entry_parameters, preset_settings
 from features.models.lbrspr._pretrained.options import with_pretrained_files
 from features.recipe import Context, Recipe, Weights
 
@@ -121,6 +121,11 @@ class LbrsprRecipe(ModelRecipe):
     def scores_on(self) -> tuple[str, ...]:
         """The test split, plus the training split in mode `merge`."""
         return self._splits if self.weights else self.trains_on
+
+    @property
+    def _context(self) -> _ScoreContext:
+        """Each cube is scored alone."""
+        return _ScoreContext()
 
     def estimated_training_seconds(self, workload: Workload) -> float:
         """Estimate the CPU seconds of the epochs and of the final pass that measures the errors."""

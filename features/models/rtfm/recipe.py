@@ -5,7 +5,7 @@ from typing import ClassVar
 
 from pydantic import Field, model_validator
 
-from features.models.base import BagModelRecipe, Supervision, Workload
+from features.models.base import BagModelRecipe, Supervision, Workload, _ScoreContext
 
 
 class RtfmRecipe(BagModelRecipe):
@@ -42,6 +42,11 @@ class RtfmRecipe(BagModelRecipe):
         if self.k > self.segments:
             raise ValueError(f"cannot select {self.k} of {self.segments} segments; lower the option 'k'")
         return self
+
+    @property
+    def _context(self) -> _ScoreContext:
+        """The convolutions reach five clips, but the attention spans the whole video."""
+        return _ScoreContext(before=64, after=5, bounded=False)
 
     def estimated_training_seconds(self, workload: Workload) -> float:
         """Estimate the CPU seconds, which grow with the crops and channels but not with the dataset."""

@@ -14,7 +14,7 @@ from features.models._history import loss_history
 from features.models.bags import sort_by_digest
 from features.models.base import Features, Model, ProgressCallback
 from features.models.networks import read_parameters, write_parameters
-from features.models.scores import ScoresWriter
+from features.models.scores import _NO_PERSON_SCORE, ScoresWriter
 from features.models.stgnf.network import NormalisingFlow, bits_per_dim
 from features.models.stgnf.recipe import StgnfRecipe
 from features.models.stgnf.samples import (
@@ -153,7 +153,7 @@ class Stgnf(Model[StgnfRecipe]):
             scores.video(video.source, values, each.objects, each.ids)
         scores.close()
         calibration = {name: value for name, value in model.meta["statistics"].items() if name == "threshold"}
-        out.note(transductive=False, score_of_frames_without_persons=lowest, **calibration)
+        out.note(transductive=False, **{_NO_PERSON_SCORE: lowest}, **calibration)
 
 
 def calibrate_threshold(network: NormalisingFlow, videos: Sequence[Features], recipe: StgnfRecipe) -> dict[str, Any]:

@@ -11,7 +11,7 @@ from features.extract.poses.recipe import TYPICAL_PEOPLE_PER_FRAME
 from features.extract.pretrained.weights import find_weights
 from features.extract.runtime._precision import Float32Precision
 from features.extract.tracks.recipe import TracksRecipe
-from features.models.base import ModelRecipe, Workload, entry_parameters, preset_settings
+from features.models.base import ModelRecipe, Workload, _ScoreContext, entry_parameters, preset_settings
 from features.models.stgnf.windows import MAX_MISSING_FRAMES, NUM_TRANSFORMS
 from features.recipe import Context, Weights
 
@@ -123,6 +123,16 @@ class StgnfRecipe(ModelRecipe):
     def window(self) -> int:
         """The length of a pose window, in frames."""
         return self.seg_len
+
+    @property
+    def _context(self) -> _ScoreContext:
+        """All windows that contain the frame."""
+        return _ScoreContext(self.seg_len - 1, self.seg_len - 1)
+
+    @property
+    def _why_no_threshold(self) -> str:
+        reason = "has pretrained weights" if self.weights else "was trained without people in normal videos"
+        return f"{reason}, so it has no alarm threshold"
 
     @property
     def window_advice(self) -> str:
