@@ -191,11 +191,14 @@ def is_mask(picture: np.ndarray) -> bool:
 
 def are_copies(one: Path, other: Path) -> bool:
     """Return whether two images have the same content, at any size or format. True if either is unreadable."""
+    images = [image for image in map(_try_read, (one, other)) if image is not None]
+    return len(images) < 2 or _are_same_image(images)
+
+
+def _are_same_image(images: Sequence[np.ndarray]) -> bool:
+    """Return whether two RGB images differ only by their size and compression."""
     import cv2
 
-    images = [image for image in map(_try_read, (one, other)) if image is not None]
-    if len(images) < 2:
-        return True
     width = min(COMPARE_WIDTH, *(-(-image.shape[1] // 2) for image in images))
     height = max(1, min(width * image.shape[0] // image.shape[1] for image in images))
     # Compare in gray, because most formats subsample chroma.

@@ -10,9 +10,12 @@ from features.datasets._folder.range_table import open_range_table
 from features.datasets._folder.video_names import VideoNames
 from features.datasets._splits import parts_from_table
 from features.datasets.annotations._interval_entries import read_entries
-from features.datasets.annotations.folder_labels import INTERVALS_FILE, find_label_files
+from features.datasets.annotations.folder_labels import INTERVALS_FILE, READABLE_SUFFIXES
 from features.datasets.base import NORMAL
+from features.datasets.discovery._duplicates import EXTRACTED_FRAMES, duplicate_notes
 from features.datasets.discovery._frame_folders import separate_videos
+from features.datasets.discovery._links import files_once
+from features.datasets.discovery._second_forms import find_extracted_frames
 from features.datasets.discovery.file_types import is_video_name
 from features.datasets.discovery.videos import (
     LABELS_FOLDER,
@@ -65,7 +68,11 @@ class FolderFiles:
             return {}
         found = _require_videos(root, self.notes)
         found = _with_parts(root, found, self._separate(root, found))
-        return {f"{NORMAL}/{name}": path for name, path in found.items()}
+
+        extracted = find_extracted_frames(found)
+        self.notes += duplicate_notes(extracted.items(), EXTRACTED_FRAMES)
+        skipped = {folder for folders in extracted.values() for folder in folders}
+        return {f"{NORMAL}/{name}": path for name, path in found.items() if name not in skipped}
 
     def _separate(self, root: Path, paths: Mapping[str, Path]) -> dict[str, dict[str, Path]]:
         """Return folder ID -> (video name -> path) for the folders under `root` that hold frames of several videos."""
@@ -85,12 +92,22 @@ class FolderFiles:
         """The files in `labels/` that have the columns of a table of ranges."""
         return list(filter(is_range_table, list_tables(self.labels_folder))) if self.labels_folder else []
 
+    @cached_property
+    def label_files(self) -> dict[Path, str]:
+        """Each file under `labels/` whose type can hold the labels of one video -> the name that it gives."""
+        folder = self.labels_folder
+        if folder is None:
+            return {}
+        paths = (path for path in files_once(folder) if path.suffix.lower() in READABLE_SUFFIXES)
+        return {path: path.relative_to(folder).with_suffix("").as_posix() for path in paths}
+
     def label_names(self, names: VideoNames) -> list[str]:
         """Return the names that label files and the file of intervals give to videos."""
         if self.labels_folder is None:
             return []
-        files = find_label_files(self.labels_folder)
-        of_videos = [name for name, path in files.items() if names.by_full_name(name) or path not in self.range_tables]
+        of_videos = [
+            name for path, name in self.label_files.items() if names.by_full_name(name) or path not in self.range_tables
+        ]
         return [*of_videos, *read_entries(self.labels_folder / INTERVALS_FILE)]
 
     def _without_normal(self, paths: dict[str, Path], duplicates: Iterable[Sequence[str]]) -> dict[str, Path]:

@@ -14,9 +14,8 @@ from features.datasets._folder.split import FolderSplit
 from features.datasets._folder.video_names import ids_by_name
 from features.datasets._timeline import Timelines
 from features.datasets.annotations.folder_annotations import format_first_few
-from features.datasets.annotations.folder_labels import INTERVALS_FILE, READABLE_SUFFIXES, find_label_files, open_labels
+from features.datasets.annotations.folder_labels import INTERVALS_FILE, find_label_files, open_labels
 from features.datasets.annotations.labels import FrameLabels
-from features.datasets.discovery._links import files_once
 from features.datasets.discovery.videos import LABELS_FOLDER
 from features.errors import DatasetError
 from features.utils.formatting import format_count
@@ -156,12 +155,9 @@ class FolderFrameLabels:
         """Find workbooks and linked files with short names. They may be the user's notes, so other labels win."""
         names = self.split.names
         files = {}
-        for path in files_once(folder) if unlabelled else ():
-            if path.suffix.lower() not in READABLE_SUFFIXES or self._is_table(path):
-                continue
-            name = path.relative_to(folder).with_suffix("").as_posix()
+        for path, name in self.files.label_files.items():
             videos = names.find(name)
-            if videos and unlabelled.issuperset(videos) and self._has_labels(path):
+            if videos and unlabelled.issuperset(videos) and not self._is_table(path) and self._has_labels(path):
                 files[names.require(name, str(folder))] = path
         return files
 

@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from functools import cached_property
 from pathlib import Path
 
+from features.datasets._folder.duplicates import Duplicates
 from features.datasets._folder.files import FolderFiles
 from features.datasets._folder.video_names import VideoNames
 from features.datasets._notes import HAS_TEST_SPLIT
@@ -23,7 +24,7 @@ from features.datasets.annotations.video_labels import (
     merge_labels,
 )
 from features.datasets.base import NORMAL, Split, Video
-from features.datasets.discovery._duplicates import choose_names, duplicate_notes
+from features.datasets.discovery._duplicates import choose_names
 from features.errors import DatasetError
 from features.utils.formatting import format_count
 from features.utils.tables import Sheet
@@ -39,7 +40,7 @@ class FolderSplit:
     Listing `videos` sets these:
 
     unsplit   whether nothing defines a split, so that all videos are test videos
-    aliases   ID of a video that linked folders give several names -> those that it is not listed under
+    aliases   ID of a video that has several -> those that it is not listed under
     doubtful  the videos whose label in the split file is an error or a doubt
     """
 
@@ -57,15 +58,20 @@ class FolderSplit:
         splits, normal = self._splits(self.files.paths), self.files.normal_paths
         if duplicate := next((name for name in normal if name in splits), ""):
             raise DatasetError(f"{self.files.folder} also has a video {duplicate}; rename its folder {NORMAL}")
-        paths, splits = self.files.paths | normal, splits | dict.fromkeys(normal, "train")
+        splits |= dict.fromkeys(normal, "train")
         order = natural_sorted(splits)
-        return [Video(name, paths[name], split) for split in SPLITS for name in order if splits[name] == split]
+        return [Video(name, self.paths[name], split) for split in SPLITS for name in order if splits[name] == split]
+
+    @cached_property
+    def paths(self) -> dict[str, Path]:
+        """ID -> path of all videos, including those that are skipped."""
+        return self.files.paths | self.files.normal_paths
 
     @cached_property
     def names(self) -> VideoNames:
         """The names of all videos, including those that are skipped."""
-        listed = {video.id: video.path for video in self.videos}
-        return VideoNames(self.files.folder, self.files.paths | listed, self.aliases)
+        _ = self.videos  # sets the aliases
+        return VideoNames(self.files.folder, self.paths, self.aliases)
 
     @cached_property
     def video_labels(self) -> dict[str, VideoLabel]:
@@ -93,10 +99,15 @@ class FolderSplit:
             labels[video] = merge_labels(video, labels.get(video), label)
         return labels
 
+    @cached_property
+    def _duplicates(self) -> Duplicates:
+        return Duplicates(self.files)
+
     def _splits(self, paths: Mapping[str, Path]) -> dict[str, Split]:
         """Return video ID -> split for the videos that have one, and note what happens to the others."""
         sheet = self.files.split_table
         parts = self._parts_from_file(sheet, paths) if sheet else parts_from_folders(paths, self.options.scored)
+        parts = self._duplicates.with_labelled_forms(parts)
         has_split = bool(sheet or parts)
         splits = splits_of(self._used_parts(parts if has_split else dict.fromkeys(paths, "test")))
         validation = [name for name, part in parts.items() if part == VALIDATION]
@@ -127,7 +138,7 @@ class FolderSplit:
         """
         if self.options.scored != VALIDATION:
             return {name: part for name, part in parts.items() if self._lists_test_videos or part == "train"}
-        linked = {name for names in self.files.duplicates if "test" in map(parts.get, names) for name in names}
+        linked = {name for names in self._duplicates.groups if "test" in map(parts.get, names) for name in names}
         kept = {
             name: part for name, part in parts.items() if part == "train" or (part != "test" and name not in linked)
         }
@@ -140,10 +151,11 @@ class FolderSplit:
 
     def _drop_duplicates(self, splits: dict[str, Split]) -> set[str]:
         """Leave each video once in a split, preferably under a name that has a label. Returns the other names."""
-        labels = self._labels_by_name if self.files.duplicates else {}
+        labels = self._labels_by_name if self._duplicates.groups else {}
         ranks = {name: 1 if label.inferred else 2 for name, label in labels.items()}
-        self.aliases = choose_names(self.files.duplicates, splits.get, lambda name: ranks.get(name, 0))
-        self.files.notes += duplicate_notes(self.aliases.items())
+        ranks |= {name: 3 + ranks.get(name, 0) for name in self._duplicates.labelled}
+        self.aliases = choose_names(self._duplicates.groups, splits.get, lambda name: ranks.get(name, 0))
+        self.files.notes += self._duplicates.notes(self.aliases)
         dropped = {name for names in self.aliases.values() for name in names}
         for name in dropped:
             splits.pop(name, None)
@@ -152,7 +164,7 @@ class FolderSplit:
     def _parts_from_file(self, sheet: Sheet, paths: Mapping[str, Path]) -> dict[str, str]:
         """Read which part of the dataset each video is in, and keep any video-level labels that the table has."""
         listed = parts_from_table(sheet)
-        names = VideoNames(self.files.folder, paths, {group[0]: group[1:] for group in self.files.duplicates if group})
+        names = VideoNames(self.files.folder, paths, {group[0]: group[1:] for group in self._duplicates.groups})
         unknown = [name for name in listed if not names.find(name)]
         if unknown:
             raise DatasetError(

@@ -1,4 +1,4 @@
-"""The choice among the names of a video that links to folders make reachable in several ways."""
+"""The choice among the names of a video that has several, due to linked folders or extracted frames."""
 
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from typing import TypeVar
@@ -10,6 +10,7 @@ Name = TypeVar("Name", bound=Hashable)
 
 # A benchmark's folder may be a lab's shared copy, so the remedy must leave it as it is.
 ONE_COPY_ADVICE = "set 'root' to a folder that holds, or links to, only one of them"
+EXTRACTED_FRAMES = "extracted frames"
 
 
 def choose_names(
@@ -32,11 +33,11 @@ def choose_names(
     return chosen
 
 
-def duplicate_notes(chosen: Iterable[tuple[object, Sequence[object]]]) -> list[str]:
+def duplicate_notes(chosen: Iterable[tuple[object, Sequence[object]]], cause: str = "linked folders") -> list[str]:
     """Return a note on the names that were dropped, given each chosen name with its dropped ones."""
     pairs = sorted({str(name): str(kept) for kept, names in chosen for name in names}.items())
     if not pairs:
         return []
     named = ", ".join(f"{name} (read as {kept})" for name, kept in pairs[:3])
     more = and_more(pairs, 3)
-    return [f"skipped {format_count(len(pairs), 'duplicate')} due to linked folders: {named}{more}"]
+    return [f"skipped {format_count(len(pairs), 'duplicate')} due to {cause}: {named}{more}"]
