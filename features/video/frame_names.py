@@ -8,6 +8,8 @@ from datetime import datetime, timedelta
 from itertools import count, pairwise, takewhile
 from typing import NamedTuple
 
+from features.video._decimal_names import pad_decimals
+
 # Names of derived images stored next to a video. `mask`, `label` and `gt` can also occur in a real video's name.
 MASK_WORDS = r"gt|masks?|labels?"
 DERIVED_WORDS = (
@@ -87,6 +89,34 @@ class _ImageName(NamedTuple):
 
 def select_frames(names: Sequence[str]) -> FrameListing:
     """Select and order the frames among these image names, and detect missing frames."""
+    return _select_by_time(names) or _select_by_integers(names)
+
+
+def _select_by_time(names: Sequence[str]) -> FrameListing | None:
+    """Select frames that are named by decimal times. None if there are none, or if integers give the same frames.
+
+    Versions up to 0.7.0 misread exactly these folders, so they have their own digest and signature.
+    """
+    original = pad_decimals(names)
+    if not original:
+        return None
+
+    padded = _select_by_integers([*original])
+    if padded.moved and {len(_parse_name(name).numbers) for name in padded.names} == {2}:
+        # The decimals alone looked like a counter, as from 0.5 to 1.4.
+        padded = FrameListing(sorted(padded.names, key=lambda name: _parse_name(name).numbers))
+    listing = FrameListing(
+        names=[original[name] for name in padded.names],
+        missing=padded.missing,
+        others=[original[name] for name in padded.others],
+        series=[{key: original[name] for key, name in series.items()} for series in padded.series],
+        moved=True,
+    )
+    return None if listing.numbered() == _select_by_integers(names).numbered() else listing
+
+
+def _select_by_integers(names: Sequence[str]) -> FrameListing:
+    """Select the frames, reading every run of digits as an integer."""
     if not names:
         return FrameListing([])
     if pattern := single_counter_pattern(names):
@@ -122,7 +152,7 @@ def find_video_prefixes(names: Sequence[str]) -> list[str]:
 
     For example, `Abuse001_x264_` and `Abuse002_x264_`.
     """
-    if single_counter_pattern(names):
+    if single_counter_pattern(names) or _select_by_time(names):
         return []
     counts: dict[str, set[str]] = defaultdict(set)
     for name in names:

@@ -13,7 +13,7 @@ import numpy as np
 
 from features.errors import Transient
 from features.video.frame_names import select_frames, single_counter_pattern
-from features.video.source import images_of, source_digest, without_flow_images
+from features.video.source import _order_tag, images_of, source_digest, without_flow_images
 
 # File timestamps are coarse (2 s on FAT), so a file younger than this can change without a new signature.
 SETTLED_NS = 2_000_000_000
@@ -88,9 +88,10 @@ def _folder_signature(folder: str, folder_mtime: int, edition: SignatureFormat) 
     """Return a hash of the file metadata in an image folder, and the time of its latest change in ns."""
     with os.scandir(folder) as entries:
         visible = sorted((entry.name, entry) for entry in entries if not entry.name.startswith("."))
-    images = set(_signed_images(images_of(entry for _, entry in visible)))
+    names = images_of(entry for _, entry in visible)
+    images = set(_signed_images(names))
     files = [(name, entry.stat()) for name, entry in visible if (name in images if images else entry.is_file())]
-    digest = hashlib.blake2b(os.fsencode(folder), digest_size=SIGNATURE_BYTES)
+    digest = hashlib.blake2b(os.fsencode(folder) + _order_tag(names), digest_size=SIGNATURE_BYTES)
     for name, status in files:
         digest.update(_hash(name, status, edition))
     newest = max((max(status.st_mtime_ns, status.st_ctime_ns) for _, status in files), default=folder_mtime)

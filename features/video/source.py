@@ -11,7 +11,7 @@ from pathlib import Path
 
 from features.errors import SourceError, Transient
 from features.utils.safe_read import reject_special_file
-from features.video.frame_names import FrameListing, select_frames
+from features.video.frame_names import FrameListing, _select_by_time, select_frames
 from features.video.images import are_masks
 
 COMMON_IMAGE_SUFFIXES = (".jpg", ".jpeg", ".png", ".tif", ".tiff", ".bmp")
@@ -39,10 +39,18 @@ def source_digest(path: Path, beat: Callable[[], None] = lambda: None) -> str:
     others = set(_without_masks(path, names).others)
     chosen = [path / name for name in names if name not in others] or _visible_files(path)
     files = sorted((os.fsencode(file.name), file) for file in chosen)
-    digest = hashlib.sha256(b"folder\0")
+    digest = hashlib.sha256(b"folder\0" + _order_tag(names))
     for name, file in files:
         digest.update(b"%s\0%d\0%s\n" % (name, file.stat().st_size, _file_digest(file, beat).encode()))
     return digest.hexdigest()
+
+
+def _order_tag(names: Sequence[str]) -> bytes:
+    """Return what sets the hashes of a folder with decimal times apart from those of its scrambled reading.
+
+    `corrected_digest` cannot, since that reading may have had missing frames, and so a corrected digest already.
+    """
+    return b"decimal times\0" if _select_by_time(without_flow_images(names)) else b""
 
 
 def _file_digest(path: Path, beat: Callable[[], None]) -> str:

@@ -20,6 +20,7 @@ from features.video.frame_names import (
     FRAME_WORDS,
     NUMBER,
     OUTPUT_PATTERN,
+    _select_by_time,
     single_counter_pattern,
 )
 from features.video.images import are_masks
@@ -67,6 +68,8 @@ def group_frames(folder: Path) -> FrameGroups:
     groups = _merge_timestamps(_without_derived(_by_prefix(names), names))
     groups = _without_masks(folder, groups) if _counters_restart(groups) else {}
     if len(groups) < 2 or any(map(TIME_PREFIX.search, groups)) or _are_other_formats(groups):
+        return FrameGroups({"": names})
+    if all(prefix.endswith(".") for prefix in groups) and _select_by_time(names):  # the seconds of `frame12.04`
         return FrameGroups({"": names})
     videos = {name: [file for _, file in groups[prefix]] for prefix, name in _video_names(groups).items()}
     # Many prefixes with a few images each are as likely to be frames, with several views or crops of each.
