@@ -100,7 +100,15 @@ def run(args: argparse.Namespace) -> int:
         get_data = getattr(args, "get_data", False)  # a program's namespace may lack it
         origin_read = "no" if uses_defaults(args) else "yes"
         with finished_run(
-            file, values, args.cores, args.get_weights, origin, brief=True, get_data=get_data, origin_read=origin_read
+            file,
+            values,
+            args.cores,
+            args.get_weights,
+            origin,
+            brief=True,
+            get_data=get_data,
+            origin_read=origin_read,
+            is_trial=not (args.videos or args.test) and args.config_file.exists(),
         ) as status:
             events = read_events(file) if args.json else None
         if requested:

@@ -4,13 +4,15 @@ import hashlib
 from dataclasses import replace
 from pathlib import Path
 
+from features.config._data_digest import data_digest
 from features.config._origin import was_origin_read
 from features.config.stages import Stages
 from features.errors import ConfigError, StoreError
 from features.pipeline.run import Run
 from features.store._retention.kept import keep_if_superseded
+from features.store._runs.names import parse_name
 from features.store.digest import digest
-from features.store.manifest import Manifest, new_manifest
+from features.store.manifest import Manifest, _manifest_name, new_manifest
 from features.store.store import Store
 
 
@@ -19,7 +21,8 @@ def write_manifest(run: Run, evaluation: str, facts: str | None = None) -> None:
 
     `facts` is the video metadata from `features.pipeline.ground_truth.video_metadata_json`; None keeps it as stored.
     """
-    manifest, previous = build_manifest(run, evaluation), stored_manifest(run)
+    manifest = build_manifest(run, evaluation)
+    previous = stored_manifest(run)
     if facts is not None:
         manifest = replace(manifest, facts={run.called: facts or "{}"})
     elif previous:
@@ -42,14 +45,28 @@ def replace_manifest(store: Store, former: Manifest | None, root: Manifest) -> N
 
 def build_manifest(run: Run, evaluation: str) -> Manifest:
     """Build the manifest of a run's config with its current recipes."""
-    datasets, features = {run.called: _source_digests(run)}, {run.called: _feature_keys(run)}
-    named, recipes = _named_keys(run, evaluation), (recipes_digest(run.stages), run.stages.frozen())
-    manifest = new_manifest(Path.cwd(), datasets, features, named, run.named, run.config.own_folder, *recipes)
-    # Every key counts: one that changes no result can at worst keep a manifest longer.
-    values = hashlib.sha256(ascii(run.config).encode()).hexdigest()
-    manifest = replace(manifest, origin_read=was_origin_read(run.config.work / "config.yaml") if run.origin else "")
+    manifest = new_manifest(
+        Path.cwd(),
+        datasets={run.called: _source_digests(run)},
+        features={run.called: _feature_keys(run)},
+        named=_named_keys(run, evaluation),
+        config=run.named,
+        place=run.config.own_folder,
+        recipes=recipes_digest(run.stages),
+        frozen=run.stages.frozen(),
+    )
+    has_recordings = any(video.recording for video in run.videos.listed)
+    imported = vars(run.dataset._config_facts.clip_import) if has_recordings else None
+    is_generated = run.origin and parse_name(run.origin).config != parse_name(run.named).config
     return replace(
-        manifest, asked=run.config.asked, facts_digest=run._metadata_digest, origin=run.origin, config_digest=values
+        manifest,
+        asked=run.config.asked,
+        facts_digest=run._metadata_digest,
+        origin=run.origin,
+        origin_read=was_origin_read(run.config.work / "config.yaml") if is_generated else "",
+        # Every key counts: one that changes no result can at worst keep a manifest longer.
+        config_digest=hashlib.sha256(ascii(run.config).encode()).hexdigest(),
+        data_digest=data_digest(run.config, imported),
     )
 
 
@@ -61,9 +78,8 @@ def recipes_digest(stages: Stages) -> str:
 
 def stored_manifest(run: Run) -> Manifest | None:
     """Read the stored manifest of a run's config; None if it is missing or unreadable."""
-    name = new_manifest(Path.cwd(), {run.called: {}}, {}, {}, run.named).name
     try:
-        return run.store.root(name)
+        return run.store.root(_manifest_name(run.named, run.called))
     except (FileNotFoundError, StoreError):
         return None
 
@@ -78,6 +94,7 @@ def is_manifest_current(former: Manifest | None, now: Manifest) -> bool:
         former is not None
         and former.facts.keys() == former.datasets.keys()
         and (former.facts_digest, former.origin) == (now.facts_digest, now.origin)
+        and former.data_digest == now.data_digest
         and former.origin_read in ("", now.origin_read)
         and former.frozen.keys() == now.frozen.keys()
         and (

@@ -1,12 +1,12 @@
 """One list of videos and labels for a dataset's name, although each config has a manifest of its own.
 
-A manifest says what its run found. If the project has since listed the same dataset with another config, that later
-run decides which videos exist, and their names, splits and labels. The older config still supplies its features, which
-belong to a video's content. Other projects, other dataset options and partial copies keep their own lists.
+A manifest says what its run found. If the project has since read the same data with another config, that later run
+decides which videos exist, and their names, splits and labels. The older config supplies the features of those that it
+has, since they belong to a video's content. Other projects, other data and partial copies keep their own lists.
 """
 
 import json
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Container, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any, NamedTuple
@@ -14,9 +14,12 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from features.errors import NotStored, StoreError
+from features.store._run_times import latest_first, run_time
+from features.store._runs.data import found_the_same, read_the_same_data
 from features.store.manifest import Manifest
 from features.store.selection import restrict_to_videos
 from features.store.video_metadata import DatasetMetadata
+from features.utils.formatting import format_count
 from features.utils.quoting import quote_shell
 from features.utils.run_lengths import _expand_runs, encode_runs
 
@@ -45,7 +48,7 @@ class Listing:
     """A config's view of a dataset.
 
     stored  the config's manifest
-    latest  the manifest of the latest run that listed the same dataset, which may be `stored`
+    latest  the manifest of the latest run that read the same data, which may be `stored`
     """
 
     dataset: str
@@ -62,29 +65,63 @@ class Listing:
 
     @cached_property
     def rows(self) -> dict[str, Row]:
-        """The current videos' metadata, on the frames that the config samples.
+        """The metadata of the current videos that the config has, on the frames that it samples.
 
-        Raises StoreError if the latest run has sampled other frames, and does not tell what has changed for these.
+        Raises StoreError if the latest run has found other labels, but skips some of these frames.
         """
         if self._is_identical:
             return self._stored_rows
-        own, latest = self._rows_by_content, self._latest_rows
-        same_frames = all(own[video].sampling == latest[video].sampling for video in own.keys() & latest.keys())
-        if not (same_frames or latest.keys() <= own.keys()):
-            raise StoreError(self.outdated_message("videos"))
-        rows = {video: self._updated(own[video], row) if video in own else row for video, row in latest.items()}
-        return (rows or own) | {video: own[video] for video in self._validation_videos}
+        return {video: row for video in self.manifest.datasets[self.dataset] if (row := self.row(video))}
+
+    def row(self, video: str) -> Row | None:
+        """Return one entry of `rows`, or None. Raises like it, but only for this video."""
+        own = self._rows_by_content.get(video)
+        if own is None or self._is_identical or video in self._validation_videos or not self._latest_rows:
+            return own
+        latest = self._latest_rows.get(video)
+        return self._updated(own, latest) if latest else None
+
+    @cached_property
+    def new_videos(self) -> set[str]:
+        """The current videos of which the config has nothing. A partial copy may list them too."""
+        if self._is_identical and not self.stored.partial:
+            return set()
+        features = self.stored.features.get(self.dataset, {}).values()
+        return {
+            video
+            for video, source in self.manifest.datasets[self.dataset].items()
+            if video not in self._rows_by_content and not any(source in keys for keys in features)
+        }
+
+    @cached_property
+    def omission(self) -> str:
+        """A warning that counts the new videos, and those that are gone; "" if there are none."""
+        if self._is_identical and not self.new_videos:
+            return ""
+        current = self.manifest.datasets[self.dataset]
+        sources = set(current.values())
+        former = self.stored.datasets[self.dataset].items()
+        removed = [video for video, source in former if video not in current and source not in sources]
+        new = self.new_videos - _validation_sources(self.latest, self.dataset).keys()
+        counts = {"new video": len(new), "removed video": len(removed)}
+        omitted = " and ".join(format_count(count, noun) for noun, count in counts.items() if count)
+        return omitted and f"leaving out {omitted}: {self.outdated_message('videos')}"
 
     def updated_manifest(self) -> Manifest:
         """Return `manifest` with `rows` as its metadata, for a store that lacks the latest run."""
         manifest = restrict_to_videos(self.manifest, self.manifest.datasets)  # without the keys of removed videos
         return replace(manifest, facts={self.dataset: json.dumps(self.rows, separators=(",", ":"))})
 
-    def metadata(self) -> DatasetMetadata:
-        """Wrap `rows`. Raises NotStored if the config last ran with a version that stored none."""
+    def supplies(self, kind: str) -> bool:
+        """Return whether the config has a feature, or `scores`."""
+        return kind in self.stored.features.get(self.dataset, ()) or bool(self.stored.named.get(kind))
+
+    def metadata(self, without: Container[str] = ()) -> DatasetMetadata:
+        """Wrap `rows`, `without` some videos. Raises NotStored if the run was of a version that stored none."""
         if not self.stored.facts.get(self.dataset):
             raise NotStored(f"no video metadata is stored for {self.dataset}; run its config again")
-        return DatasetMetadata(self.dataset, self.rows)
+        rows = {video: row for video, row in self.rows.items() if video not in without} if without else self.rows
+        return DatasetMetadata(self.dataset, rows)
 
     @property
     def change(self) -> str:
@@ -108,8 +145,7 @@ class Listing:
 
     @cached_property
     def _is_identical(self) -> bool:
-        stored, latest = self.stored, self.latest
-        return stored is latest or (stored.facts, stored.datasets) == (latest.facts, latest.datasets)
+        return found_the_same(self.stored, self.latest)
 
     @cached_property
     def _stored_rows(self) -> dict[str, Row]:
@@ -117,9 +153,7 @@ class Listing:
 
     @cached_property
     def _latest_rows(self) -> dict[str, Row]:
-        """The latest run's rows, without validation videos that this config has no use for."""
-        rows = _read_rows(self.latest, self.dataset)
-        return {video: row for video, row in rows.items() if row.split != VALIDATION or video in self._rows_by_content}
+        return _read_rows(self.latest, self.dataset)
 
     @cached_property
     def _rows_by_content(self) -> dict[str, Row]:
@@ -175,39 +209,16 @@ class Listing:
         return own.labels
 
 
-def find_listings(
-    dataset: str, selected: Sequence[Manifest], runs: Sequence[Manifest], run_time: Callable[[Manifest], float]
-) -> list[Listing]:
-    """Pair each `selected` manifest that has a dataset with the latest of the `runs` that listed the same."""
+def find_listings(dataset: str, selected: Sequence[Manifest], runs: Sequence[Manifest]) -> list[Listing]:
+    """Pair each `selected` manifest that has a dataset with the latest of the `runs` that read the same data."""
     # A published manifest has no owner, and only the videos of the published features.
-    complete = [run for run in runs if dataset in run.datasets and run.owner and not run.partial]
-    times = {id(each): (run_time(each), each.time) for each in (*selected, *complete) if dataset in each.datasets}
-    complete.sort(key=lambda run: times[id(run)], reverse=True)
+    complete = latest_first(run for run in runs if dataset in run.datasets and run.owner and not run.partial)
     listings = []
     for manifest in (each for each in selected if dataset in each.datasets):
-        later = (run for run in complete if times[id(run)] > times[id(manifest)])
-        latest = next((run for run in later if _lists_the_same(run, manifest, dataset)), manifest)
+        later = (run for run in complete if run_time(run) > run_time(manifest))
+        latest = next((run for run in later if read_the_same_data(run, manifest)), manifest)
         listings.append(Listing(dataset, manifest, latest))
     return listings
-
-
-def _lists_the_same(first: Manifest, second: Manifest, dataset: str) -> bool:
-    """Return whether two runs of one project would have found the same videos and labels at the same time."""
-    settings = [(each.project, each.place, dataset_options(each.asked)) for each in (first, second)]
-    if settings[0] != settings[1]:
-        return False
-    if first.place:
-        return True
-    # A benchmark's folder is not recorded. Its videos and its precomputed features have no content in common.
-    sources = set(first.datasets[dataset].values())
-    return bool(first.asked and second.asked) and not sources.isdisjoint(second.datasets[dataset].values())
-
-
-def dataset_options(asked: Mapping[str, Any]) -> dict[str, str]:
-    """Return the options of a dataset as text, as which Snakemake passes those of --config."""
-    dataset = asked.get("dataset")
-    options = dataset if isinstance(dataset, Mapping) else {}
-    return {name: str(value).lower() for name, value in options.items() if name not in ("name", "as")}
 
 
 def describe_difference(first: Listing, second: Listing) -> str:
@@ -215,11 +226,13 @@ def describe_difference(first: Listing, second: Listing) -> str:
     pairs = [(row, second.rows[video]) for video, row in first.rows.items() if video in second.rows]
     if any(one.sampling != other.sampling for one, other in pairs):
         return "the frame sampling"
-    if first.latest is second.latest or first.rows == second.rows:
+    if first.latest is second.latest:
         return ""
-    if first.rows.keys() != second.rows.keys():
+    if (first.rows.keys() ^ second.rows.keys()) - first.new_videos - second.new_videos:
         return "the list of videos"
-    return "the split" if any(one.split != other.split for one, other in pairs) else "the labelling"
+    if any(one.split != other.split for one, other in pairs):
+        return "the split"
+    return "the labelling" if any(one != other for one, other in pairs) else ""
 
 
 def _validation_sources(manifest: Manifest, dataset: str) -> dict[str, str]:

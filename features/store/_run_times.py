@@ -1,13 +1,15 @@
-"""When a config last ran. A run with nothing to do leaves the store alone, so its project records the time."""
+"""Which run is the latest. One with nothing to do counts, but leaves the store alone: its project records the time."""
 
 import hashlib
 import json
 import logging
 import time
+from collections.abc import Iterable
+from dataclasses import replace
 from pathlib import Path
 
 from features.errors import FeaturesError
-from features.store.manifest import Manifest, new_manifest
+from features.store.manifest import Manifest, _manifest_name
 from features.utils.atomic import write_text
 
 FOLDER = Path(".snakemake", "features-runs")  # the only folder that all configs of a project share
@@ -15,22 +17,31 @@ FOLDER = Path(".snakemake", "features-runs")  # the only folder that all configs
 
 def record_run_time(store: Path, config: str, dataset: str) -> None:
     """Record that a config of the current project runs now."""
-    manifest = new_manifest(Path.cwd(), {dataset: {}}, {}, {}, config)
     try:
-        write_text(_record_path(store, manifest), repr(time.time()))
+        write_text(_record_path(store, _manifest_name(config, dataset)), repr(time.time()))
     except (OSError, FeaturesError) as error:
-        logging.getLogger("features").warning("`features export` may not take this run for the latest: %s", error)
+        logging.getLogger("features").warning("other commands may not take this run for the latest: %s", error)
 
 
-def last_run_time(project: Path, store: Path, manifest: Manifest) -> float:
-    """Return the Unix time of the last run of a current manifest's config."""
+def with_run_time(manifest: Manifest, store: Path) -> Manifest:
+    """Add the time that the project has recorded to a current manifest."""
+    record = manifest.path / _record_path(store, manifest.name)
     try:
-        return max(manifest.time, float((project / _record_path(store, manifest)).read_bytes()))
-    except (OSError, ValueError):  # every run so far has written the manifest
-        return manifest.time
+        return replace(manifest, _idle_time=float(record.read_bytes())) if record.is_file() else manifest
+    except (OSError, ValueError):
+        return manifest
 
 
-def _record_path(store: Path, manifest: Manifest) -> Path:
+def run_time(manifest: Manifest) -> float:
+    """Return the Unix time of a manifest's last run."""
+    return max(manifest.time, manifest._idle_time)
+
+
+def latest_first(manifests: Iterable[Manifest]) -> list[Manifest]:
+    return sorted(manifests, key=run_time, reverse=True)
+
+
+def _record_path(store: Path, name: str) -> Path:
     # This is `digest("run", ...)`, whose package readers need not have. For ASCII text, the JSON is the same.
-    text = json.dumps([ascii(str(store.resolve())), manifest.name], separators=(",", ":"))
+    text = json.dumps([ascii(str(store.resolve())), name], separators=(",", ":"))
     return FOLDER / hashlib.sha256(f"run\0{text}".encode()).hexdigest()[:32]

@@ -11,9 +11,12 @@ from features.registry import nearest
 from features.store import naming
 from features.store._retention.roles import Role, original_name, role_of
 from features.store._retention.trainings import has_stored_models, is_training, last_finished
+from features.store._run_times import latest_first, with_run_time
+from features.store._runs import trials
+from features.store._runs.names import name_of, parse_name
 from features.store.linked import StorePaths, open_stores
-from features.store.manifest import Manifest, is_pin, project_id, project_of, read_manifests
-from features.store.naming import _filter_by_origin, _newest_per_config
+from features.store.manifest import Manifest, is_pin, project_id, project_of
+from features.store.naming import _is_name_of
 from features.store.remote import RemoteStore
 from features.store.store import Store
 from features.utils.safe_read import read_each
@@ -28,8 +31,9 @@ class SelectedManifests:
         project: Path | str | None = None,
         config: Path | str | None = None,
     ) -> None:
-        self.store = store if isinstance(store, Store | RemoteStore) else open_stores(store, project, config)
-        self._config = config
+        self._config = None if config is None else parse_name(str(config))
+        file = self._config.file if self._config else None
+        self.store = store if isinstance(store, Store | RemoteStore) else open_stores(store, project, file)
         sys.audit("features.open", self.store)  # a job warns if the user's code does this
         # If several stores have a manifest of the same name, the first store wins.
         stores = reversed((self.store, *(self.store.named_others if isinstance(self.store, Store) else ())))
@@ -50,22 +54,54 @@ class SelectedManifests:
 
     @cached_property
     def roots(self) -> list[Manifest]:
-        """The manifests of the selected configs, newest first. Read once and cached.
+        """The manifests of the selected configs, latest run first. Read once and cached.
 
         Raises:
             StoreError: `config` matches none of the configs in the store.
         """
-        if self._named_roots or self._config is None:
-            return self._named_roots
-        exact = _filter_by_origin(self._generated_roots, self._config, exact=True)
-        return _newest_per_config(exact or self._generated_roots)
+        if self._config is None:
+            return self._project_roots
+        runs = [run for run in self._config_runs if run.config is not None]
+        runs = [*filter(self._has_exact_name, runs)] or runs
+        # A file that has run as it is does not stand for the other datasets that it was pointed at.
+        direct = set(map(trials.config_and_dataset, self._named_roots))
+        runs = [run for run in runs if trials.config_and_dataset(run) in direct] or runs
+        legacy = [root for root in self._named_roots if root.config is None]
+        return latest_first([*trials.own_runs(runs), *legacy])
+
+    def _has_exact_name(self, run: Manifest) -> bool:
+        assert self._config
+        names = (run.config, name_of(run).config)
+        return any(_is_name_of(self._config.config, name, run, exact=True) for name in names)
+
+    @cached_property
+    def _project_roots(self) -> list[Manifest]:
+        """The current manifests of all configs."""
+        return naming.drop_replaced_datasets(self._read_manifests(earlier=False))
+
+    @cached_property
+    def _config_runs(self) -> list[Manifest]:
+        """The latest run of the selected config, and that of each of its trials."""
+        if self._config is None:
+            return self._project_roots
+        return trials.with_overrides(self._latest_versions, self._config.data)
+
+    @cached_property
+    def _latest_versions(self) -> list[Manifest]:
+        return trials.latest_versions(latest_first([*self._named_roots, *self._generated_roots]))
+
+    @cached_property
+    def _related_runs(self) -> list[Manifest]:
+        """The runs beside which a selected one may be a trial."""
+        return trials.latest_versions(latest_first([*self._project_roots, *self._generated_roots]))
 
     @cached_property
     def _named_roots(self) -> list[Manifest]:
         """The current manifests that have the selected config's name. Empty if it only ran as a generated config."""
-        roots = naming.drop_replaced_datasets(self._read_manifests(earlier=False))
+        if self._config is None:
+            return self._project_roots
         try:
-            return roots if self._config is None else naming.filter_by_config(roots, self._config)
+            return naming.filter_by_config(self._project_roots, self._config.config)
         except StoreError:
             if self._generated_roots:
                 return []
@@ -73,29 +109,41 @@ class SelectedManifests:
 
     @cached_property
     def _generated_roots(self) -> list[Manifest]:
-        """The manifests of all versions of the configs that were generated from the selected one, newest first."""
+        """All versions of the manifests that have the selected config as their origin, latest run first."""
         if self._config is None:
             return []
-        return _filter_by_origin(self._read_with_names(self._selected_names()), self._config)
+        versions = latest_first([*self._project_roots, *self._read_manifests(earlier=True)])
+        return [root for root in versions if root.origin and _is_name_of(self._config.config, root.origin, root)]
 
     @cached_property
     def earlier_roots(self) -> list[Manifest]:
         """The manifests that the selected configs had before they were changed, newest first."""
-        if not self._named_roots:
-            origins = {(root.project, root.origin) for root in self.roots}
-            versions = (root for root in self._generated_roots if (root.project, root.origin) in origins)
-            return [root for root in versions if not any(root is current for current in self.roots)]
-        chosen = {(root.project, root.config) for root in self.roots}
-        return [root for root in self._read_manifests(earlier=True) if (root.project, root.config) in chosen]
+        if self._named_roots:
+            files = {(root.project, root.config) for root in self._named_roots}
+            versions = [root for root in self._read_manifests(earlier=True) if (root.project, root.config) in files]
+            candidates = self._named_roots if self._config else []  # a run with --config may have replaced one
+        else:
+            origins = {(root.project, name_of(root).config) for root in self.roots}
+            versions = []
+            candidates = [root for root in self._generated_roots if (root.project, name_of(root).config) in origins]
+        current = {(root.name, root.time) for root in self.roots}
+        return [*(root for root in candidates if (root.name, root.time) not in current), *versions]
 
     def _read_manifests(self, earlier: bool) -> list[Manifest]:
         """Read the selected manifests: the superseded ones if `earlier`, otherwise the current ones."""
         return self._read_with_names(name for name in self._selected_names() if (name in self._current) != earlier)
 
     def _read_with_names(self, names: Iterable[str]) -> list[Manifest]:
-        """Read those of the manifests that give names, newest first. Who pinned one is not part of what it says."""
-        manifests = read_manifests(self._read_manifest, filter(_gives_names, names))
-        return [replace(each, pinned_by="") if each.pinned_by else each for each in manifests]
+        """Read those of the manifests that give names, latest run first. Damaged ones are logged and skipped."""
+        return latest_first(read_each(filter(_gives_names, names), self._read_run))
+
+    def _read_run(self, name: str) -> Manifest:
+        """Read a manifest with the time of its last run. Who pinned one is not part of what it says."""
+        manifest = self._read_manifest(name)
+        store = self._store_by_manifest[name]
+        if role_of(name) is Role.CURRENT and isinstance(store, Store):
+            manifest = with_run_time(manifest, store.path)
+        return replace(manifest, pinned_by="") if manifest.pinned_by else manifest
 
     @cached_property
     def _current(self) -> set[str]:
@@ -107,12 +155,14 @@ class SelectedManifests:
         newest = {original_name(name): name for name in sorted(pins, key=lambda name: pins[name].time)}
         return current | set(newest.values())
 
-    def _last_finished_training(self, manifest: Manifest) -> Manifest | None:
+    def _last_finished_training(self, manifest: Manifest, same_origin: bool = False) -> Manifest | None:
         """Return the latest version of a config's manifest whose models were trained by it, and are all stored."""
         if is_training(manifest) and has_stored_models(manifest, self.store):
             return manifest
         names = (name for name in self._store_by_manifest if original_name(name) == manifest.name)
         versions = self._read_by_name(name for name in names if role_of(name) is not Role.READER_PIN)
+        if same_origin:
+            versions = {name: each for name, each in versions.items() if each.origin == manifest.origin}
         finished = last_finished(versions, self.store)
         return replace(versions[finished], pinned_by="") if finished else None
 

@@ -8,7 +8,7 @@ columnar with one row per video, which loads a million videos in a second:
      "datasets": {dataset: {"videos": [video ID, ...], "sources": "<digests>", "features": {kind: "<keys>"},
                             "facts": "<JSON: per-video metadata, see `features.store.video_metadata`>",
                             "facts_digest": ..., "origin": ..., "config_digest": ..., "pinned_by": ...,
-                            "partial": ..., "origin_read": ...}},
+                            "partial": ..., "origin_read": ..., "data_digest": ...}},
      "named": {kind: {name: key}}}
 
 Digests and keys have 64 hex digits each and are concatenated in video order. 64 zeros mark a missing entry.
@@ -46,7 +46,7 @@ _FIELD_TYPES = {
     "config": str | None,
 }
 # Stored in the entry of a config's only dataset, since earlier versions reject new fields at the top level.
-_ENTRY_FIELDS = ("facts_digest", "origin", "config_digest", "pinned_by", "origin_read")
+_ENTRY_FIELDS = ("facts_digest", "origin", "config_digest", "pinned_by", "origin_read", "data_digest")
 _FROZEN_FIELD_TYPES = {
     **dict.fromkeys(("features", "names"), list),
     **dict.fromkeys(
@@ -136,12 +136,13 @@ class Manifest:
                not need it
     asked      the config's dataset and feature settings, see `features.config.schema.Config.asked`
     facts_digest  digest of the inputs of `facts`, which tells planning whether they are current; "" if unknown
-    origin     if `config` is a generated file, the name of the config and overrides that it was generated from
+    origin     the config and all its overrides, if `config` is a generated file or the data was overridden
     config_digest  digest of the config's values, which tells an edit from a change of the data; "" in a manifest from
                an earlier version or another store
     pinned_by  in a pin, the folder in which it was made, if that is not the project's
     partial    whether it may leave out videos of its run, as a copy of a part of a dataset does
     origin_read  whether the run read the file that `origin` names: "yes", "no", or "" if unknown
+    data_digest  digest of the dataset, its folder and its options; "" if published, or from an earlier version
     """
 
     project: str
@@ -163,14 +164,16 @@ class Manifest:
     pinned_by: str = field(default="", compare=False)
     partial: bool = field(default=False, compare=False)
     origin_read: str = field(default="", compare=False)
+    data_digest: str = field(default="", compare=False)
+    # When the config last ran with nothing to do. It is not in the file, see `features.store._run_times`.
+    _idle_time: float = field(default=0.0, compare=False, repr=False, kw_only=True)
 
     @property
     def name(self) -> str:
         """The file stem: the project ID and a digest of the config and dataset names."""
         if self.config is None:
             return self.project
-        identity = "\0".join([self.config, *self.datasets]).encode("utf-8", "surrogatepass")
-        return f"{self.project}.{hashlib.sha256(identity).hexdigest()[:16]}"
+        return _manifest_name(self.config, *self.datasets, project=self.project)
 
     @property
     def earlier_name(self) -> str:
@@ -230,6 +233,13 @@ def new_manifest(
     folder = path.absolute()
     settings = (config, place, recipes, frozen)
     return Manifest(project_id(folder), owner, str(folder), time.time(), datasets, features, named, *settings)
+
+
+def _manifest_name(config: str, *datasets: str, project: str | None = None) -> str:
+    """Return the file stem of a config's manifest, by default in the project of the current folder."""
+    project = project_id(Path.cwd()) if project is None else project
+    identity = "\0".join([config, *datasets]).encode("utf-8", "surrogatepass")
+    return f"{project}.{hashlib.sha256(identity).hexdigest()[:16]}"
 
 
 def project_id(path: Path) -> str:
@@ -339,7 +349,7 @@ def _from_json(content: Mapping[str, Any]) -> Manifest:
     for kind, key in [*named, *((kind, _NO_DIGEST) for by_feature in features.values() for kind in by_feature)]:
         object_path(kind_of(kind), key, "")  # raises for an invalid kind or key
     partial = any(columns.get("partial") is True for columns in content["datasets"].values())
-    parsed = {"datasets": datasets, "features": features, "facts": facts, "partial": partial}
+    parsed = {"datasets": datasets, "features": features, "facts": facts, "partial": partial, "_idle_time": 0.0}
     return from_record(Manifest, {**content, **texts, **parsed})
 
 

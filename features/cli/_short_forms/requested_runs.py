@@ -5,22 +5,24 @@ import os
 import re
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import replace
 from pathlib import Path
 
 from features.cli._short_forms.export_heading import has_result
 from features.cli.shared import configs, stores
 from features.cli.shared.arguments import DEFAULT_CONFIG
 from features.cli.shared.run_setup import _extraction_suffix
+from features.config._data_digest import has_read_data_of
 from features.config._own_configs import own_config, own_project
 from features.config.schema import Config
 from features.errors import ConfigError, FeaturesError
 from features.pipeline.run_loader import open_dataset
-from features.store._listings import dataset_options
-from features.store._run_times import last_run_time
+from features.store._run_times import latest_first
+from features.store._runs import trials
+from features.store._runs.data import dataset_options
+from features.store._runs.names import data_overrides, name_of
 from features.store.library import Library
 from features.store.manifest import Manifest
-from features.store.naming import RESULT_KEYS, _newest_per_config, config_name
+from features.store.naming import RESULT_KEYS, config_name
 from features.utils.paths import expand_path
 
 
@@ -32,14 +34,14 @@ def open_requested(args: argparse.Namespace, datasets: Sequence[str] = ()) -> Li
     changes = configs.parse_overrides(args.config)
     stated = {key.partition(".")[0] for key in changes}
     library = open_project(args)
-    roots = [_with_run_time(args, root) for root in library.roots]
+    roots = library.roots
     name = config_name([args.config_file], changes)
     has_config = args.config_file is not DEFAULT_CONFIG or not stated.isdisjoint(RESULT_KEYS)
     has_dataset = not stated.isdisjoint(("root", "dataset"))
     # Runs with other overrides share a generated file, so they supersede each other's manifests.
     earlier = library.earlier_roots if has_config or has_dataset else []
     if has_config:
-        of_config = [root for root in (*roots, *earlier) if _is_from(root, name)]
+        of_config = trials.latest_versions(latest_first(root for root in (*roots, *earlier) if _is_from(root, name)))
         legacy = [root for root in roots if root.config is None]
         # The library also resolves the paths of other projects, and explains an unknown config.
         roots, earlier = [*of_config, *legacy] if of_config else stores.open_library(args).roots, []
@@ -47,9 +49,12 @@ def open_requested(args: argparse.Namespace, datasets: Sequence[str] = ()) -> Li
         roots = _without_short_forms(roots)
     if has_dataset:
         roots = _of_stated_dataset(args, roots, earlier, datasets)
-    elif has_config and not datasets:
-        roots = _of_config_file(args, roots, name)
-    library.roots = _newest_per_config(_without_further_overrides(roots, name) if has_config else roots)
+    if has_config:
+        roots = _of_config(args, roots, name, prefers_own_dataset=not (has_dataset or datasets))
+        library.roots = roots  # so no other config decides the videos
+    elif has_dataset:
+        library.roots = latest_first(roots)
+    library._take_results_from(trials.latest_per_config(library.roots))
     return library
 
 
@@ -63,9 +68,17 @@ def dataset_of(config: Config) -> str:
     return config.called(open_dataset(config).name)
 
 
-def _with_run_time(args: argparse.Namespace, root: Manifest) -> Manifest:
-    project = own_project(root)
-    return replace(root, time=last_run_time(project, stores.store_paths(args)[0], root)) if project else root
+def _of_config(args: argparse.Namespace, roots: list[Manifest], name: str, prefers_own_dataset: bool) -> list[Manifest]:
+    """Select the runs with the fewest overrides besides the stated ones."""
+    if not any(root.origin and root.config == name != name_of(root).config for root in roots):  # not a generated file
+        roots = trials.own_runs(trials.with_overrides(roots, data_overrides(configs.parse_overrides(args.config))))
+    if prefers_own_dataset:
+        roots = _of_config_file(args, roots, name)
+    return _without_further_overrides(latest_first(roots), name)
+
+
+def _has_name(root: Manifest, name: str) -> bool:
+    return name in (root.config, name_of(root).config)
 
 
 def _is_from(root: Manifest, name: str) -> bool:
@@ -96,19 +109,19 @@ def _has_short_form_folder(root: Manifest) -> bool:
 
 def _without_further_overrides(roots: Sequence[Manifest], name: str) -> list[Manifest]:
     """For each dataset on which exactly this config has run, keep only the latest such run."""
-    oldest_first = sorted(roots, key=lambda root: root.time)
-    exact = {(root.project, *root.datasets): root for root in oldest_first if name in (root.config, root.origin)}
+    exact = {(root.project, *root.datasets): root for root in reversed(roots) if _has_name(root, name)}
     return [root for root in roots if exact.get((root.project, *root.datasets), root) is root]
 
 
 def _of_config_file(args: argparse.Namespace, roots: list[Manifest], name: str) -> list[Manifest]:
     """Prefer the runs on the dataset that --config-file states, or else those without further overrides."""
+    roots = _without_further_overrides(roots, name)
     if args.config_file is not DEFAULT_CONFIG:
         with suppress(FeaturesError):  # the file may be gone, or leave its videos to the command line
             stated = _of_dataset(roots, configs.load_config_from_args(args))
             if any(has_result(root, args.what) for root in stated):
                 return stated
-    return _prefer(roots, lambda root: name in (root.config, root.origin))
+    return _prefer(roots, lambda root: _has_name(root, name))
 
 
 def _of_stated_dataset(
@@ -129,16 +142,22 @@ def _of_stated_dataset(
 
 
 def _of_dataset(roots: Sequence[Manifest], config: Config) -> list[Manifest]:
-    """Select the manifests that have the name or the folder of a config's dataset, and preferably its options."""
-    name, options = "", dataset_options(config.asked)
+    """Select the manifests that have the name or the folder of a config's dataset, and preferably its data."""
+    name = ""
     with suppress(ConfigError):  # such as the demo's dataset with the `root` of other videos
         name = dataset_of(config)
     found = [root for root in roots if name in root.datasets and not _is_elsewhere(root, config)]
     if config.dataset_name in ("folder", "plaza") and not config.given_name:  # `root` may be all that is stated
         found = found or [root for root in roots if _has_read(root, config.root)]
-    found = _prefer(found, lambda root: dataset_options(root.asked) == options)
-    # A benchmark's manifests record no folder, but the config that `features run` generated does.
-    return _prefer(found, lambda root: not (root.origin and config.root) or _has_read(root, config.root))
+    return _prefer(found, lambda root: _may_have_read(root, config))
+
+
+def _may_have_read(root: Manifest, config: Config) -> bool:
+    """Return whether a run read a config's data. Before 0.8.0, only a generated config had a benchmark's folder."""
+    if root.data_digest:
+        return has_read_data_of(root, config)
+    has_folder = not (root.origin and config.root) or _has_read(root, config.root)
+    return has_folder and dataset_options(root.asked) == dataset_options(config.asked)
 
 
 def _prefer(roots: list[Manifest], condition: Callable[[Manifest], bool]) -> list[Manifest]:

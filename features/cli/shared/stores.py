@@ -8,9 +8,10 @@ from typing import TYPE_CHECKING
 from features.cli.shared.arguments import DEFAULT_CONFIG
 from features.cli.shared.configs import config_values, load_config_from_args, parse_overrides
 from features.errors import ConfigError, NotStored
+from features.store._runs.names import run_name
 from features.store.library import Library
 from features.store.linked import with_linked_stores
-from features.store.naming import RESULT_KEYS, config_name
+from features.store.naming import RESULT_KEYS
 from features.store.ranges import is_remote
 from features.store.remote import RemoteStore
 from features.store.store import Store
@@ -60,9 +61,7 @@ def open_library(args: argparse.Namespace, only: Store | RemoteStore | None = No
     changes = parse_overrides(args.config)
     # `is`, not `==`: an explicit `--config-file config.yaml` limits names to that config.
     chosen = args.config_file is not DEFAULT_CONFIG or any(key.partition(".")[0] in RESULT_KEYS for key in changes)
-    return Library(
-        only or open_stores(args), args.project, config_name([args.config_file], changes) if chosen else None
-    )
+    return Library(only or open_stores(args), args.project, run_name([args.config_file], changes) if chosen else None)
 
 
 def split_video_name(library: Library, name: str) -> tuple[str, str]:

@@ -67,6 +67,7 @@ def public_manifest(root: Manifest, wanted: Collection[tuple[str, str]], title: 
         config_digest="",
         origin="",
         origin_read="",
+        data_digest="",
         frozen={},
         config=None if root.config is None else _public_config_name(root.config),
         features=features,

@@ -66,7 +66,8 @@ def _sources(library: Library) -> dict[Name, str]:
 def stored_labels(library: Library, dataset: str, video: str, frames: int) -> np.ndarray | None:
     """Return a video's frame labels from the newest config that sampled this many frames, if it has any."""
     for listing in library._listings(dataset):
-        metadata = DatasetMetadata(dataset, listing.rows).get(video)
-        if metadata and metadata.frames == frames:
-            return None if metadata.labels is None else np.asarray(metadata.labels)
+        row = listing.row(video)
+        if row and row.frames == frames:
+            labels = DatasetMetadata(dataset, {video: row})[video].labels
+            return None if labels is None else np.asarray(labels)
     return None

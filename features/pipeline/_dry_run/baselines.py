@@ -13,6 +13,7 @@ from features.pipeline._dry_run.videos import VideoChanges
 from features.pipeline.manifest import stored_manifest
 from features.pipeline.run import Run
 from features.store._omitted_defaults import is_recipe
+from features.store._runs.names import name_of, parse_name
 from features.store.layout import kind_of
 from features.store.manifest import Manifest, project_id
 from features.store.naming import config_name
@@ -165,14 +166,14 @@ def last_manifest(run: Run) -> Manifest | None:
     for manifest in _manifests_named(run):
         if asked in (manifest.origin, manifest.config):
             matching.append(manifest)
-        elif manifest.config == run.named:
+        elif manifest.config == run.named or name_of(manifest).config == parse_name(asked).config:
             same_file.append(manifest)
     return max(matching or same_file, key=lambda manifest: manifest.time, default=None)
 
 
 def _manifests_named(run: Run) -> Iterator[Manifest]:
     generated = config_name([run.config.work / "config.yaml"], {})
-    for name in dict.fromkeys([run.named, run.origin or run.named, generated]):
+    for name in dict.fromkeys([run.named, parse_name(run.origin or run.named).config, generated]):
         if manifest := stored_manifest(replace(run, named=name)):
             yield manifest
 

@@ -50,7 +50,9 @@ def stored_inputs(
     dataset = library.called(dataset)
     reader = _reader(library, dataset, model, supervision, labelled=split == "train")
     manifest = reader.manifest
-    metadata = next(each for each in library._listings(dataset) if each.manifest is manifest).metadata()
+    listing = next(each for each in library._listings(dataset) if each.manifest is manifest)
+    metadata = listing.metadata()
+    library._warn_of_omission(listing)
     videos = _training_videos(metadata.videos, reader) if split == "train" else metadata.split("test")
     if split == VALIDATION:
         videos = _validation_videos(metadata.split(VALIDATION), videos, manifest, dataset, model)

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from features.errors import StoreError
 from features.store._lease_holders import is_held
 from features.store.commit import DAY
-from features.store.manifest import new_manifest
+from features.store.manifest import _manifest_name
 
 _RUN_LEASE = re.compile(r"run\.(.+)\.([0-9]+)")
 
@@ -27,7 +27,7 @@ def announce_run(store: Path, config: str, dataset: str, started: float) -> Iter
     """Hold a lease for a config of the current project."""
     from features.store.leases import acquire_lease  # filelock is not needed for reading
 
-    manifest = new_manifest(Path.cwd(), {dataset: {}}, {}, {}, config).name
+    manifest = _manifest_name(config, dataset)
     with ExitStack() as stack:
         with suppress(StoreError, OSError):  # the jobs report a store that is not writable, if they need to write
             stack.enter_context(acquire_lease(store, f"run.{manifest}.{int(started * 1e6)}"))

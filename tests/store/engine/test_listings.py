@@ -34,7 +34,7 @@ def run(kind, videos, labels=LABELS, every=1, **changes):
     row = ["", len(ticks), 48, 64, [1, 25], encode_runs(ticks), encode_runs(labels[::every])]
     facts = json.dumps({video: [video.partition("/")[0], *row] for video in videos})
     manifest = new_manifest(Path.cwd(), {"v": sources}, {"v": keys}, {}, f"{kind}.yaml", "/data/v")
-    manifest = replace(manifest, facts={"v": facts}, **{"asked": {"dataset": "folder"}} | changes)
+    manifest = replace(manifest, facts={"v": facts}, **{"asked": {"dataset": "folder"}, "data_digest": "v"} | changes)
     store.write_root(manifest.name, manifest)
     return features.open("store", project="all")
 
@@ -74,7 +74,7 @@ def test_run_with_nothing_to_do_counts():
 
 @pytest.mark.parametrize(
     "other",
-    [{"partial": True}, {"owner": ""}, {"project": "other"}, {"place": "/v"}, {"asked": {"dataset": {"scored": "x"}}}],
+    [{"partial": True}, {"owner": ""}, {"project": "other"}, {"data_digest": "small"}],
 )
 def test_a_run_that_looked_elsewhere_removes_nothing(other):
     run("boxes", BEFORE)
@@ -82,6 +82,43 @@ def test_a_run_that_looked_elsewhere_removes_nothing(other):
     assert library.videos("v") == list(library.dataset("v", ["boxes"])) == list(BEFORE)
     with pytest.raises(StoreError, match="the list of videos of 'v' differs"):
         library.dataset("v")
+
+
+@pytest.mark.parametrize(
+    ("older", "later", "is_proven"),
+    [
+        ({}, {}, True),
+        ({}, {"place": "/v"}, False),
+        ({"place": ""}, {}, False),
+        ({"asked": {"dataset": {"split": "split.csv"}}}, {}, False),
+        ({"asked": {"dataset": {"split": "one/split.csv", "holdout": 0.5}}}, {}, True),
+        ({}, {"asked": {"dataset": {"holdout": 0.5}}}, False),
+    ],
+)
+@pytest.mark.parametrize("digest", ["", "v"])
+def test_manifest_without_a_digest_keeps_its_list_unless_it_proves_equal_data(older, later, is_proven, digest):
+    run("boxes", BEFORE, data_digest="", **older)
+    library = run("flow", AFTER, data_digest=digest, **older | later)
+    assert list(library.dataset("v", ["boxes"])) == list(AFTER if is_proven else BEFORE)
+
+
+def test_the_last_of_three_runs_decides():
+    run("boxes", BEFORE)
+    run("motion", {"train/a": "a"})
+    assert list(run("flow", AFTER).dataset("v", ["boxes"])) == list(AFTER)
+
+
+@pytest.mark.parametrize("every", [1, 2])
+def test_older_config_supplies_the_videos_that_it_has_with_one_warning(every, caplog):
+    run("boxes", BEFORE)
+    current = AFTER | {"test/e": "e", "test/f": "f"}
+    library = run("flow", current, every=every)
+    assert library.videos("v") == list(library.dataset("v", ["flow"])) == list(current)
+    assert stored_labels(library, "v", "test/x", 6).tolist() == LABELS and not caplog.messages
+    for kinds in (["boxes"], ["flow", "boxes"] if every == 1 else ["boxes"]):
+        assert list(library.dataset("v", kinds)) == list(AFTER)
+    (warning,) = caplog.messages
+    assert warning.startswith("leaving out 2 new videos and 1 removed video: ") and "boxes.yaml" in warning
 
 
 def test_validation_videos_stay_unless_they_were_moved():
@@ -101,6 +138,5 @@ def test_new_labels_are_sampled_for_an_older_config():
 def test_older_config_must_run_again_for_frames_that_the_latest_run_skips():
     run("boxes", BEFORE)
     assert run("flow", AFTER, every=2).dataset("v", ["boxes"])["test/x"].labels.tolist() == LABELS
-    for change, videos, labels in (("labels", AFTER, EDITED), ("videos", BEFORE | {"test/e": "e"}, LABELS)):
-        with pytest.raises(StoreError, match=f"the {change} of 'v' have changed since the config boxes.yaml ran; run"):
-            run("flow", videos, labels, every=2).dataset("v", ["boxes"])
+    with pytest.raises(StoreError, match=r"the labels of 'v' have changed since the config boxes.yaml ran; run"):
+        run("flow", AFTER, EDITED, every=2).dataset("v", ["boxes"])

@@ -1,0 +1,69 @@
+"""A run's name: that of its config (`config_name`), followed by the overrides that choose other data."""
+
+import re
+from collections.abc import Iterable, Mapping
+from functools import lru_cache
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from features.store.manifest import Manifest
+from features.store.naming import _DATA_KEYS, _OVERRIDE_START, _as_text, config_name
+from features.utils._local_paths import relative_if_inside
+from features.utils.paths import expand_path
+
+_DATA_START = rf" (?=(?:{'|'.join(_DATA_KEYS)})(?:\.[^= ]*)?=)"
+
+
+class RunName(NamedTuple):
+    """`config` includes the overrides of features and models. `data` has words such as `root=small`."""
+
+    config: str
+    data: frozenset[str]
+
+    def __str__(self) -> str:
+        return " ".join([self.config, *sorted(self.data)])
+
+    @property
+    def file(self) -> str:
+        """The config without any overrides."""
+        return re.split(_OVERRIDE_START, self.config, maxsplit=1)[0]
+
+
+@lru_cache(maxsize=4096)
+def parse_name(name: str) -> RunName:
+    config, *data = re.split(_DATA_START, name)
+    return RunName(config, frozenset(data))
+
+
+def name_of(manifest: Manifest) -> RunName:
+    """Return the name of a manifest's run. A generated config counts as the one that it was generated from."""
+    return parse_name(manifest.origin or manifest.config or "")
+
+
+def run_name(files: Iterable[Path | str], changes: Mapping[str, Any]) -> str:
+    """Name the run of config files with overrides."""
+    return str(RunName(config_name(files, changes), data_overrides(changes)))
+
+
+def data_overrides(changes: Mapping[str, Any]) -> frozenset[str]:
+    """Return the overrides that choose data, in one spelling.
+
+    >>> sorted(data_overrides({"root": "./small/", "dataset": {"name": "avenue", "labels": "none"}, "device": "cpu"}))
+    ['dataset.labels=none', 'dataset=avenue', 'root=small']
+    """
+    values = {}
+    for key in sorted(key for key in changes if key.partition(".")[0] in _DATA_KEYS):
+        if isinstance(changes[key], Mapping):
+            values |= {f"{key}.{option}": value for option, value in changes[key].items()}
+        else:
+            values[key] = changes[key]
+    if "dataset.name" in values:
+        values["dataset"] = values.pop("dataset.name")
+    if values.get("root"):
+        values["root"] = relative_if_inside(Path.cwd(), expand_path(str(values["root"])))
+    return frozenset(f"{key}={_as_text(value)}" for key, value in values.items())
+
+
+def is_dataset_option(override: str) -> bool:
+    """Return whether an override says how to read a dataset, rather than which one it is or where."""
+    return override.startswith("dataset.") and not override.startswith("dataset.as=")

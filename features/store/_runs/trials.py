@@ -1,0 +1,158 @@
+"""A config's own run, and its trials on other data.
+
+A run is a trial if its file has also run without some of its overrides of the data. So `--config root=small` makes a
+trial beside a run of the file as it is, but not for a file that always gets its `root` that way.
+
+All functions take and return manifests with the latest run first.
+"""
+
+from collections.abc import Callable, Hashable, Iterable, Sequence
+from dataclasses import replace
+
+from features.store._runs.data import (
+    dataset_kind,
+    dataset_options,
+    found_the_same,
+    has_same_settings,
+    read_the_same_data,
+)
+from features.store._runs.names import RunName, is_dataset_option, name_of
+from features.store.manifest import Manifest
+
+
+def config_and_dataset(run: Manifest) -> tuple[str, ...]:
+    """Return what a run shares with its trials, if they keep the dataset's name."""
+    return run.project, name_of(run).config, *run.datasets
+
+
+def latest_per_config(runs: Iterable[Manifest]) -> list[Manifest]:
+    """Keep the latest run of each config and dataset, even if it is a trial."""
+    return _first_of_each(runs, config_and_dataset)
+
+
+def latest_versions(manifests: Sequence[Manifest]) -> list[Manifest]:
+    """Drop the runs that a later one has replaced, as after an edit. A trial replaces only its own earlier runs."""
+    runs = _first_of_each(manifests, lambda run: (config_and_dataset(run), name_of(run), _has_unknown_overrides(run)))
+    kept: list[Manifest] = []
+    later: dict[tuple[str, ...], list[Manifest]] = {}
+    for stored in runs:
+        run = _with_effective_name(stored, runs)
+        rivals = later.setdefault(config_and_dataset(run), [])
+        if not any(_replaces(rival, run) for rival in rivals):
+            rivals.append(run)
+            kept.append(run)
+    return kept
+
+
+def own_runs(runs: Sequence[Manifest]) -> list[Manifest]:
+    """Of `latest_versions`, keep one run for each config and dataset: the latest that is no trial beside another."""
+
+    def rivals(run: Manifest) -> list[Manifest]:
+        return [other for other in runs if config_and_dataset(other) == config_and_dataset(run)]
+
+    return latest_per_config(run for run in runs if not (name_of(run).data and is_trial(run, rivals(run))))
+
+
+def with_overrides(runs: Sequence[Manifest], data: frozenset[str]) -> list[Manifest]:
+    """Select the runs that may have these overrides. If none has them, they only say where the videos are now."""
+    if not any(data <= name_of(run).data for run in runs):
+        return list(runs)
+    return [run for run in runs if data <= name_of(run).data or _has_unknown_overrides(run)]
+
+
+def is_trial(run: Manifest, others: Sequence[Manifest]) -> bool:
+    """Return whether a run has read other data than its file does in one of the `others`."""
+    return bool(_with_fewer_overrides(_with_effective_name(run, others), others))
+
+
+def shown_name(run: Manifest, others: Sequence[Manifest]) -> str:
+    """Name a run in a table. Where its data is matters only if that sets it apart from the file's other runs."""
+    run = _with_effective_name(run, others)
+    name = name_of(run)
+    if not name.data:
+        return name.config
+    namesakes = [other for other in _of_same_file(run, others) if other.datasets.keys() == run.datasets.keys()]
+    rivals = [*_with_fewer_overrides(run, others), *(each for each in namesakes if not _has_same_inputs(run, each))]
+    shared = name.data.intersection(*(name_of(rival).data for rival in rivals))
+    shown = (override for override in name.data if is_dataset_option(override) or override not in shared)
+    return str(RunName(name.config, frozenset(shown)))
+
+
+def _replaces(later: Manifest, run: Manifest) -> bool:
+    differing = name_of(later).data ^ name_of(run).data
+    if not differing or _has_unknown_overrides(run):
+        return True
+    # Of two folders with the same content, one was moved, or copied to a node's disk.
+    differs_in_root = len(differing) == 2 and all(override.startswith("root=") for override in differing)
+    return differs_in_root and found_the_same(later, run)
+
+
+def _with_effective_name(run: Manifest, others: Sequence[Manifest]) -> Manifest:
+    """Remove the overrides that change nothing, and recover those that an earlier release did not record."""
+    name = name_of(run)
+    if _has_unknown_overrides(run) and not name.data:
+        data = _recovered_overrides(run, others)
+    else:
+        equal = (name_of(other).data for other in _with_fewer_overrides(run, others) if _has_same_inputs(run, other))
+        data = min(equal, key=len, default=name.data)
+    return run if data == name.data else replace(run, origin=str(RunName(name.config, data)))
+
+
+def _with_fewer_overrides(run: Manifest, others: Sequence[Manifest]) -> list[Manifest]:
+    data = name_of(run).data
+    return [other for other in _of_same_file(run, others) if name_of(other).data < data] if data else []
+
+
+def _of_same_file(run: Manifest, others: Sequence[Manifest]) -> list[Manifest]:
+    """Select the runs of a run's file on the same kind of dataset, as far as their overrides are known."""
+
+    def file_and_kind(each: Manifest) -> tuple[object, ...]:
+        return each.project, name_of(each).file, dataset_kind(each.asked)
+
+    wanted = file_and_kind(run)
+    known = (other for other in others if other.data_digest or _is_direct_run(other, run))
+    return [other for other in known if file_and_kind(other) == wanted]
+
+
+def _has_same_inputs(run: Manifest, other: Manifest) -> bool:
+    """Return whether only an edit of their file can make the results of two runs differ."""
+    if any(override.startswith("published") for override in name_of(run).data ^ name_of(other).data):
+        return False
+    if read_the_same_data(run, other):
+        return True
+    if (run.data_digest and other.data_digest) or not has_same_settings(run, other):
+        return False
+    # Otherwise an earlier release's row would outlive every later run of the same command.
+    is_unchanged = bool(run.config_digest) and run.config_digest == other.config_digest
+    return is_unchanged or (
+        found_the_same(run, other) if dataset_options(run.asked) else run.datasets == other.datasets
+    )
+
+
+def _has_unknown_overrides(run: Manifest) -> bool:
+    """Return whether a release before 0.8.0 generated the config, which left the data out of its origin."""
+    return bool(run.origin) and not run.data_digest
+
+
+def _is_direct_run(other: Manifest, run: Manifest) -> bool:
+    """Return whether `other` has a run's config and dataset, and needed no generated file."""
+    return not other.origin and config_and_dataset(other) == config_and_dataset(run)
+
+
+def _recovered_overrides(run: Manifest, others: Sequence[Manifest]) -> frozenset[str]:
+    """Describe how an earlier release's run differs from that of its file as it is."""
+    own = next((other for other in others if _is_direct_run(other, run)), None)
+    if own is None or _has_same_inputs(run, own):
+        return frozenset()
+    options = dataset_options(run.asked).items() - dataset_options(own.asked).items()
+    overrides = {f"dataset.{name}={run.asked['dataset'][name]}" for name, _ in options}
+    if run.place != own.place:
+        overrides.add(f"root={run.place}")
+    return frozenset(overrides or {"dataset=(other videos or labels)"})
+
+
+def _first_of_each(runs: Iterable[Manifest], identity: Callable[[Manifest], Hashable]) -> list[Manifest]:
+    first: dict[Hashable, Manifest] = {}
+    for run in runs:
+        first.setdefault(identity(run), run)
+    return list(first.values())
