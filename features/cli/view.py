@@ -95,6 +95,8 @@ def run(args: argparse.Namespace) -> int:
 
         drawing = OverlayRequest(library, dataset, video, kind, args.frames, args.joints, args.model)
         drawing.write(out, lambda: _source_video(args, library, dataset, video))
+        if kind in (ALARMS, "scores") and not args.model:
+            _name_default_model(library, dataset, video)
     print(out)
     return 0
 
@@ -154,6 +156,18 @@ def _source_video(args: argparse.Namespace, library: "Library", dataset: str, vi
     if not args.source and library.roots_of(dataset)[0].project == PROJECT and path.exists():
         return Video(video, path, "test")
     return stores.find_source_video(args, dataset, video)
+
+
+def _name_default_model(library: "Library", dataset: str, video: str) -> None:
+    """Say whose scores were drawn, if several models have scored the video."""
+    from features.exchange.view.videos import scoring_models
+
+    models = scoring_models(library, dataset, video)
+    if len(models) > 1:
+        run = next(root for root in library.roots if models[0] in root.named.get("scores", ()))
+        label = models[0].removeprefix(f"{dataset}/")
+        note = f"showing the model {label} of {run.origin or run.config or run.path}; choose another with --model NAME"
+        print(printable(note), file=sys.stderr)
 
 
 def _default_kind(library: "Library", dataset: str, video: str, model: str | None) -> str:

@@ -22,7 +22,7 @@ from features.extract.parameters import validate_options
 from features.models.unusual.marks import Mark
 from features.models.unusual.recipe import UnusualRecipe
 from features.pipeline.manifest import recipes_digest, replace_manifest
-from features.store._retention.kept import write_replaced
+from features.store._retention.kept import keep_copy, write_replaced
 from features.store.artifact import Artifact
 from features.store.digest import artifact_key
 from features.store.library import Library
@@ -126,8 +126,10 @@ def apply_marks(store: Store, learned: FeedbackModel, marks: Sequence[Mark]) -> 
 
 def _store_updated_manifest(store: Store, training: Manifest, updated: Manifest) -> None:
     """Replace a training's manifest. That of a later, unfinished run stays current, since it protects its features."""
-    has_later_run = training.name in store.root_names() and store.root(training.name).named != training.named
-    if has_later_run:
+    latest = store.root(training.name) if training.name in store.root_names() else training
+    if latest.named != training.named and latest.origin != training.origin:  # a trial now has the generated file
+        keep_copy(store, updated.earlier_name, updated)
+    elif latest.named != training.named:
         write_replaced(store, updated)
     else:
         replace_manifest(store, training, updated)

@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from dataclasses import asdict, dataclass
 from typing import Any
 
+from features.evaluate._caveats import is_trained_on_dataset
 from features.report.columns import MetricColumn, metric_value
 from features.report.runs import RunEntry, list_runs, run_entries
 from features.store.library import Library
@@ -61,7 +62,7 @@ def build_matrix(library: Library, cells: Mapping[tuple[str, str], str], metric:
     for model, trained_on in ((model, tested[index]) for model, index in sorted(models)):
         of_model = [by_cell.get((trained_on, name), {}).get(model) for name in tested]
         values = tuple(entry.value(metric) if entry else None for entry in of_model)
-        caveats = tuple(entry.family.mean.caveats if entry else () for entry in of_model)
+        caveats = tuple(_cell_caveats(entry) if entry else () for entry in of_model)
         rows.append(MatrixRow(model, trained_on, values, caveats))
     return CrossDatasetMatrix(
         metric.title,
@@ -69,6 +70,11 @@ def build_matrix(library: Library, cells: Mapping[tuple[str, str], str], metric:
         tuple(rows),
         tuple(_cell_baseline(by_cell.get((name, name), {}), metric) for name in tested),
     )
+
+
+def _cell_caveats(entry: RunEntry) -> tuple[str, ...]:
+    """Return a result's caveats, without the training dataset, which has a column."""
+    return tuple(caveat for caveat in entry.family.mean.caveats if not is_trained_on_dataset(caveat))
 
 
 def _cell_baseline(by_model: Mapping[str, RunEntry], metric: MetricColumn) -> tuple[str, float]:

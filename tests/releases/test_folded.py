@@ -1,5 +1,7 @@
 """A release's fold models open. Those of the user's class train again if their folds shared one process."""
 
+import json
+
 import numpy as np
 import pytest
 
@@ -7,12 +9,23 @@ import features as package
 from tests.pipeline.test_own_code import notices
 from tests.releases.keep import FOLDED_CONFIG
 from tests.releases.samples import install_sample, release_samples
+from tests.support.commands import commands
 from tests.support.lab import Lab, computed
 
 
 def own_scores():
     with package.open("store").read_named("videos/own", "scores") as artifact:
         return artifact["scores"][:]
+
+
+@pytest.mark.parametrize("sample", release_samples("folded"))
+def test_rows_of_folds_that_shared_a_process_say_so(sample, tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(install_sample(sample, tmp_path))
+    run, shared_a_process = commands(capsys), sample.parent.name == "d23289df"
+    marked = [row for row in json.loads(run("runs", "--json")[1]) if "folds not isolated" in str(row["caveats"])]
+    assert [(row["model"], row["lead"]) for row in marked] == [("own", None)] * shared_a_process
+    for options in ("", "--csv", "--latex", "--latex --wide"):
+        assert ("folds not isolated" in run("runs", *options.split())[1]) == shared_a_process
 
 
 @pytest.mark.integration

@@ -10,10 +10,10 @@ def select_trained_model(library: Library, named: str | None) -> str:
     Other projects' models are used only if this project has none of that name. Raises ConfigError, listing the trained
     datasets, if there is no unique match.
     """
-    from features.config._trained_lookup import training_manifests, with_all_projects
+    from features.config._trained_lookup import runs_of_config, training_manifests, with_all_projects
     from features.config.trained import trained_datasets
 
-    if named and (training_manifests(library, named) or any(root.config == named for root in library.roots)):
+    if named and (training_manifests(library, named) or runs_of_config(library, named)):
         return named
     trained = (not named and trained_datasets(library)) or trained_datasets(with_all_projects(library))
     if named is not None or len(trained) != 1:

@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 
 import numpy as np
 
+from features.config._learned_notices import learned_notices
 from features.datasets.annotations.folder_annotations import format_first_few
 from features.pipeline._dry_run.comparison import Reason
 from features.pipeline._dry_run.reasons import find_reasons
@@ -140,6 +141,7 @@ def _untimed(steps: StepsEstimate) -> str:
 
 def _warnings(run: Run) -> list[str]:
     lines = [f"skipping model {label}: {reason}" for label, reason in run.stages.skipped.items()]
+    lines += map(printable, learned_notices(run.config, run.dataset.name, run.stages))
     lines += map(printable, code_notices(run))
     lines += map(printable, without_unused_notes(run, run.dataset._checked_input_warnings()))
     if missing := required_weights(run):

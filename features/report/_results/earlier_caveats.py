@@ -1,13 +1,17 @@
 """Caveats for evaluations of earlier releases, which stored only sentences. They are recovered from the manifest."""
 
 import re
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 from dataclasses import replace
 from typing import Any
 
 from features.evaluate import _caveats
 from features.evaluate.evaluation import Evaluation, ResultRow
-from features.registry import find, names
+from features.registry import BUILTIN, find, names
+from features.store._retention.trainings import is_training, model_keys
+from features.store._runs.data import read_the_same_data
+from features.store.library import Library
+from features.store.manifest import Manifest
 
 # The beginnings of the notes that those releases wrote.
 NOTES = {
@@ -50,6 +54,42 @@ def with_validation(evaluation: Evaluation, asked: Mapping[str, Any]) -> Evaluat
 def with_folds(evaluation: Evaluation) -> Evaluation:
     """Add the caveat to each row that was cross-validated, and says so only in a note."""
     return replace(evaluation, rows=tuple(map(_with_folds, evaluation.rows)))
+
+
+def with_shared_folds(evaluation: Evaluation, frozen: Mapping[str, Any]) -> Evaluation:
+    """Add the caveat to the models whose own code ran all folds in one process, and to their fusions."""
+    shared = {label for label, recipe in frozen.get("models", {}).items() if _has_shared_folds(recipe)}
+    shared -= frozen.get("learned", {}).keys()
+    fusions = {label for label, members in frozen.get("members", {}).items() if shared.intersection(members.values())}
+    return _with_caveat(evaluation, shared | fusions, _caveats.FOLDS_NOT_ISOLATED)
+
+
+def _has_shared_folds(recipe: Mapping[str, Any]) -> bool:
+    options = recipe["parameters"]
+    if recipe["backend"] != "folds" or options.get("isolated"):
+        return False
+    return isinstance(options["folds"], int) and options["model"]["backend"] not in BUILTIN["model"]
+
+
+def with_training_dataset(evaluation: Evaluation, manifest: Manifest, library: Library) -> Evaluation:
+    """Add the caveat to the `learned` models of a run before 0.8.0."""
+    learned = manifest.frozen.get("learned")
+    if not learned or manifest.data_digest:
+        return evaluation
+    if any(_caveats.is_trained_on_dataset(caveat) for row in evaluation.rows for caveat in row.caveats):
+        return evaluation  # an earlier release has copied the manifest
+    trainings = filter(is_training, library._project_roots)
+    training = next((each for each in trainings if model_keys(each) & model_keys(manifest)), None)
+    if training is None:
+        return _with_caveat(evaluation, learned, _caveats.TRAINED_BY_ANOTHER_CONFIG)
+    if read_the_same_data(training, manifest):
+        return evaluation
+    return _with_caveat(evaluation, learned, _caveats.trained_on_dataset(", ".join(training.datasets)))
+
+
+def _with_caveat(evaluation: Evaluation, models: Container[str], caveat: str) -> Evaluation:
+    rows = (replace(row, caveats=(*row.caveats, caveat)) if row.system in models else row for row in evaluation.rows)
+    return replace(evaluation, rows=tuple(rows))
 
 
 def _with_folds(row: ResultRow) -> ResultRow:

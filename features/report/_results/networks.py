@@ -54,8 +54,6 @@ def find_networks(store: "Store | RemoteStore", run: StoredRun) -> Networks:
         for kind, component in (pair for recipe in recipes for pair in _components(run, model, recipe, (role,))):
             networks.setdefault(kind, []).append(component)
     networks.pop("validation", None)  # folds have a caveat
-    if label in frozen.get("learned", {}):
-        networks.setdefault("model", []).append(Component("trained by another config"))
     return networks
 
 

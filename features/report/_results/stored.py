@@ -8,6 +8,8 @@ from features.report._results.earlier_caveats import (
     with_folds,
     with_missing_videos,
     with_recovered_caveats,
+    with_shared_folds,
+    with_training_dataset,
     with_validation,
 )
 from features.report._results.unscored import with_unscored_frames
@@ -32,4 +34,6 @@ def read_stored_evaluation(
     infos = [ModelInfo(name, family_id(unseeded(recipe), root.variants(name))) for name, recipe in recipes.items()]
     result = result if has_caveats else with_recovered_caveats(result, recipes, dataset)
     result = result if counts_videos else with_missing_videos(result)
+    result = with_shared_folds(result, root.frozen)
+    result = with_training_dataset(result, root, library)
     return with_folds(with_validation(result, root.asked)), infos
