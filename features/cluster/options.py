@@ -4,13 +4,14 @@ import os
 import sys
 from collections.abc import Sequence
 from contextlib import redirect_stderr
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from io import StringIO
 from pathlib import Path
 from typing import Any
 
 import yaml
 
+from features.cluster._site.sbatch import Sbatch
 from features.cluster.partitions import Partition, list_partitions
 
 PARTITION_FILE_VARIABLE = "SNAKEMAKE_SLURM_PARTITIONS"
@@ -26,6 +27,7 @@ class SubmissionOptions:
 
     executor: str = ""
     partitions: Path | None = None
+    _sbatch: Sbatch = field(default_factory=Sbatch, compare=False, repr=False)
 
 
 UNKNOWN_SUBMISSION = SubmissionOptions()
@@ -43,10 +45,12 @@ def read_submission_options() -> SubmissionOptions:
         return UNKNOWN_SUBMISSION
     with redirect_stderr(StringIO()):  # Snakemake has already printed its warnings for these arguments
         _, options = parse_args(sys.argv[1:])
-    file = getattr(options, "slurm_partition_config", None)
-    if not isinstance(file, str | Path):  # the default of a plugin's option is dataclasses.MISSING
-        file = os.environ.get(PARTITION_FILE_VARIABLE)
-    return SubmissionOptions(options.executor or "local", Path(file) if file else None)
+    # The default of a plugin's option is dataclasses.MISSING.
+    given = {name: str(value) for name, value in vars(options).items() if isinstance(value, str | Path)}
+    file = given.get("slurm_partition_config", os.environ.get(PARTITION_FILE_VARIABLE))
+    only_shows = options.dryrun or options.dag or options.rulegraph or options.filegraph or options.summary
+    sbatch = Sbatch(given.get("slurm_qos"), given.get("slurm_reservation"), may_submit=not only_shows)
+    return SubmissionOptions(options.executor or "local", Path(file) if file else None, sbatch)
 
 
 def configure_slurm_executor(run: Any, folder: Path) -> None:

@@ -12,6 +12,9 @@ from typing import Any
 from features.errors import ConfigError
 from features.registry import nearest
 
+# `*` marks a node that does not respond, and `$` one in maintenance.
+_UNAVAILABLE_STATE = re.compile(r"drain|down|fail|maint|reserved|reboot|inval|unknown|[*$]")
+
 
 @dataclass(frozen=True)
 class Partition:
@@ -32,6 +35,11 @@ class Partition:
     default: bool = False
     preempted: str = "OFF"
 
+    @property
+    def _largest_request(self) -> float:
+        """The most memory that a job may request, in MB."""
+        return {0: math.inf, 1: 0}.get(self.memory, self.memory)
+
 
 def list_partitions() -> list[Partition]:
     """List the cluster's partitions, including hidden ones. Empty without SLURM."""
@@ -44,6 +52,14 @@ def list_partitions() -> list[Partition]:
             nodes.setdefault(name, []).append(limits)
     settings = _settings() if nodes else {}
     return [_partition(name, kinds, settings.get(name.rstrip("*"), {})) for name, kinds in nodes.items()]
+
+
+def _has_unavailable_gpus() -> bool:
+    """Return whether a partition has a kind of GPU whose nodes are all drained, down or reserved."""
+    output = _command_output("sinfo", "--all", "--exact", "--noheader", "--format=%P|%G|%T")
+    rows = [line.split("|") for line in output.splitlines() if line.count("|") == 2]
+    usable = {(name, gres) for name, gres, state in rows if not _UNAVAILABLE_STATE.search(state)}
+    return any(count_gpus(gres) and (name, gres) not in usable for name, gres, _ in rows)
 
 
 def _partition(name: str, kinds: Sequence[Sequence[str]], settings: Mapping[str, str]) -> Partition:
@@ -111,19 +127,26 @@ def named_partitions(resources: Any) -> list[str] | None:
 
     Raises ConfigError for a name that Python evaluates to a function.
     """
-    from snakemake.resources import Resources
-
-    setting = Resources.from_mapping(resources or {}).get("slurm_partition")
-    job = {"input": [], "attempt": 1, "threads": 1, "rulename": "", "async_run": None}
-    try:
-        evaluated = setting.evaluate(SimpleNamespace(), **job)
-    except Exception:  # an expression that needs a job may raise anything
+    setting = _evaluate_setting(resources, "slurm_partition")
+    if setting is None:
         return None
-    if evaluated.is_evaluable():
+    if setting.is_evaluable():
         raise ConfigError(
             f"slurm_partition: {setting.raw} is a Python function; quote the name twice, as in \"'{setting.raw}'\""
         )
-    return [name.strip() for name in str(evaluated.value or "").split(",") if name.strip()]
+    return [name.strip() for name in str(setting.value or "").split(",") if name.strip()]
+
+
+def _evaluate_setting(resources: Any, name: str) -> Any:
+    """Return one of Snakemake's resource settings as it is for a first attempt; None if it needs a job."""
+    from snakemake.resources import Resources
+
+    setting = Resources.from_mapping(resources or {}).get(name)
+    job = {"input": [], "attempt": 1, "threads": 1, "rulename": "", "async_run": None}
+    try:
+        return setting.evaluate(SimpleNamespace(), **job)
+    except Exception:  # an expression that needs a job may raise anything
+        return None
 
 
 def has_accounting() -> bool:

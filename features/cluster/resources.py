@@ -3,9 +3,11 @@
 import math
 import os
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from typing import Any
 
+from features.cluster._site.placement import Placement, Site
+from features.cluster._site.sample_job import PLACEMENT, sample_job
 from features.cluster.options import UNKNOWN_SUBMISSION, SubmissionOptions, configured_partitions
 from features.cluster.partitions import Partition, common_limits, list_partitions, named_partitions
 from features.extract.runtime.gpus import gpu_files, torch_has_cuda
@@ -54,6 +56,12 @@ class Resources:
     overhead: int = 0
     note: str = ""
     refusal: str = ""
+    # On a cluster, jobs without a GPU may go to another partition. They have their own limits, note and refusal.
+    _without_gpu: "Resources | None" = field(default=None, compare=False, repr=False)
+
+    def _for_job(self, gpus: int) -> "Resources":
+        """Return the limits of a job that requests this many GPUs."""
+        return self if gpus else self._without_gpu or self
 
     @property
     def _shared(self) -> bool:
@@ -72,7 +80,7 @@ def resources_of_run(device: str, settings: Any, sent: SubmissionOptions = UNKNO
     """
     available = list_partitions() if settings.nodes and sent.executor != "local" else []
     if settings.nodes and (settings.cores is None or available or sent.executor not in ("", "local")):
-        return _on_cluster(device, settings.default_resources, available, sent)
+        return _on_cluster(device, settings, {}, available, sent)
     return _on_this_host(device, settings.cores or usable_cores())
 
 
@@ -86,46 +94,80 @@ def _on_this_host(device: str, cores: int) -> Resources:
 def resources_of_rules(
     device: str, settings: Any, sent: SubmissionOptions = UNKNOWN_SUBMISSION
 ) -> dict[str, Resources]:
-    """Return feature or step -> resources, for the rules that `set-resources` assigns to their own partition."""
+    """Return feature or step -> resources, for the rules that `set-resources` gives their own partition or the like."""
     rules = (settings.overwrite_resources or {}) if settings.nodes and sent.executor != "local" else {}
-    own = {rule: resources for rule, resources in rules.items() if named_partitions(resources) != []}
+    placement = PLACEMENT if sent.executor == "slurm" else ("slurm_partition",)
+    own = {rule: resources for rule, resources in rules.items() if any(name in resources for name in placement)}
     available = list_partitions() if own else []
     # Rule `flow_batch` maps to `flow`, and `train_model` to `train`.
-    return {rule.rpartition("_")[0] or rule: _on_cluster(device, each, available, sent) for rule, each in own.items()}
+    return {
+        rule.rpartition("_")[0] or rule: _on_cluster(device, settings, each, available, sent)
+        for rule, each in own.items()
+    }
 
 
-def _on_cluster(device: str, resources: Any, known: Sequence[Partition], sent: SubmissionOptions) -> Resources:
-    """Choose the device and per-job resources for a cluster run from the limits of its partitions."""
-    names, wants_gpu = named_partitions(resources), device.startswith("cuda")
-    if sent.partitions and names == []:
-        limits = _largest_partition(configured_partitions(known, sent.partitions), device)
+def _on_cluster(device: str, settings: Any, own: Any, known: Sequence[Partition], sent: SubmissionOptions) -> Resources:
+    """Choose the device and per-job resources for a cluster run. `own` are the resource settings of one rule."""
+    names = named_partitions(own if "slurm_partition" in own else settings.default_resources)
+    uses_file = bool(sent.partitions and names == [])
+    if sent.partitions and uses_file:
+        expected = _largest_partition(configured_partitions(known, sent.partitions), device)
     else:
-        limits = None if names is None else common_limits(known, names)
-    refusal = _gpu_rejection(known, limits if sent.executor == "slurm" else None)
-    if limits is None:  # another scheduler, or each job has a partition of its own
-        notice = UNKNOWN_LIMITS_NOTE if names is None else ""
-        return Resources(
-            device, JOB_CORES, FEEDING_CORES, int(wants_gpu), overhead=SNAKEMAKE_MEMORY_MB, note=notice, refusal=refusal
+        expected = None if names is None else common_limits(known, names)
+    smallest = expected or common_limits(known, [each.name for each in known])
+    job = sample_job(settings, own, smallest, FEEDING_CORES) if sent.executor == "slurm" else None
+    site = Site(known, expected, names != [], None if uses_file else job, sent._sbatch)
+    cpu = site.place_cpu_jobs()
+    if uses_file and job and expected:
+        cpu = site.check_listed_partition(job, expected)
+    chosen = _choose_device(device, site, cpu, sent.executor)
+    if names is None and device == "auto":
+        chosen = replace(chosen, note=UNKNOWN_LIMITS_NOTE)
+    refusal = f"{cpu.problem}; {cpu.remedy}" if cpu.problem else ""
+    return replace(chosen, _without_gpu=_within(cpu.limits, "cpu", note=cpu.note, refusal=refusal))
+
+
+def _choose_device(device: str, site: Site, cpu: Placement, executor: str) -> Resources:
+    """Return the resources of the jobs that could use a GPU."""
+    if device == "cpu":
+        return _within(cpu.limits, device)
+    if device == "auto":
+        return _use_gpus_if_possible(site, cpu, executor)
+    if executor != "slurm" and any(each.gpus for each in site.known):  # its command may name another partition
+        return _within(site.expected, device)
+    gpu = site.place_gpu_jobs()
+    refusal = f"device: cuda, but {gpu.problem}; {gpu.remedy or 'pass --config device=cpu'}" if gpu.problem else ""
+    return _within(gpu.limits, device, note=gpu.note, refusal=refusal)
+
+
+def _use_gpus_if_possible(site: Site, cpu: Placement, executor: str) -> Resources:
+    """Resolve `device: auto`. Each way to the CPU has a note."""
+    gpu = site.place_gpu_jobs()
+    if gpu.problem and executor == "slurm":
+        remedy = f"to use GPUs, {gpu.remedy}" if gpu.remedy else "set device: cpu to hide this note"
+        return _within(cpu.limits, "auto", note=f"{gpu.problem}, so networks will run on CPUs; {remedy}")
+    if gpu.problem or (gpu.limits is None and not gpu.asked):
+        note = "no GPU is known where the jobs go, so networks will run on CPUs; pass --config device=cuda to use GPUs"
+        return _within(cpu.limits, "auto", note=note)
+    if not torch_has_cuda():
+        offer = f"partition {gpu.limits.name} has GPUs" if gpu.limits else "the cluster may have GPUs"
+        return _within(
+            cpu.limits, "cpu", note=f"{offer}, but the installed torch is CPU-only; run make setup TORCH=cuda"
         )
-    note = ""
-    if device == "auto" and limits.gpus:
-        device = "cuda" if torch_has_cuda() else "cpu"
-        if device == "cpu":
-            note = f"partition {limits.name} has GPUs, but the installed torch is CPU-only; run make setup TORCH=cuda"
-    elif device == "auto" and sent.executor == "slurm" and (with_gpus := [each.name for each in known if each.gpus]):
-        note = (
-            f"partition {limits.name} has no GPUs, so models will run on CPUs; to use GPUs, set slurm_partition: "
-            f"{with_gpus[0]} in the profile, or else device: cpu"
-        )
+    return _within(gpu.limits, "cuda", note=gpu.note)
+
+
+def _within(limits: Partition | None, device: str, note: str = "", refusal: str = "") -> Resources:
+    """Return the resources of jobs on a device, within the limits of their partition if those are known."""
+    limits = limits or Partition("", minutes=math.inf, cores=0, memory=0, gpus=0)
     return Resources(
         device,
         min(JOB_CORES, limits.cores or JOB_CORES),
         min(FEEDING_CORES, limits.cores or FEEDING_CORES),
-        0 if device == "cpu" else max(limits.gpus, int(wants_gpu)),
+        max(limits.gpus, 1) if device.startswith("cuda") else 0,
         most=limits.cores // max(1, limits.gpus),
         minutes=limits.minutes,
-        # If node memory is not configured, SLURM rejects any memory request.
-        memory={0: math.inf, 1: 0}.get(limits.memory, limits.memory),
+        memory=limits._largest_request,
         overhead=SNAKEMAKE_MEMORY_MB,
         note=note,
         refusal=refusal,
@@ -136,16 +178,6 @@ def _largest_partition(known: Sequence[Partition], device: str) -> Partition | N
     """Return the partition with the highest limits, preferring those with GPUs if used. A job that fits it can run."""
     chosen = [each for each in known if each.gpus and device != "cpu"] or known
     return max(chosen, key=lambda each: (min(each.cores, JOB_CORES), each.minutes, each.memory), default=None)
-
-
-def _gpu_rejection(known: Sequence[Partition], selected: Partition | None) -> str:
-    """Explain why SLURM would reject a GPU job, or return "" if it would not."""
-    gpu_partitions = [each.name for each in known if each.gpus]
-    if not known or (selected.gpus if selected else gpu_partitions):
-        return ""
-    where = f"partition {selected.name}" if selected and gpu_partitions else "this cluster"
-    advice = f"set slurm_partition: {gpu_partitions[0]}" if gpu_partitions else "pass --config device=cpu"
-    return f"device: cuda, but no node of {where} has a GPU; {advice}"
 
 
 def resources_of_job(device: str) -> Resources:

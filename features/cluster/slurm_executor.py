@@ -13,6 +13,9 @@ import snakemake_executor_plugin_slurm as plugin  # type: ignore[import-untyped]
 from snakemake_executor_plugin_slurm import Executor
 
 from features.cluster._queue import find_submitted_job, list_own_jobs
+from features.cluster._site.environment import delete_job_variables
+from features.cluster._site.placement import GPU_ONLY, destination, gpu_only_note
+from features.cluster._site.sbatch import TEMPORARY, account_option, gpu_options, requests_gpu, submission_error
 from features.cluster.slurm_jobs import SlurmStatus, query_statuses, user_has_jobs
 
 # Maximum seconds between status checks. A longer interval would delay a user who cancels the run.
@@ -22,9 +25,7 @@ FORGOTTEN = 60
 # The plugin's message for each job of an array that `sbatch` rejects. Such jobs are resubmitted one by one.
 ARRAY_REJECTED = "Part of failed array sbatch submission"
 # Temporary `sbatch` errors: too many jobs, or a controller that is busy or restarting.
-TEMPORARY_ERRORS = re.compile(
-    rf"\w*SubmitJob\w*|temporarily un\w+|Unable to contact slurm controller|timed out|Zero Bytes|{ARRAY_REJECTED}"
-)
+TEMPORARY_ERRORS = re.compile(f"{TEMPORARY}|{ARRAY_REJECTED}")
 # Seconds for which to retry rejected submissions while the user has no jobs in the queue. The user's own submission
 # limit cannot be the cause then, and a missing or wrong account gives the same message. Other errors may clear up when
 # the controller restarts or other users' jobs end.
@@ -48,6 +49,7 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
     - It resubmits jobs that were preempted and cancelled, any number of times.
     - It retries rejected submissions until SLURM accepts them, unless the rejection is permanent.
     - It logs an unusual reason for a pending job once.
+    - It leaves the default partition, and the names of accounts and GPU types, to SLURM.
     """
 
     def __init__(self, workflow: Any, logger: Any) -> None:
@@ -58,8 +60,12 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
         self._refused_since: dict[str, float] = {}
         self._submitted: set[str] = set()
         self._unanswered: set[Any] = set()
+        self._moved: set[Any] = set()  # jobs that were submitted without their partition
         self._stopped = False
         plugin.validate_or_get_slurm_job_id = _read_job_id
+        plugin.get_default_partition = lambda job, logger: ""
+        plugin.set_gres_string = lambda job: gpu_options(job.resources)
+        plugin.delete_slurm_environment = delete_job_variables
         super().__init__(workflow, logger)  # starts the thread that calls check_active_jobs
 
     async def check_active_jobs(self, active_jobs: Sequence[Any]) -> AsyncIterator[Any]:
@@ -106,7 +112,8 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
         """Report a failed job, or defer it if SLURM may accept it later."""
         refused = TEMPORARY_ERRORS.search(msg or "") if job_info.external_jobid is None else None
         if refused is None:
-            super().report_job_error(job_info, msg=msg, **more)
+            if not self._retry_without_partition(job_info.job, submission_error(msg or "")):
+                super().report_job_error(job_info, msg=msg, **more)
             return
         if refused[0] != ARRAY_REJECTED and self._is_permanent(refused[0]):
             advice = "check slurm_account in the profile's default-resources" if "SubmitJob" in refused[0] else ""
@@ -120,6 +127,16 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
             self._unanswered.add(job_info.job)
         self._deferred.append(job_info.job)
 
+    def _retry_without_partition(self, job: Any, rejection: str) -> bool:
+        """Defer a job without a GPU that a partition with GPUs has rejected, if planning got no answer about it."""
+        where = destination(job.resources)
+        if not rejection or where not in GPU_ONLY or job in self._moved or requests_gpu(job.resources):
+            return False
+        GPU_ONLY[where] = True
+        self._warn_once(gpu_only_note(job.resources.get("slurm_partition"), rejection))
+        self._deferred.append(job)
+        return True
+
     def _is_permanent(self, reason: str) -> bool:
         """Return whether SLURM has rejected submissions for too long while the user had no jobs to wait for."""
         if user_has_jobs():
@@ -132,13 +149,6 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
         """Record a submission, which shows that SLURM is accepting jobs again."""
         self._refused_since.clear()
         super().report_job_submission(*arguments, **options)
-
-    def run_jobs(self, jobs: Sequence[Any]) -> None:
-        """Submit jobs. A default `gpu_model` is dropped from those without a GPU, or they would ask for `a100:0`."""
-        for job in jobs:
-            if job.resources.get("gpu_model") and job.resources.get("gpu") == 0:
-                job.resources.gpu_model = ""
-        super().run_jobs(jobs)
 
     def run_job(self, job: Any) -> None:
         """Submit a job, unless SLURM has accepted an earlier submission whose reply was lost."""
@@ -189,7 +199,14 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
 
     def get_account_arg(self, job: Any) -> Iterator[str]:
         """Return the account option only if the user set one. SLURM knows the default; the plugin's guess fails."""
-        return super().get_account_arg(job) if job.resources.get("slurm_account") else iter([""])
+        return iter([account_option(job.resources)])
+
+    def get_partition_arg(self, job: Any) -> str:
+        """Return the option for the partition that the user or the partition file names, unless it needs a GPU."""
+        if GPU_ONLY.get(destination(job.resources)) and not requests_gpu(job.resources):
+            self._moved.add(job)
+            return ""
+        return str(super().get_partition_arg(job))
 
     def cancel_jobs(self, active_jobs: Sequence[Any]) -> None:
         """Cancel the jobs of an interrupted run, including those in a status check."""

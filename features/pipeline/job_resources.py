@@ -55,7 +55,7 @@ class JobResources:
             batch = self.plan.batch(rule, wildcards.batch)
             shortest = _UNMEASURED_MINUTES if batch.unmeasured else 10
             requested = max(shortest, round(3 * batch.seconds / 60)) if batch.seconds or batch.unmeasured else unknown
-            return int(min(requested * attempt, self._resources(rule).minutes))
+            return int(min(requested * attempt, self._limits(rule, wildcards).minutes))
 
         return runtime
 
@@ -76,9 +76,15 @@ class JobResources:
                 needed += self.plan.batch(kind, wildcards.batch).extra_memory
             elif kind == "train" and kind in self.plan.batches:
                 needed = self._training_memory(megabytes, self.plan.batch(kind, wildcards.batch))
-            return int(min(needed * attempt + resources.overhead, resources.memory))
+            return int(min(needed * attempt + resources.overhead, self._limits(kind, wildcards).memory))
 
         return mem_mb
+
+    def _limits(self, rule: str, wildcards: Wildcards) -> Resources:
+        """Return the limits of one job, which on a cluster depend on whether it has a GPU."""
+        if rule in ("train", "score") and self._resources(rule).gpus and rule in self.plan.batches:
+            return self._resources(rule)._for_job(self.gpus_of_model(rule)(wildcards))
+        return self._resources(rule)._for_job(self.gpus(rule))
 
     def _training_memory(self, megabytes: int, batch: Batch) -> int:
         """Add a training's data to its memory, up to its GPU's share of a node. More would leave other GPUs idle."""
@@ -109,7 +115,7 @@ class JobResources:
         def threads(wildcards: Wildcards) -> int:
             resources = self._resources(rule)
             if not resources._shared or not any(self._models_on_gpu):
-                return resources.cores
+                return self._limits(rule, wildcards).cores
             share = self._share_of_gpu(resources)
             if self._gpus_of_model(rule, self.plan.batch(rule, wildcards.batch)):
                 return share
@@ -160,32 +166,43 @@ class JobResources:
         """Explain why the cluster would reject this plan's jobs; "" if it would not."""
         overrides = (self._settings().overwrite_resources or {}) if self._run else {}
         overridden = {rule.rpartition("_")[0] for rule, resources in overrides.items() if "gpu" in resources}
-        reasons = (self._resources(rule).refusal for rule in self._gpu_rules() if rule not in overridden)
+        reasons = [self._resources(rule).refusal for rule in self._gpu_rules() if rule not in overridden]
+        reasons += [each.refusal for each in self._cluster_resources_without_gpu()]
         return next(filter(None, reasons), "")
 
     def notes(self) -> list[str]:
-        """Return notices about the resources of the planned jobs that could use a GPU."""
+        """Return notices about the resources of the planned jobs."""
         models = ("train", "score") if any(stage.recipe.uses_gpu for stage in self.plan.stages.models) else ()
         rules = [rule for rule in (*self.plan.gpus, *models) if rule in self.plan.batches]
         overwritten = overwritten_gpu_build_note(self._pending_features(), self.plan.config.device)
-        return sorted({overwritten, *(self._resources(rule).note for rule in rules)} - {""})
+        used = [*map(self._resources, rules), *self._cluster_resources_without_gpu()]
+        return sorted({overwritten, *(each.note for each in used)} - {""})
+
+    def _cluster_resources_without_gpu(self) -> list[Resources]:
+        """Return the resources of each rule that submits a job without a GPU."""
+        return [
+            resources
+            for rule, batches in self.plan.batches.items()
+            if (resources := self._resources(rule)._without_gpu)
+            and not all(self._gpus_of_job(rule, batch) for batch in batches)
+        ]
+
+    def _gpus_of_job(self, rule: str, batch: Batch) -> int:
+        return self._gpus_of_model(rule, batch) if rule in ("train", "score") else self.gpus(rule)
 
     def _pending_features(self) -> dict[str, FeatureRecipe]:
         return {name: recipe for name, recipe in self.plan.stages.features.items() if name in self.plan.batches}
 
     def _gpu_rules(self) -> list[str]:
         """Return the planned rules that have a job with a GPU."""
-
-        def gpus(rule: str, batch: Batch) -> int:
-            return self._gpus_of_model(rule, batch) if rule in ("train", "score") else self.gpus(rule)
-
-        return [rule for rule, batches in self.plan.batches.items() if any(gpus(rule, each) for each in batches)]
+        planned = self.plan.batches.items()
+        return [rule for rule, batches in planned if any(self._gpus_of_job(rule, each) for each in batches)]
 
     def _preflight(self) -> str:
         """Explain why a job of this plan is certain to fail once it starts; "" if none is."""
         settings, problems = self._settings(), []
         for rule in self.plan.stages.features:
-            resources = self._resources(rule)
+            resources = self._resources(rule)._for_job(self.gpus(rule))
             host = (resources.memory or math.inf) if resources.overhead else local_memory()
             problems.append(memory_problem(self.plan, rule, MAX_GPU_MEMORY_MB if self.gpus(rule) else host))
         # With conda or a container, jobs get an environment that matches their device.

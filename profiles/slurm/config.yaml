@@ -7,8 +7,10 @@ latency-wait: 60  # seconds to wait for a file written on another node
 slurm-requeue: true  # requeue preempted jobs
 slurm-init-seconds-before-status-checks: 10
 default-resources:
+  # These two apply only to the rules of a workflow that imports the pipeline.
   mem_mb: 2000
   runtime: 60
+  # Name a partition only if the dry run asks for one. Some sites choose it, and reject jobs that name it.
   # slurm_partition: gpu
   # slurm_account: lab
 # set-threads: {train_model: 16}

@@ -32,14 +32,16 @@ ON_CLUSTER = ResourceSettings(nodes=100)
 
 @pytest.fixture
 def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A folder on PATH with a mock `sinfo`."""
+    """A folder on PATH with a mock `sinfo`, and an `sbatch` that cannot be asked. test_sites.py has one that can."""
     monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
     program(tmp_path / "sinfo", SINFO)
+    program(tmp_path / "scontrol", "")
+    program(tmp_path / "sbatch", "sbatch: unrecognized option '--test-only'\n", status=1)
     return tmp_path
 
 
-def program(path: Path, output: str) -> None:
-    path.write_text(f"#!/bin/sh\n/bin/cat <<'END'\n{output}END\n", encoding="utf-8")
+def program(path: Path, output: str, status: int = 0) -> None:
+    path.write_text(f"#!/bin/sh\n/bin/cat <<'END'\n{output}END\nexit {status}\n", encoding="utf-8")
     path.chmod(0o755)
 
 
@@ -151,7 +153,7 @@ def test_a_login_node_may_do_the_work_itself(cluster: Path) -> None:
 @pytest.mark.parametrize(
     ("device", "partition", "executor", "refused"),
     [
-        ("cuda", "cpu", "slurm", "no node of partition cpu has a GPU; set slurm_partition: gpu"),
+        ("cuda", "cpu", "slurm", "partition cpu has no GPUs; set slurm_partition: gpu in the profile"),
         ("cuda", "gpu", "slurm", ""),
         ("cuda", "cpu,gpu", "slurm", ""),
         ("auto", "cpu", "slurm", ""),

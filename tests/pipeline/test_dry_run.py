@@ -22,6 +22,7 @@ LOCAL = ("--workflow-profile", PROJECT / "profiles/default", "--cores", 1)
 SLURM = ("--profile", PROJECT / "profiles/slurm", "--slurm-init-seconds-before-status-checks", 1)
 # Runs each job at once. It is then in no queue, so its output decides whether it succeeded.
 SBATCH = """
+[ "$1" = --test-only ] && exit
 for last; do :; done
 sh -c "${last#--wrap=}" >> jobs.log 2>&1 < /dev/null
 echo $$ | tee -a submitted

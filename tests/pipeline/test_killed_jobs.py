@@ -50,3 +50,23 @@ def test_a_job_that_slurm_kills_gets_its_reason_once(tmp_path):
     reason = explain(tmp_path, **facts)
     assert "OUT_OF_MEMORY; Detected 1 oom-kill" in reason and "--set-resources flow-raft_batch:mem_mb=" in reason
     assert explain(tmp_path, **facts) == reason
+
+
+@pytest.mark.parametrize(
+    ("state", "output", "advice"),
+    [
+        (
+            "FAILED",
+            "srun: error: a\nsrun: error: b\nsrun: error: c\nsrun: fatal: Could not establish a source",
+            "7.log",
+        ),
+        ("FAILED", "Traceback\nPermissionError: [Errno 13] Permission denied: '/home/.cache'", "7.log"),
+        ("NODE_FAIL", "slurmstepd: error: JOB 7 CANCELLED DUE TO NODE FAILURE", "7.log"),
+        ("TIMEOUT", "slurmstepd: error: JOB 7 CANCELLED DUE TO TIME LIMIT", "flow-raft_batch:runtime=MINUTES"),
+        ("FAILED", "slurmstepd: error: Exceeded job memory limit", "flow-raft_batch:mem_mb=N"),
+    ],
+)
+def test_the_last_error_is_quoted_and_only_a_resource_that_ran_out_is_advised(tmp_path, state, output, advice):
+    (tmp_path / "7.log").write_text(output)
+    reason = explain(tmp_path, aux={"external_jobid": "7"}, rule_msg=f"SLURM job 7 ended with state {state}. ")
+    assert output.rpartition(": ")[2] in reason and reason.endswith(advice)

@@ -2,6 +2,8 @@
 
 It has accounting, and the second node has a mock GPU (an empty file). It needs root and these Debian packages: munge
 slurmctld slurmd slurm-client slurm-wlm-basic-plugins slurmdbd slurm-wlm-mysql-plugin mariadb-server bindfs fuse3
+
+Its programs find the configuration only through SLURM_CONF. `job_submit.lua` has the site's rules.
 """
 
 import os
@@ -14,10 +16,9 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
+from unittest.mock import patch
 
 PROGRAMS = ("munged", "slurmctld", "slurmd", "slurmdbd", "mariadbd", "sbatch", "bindfs", "unshare")
-# Snakemake's plugin removes SLURM_CONF from the environment, so the file must be at SLURM's default path.
-CONF = Path("/etc/slurm/slurm.conf")
 PORT = 17917
 # Mounts $1 at $0, and writes the process ID of the file system to $2.
 MOUNT = 'bindfs -f "$1" "$0" & echo $! > "$2"; until mountpoint -q "$0"; do kill -0 $! || exit 1; sleep 0.1; done'
@@ -61,6 +62,7 @@ PreemptType=preempt/partition_prio
 PreemptMode=REQUEUE
 JobCompType=jobcomp/filetxt
 JobCompLoc={folder}/jobs.txt
+JobSubmitPlugins=lua
 GresTypes=gpu
 NodeName=node1 NodeHostName={host} NodeAddr=127.0.0.1 Port={node1} CPUs=2 RealMemory=6000 State=UNKNOWN
 NodeName=node2 NodeHostName={host} NodeAddr=127.0.0.1 Port={node2} CPUs=2 RealMemory=6000 Gres=gpu:a100:1 State=UNKNOWN
@@ -108,14 +110,29 @@ def cluster(folder: Path) -> Iterator[Path]:
     accounts = folder / "slurmdbd.conf"
     accounts.touch(mode=0o600)
     accounts.write_text(ACCOUNTING.format(host=host, folder=folder, password=password, **ports), encoding="ascii")
-    CONF.parent.mkdir(exist_ok=True)
-    CONF.symlink_to(settings)
+    shutil.copy(Path(__file__).with_name("job_submit.lua"), folder)
+    with patch.dict(os.environ, SLURM_CONF=str(settings)):
+        try:
+            _start(folder, shared, real, password)
+            yield shared
+        finally:
+            _stop(folder, shared)
+
+
+@contextmanager
+def site(default: str, routes: bool = False) -> Iterator[None]:
+    """Change the default partition in the block; "" for none. With `routes`, the site chooses each job's partition."""
+    call("scontrol", "update", f"PartitionName={default or 'main'}", f"Default={'YES' if default else 'NO'}")
+    if routes:
+        call("scontrol", "create", "PartitionName=routed", "Nodes=node2", "MaxTime=3:00:00")
     try:
-        _start(folder, shared, real, password)
-        yield shared
+        yield
     finally:
-        _stop(folder, shared)
-        CONF.unlink()
+        call("scontrol", "update", "PartitionName=main", "Default=YES")
+        if routes:
+            call("scancel", "--partition=routed")
+            wait_for(lambda: not output_of("squeue", "-h", "-p", "routed"), 60)
+            call("scontrol", "delete", "PartitionName=routed")
 
 
 def _start(folder: Path, shared: Path, real: Path, password: str) -> None:
@@ -177,8 +194,7 @@ def call(*command: str | Path) -> None:
     """Run a program to completion. Raises CalledProcessError if it fails."""
     path = f"{os.environ['PATH']}:/usr/sbin:/sbin"
     program = shutil.which(str(command[0]), path=path)
-    # SLURM's programs look for their other config files next to this one.
-    environment = {**os.environ, "PATH": path, "SLURM_CONF": str(CONF.resolve())}
+    environment = {**os.environ, "PATH": path}
     subprocess.run([program or command[0], *command[1:]], check=True, env=environment)
 
 

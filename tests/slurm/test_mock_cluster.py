@@ -9,7 +9,10 @@ import pytest
 
 from features.cluster.slurm_jobs import FAILED_STATES, SlurmStatus, main, query_statuses
 from tests.slurm.cluster import BANNER
+from tests.support.lab import Lab, write_video
+from tests.support.mock_site import install_site
 from tests.support.paths import PROJECT
+from tests.support.workflow import snakemake
 
 ROOT = PROJECT
 ACTIVE_STATES = (
@@ -245,3 +248,23 @@ def test_an_accepted_job_is_not_submitted_again(reply, status, message, programs
     assert result.returncode == status, result.stderr
     assert message in result.stderr
     assert "Traceback" not in result.stderr
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("rules", ["gpu_only", pytest.param("gpu_only slow", marks=pytest.mark.slow)])
+def test_a_job_leaves_a_partition_for_gpus_and_keeps_slurm_conf(rules, programs, tmp_path, monkeypatch):
+    needs_conf = '[ "$SLURM_CONF" = site.conf ] || exit 1\n'
+    install_site(programs, rules, accept=needs_conf + SBATCH)
+    program(programs / "srun", needs_conf + SRUN)
+    program(programs / "squeue", "cat queue")
+    (tmp_path / "fates").write_text("COMPLETED\n")
+    write_video(tmp_path / "videos/test/a.mp4")
+    monkeypatch.setenv("SLURM_CONF", "site.conf")
+    monkeypatch.setenv("SLURM_JOB_ID", "1")
+    options = ["--executor=slurm", "--jobs=1", "--slurm-init-seconds-before-status-checks=1", "--default-resources"]
+    options += ["slurm_partition=gpu", "slurm_account=lab", "gpu_model=a100-40"]
+    result = snakemake(Lab(tmp_path), "index", *options, asked={"features": {"flow": "dis"}, "models": []})
+    assert result.returncode == 0, result.stderr
+    assert "(QOSMinGRES), so those are submitted without a partition" in result.stderr
+    submitted = (programs / "sbatch.log").read_text().splitlines()[-1].partition("--wrap")[0]
+    assert "-A lab" in submitted and " -p " not in submitted and "--gpus" not in submitted

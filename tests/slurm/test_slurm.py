@@ -15,13 +15,19 @@ from shutil import copytree, which
 import av
 import numpy as np
 import pytest
+import torch
 import yaml
 from filelock import FileLock
+from snakemake.settings.types import ResourceSettings
 
 import features
+from features.cluster import resources
+from features.cluster._site.sbatch import Sbatch
+from features.cluster.options import SubmissionOptions
+from features.extract.flow.raft_network import Raft
 from features.pipeline.receipts import read_receipts
 from features.store.store import Store
-from tests.slurm.cluster import BANNER, PROGRAMS, cluster, output_of, wait_for
+from tests.slurm.cluster import BANNER, PROGRAMS, cluster, output_of, site, wait_for
 from tests.support import top_k
 from tests.support.lab import write_video
 from tests.support.paths import SHARED
@@ -57,6 +63,7 @@ class Run:
         self.folder = shared / name
         self.folder.mkdir()
         self.snakefile = ROOT / "Snakefile"
+        self.variables = {"PYTHONPATH": str(ROOT)}
         config = {"dataset": "folder", "root": str(shared / "videos"), "batch": 2, "features": {"flow": "dis"}}
         (self.folder / "config.yaml").write_text(yaml.safe_dump(config), encoding="utf-8")
         profile = yaml.safe_load((ROOT / "profiles/slurm/config.yaml").read_text(encoding="utf-8"))
@@ -70,7 +77,7 @@ class Run:
         """Start Snakemake, with its log in the run's folder."""
         command = [sys.executable, "-m", "snakemake", "--snakefile", self.snakefile, "--configfile", "config.yaml"]
         path = f"{self.folder}/bin:{Path(sys.executable).parent}:{os.environ['PATH']}"
-        environment = {**os.environ, "PYTHONPATH": str(ROOT), "PATH": path}
+        environment = {**os.environ, **self.variables, "PATH": path}
         with (self.folder / "log.txt").open("ab") as log:
             return subprocess.Popen([*command, *options], cwd=self.folder, stdout=log, stderr=log, env=environment)
 
@@ -81,6 +88,24 @@ class Run:
     def end(self, process: subprocess.Popen[bytes], timeout: int = 600) -> None:
         """Wait for Snakemake to exit, and assert that it succeeded."""
         assert process.wait(timeout) == 0, (self.folder / "log.txt").read_text()[-3000:]
+
+    def write_project(self, code: str, **config: object) -> None:
+        """Use two tiny videos with labels, and the model `Net` in `code`."""
+        for seed, name in enumerate(["train/a", "test/b"]):
+            write_video(self.folder / f"videos/{name}.mp4", frames=4, seed=seed)
+        (self.folder / "videos/labels/test").mkdir(parents=True)
+        np.save(self.folder / "videos/labels/test/b.npy", np.arange(4) >= 2)
+        (self.folder / "idea.py").write_text(code)
+        config |= {"root": "videos", "models": "idea.py:Net", "report": "table"}
+        (self.folder / "config.yaml").write_text(yaml.safe_dump(config), encoding="utf-8")
+
+    def use_small_networks(self) -> None:
+        """Compute flow with an untrained RAFT, and train one layer on it, with a torch that has mock CUDA devices."""
+        torch.save(Raft("small").model.state_dict(), self.folder / "raft.pth")
+        flow = {"backend": "raft", "model": "small", "weights": "raft.pth", "iterations": 1}
+        self.write_project(NETWORK, weights=".", features={"flow": flow})
+        self.variables["PYTHONPATH"] += f":{ROOT}/tests/support/mock_cuda"
+        self.variables["MOCK_CUDA_FOLDER"] = str(self.folder.parents[1])
 
     def print_banner(self, then: str = "") -> None:
         """Wrap `sbatch` as a site does. The wrapper records each submission, and ends with the shell command `then`."""
@@ -158,6 +183,120 @@ def test_a_banner_or_a_lost_reply_submits_no_job_twice(shared: Path, local: dict
     assert len(run.nodes()) == 5  # two for the index, the survey, and two for flow
     assert set(run.nodes()) == {"node1", "node2"}
     assert same(run.flow(), local)
+
+
+NETWORK = """
+import torch
+
+class Net:
+    reads = ("flow",)
+
+    def __init__(self, device):
+        self.net = torch.nn.Linear(1, 1).to(device)
+
+    def fit(self, videos, device):
+        self.score(videos[0], device).square().mean().backward()
+        self.net.bias.data -= 0.1 * self.net.bias.grad
+
+    def score(self, video, device):
+        speed = float(abs(video.open("flow")["flow"][:]).mean())
+        return self.net(speed + torch.arange(float(video.frames), device=device)[:, None])[:, 0]
+"""
+needs_mock_cuda = pytest.mark.skipif(
+    torch.version.cuda is not None or not which("g++"), reason="the mock needs g++ and a CPU-only build of torch"
+)
+
+
+@pytest.mark.slow
+@needs_mock_cuda
+@pytest.mark.parametrize(
+    ("default", "named", "with_gpu", "without_gpu"),
+    [
+        pytest.param("plain", "gpu", "gpu", "plain", id="only GPU jobs"),
+        pytest.param("plain", "", "routed", "plain", id="routed"),
+        pytest.param("", "", "routed", "plain", id="no default"),
+        pytest.param("main", "", "main", "main", id="SLURM_CONF inside a job"),
+    ],
+)
+def test_first_run_at_a_site_with_rules(default, named, with_gpu, without_gpu, shared):
+    run = Run(shared, f"site-{default}-{with_gpu}", named)
+    run.use_small_networks()
+    if default == "main":
+        run.variables["SLURM_JOB_ID"] = "1"
+    with site(default, routes=with_gpu == "routed"):
+        run.end(run.submit("--retries", "0"))
+    log = (run.folder / "log.txt").read_text()
+    assert "AUC" in log and "Nothing failed" in log
+    listed = output_of("sacct", "-nXP", f"--name={run.number()}", "-o", "Partition,SubmitLine").splitlines()
+    jobs = [(line.split("|")[0], "--gpus=1" in line) for line in listed]
+    # The index and the survey; flow, training and scoring; the evaluation.
+    assert jobs == [(without_gpu, False)] * 2 + [(with_gpu, True)] * 3 + [(without_gpu, False)]
+    (plan,) = (run.folder / "work/plans").iterdir()
+    assert {each.rule for each in read_receipts(plan) if each.device == "cuda:0"} == {"flow", "train", "score"}
+
+
+@pytest.mark.slow
+def test_a_dry_run_quotes_the_sites_refusal(shared):
+    run = Run(shared, "refused", "routed")
+    with site("plain", routes=True):
+        assert run.submit("-n").wait(300) == 1
+    assert "do not name this partition" in (run.folder / "log.txt").read_text().splitlines()[-1]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("routes", [True, False])
+def test_drained_gpus_do_not_change_the_device(routes, shared, monkeypatch):
+    monkeypatch.setattr(resources, "torch_has_cuda", lambda: True)
+    sent = SubmissionOptions("slurm", None, Sbatch(may_submit=True))
+    with site("plain", routes):
+        output_of("scontrol", "update", "nodename=node2", "state=drain", "reason=test")
+        try:
+            chosen = resources.resources_of_run("auto", ResourceSettings(nodes=9), sent)
+        finally:
+            output_of("scontrol", "update", "nodename=node2", "state=resume")
+        assert (chosen.gpus, chosen.refusal) == (int(routes), "") and chosen.note
+        assert not output_of("squeue", "-h", "-t", "pending")
+
+
+# scikit-learn catches KeyboardInterrupt and returns. The first attempt waits in its fourth epoch for the time limit.
+MLP = """
+import os, time
+import numpy as np
+from sklearn.neural_network import MLPRegressor
+
+class Waiting(MLPRegressor):
+    def _backprop(self, *arguments):
+        if self.n_iter_ == 3 and not os.path.exists("waiting"):
+            os.mkdir("waiting")
+            time.sleep(600)
+        return super()._backprop(*arguments)
+
+class Net:
+    reads = ("frames",)
+
+    def fit(self, videos):
+        x = np.random.rand(50, 4)
+        return {"epochs": np.array([Waiting(max_iter=200, n_iter_no_change=200).fit(x, x).n_iter_])}
+
+    def score(self, state, video):
+        return np.zeros(video.frames)
+"""
+
+
+@pytest.mark.slow
+def test_a_training_that_hides_the_time_limit_is_repeated(shared):
+    run = Run(shared, "time-limit")
+    run.write_project(MLP)
+    run.end(run.start("frames", "--cores", "1"))
+    process = run.submit("train")
+    wait_for((run.folder / "waiting").exists, 300)
+    time_out(output_of("squeue", "-h", "-t", "running", "-o", "%i"))
+    run.end(process)
+    assert re.search("TIMEOUT.*train_model:runtime=", (run.folder / "log.txt").read_text())
+    logs = "".join(log.read_text() for log in run.folder.glob("work/plans/*/logs/slurm/**/*.log"))
+    assert "terminated by SIGTERM" in logs, "the job must have had the time to store its three epochs"
+    store = Store(run.folder / "store")
+    assert [store.open("model", each.key)["epochs"][0] for each in store.artifacts() if each.kind == "model"] == [200]
 
 
 SECOND_IMPORT = """

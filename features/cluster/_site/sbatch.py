@@ -1,0 +1,157 @@
+"""The options of `sbatch`, and asking it whether a site would accept a job."""
+
+import re
+import shlex
+import subprocess
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from enum import Enum, auto
+from shutil import which
+from types import SimpleNamespace
+from typing import Any
+
+from features.cluster._queue import find_submitted_job, output_lines
+from features.utils.formatting import printable
+
+TIMEOUT_SECONDS = 20
+_JOB_NAME = "features-test"
+# Too many jobs, or a controller that is busy or restarting.
+TEMPORARY = r"\w*SubmitJob\w*|temporarily un\w+|Unable to contact slurm controller|timed out|Zero Bytes"
+_UNDECIDED = re.compile(rf"{TEMPORARY}|Communication \w+ failure|nodes are busy|Requ\w+ (node|partition).* not avail")
+_NO_NODE = "Requested node configuration is not available"
+# SLURM's programs without a cluster, or a site's wrapper that lacks the option.
+_CANNOT_ASK = re.compile(r"configuration (source|file)|(option|argument).*test-only")
+
+
+class Verdict(Enum):
+    """What an answer of `sbatch` says about a job."""
+
+    ACCEPTED = auto()
+    REJECTED = auto()
+    NO_NODE = auto()  # no node fits, or all that fit are drained or down; a real job would wait for those
+    UNDECIDED = auto()
+    NOT_ASKED = auto()
+
+
+@dataclass(frozen=True)
+class Answer:
+    """A verdict, with SLURM's `message` unless it was accepted, or else the `partition` if SLURM names it."""
+
+    verdict: Verdict
+    message: str = ""
+    partition: str = ""
+
+
+NOT_ASKED = Answer(Verdict.NOT_ASKED)
+_TOO_SLOW = Answer(Verdict.UNDECIDED, "sbatch did not answer in time")
+
+
+@dataclass
+class Sbatch:
+    """Asks about the jobs of one run, and never twice about the same one.
+
+    qos, reservation  the plugin's settings for all jobs
+    may_submit        False in a dry run
+    """
+
+    qos: str | None = None
+    reservation: str | None = None
+    may_submit: bool = False
+    _answers: dict[str, Answer] = field(default_factory=dict)
+
+    def test(self, resources: Mapping[str, Any]) -> Answer:
+        """Ask about a job with these Snakemake resources. Nothing is submitted."""
+        if not which("sbatch"):
+            return NOT_ASKED
+        options = f"--test-only {self._options(resources)}"
+        if options not in self._answers:
+            self._answers[options] = _TOO_SLOW if _TOO_SLOW in self._answers.values() else _read_answer(_run(options))
+        return self._answers[options]
+
+    def submit_and_cancel(self, resources: Mapping[str, Any]) -> Answer:
+        """Ask with an empty job that may not start yet. Unlike a test, it is accepted while its nodes are drained."""
+        if not self.may_submit:
+            return NOT_ASKED
+        options = f"--begin=now+600 {self._options(resources)}"
+        if options not in self._answers:
+            done = _run(options)
+            self._answers[options] = _read_answer(done)
+            if done and not done.returncode and (job := find_submitted_job(done.stdout)):
+                number, _, cluster = job.partition(";")
+                output_lines("scancel", f"--name={_JOB_NAME}", *([f"--clusters={cluster}"] if cluster else []), number)
+        return self._answers[options]
+
+    def _options(self, resources: Mapping[str, Any]) -> str:
+        """Let the plugin write the options, so that a site sees the same ones as for a real job."""
+        from snakemake_executor_plugin_slurm.submit_string import get_submit_command  # type: ignore[import-untyped]
+
+        job = SimpleNamespace(resources=SimpleNamespace(**resources, get=resources.get), threads=1)
+        partition = resources.get("slurm_partition")
+        parameters = {
+            "run_uuid": _JOB_NAME,
+            "comment_str": _JOB_NAME,
+            "slurm_logfile": "/dev/null",
+            "account": account_option(resources),
+            "partition": f"-p {shlex.quote(str(partition))}" if partition else "",
+            "workdir": None,
+        }
+        settings = SimpleNamespace(qos=self.qos, reservation=self.reservation, requeue=False, no_requeue=False)
+        command: str = get_submit_command(job, parameters, settings)
+        return command.removeprefix("sbatch ") + gpu_options(resources)
+
+
+def _run(options: str) -> subprocess.CompletedProcess[str] | None:
+    """Run `sbatch` through a shell, as the plugin does, which expands `slurm_extra`. None if it takes too long."""
+    command = ["/bin/sh", "-c", f"exec sbatch {options} --wrap=true < /dev/null"]
+    try:
+        return subprocess.run(command, capture_output=True, errors="replace", timeout=TIMEOUT_SECONDS, check=False)
+    except subprocess.TimeoutExpired:
+        return None
+
+
+def _read_answer(done: subprocess.CompletedProcess[str] | None) -> Answer:
+    if done is None:
+        return _TOO_SLOW
+    if not done.returncode:
+        chosen = re.search(r"to start at .* in partition (\S+)", done.stderr + done.stdout)
+        return Answer(Verdict.ACCEPTED, partition=chosen[1] if chosen else "")
+    message = as_one_line(done.stderr or done.stdout) or f"sbatch exited with status {done.returncode}"
+    if _CANNOT_ASK.search(message):
+        return NOT_ASKED
+    if _NO_NODE in message:
+        return Answer(Verdict.NO_NODE, message)
+    return Answer(Verdict.UNDECIDED if _UNDECIDED.search(message) else Verdict.REJECTED, message)
+
+
+def as_one_line(errors: str) -> str:
+    """Join the lines of an error of `sbatch`, without their prefixes and a site's decoration."""
+    lines = (re.sub(r"^sbatch: (error: )?", "", line).strip() for line in errors.splitlines())
+    return printable("; ".join(line for line in lines if re.search(r"\w", line)))
+
+
+def submission_error(message: str) -> str:
+    """Return the error of `sbatch` in the plugin's message on a rejected job; "" for any other message."""
+    found = re.search(r"sbatch failed\. The error message was '(.*?)'\.\n", message, re.DOTALL)
+    return as_one_line(found[1]) if found else ""
+
+
+def account_option(resources: Mapping[str, Any]) -> str:
+    """Return the option for the user's account, unchecked: a site may complete its name. Of several, take the first."""
+    accounts = str(resources.get("slurm_account") or "").replace(",", " ").split()
+    return f" -A {shlex.quote(accounts[0])}" if accounts else ""
+
+
+def gpu_options(resources: Mapping[str, Any]) -> str:
+    """Return the options for GPUs and other generic resources. `gpu_model` does not apply to a job with `gpu: 0`."""
+    model = resources.get("gpu_model")
+    count = resources.get("gpu", 1 if model else 0)
+    options = [f"--gres={resources.get('gres')}"] if resources.get("gres") else []
+    if count:
+        options.append(f"--gpus={model}:{count}" if model else f"--gpus={count}")
+    return f" {shlex.join(options)}"
+
+
+def requests_gpu(resources: Mapping[str, Any]) -> bool:
+    """Return whether a job requests a GPU in any way."""
+    options = f"{gpu_options(resources)} {resources.get('slurm_extra') or ''}"
+    return bool(re.search(r"--gpus|--gres[= ]\S*gpu| -G", options))
