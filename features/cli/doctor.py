@@ -235,13 +235,16 @@ def check_devices() -> DoctorCheck:
 
 def _describe_missing_gpu(cuda: str | None) -> str:
     """Say what it means that this machine has no GPU. A login node has none, but its jobs may."""
+    from features.cluster._site.sbatch import Sbatch, Verdict
     from features.cluster.partitions import list_partitions
 
     facts = ", ".join([f"torch is built for {f'CUDA {cuda}' if cuda else 'CPU only'}", *_visible_devices()])
     with_gpus = [partition for partition in list_partitions() if partition.gpus]
     if not with_gpus:
         return f"no CUDA device ({facts}); everything runs on the CPU"
-    choice = "" if any(each.default for each in with_gpus) else f" --partition={quote_shell(with_gpus[0].name)}"
+    has_default = any(each.default for each in with_gpus)
+    needs_none = has_default or Sbatch().test({"gpu": 1, "runtime": 10}).verdict is Verdict.ACCEPTED
+    choice = "" if needs_none else f" --partition={quote_shell(with_gpus[0].name)}"
     first = "" if cuda else "install a CUDA build (make setup TORCH=cuda), then "
     return f"no CUDA device here ({facts}); to check a GPU node, {first}run srun{choice} --gpus=1 features doctor"
 
@@ -312,7 +315,7 @@ def check_torchvision() -> DoctorCheck:
 
 def check_disk(store: Path) -> Iterator[DoctorCheck]:
     """Check the free disk space and that the store's folder is writable."""
-    from features.store.layout import may_become_store
+    from features.store.layout import _is_store, may_become_store
 
     folder = next(path for path in (store.absolute(), *store.absolute().parents) if path.is_dir())
     remark = "" if folder == store.absolute() else f" ({store} does not exist yet; checking its parent)"
@@ -328,7 +331,7 @@ def check_disk(store: Path) -> Iterator[DoctorCheck]:
         yield DoctorCheck(
             "store writable", "note", f"no ({error.strerror}): reading works, computing needs another store"
         )
-    if (store / "format").exists():
+    if _is_store(store):
         yield check_store_layout(store)
     elif store.exists() and not (store.is_dir() and may_become_store(store)):
         yield DoctorCheck(
@@ -350,10 +353,10 @@ def check_hard_links(scratch: Path) -> DoctorCheck:
 
 def check_store_layout(store: Path) -> DoctorCheck:
     """Check that this version can read the store."""
-    from features.store.layout import check_layout
+    from features.store.layout import LAYOUT, check_layout
 
     try:
         check_layout(store)
     except FeaturesError as error:
         return DoctorCheck("store layout", "broken", str(error))
-    return DoctorCheck("store layout", "ok", (store / "format").read_text(encoding="utf-8").strip())
+    return DoctorCheck("store layout", "ok", LAYOUT)

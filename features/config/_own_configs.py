@@ -13,6 +13,7 @@ from features.config.schema import Config, load_config
 from features.datasets.base import Dataset
 from features.errors import FeaturesError
 from features.registry import find
+from features.store.layout import _is_store
 from features.store.manifest import Manifest, project_id
 
 # Subfolders of a project that hold its configs. Any other may be a dataset or a store from someone else.
@@ -33,7 +34,7 @@ def own_config(manifest: Manifest) -> Path | None:
     project, name = own_project(manifest), PurePath(manifest.config or "")
     if project is None or leaves_folder(name) or (len(name.parts) > 1 and name.parts[0] not in CONFIG_FOLDERS):
         return None
-    in_store = any(os.path.isfile(project / folder / "format") for folder in name.parents)  # noqa: PTH113
+    in_store = any(_is_store(project / folder) for folder in name.parents)
     return project / name if not in_store and os.path.isfile(project / name) else None  # noqa: PTH113
 
 

@@ -10,7 +10,7 @@ from features.errors import NotStored
 from features.recipe import recipe_digest
 from features.store.artifact import Artifact
 from features.store.digest import artifact_key
-from features.store.layout import kind_of
+from features.store.layout import _is_store, kind_of
 from features.store.library import Library
 from features.store.provenance import input_digests
 from features.store.ranges import is_remote
@@ -44,7 +44,7 @@ class PublishedRecipe:
 
 def is_store(place: Path | str) -> bool:
     """Return whether a path is a store. Any URL is assumed to be one."""
-    return is_remote(place) or (Path(place) / "format").is_file()
+    return is_remote(place) or _is_store(Path(place))
 
 
 def published_recipes(library: Library) -> Iterator[PublishedRecipe]:

@@ -11,14 +11,14 @@ from features.config.schema import Config
 from features.extract.pretrained.weights import allow_missing_weights
 from features.pipeline.run import Run
 from features.pipeline.run_loader import open_run
-from features.store.layout import may_become_store
+from features.store.layout import _is_store, may_become_store
 from features.store.store import Store
 
 
 def inspect_run(config: Config, named: str = "") -> Run:
     """Open a run like `open_run`, with an empty temporary store if the config's first store does not exist yet."""
     first, *others = config.store
-    if first.exists() and ((first / "format").exists() or not may_become_store(first)):
+    if first.exists() and (_is_store(first) or not may_become_store(first)):
         opened = config
     else:
         opened = config.model_copy(update={"store": (scratch_store(), *others)})

@@ -144,11 +144,20 @@ def read_rejected_keys(store: Path) -> dict[str, set[str]]:
     return rejected
 
 
+def _is_store(folder: Path) -> bool:
+    """Return whether a folder has a `format` file, or artifacts: a purge by age deletes that file first."""
+    with suppress(OSError):
+        return (folder / "format").is_file() or any(iter_artifacts(folder))
+    return False
+
+
 def check_layout(store: Path) -> None:
     """Raise StoreError if the folder is not a store or has an unsupported layout."""
     try:
         content = (store / "format").read_bytes()
     except (FileNotFoundError, NotADirectoryError):
+        if _is_store(store):
+            return
         raise StoreError(f"no feature store at {store}; run a pipeline that writes one, or check the path") from None
     except OSError as error:
         raise StoreError(f"cannot read {store / 'format'} ({error.strerror}); check the store's permissions") from None
@@ -174,6 +183,6 @@ def parse_checksum_file(text: bytes) -> dict[str, set[str]]:
 
 
 def may_become_store(folder: Path) -> bool:
-    """Return whether a folder is empty or contains only a partially created store."""
-    store_names = {*FOLDERS, "format"}
+    """Return whether a folder is empty or contains only a partially created or purged store."""
+    store_names = {*FOLDERS, SEGMENTS_FOLDER, "format"}
     return all(path.name in store_names or path.name.startswith(".format.") for path in folder.iterdir())

@@ -15,6 +15,7 @@ from features.cli.shared.arguments import DEFAULT_CONFIG
 from features.config._own_configs import own_config, own_project
 from features.config.schema import Config
 from features.errors import ConfigError, FeaturesError
+from features.store.layout import _is_store
 from features.store.library import Library
 from features.store.manifest import Manifest
 from features.store.naming import FOLDER_DATASET, ambiguity_error
@@ -118,7 +119,7 @@ def _latest_run(args: argparse.Namespace, name: str = "") -> Manifest | None:
 
 
 def _has_store(args: argparse.Namespace) -> bool:
-    return any((store / "format").exists() for store in stores.store_paths(args))
+    return any(_is_store(store) for store in stores.store_paths(args))
 
 
 def _open_run(args: argparse.Namespace, run: Manifest) -> Library:

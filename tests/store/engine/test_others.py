@@ -98,9 +98,10 @@ def test_nearest_artifact_may_be_in_another_store(store: Store) -> None:
 
 @pytest.mark.parametrize("content", [None, "something else"])
 def test_a_second_store_that_is_missing_or_damaged_is_one_line(store: Store, lab: Store, content: str | None) -> None:
-    (lab.path / "format").unlink()
     if content:
         (lab.path / "format").write_text(content)
+    else:
+        lab.path.rename(lab.path.with_name("moved"))
     with pytest.raises(StoreError, match=r"store at .*lab") as caught:
         Store(store.path, others=[lab.path])
     assert "\n" not in str(caught.value)

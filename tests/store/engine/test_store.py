@@ -350,3 +350,12 @@ def test_unreadable_manifest_is_reported(store: Store, caplog: pytest.LogCapture
     assert store.roots() == []
     assert "far.json cannot be read (No such file or directory)" in caplog.text
     assert len(find_damaged_records(store.path)) == 1
+
+
+def test_a_store_opens_after_a_purge_of_its_format_file_and_a_writer_restores_that(store: Store) -> None:
+    put(store, key_of(1))
+    (store.path / "others").mkdir()
+    content = (store.path / "format").read_bytes()
+    (store.path / "format").unlink()
+    assert Store(store.path).has("flow", key_of(1)) and not (store.path / "format").exists()
+    assert Store(store.path, create=True).has("flow", key_of(1)) and (store.path / "format").read_bytes() == content
