@@ -43,6 +43,11 @@ class Shuffled(Sampler[int]):
     # For samplers that were pickled by releases without these attributes.
     rank, world_size = 0, 1
     _whole_length = False
+    # Whether training has begun: an iteration has ended, or `set_epoch` was called. Before that, an iteration may only
+    # be a look at a batch, so `_start` has the epoch and the position to return to.
+    _is_training = False
+    _start: tuple[int, int] | None = None
+    _is_rewound = False
 
     def __init__(self, count: int, seed: int = 0, *, rank: int = 0, world_size: int = 1) -> None:
         count, seed, rank, world_size = map(operator.index, (count, seed, rank, world_size))
@@ -59,13 +64,26 @@ class Shuffled(Sampler[int]):
     def __iter__(self) -> Iterator[int]:
         self.epoch += self._begun
         self._begun = False
+        self._is_rewound = False
         order = self.order(np.random.default_rng([self.seed, self.epoch]))
         return self._consume((order if self.world_size == 1 else self._own_part(order))[self._first :].tolist())
 
     def _consume(self, items: list[int]) -> Iterator[int]:
         """Yield an epoch. It begins with its first item, because a loader may create an iterator and drop it."""
-        self._begun, self._first = True, 0
-        yield from items
+        epoch = self.epoch
+        self._start = self._start or (epoch, self._first)
+        self._move_to(epoch, begun=True)
+        for item in items:
+            yield item
+            if self._is_rewound:  # it was not abandoned: Lightning's workers prefetch before `set_epoch`
+                self._move_to(epoch, begun=True)
+        self._is_training = True
+
+    def _move_to(self, epoch: int, first: int = 0, begun: bool = False) -> None:
+        self.epoch = epoch
+        self._first = first
+        self._begun = begun
+        self._is_rewound = False
 
     def _own_part(self, order: np.ndarray, run: int = 1) -> np.ndarray:
         """Deal an epoch to the processes in runs of `run` items, and return this process's part."""
@@ -81,13 +99,18 @@ class Shuffled(Sampler[int]):
     def set_epoch(self, epoch: int) -> None:
         """Skip ahead to the start of an epoch. Training frameworks call this; a plain loop need not.
 
+        The first call also undoes any unfinished iterations before it, such as `next(iter(loader))`.
+
         Args:
-            epoch: Counted from 0. Unless it is later than the current one, nothing changes: Accelerate counts from 0
-                again after a restart, which must not undo a resume.
+            epoch: Counted from 0. Unless it is later than the current one, nothing is skipped: Accelerate counts from
+                0 again after a restart, which must not undo a resume.
         """
+        if self._start and not self._is_training:
+            self._move_to(*self._start)
+            self._is_rewound = True
+        self._is_training = True
         if epoch > self.epoch:
-            self.epoch = operator.index(epoch)
-            self._begun, self._first = False, 0
+            self._move_to(operator.index(epoch))
 
     def state(self, seen: int) -> dict[str, int]:
         """Return the state that `load_state_dict` or `restore` needs to resume this epoch.
@@ -135,8 +158,11 @@ class Shuffled(Sampler[int]):
             raise StoreError("the interrupted training used a different sampler; resume with the same one")
         if state["count"] != self.count:
             raise StoreError(f"the interrupted training had {state['count']} items, this one has {self.count}")
-        self.seed, self.epoch, self._first = (operator.index(state[name]) for name in ("seed", "epoch", "seen"))
-        self._begun, self._whole_length = False, False
+        self.seed = operator.index(state["seed"])
+        self._move_to(operator.index(state["epoch"]), operator.index(state["seen"]))
+        self._whole_length = False
+        self._is_training = False
+        self._start = None
 
 
 class Streamed(Shuffled):

@@ -72,6 +72,7 @@ class Predictor:
                 part.load_state_dict(saved[name])
 
         for epoch in range(sampler.epoch, self.epochs):
+            sampler.set_epoch(epoch)
             loss = self.train_epoch(loader, optimiser, schedule)
             log(epoch=epoch + 1, loss=loss, done=(epoch + 1) / self.epochs)
             saved = {name: part.state_dict() for name, part in parts.items()}

@@ -88,3 +88,28 @@ def test_real_framework(package, processes, tmp_path):
     result = subprocess.run(command, cwd=PROJECT, env=environment, capture_output=True, text=True, timeout=900)
     assert result.returncode == 0, result.stderr[-5000:]
     assert result.stdout.count("all resumed runs agree") == processes
+
+
+@each_sampler
+@pytest.mark.parametrize("looks", [1, 2])
+@pytest.mark.parametrize("resumes", [False, True])
+def test_a_look_at_a_batch_costs_no_items(make, looks, resumes):
+    def epochs(looks):
+        sampler = make(rank=0, world_size=2)
+        if resumes:
+            sampler.load_state_dict(sampler.state(BATCH) | {"epoch": 1})
+        for _ in range(looks):
+            next(iter(sampler))
+        for epoch in range(int(resumes), 3):
+            sampler.set_epoch(epoch)
+            yield list(sampler), sampler.state(0)
+
+    assert list(epochs(looks)) == list(epochs(0))
+
+
+@each_sampler
+def test_set_epoch_does_not_repeat_a_finished_epoch(make):
+    sampler = make()
+    first = list(sampler)
+    sampler.set_epoch(0)
+    assert list(sampler) != first
