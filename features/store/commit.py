@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from features.errors import NoSpace, StoreError
+from features.utils._interrupts import raise_if_interrupted
 from features.utils.atomic import find_abandoned, inherit_permissions, make_folder, temporary_name
 
 DAY = 86_400.0
@@ -141,6 +142,7 @@ def new_file(disk: Disk, final: Path) -> Iterator[DiskFile]:
     """
     with _open_temporary_file(disk, final) as (file, temporary):
         yield file
+        raise_if_interrupted()  # a plug-in may have caught the signal, and returned half a result
         file.finish()
         _publish(disk, temporary, final)
 

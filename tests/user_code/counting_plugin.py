@@ -3,6 +3,8 @@
 import itertools
 import logging
 import os
+import signal
+from contextlib import suppress
 from typing import ClassVar
 
 import numpy as np
@@ -28,7 +30,10 @@ class Counting(Model):
     def train(self, videos, out, resume, progress):
         if self.recipe.failure == "exit":
             os._exit(0)
-        if self.recipe.failure:
+        if self.recipe.failure == "signal":
+            with suppress(KeyboardInterrupt):
+                signal.raise_signal(signal.SIGTERM)
+        elif self.recipe.failure:
             error = Damaged("cut short") if self.recipe.failure == "damage" else RuntimeError("CUDA out of memory")
             error.key = "abc"
             raise error

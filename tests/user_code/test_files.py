@@ -170,3 +170,13 @@ def test_trained_models_from_files_of_one_name_score_with_their_own(lab):
     new = {"dataset": {"name": "folder", "as": "new"}, "root": "videos/train", "features": {}, "models": []}
     plan, errors = run(lab, learned="idea.yaml", **new)
     assert not errors and [stage.recipe.file.parent.name for stage in plan.stages.models] == ["a", "b"]
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(("cache", "warns"), [("cache", False), ("other", True), (".", True)])
+def test_a_librarys_cache_gets_no_warning(lab, monkeypatch, caplog, cache, warns):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(lab.folder / cache))
+    Path("cache").mkdir()
+    Path("cache/fonts.json").write_text("7")
+    assert value("", "int(open('cache/fonts.json').read())") == 7
+    assert ("does not cover" in caplog.text) == warns

@@ -28,6 +28,7 @@ from features.models._progress import listening
 from features.models.scores import ConcatScoresWriter
 from features.store.arrays import ArraySpec
 from features.store.store import software_versions
+from features.utils._interrupts import remembering_interrupts, unless_interrupted
 from features.utils.system import reports_out_of_memory
 
 
@@ -103,9 +104,10 @@ def main(descriptor: int) -> None:
     atexit.register(flush_open_files)
     channel = Channel(connection := Connection(descriptor))
     try:
-        request = _receive(connection)
-        threading.Thread(target=_end_with_job, args=[connection], daemon=True).start()
-        _serve(request, channel)
+        with remembering_interrupts(), unless_interrupted():
+            request = _receive(connection)
+            threading.Thread(target=_end_with_job, args=[connection], daemon=True).start()
+            _serve(request, channel)
     except (Exception, KeyboardInterrupt) as error:
         channel.send("error", *_describe_error(error))
     else:
