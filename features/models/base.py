@@ -248,6 +248,11 @@ class ModelRecipe(Recipe):
         return self
 
     @property
+    def _computes_in_subprocess(self) -> bool:
+        """Whether other processes use the GPU, so that the job's own must leave it free."""
+        return False
+
+    @property
     def _held_out_folds(self) -> int:
         """The number of cross-validation folds, each scored by a model that did not see it; 0 without any."""
         return 0
@@ -451,6 +456,8 @@ class Model(ABC, Generic[ModelRecipeT]):
     """
 
     cache: ScoreCache | None = None
+    # For `score`: the folder that `train` had as `resume`. None outside the pipeline.
+    _training_folder: Path | None = None
 
     def __init__(self, recipe: ModelRecipeT, machine: Machine) -> None:
         self.recipe, self.device = recipe, machine.device

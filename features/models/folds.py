@@ -18,6 +18,7 @@ from features._user_code.references import is_reference
 from features.errors import ConfigError, DatasetError
 from features.extract.feature import Machine
 from features.extract.parameters import validate_options
+from features.extract.runtime._own_code import plugins_on
 from features.models._isolation.parent import NotPortable, Work, run_isolated
 from features.models._progress import training_part
 from features.models.base import Features, Model, ModelRecipe, ProgressCallback, Supervision, Workload, _ScoreContext
@@ -66,6 +67,10 @@ class FoldsRecipe(ModelRecipe):
     @property
     def _held_out_folds(self) -> int:
         return self.folds if isinstance(self.folds, int) else 0
+
+    @property
+    def _computes_in_subprocess(self) -> bool:
+        return _needs_isolation(self.model, self.folds)
 
     def _for_training(self) -> ModelRecipe:
         return type(self)(model=self.model._for_training(), folds=self.folds, isolated=self.isolated)
@@ -190,23 +195,26 @@ class CrossValidation(Model[FoldsRecipe]):
         joined = ConcatScoresWriter(out)
         for number, fold_statistics in enumerate(statistics["facts"]):
             held_out = [video for video in videos if fold_of.get(video.source, 0) == number]
-            work = partial(_score_fold, _FoldArtifact(model, _fold_prefix(number), fold_statistics), held_out)
+            folder = self._training_folder and self._training_folder / f"fold-{number}"
+            work = partial(_score_fold, _FoldArtifact(model, _fold_prefix(number), fold_statistics), folder, held_out)
             if number == 0 and len(held_out) == len(videos):  # as for a live stream. No other fold gets this process
-                work(self.model, joined, progress)
+                with plugins_on(self.device, self.recipe):
+                    work(self.model, joined, progress)
             elif held_out:
                 self._run_fold(work, joined, progress)
         joined.close()
 
     def _run_fold(self, work: Work, out: Any, progress: ProgressCallback) -> None:
         recipe = self.recipe.model
-        if not _needs_isolation(recipe, self.recipe.folds):
+        if not self.recipe._computes_in_subprocess:
             return work(self.model, out, progress)
         try:
             return run_isolated(recipe, self._machine, work, out, progress)
         except NotPortable as error:
             message = "%s: the folds share one process (%s), so the model must keep no state outside its instance"
             _LOGGER.warning(message, recipe.backend, error)
-        return work(recipe.load(self._machine), out, progress)
+        with plugins_on(self.device, recipe):
+            return work(recipe.load(self._machine), out, progress)
 
 
 def _needs_isolation(model: ModelRecipe, folds: int | str) -> bool:
@@ -222,8 +230,14 @@ def _train_fold(
 
 
 def _score_fold(
-    trained: Any, videos: Sequence[Features], model: Model[Any], out: Any, progress: ProgressCallback
+    trained: Any,
+    folder: Path | None,
+    videos: Sequence[Features],
+    model: Model[Any],
+    out: Any,
+    progress: ProgressCallback,
 ) -> None:
+    model._training_folder = folder
     model.score(trained, videos, out, progress)
 
 

@@ -189,3 +189,31 @@ def test_a_jobs_second_gpu_is_cuda_0_and_the_other_stays_visible(environment, tm
         receipts, _ = run_project(tmp_path, environment, cores=1, features={"clips": clips}, models=[], report="table")
     assert {(each.device, each.gpu) for each in receipts if each.rule == "clips"} == {("cuda:1", "1")}
     assert features.open(tmp_path / "store").read("videos", "test/läufer", "clips").meta["device"] == "cuda:1"
+
+
+FOLDED = """
+import torch
+
+class Net:
+    reads = ("frames",)
+    supervision = "videos"
+
+    def fit(self, videos, device):
+        return {"two": torch.ones(1, device=device) * 2}
+
+    def score(self, state, video, device):
+        return torch.ones(video.frames, device=device) * float(state["two"][0])
+"""
+
+
+@pytest.mark.parametrize(("is_busy", "device"), [(False, "cuda:0"), (True, "cpu")])
+def test_own_folds_train_and_score_on_an_exclusive_gpu_or_fall_back(environment, tmp_path, is_busy, device):
+    (tmp_path / "idea.py").write_text(FOLDED)
+    (tmp_path / "videos/labels").mkdir(parents=True)
+    (tmp_path / "videos/labels/all.csv").write_text("Video,Start frame,End frame\nläufer,2,5\nfußgänger,2,5\n", "utf-8")
+    exclusive = environment | {"MOCK_CUDA_EXCLUSIVE": str(tmp_path / "card"), "CUDA_VISIBLE_DEVICES": "0"}
+    with (tmp_path / "card").open("w") as card:
+        fcntl.flock(card, fcntl.LOCK_EX if is_busy else fcntl.LOCK_UN)
+        models = [{"name": "idea.py:Net", "folds": 2}]
+        receipts, _ = run_project(tmp_path, exclusive, cores=1, models=models, report="table")
+    assert [each.device for each in receipts if each.rule in ("train", "score")] == [device] * 2

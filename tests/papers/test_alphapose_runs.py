@@ -8,6 +8,7 @@ import pytest
 
 from features.extract.feature import Machine
 from features.extract.poses.alphapose import CFG, CHECKPOINT, PROGRAM
+from features.extract.runtime import devices
 from features.pipeline import launcher
 from features.pipeline.job import Job
 from features.pipeline.planner import make_plan
@@ -55,3 +56,13 @@ def test_a_gpu_job_takes_one_video_at_a_time(configured, monkeypatch):
     monkeypatch.setattr(extract_video, "configure_machine", lambda *_, **__: Machine("cuda:0"))
     job = ExtractionJob(Job(plan, "poses", plan.batches["poses"][0].id, 8), "poses")
     assert len(job.run.videos) > 1 and (job.receipt.device, job.workers.at_once) == ("cuda:0", 1)
+
+
+def test_the_job_leaves_the_gpu_to_alphapose(configured, monkeypatch):
+    poses = {"backend": "alphapose", "python": sys.executable}
+    plan = make_plan(configured("stgnf-alphapose", "avenue", features={"poses": poses}, models=[]), 1, "a.yaml")
+    tested = []
+    monkeypatch.setattr(devices, "_select_device", lambda device: "cuda:0")
+    monkeypatch.setattr(devices, "_test_device", pytest.fail)
+    monkeypatch.setattr(devices, "_test_in_subprocess", tested.append)
+    assert [extract_video.Extraction(plan.config, plan.stages, "poses", 1).machine.device] == tested == ["cuda:0"]

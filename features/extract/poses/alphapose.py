@@ -104,6 +104,10 @@ class AlphaPoseRecipe(PoseBackendRecipe):
         """Whether people are tracked, and so have IDs."""
         return self.track
 
+    @property
+    def _computes_in_subprocess(self) -> bool:
+        return True
+
 
 class AlphaPose(PoseBackend):
     """Estimates poses with an AlphaPose checkout, with track IDs if tracking is enabled."""

@@ -14,7 +14,7 @@ from features.errors import ConfigError
 from features.extract.feature import Machine
 from features.extract.runtime._fallbacks import record_fallback
 from features.extract.runtime._precision import INFERENCE_LOCK, ieee_float32, warn_of_emulated_bfloat16
-from features.extract.runtime.gpu_check import DRIVER_FILES, _test_device, cuda_problem
+from features.extract.runtime.gpu_check import DRIVER_FILES, _test_device, _test_in_subprocess, cuda_problem
 from features.extract.runtime.gpus import acquire_gpu
 
 # Frames per forward pass. A GPU needs large batches to stay busy; on a CPU, more than a few overflow the caches.
@@ -25,18 +25,21 @@ LOGGER = logging.getLogger(__name__)
 Precision = Literal["float32", "tf32", "float16", "bfloat16"]
 
 
-def configure_machine(device: str, threads: int) -> Machine:
+def configure_machine(device: str, threads: int, *, for_subprocess: bool = False) -> Machine:
     """Select the device for a config's `device` (auto, cpu, cuda, cuda:N) and set the number of `threads`.
 
     `auto` uses a GPU if there is one, else the CPU. With several GPUs, `auto` and `cuda` pick one that no other job on
     this host uses. The GPU must pass a test computation.
+
+    With `for_subprocess`, this process does not open the card: in exclusive-process mode, no other could then use it.
 
     Raises ConfigError if the device does not exist, or if an explicitly requested GPU fails the test.
     """
     chosen = _select_device(device)
     set_num_threads(threads)
     machine = Machine(chosen, BATCH_SIZES[chosen.partition(":")[0]], required=device != "auto")
-    if chosen != "cpu" and (failure := _test_device(chosen)):
+    test = _test_in_subprocess if for_subprocess else _test_device
+    if chosen != "cpu" and (failure := test(chosen)):
         fall_back_to_cpu(machine, *failure)
         return Machine("cpu", BATCH_SIZES["cpu"], required=False)
     return machine

@@ -1,15 +1,25 @@
 """GPU health checks. torch may list a card although the card or its driver is too old for the build."""
 
+import json
 import re
+import subprocess
+import sys
 import warnings
 from pathlib import Path
 
+from features._user_code.import_path import inherited_path
 from features.errors import ConfigError
 from features.utils.system import reports_out_of_memory
 
 # One of these exists if the system has a usable GPU: NVIDIA's driver on Linux, and its bridge in WSL.
 DRIVER_FILES = ("/dev/nvidiactl", "/dev/dxg")
 INSTALL_CUDA12_HINT = "install the CUDA 12 build: make setup TORCH=cuda12"
+_TEST_CODE = """\
+import json, sys
+sys.path[:] = json.loads(sys.argv[1])
+from features.extract.runtime.gpu_check import _test_device
+print("\\nfailure:", json.dumps(_test_device(sys.argv[2])))
+"""
 
 
 def cuda_problem(drivers: tuple[str, ...] = DRIVER_FILES) -> str:
@@ -60,6 +70,17 @@ def _test_device(device: str) -> tuple[str, str] | None:
     if results != [8.0, 16.0]:
         return f"a test computation returned {results}, expected [8, 16]", "check the card"
     return None
+
+
+def _test_in_subprocess(device: str) -> tuple[str, str] | None:
+    """Like `_test_device`, but leave the card free. A process keeps a card that it has computed on until it exits."""
+    command = [sys.executable, "-P", "-c", _TEST_CODE, json.dumps(inherited_path()), device]
+    done = subprocess.run(command, capture_output=True, errors="replace", check=False)
+    if not (reported := re.search("^failure: (.*)", done.stdout, re.MULTILINE)):
+        reason = done.stderr.strip().rpartition("\n")[2] or f"status {done.returncode}"
+        return f"a test computation crashed ({reason})", "run features doctor on this machine"
+    failure = json.loads(reported[1])
+    return (failure[0], failure[1]) if failure else None
 
 
 def check_device(device: str) -> None:

@@ -82,7 +82,10 @@ class Extraction:
         self.threads = threads
         self.decoding = threads
         device = config.device if self.recipe.uses_gpu else "cpu"
-        self.machine = configure_machine(device, threads)
+        if self.recipe._computes_in_subprocess:
+            self.machine = configure_machine(device, threads, for_subprocess=True)
+        else:
+            self.machine = configure_machine(device, threads)
         # The user's code may change the working folder while a thread reads ahead.
         self._work_folder = config.work.absolute()
         self.reader = config.reader

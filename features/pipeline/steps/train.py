@@ -109,6 +109,7 @@ def score_model(job: Job) -> Receipt:
     selection = run.scored(stage)
     _require_any(selection, stage.recipe.scores_on)
     model_key = run.model_key(stage)
+    checkpoints = _checkpoints(job, model_key)
     parts = PartStore(run.store)
     reused_parts = False
 
@@ -119,6 +120,7 @@ def score_model(job: Job) -> Receipt:
                 model.members = {name: _open_scores(run, label, stack).frames for name, label in stage.members.items()}
             cache = StoredScoreCache(run, stage, trained, parts)
             model.cache = cache
+            model._training_folder = checkpoints.folder.absolute()
             model.score(trained, videos, out, LOGGER.info)
         if count := out.statistics(SCORES).non_finite:
             raise UserCodeError(f"{count} of {sum(video.frames for video in videos)} scores are not finite")
@@ -129,7 +131,7 @@ def score_model(job: Job) -> Receipt:
     other_inputs |= _metadata_inputs(run, stage, selection)
     other_inputs |= run.member_inputs(stage)
     output = StepOutput("scores", run.scores_key(stage), stage.scores, videos=selection, more=other_inputs)
-    with nullcontext() if stage.learned else _checkpoints(job, model_key).until_scored():
+    with nullcontext() if stage.learned else checkpoints.until_scored():
         receipt = _compute_output(job, run, stage, output, score)
     receipt.repaired += parts.repaired
     if reused_parts:
@@ -191,11 +193,12 @@ def _compute_output(job: Job, run: Run, stage: ModelStage, output: StepOutput, w
             receipt.reused.append(stage.label)
             return receipt
         device = job.config.device if stage.recipe.uses_gpu else "cpu"
-        machine = configure_machine(device, job.threads)
+        in_subprocess = stage.recipe._computes_in_subprocess
+        machine = configure_machine(device, job.threads, for_subprocess=in_subprocess)
         videos = _open_videos(run, stage, output)
         with (
             _create_artifact(run, stage, output, machine) as out,
-            plugins_on(machine.device, stage.recipe),
+            nullcontext() if in_subprocess else plugins_on(machine.device, stage.recipe),
             _logging_gpu_utilisation(machine.device),
         ):
             model = stage.recipe.load(machine)
