@@ -48,6 +48,11 @@ class Checkpoints:
         return self.job_folder / "kept"
 
     @property
+    def redundant(self) -> Path:
+        """The file that marks checkpoints as useless once the model is stored: it is whole, and passed its check."""
+        return self.job_folder / "redundant"
+
+    @property
     def history(self) -> Path:
         """The file with the logged values."""
         return self.job_folder / "history.jsonl"
@@ -86,16 +91,31 @@ class Checkpoints:
         """Return these checkpoints and those of each fold in them."""
         return [self, *(Checkpoints(fold) for fold in self.folder.glob("fold-*") if not fold.suffix)]
 
+    def keep(self) -> None:
+        """Leave it to the user to delete them."""
+        if not self.kept.exists():
+            make_folder(self.job_folder)
+            self.kept.touch()
+
+    def is_complete(self) -> bool:
+        """Return whether they are those of a `fit` that has ended."""
+        return self.folder.is_dir() and (self.provenance.exists() or self.kept.exists())
+
     def delete(self) -> None:
-        """Delete both folders, unless they are `kept`."""
-        for folder in () if self.kept.exists() else (self.folder, self.job_folder):
+        """Delete both folders, unless they or those of a fold are `kept`."""
+        if any(each.kept.exists() for each in self.with_folds()):
+            return
+        for folder in (self.folder, self.job_folder):
             shutil.rmtree(folder, ignore_errors=True)
 
     def end_training(self) -> None:
-        """Delete what the stored model repeats. The files of `fit` stay until the model has scored."""
-        for each in self.with_folds():
+        """Delete what the stored model repeats. Unless they are `redundant`, the files of `fit` stay for `score`."""
+        trainings = self.with_folds()
+        for each in trainings:
             each.finished.unlink(missing_ok=True)
-        if not any(names for folder, _, names in os.walk(self.folder) if not folder.endswith(".job")):
+        has_files = any(names for folder, _, names in os.walk(self.folder) if not folder.endswith(".job"))
+        is_redundant = self.redundant.exists() or all(each.redundant.exists() for each in trainings[1:] or trainings)
+        if is_redundant or not has_files:
             self.delete()
 
     @contextmanager
@@ -106,9 +126,10 @@ class Checkpoints:
         except NotRestored as error:
             if not self.has_work():
                 raise
-            make_folder(self.job_folder)
-            self.kept.touch()
-            raise NotRestored(f"{error}; the checkpoints stay in {os.path.relpath(self.folder)}") from error.__cause__
+            self.keep()
+            advice = "to load this training's files in score, give it the parameter 'checkpoints'"
+            shown = os.path.relpath(self.folder)
+            raise NotRestored(f"{error}; {advice}; the checkpoints stay in {shown}") from error.__cause__
         self.delete()
 
     def _last_saved(self) -> float:

@@ -4,7 +4,7 @@ import copy
 import inspect
 import json
 import logging
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence, Set
 from contextlib import nullcontext, suppress
 from dataclasses import replace
 from functools import partial
@@ -38,6 +38,13 @@ from features.models._user_model.fit_state import RETURNED, TENSORS, FitOutcome,
 from features.models._user_model.lost_networks import save_networks
 from features.models._user_model.object_scores import probe_video
 from features.models._user_model.recipe import UserClassRecipe, as_names
+from features.models._user_model.score_checkpoints import (
+    BORROWED,
+    checkpoints_parameter,
+    find_trainings,
+    reject_other_trainings,
+    trainings_read,
+)
 from features.models._user_model.scores import UserScores, UserScoresWriter, read_result, scored_values
 from features.models.bags import sort_by_digest
 from features.models.base import Features, Model, ProgressCallback
@@ -53,6 +60,7 @@ class UserClassModel(Model[UserClassRecipe]):
     def __init__(self, recipe: UserClassRecipe, machine: Machine) -> None:
         super().__init__(recipe, machine)
         self._cannot_score: UserCodeError | None = None
+        self._has_warned = False
         try:
             self._code = UserCode(recipe, machine.device, {})
         except UserCodeError as error:  # an edit of `score` leaves the key of a waiting training as it is
@@ -67,6 +75,7 @@ class UserClassModel(Model[UserClassRecipe]):
         if not self.recipe.has_fit:
             return FitOutcome({}, FitEffects(), {RETURNED: "none"}).write(out)
         checkpoints = Checkpoints(resume.absolute())
+        self._training_folder = checkpoints.folder
         files, finished = checkpoints.prepare(self._code), checkpoints.finished
         if outcome := FitOutcome.load(finished):
             progress("an earlier attempt has finished fit; storing its result")
@@ -119,7 +128,12 @@ class UserClassModel(Model[UserClassRecipe]):
         fresh = new_instance(fitted, self._create, warn=True)
         effects = find_effects(fitted, fresh, rest, self._code.training_code().unused)
         effects.warn_if_large(self._code.where)
+        if not effects.is_complete:  # before the check, whose `score` may load other weights or replace a network
+            save_networks(fitted, rest, checkpoints.folder)
         facts = {
+            BORROWED: sorted(
+                find_trainings(self._code.watch.opened_paths()).keys() - find_trainings([checkpoints.folder])
+            ),
             RETURNED: returned,
             HISTORY: log.history,
             TENSORS: [name for name in arrays if is_tensor(result[name])],
@@ -129,8 +143,9 @@ class UserClassModel(Model[UserClassRecipe]):
 
         def run_check() -> FitCheck:
             check = self._check(fitted, fresh, rest, outcome, videos)
-            if not check.passed and not effects.is_complete:
-                save_networks(fitted, rest, checkpoints.folder)
+            is_whole = check.passed and check.restore == "all" and effects.is_complete
+            if is_whole and not trainings_read(fresh.code):
+                checkpoints.redundant.touch()
             return check
 
         return outcome, run_check
@@ -165,21 +180,43 @@ class UserClassModel(Model[UserClassRecipe]):
         instance = self._restore(model, outcome.effects, check)
         state, writer = outcome.state(instance), UserScoresWriter(out, self._code.where)
         outputs = {**check.files, **outcome.statistics.get(OUTPUTS, {})}
+        own = (
+            find_trainings([self._training_folder]).keys()
+            if self._training_folder
+            else {model.key, f"{model.key}/fold-0"}
+        )
+        allowed = {*own, *outcome.statistics.get(BORROWED, ()), *self._chosen_trainings(instance)}
         for number, video in enumerate(sort_by_digest(videos), start=1):
             try:
                 result = self._score(instance, state, self._guarded(video))
             except UserCodeError as error:
+                self._check_checkpoints(instance, own, allowed)
                 require_outputs(instance.code, outputs)  # the weights of another model may not even load
                 advice = _advice(error, outcome.statistics.get(TENSORS, []), check.recipe == self.recipe.digest)
                 failure = NotRestored if find_lost_value(error) else UserCodeError
                 raise failure(f"{error}{advice}") from error.__cause__
             writer.add(video, result)
             progress(f"video {number} of {len(videos)}: {video.frames} frames")
+        self._check_checkpoints(instance, own, allowed)
         read = require_outputs(instance.code, outputs)
         writer.close()
         out.note(
             **{OPENED_STORE: False, **instance.code.opened_files(besides=outputs)}, **({OUTPUTS: read} if read else {})
         )
+
+    def _chosen_trainings(self, instance: Instance) -> Collection[str]:
+        """Return the trainings whose checkpoints the constructor has read, or that an option names."""
+        options = [str(value) for name, value in self.recipe.options.items() if name != "files"]
+        weights = self.recipe.weights and self.recipe.weights.path
+        return find_trainings([*instance.code.watch.opened_paths(), *options, str(weights)])
+
+    def _check_checkpoints(self, instance: Instance, own: Set[str], allowed: Set[str]) -> None:
+        """Keep the model's `own` checkpoints if `score` has read them, and reject those that are not `allowed`."""
+        if not self.recipe.has_fit:
+            return
+        reject_other_trainings(instance.code, allowed)
+        if self._training_folder and self._training_folder.is_dir() and own & trainings_read(instance.code).keys():
+            Checkpoints(self._training_folder).keep()
 
     def _restore(self, model: Artifact, effects: FitEffects, check: FitCheck) -> Instance:
         """Return an instance as `fit` left it."""
@@ -210,9 +247,32 @@ class UserClassModel(Model[UserClassRecipe]):
 
     def _score(self, instance: Instance, state: Any, video: Features) -> UserScores:
         with instance.code.running():
-            stateless = _takes_only_video(instance.value.score, self.recipe.has_fit)
-            result = instance.code.call(instance.value.score, *([video] if stateless else [state, video]))
+            score = self._with_checkpoints(instance)
+            stateless = _takes_only_video(score, self.recipe.has_fit)
+            result = instance.code.call(score, *([video] if stateless else [state, video]))
         return read_result(result, video, self.recipe.reads, self._code.where)
+
+    def _with_checkpoints(self, instance: Instance) -> Callable[..., Any]:
+        """Return `score`, with the folder that `fit` had if it has a parameter for that. The folder then stays."""
+        score: Callable[..., Any] = instance.value.score
+        parameter = checkpoints_parameter(score)
+        if parameter is None or not self.recipe.has_fit:
+            return score
+        folder = self._training_folder
+        if folder and Checkpoints(folder).is_complete():
+            Checkpoints(folder).keep()
+            if folder not in instance.code.watch.ignored_folders:
+                instance.code.watch.ignored_folders.append(folder)
+            return partial(score, checkpoints=folder)
+        problem = (
+            "score takes 'checkpoints', but only runs in the training's work folder have them, until they are deleted"
+        )
+        if parameter.default is not None:
+            raise UserCodeError(f"{problem}; return the weights from fit, or raise 'version' ({self._code.where})")
+        if not self._has_warned:
+            self._has_warned = True
+            LOGGER.warning("%s: %s; it gets None", self._code.where, problem)
+        return score
 
     def _guarded(self, video: Features) -> Features:
         """Return the video with an `open` that explains a feature that is missing from `reads`."""
