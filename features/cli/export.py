@@ -149,20 +149,30 @@ def _export_dataset(args: argparse.Namespace, notes: list[str]) -> tuple[list[st
 
 def _export_videos(args: argparse.Namespace, notes: list[str]) -> tuple[list[str], list[str]]:
     """Export the selected videos. Return lines on what was written and on each skipped video."""
-    from features.cli._short_forms.latest_run import drop_outdated_scores, select_videos, skipped_folder_notes
-    from features.exchange.export.artifacts import export_artifacts
+    from features.cli._short_forms.latest_run import (
+        drop_outdated_scores,
+        select_videos,
+        skipped_folder_notes,
+        training_videos,
+        without_new_videos,
+    )
+    from features.exchange.export.artifacts import _export_artifacts
     from features.exchange.export.clips import export_clips
     from features.exchange.export.poses import export_poses
     from features.exchange.export.tables import TABLE_SUFFIXES
 
-    library, videos, config = select_videos(args)
-    if len({video for _, video in videos}) < len(videos):
+    library, selected, config = select_videos(args)
+    if len({video.id for video in selected}) < len(selected):
         raise ConfigError("two of these datasets have videos with the same name; export them to separate folders")
-    datasets = dict.fromkeys(dataset for dataset, _ in videos)
+    datasets = dict.fromkeys(video.dataset for video in selected)
     outdated = drop_outdated_scores(library, datasets) if args.what == "scores" else []
     notes += [*_opening_notes(args, datasets, library.roots), *outdated, *skipped_folder_notes(args, library)]
+
+    selected = without_new_videos(library, selected, args.what)
+    videos = [(video.dataset, video.id) for video in selected]
     if args.what not in ("clips", "poses") or args.format in TABLE_SUFFIXES:
-        return export_artifacts(library, videos, args.what, args.out, args.format or "csv", args.replace)
+        optional = training_videos(library, selected) if args.what == "scores" else set()
+        return _export_artifacts(library, videos, args.what, args.out, args.format or "csv", args.replace, optional)
     if args.what == "clips":
         return export_clips(library, videos, args.out, args.format or "rtfm", args.crop, args.replace, args.modality)
     return export_poses(library, videos, args.out, args.format or "tracked-person", config, args.replace)

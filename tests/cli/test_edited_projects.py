@@ -1,7 +1,12 @@
-"""After any edits, what a user takes from a project equals what a new store gives, also in folders used before."""
+"""After any edits, what a user takes from a project equals what a new store gives, also in folders used before.
 
+A config that is chosen by name gives what it gave right after its own run, whatever has run since.
+"""
+
+import json
 import re
 import shutil
+import tempfile
 from contextlib import chdir
 from pathlib import Path
 
@@ -14,6 +19,7 @@ from tests.support.commands import commands
 from tests.support.edited_project import CURATION, OTHER_EDITS, EditedProject
 from tests.support.in_process import in_this_process
 from tests.support.seeds import slow_seeds
+from tests.support.tried_project import VARIATIONS, TriedProject
 
 pytestmark = pytest.mark.integration
 
@@ -94,8 +100,81 @@ def test_edited_project_gives_the_results_of_a_new_store(seed, tmp_path, monkeyp
         on_disk = [f"{path.parent.name}/{path.stem}" for path in project.videos()]
         assert sorted(features.open("store").videos("v")) == on_disk, edits
         assert read_results(run) == results, edits
-        assert features.open("store").dataset("v", ["boxes"]).videos == results["metadata"], edits
+        store = features.open("store")
+        with_boxes = [video for video in results["metadata"] if store.key("v", video.id, "boxes")]
+        assert list(store.dataset("v", ["boxes"]).videos) == (with_boxes or list(results["metadata"])), edits
         assert_current(fill_folders(run, outputs), folders)
+
+
+FILE = ("--config-file", "config.yaml")
+FIXED_TRIALS = {
+    "trials": [("trial", "other_labels"), ("other_config", "other_split"), ("trial", "subset")],
+    "curation": [("add", "other_sampling"), ("remove", "further_model"), ("edit", "")],
+}
+
+
+def draw_trials(rng):
+    """Draw (action, variation) pairs. An edit of the videos is followed by the run of another config."""
+    actions = ("trial", "trial", "trial", "other_config", "other_config", "edit", "add", "remove", "relabel")
+    return [(rng.choice(actions), rng.choice(VARIATIONS)) for _ in range(4)]
+
+
+def take_step(project, action, variation):
+    """Return the options that choose the step's run."""
+    if action == "edit":
+        project.model_option()
+        project.run()
+        return FILE
+    if action == "trial":
+        return project.trial(getattr(project, variation)())
+    if action in CURATION:
+        getattr(project, action)()
+    return project.other_config(getattr(project, variation)())
+
+
+def read_by_name(run, options, store="store"):
+    """Return the videos, labels, exports and rows of the run that the options choose."""
+    is_trial = "--config" in options
+    results = {}
+    for words in ("clips --format plain", "clips v/test --format plain", "scores", "scores v/test"):
+        with tempfile.TemporaryDirectory() as out:
+            status = run("export", *words.split(), "--out", out, "--store", store, *options)[0]
+            results[words] = status, {path.name: path.read_bytes() for path in Path(out).iterdir()}
+    table = ("runs", "--store", store, *options, *(() if is_trial else ("--config", "none")))
+    results["latex"] = run(*table, "--latex")[:2]
+    status, rows, _ = run(*table, "--json")
+    results["rows"] = status, [row | {"time": 0} for row in json.loads(rows or "[]")]
+    status, listing, _ = run("ls", "v", "--store", store, *options)
+    results["ls"] = status, re.findall(r"(?:train|test)/\w+", listing)
+    if not is_trial:
+        results["metadata"] = 0, features.open(store, config=options[1]).dataset("v").videos
+    return results
+
+
+@pytest.mark.parametrize("seed", [*FIXED_TRIALS, *slow_seeds(4)])
+def test_config_chosen_by_name_gives_what_it_gave_after_its_run(seed, tmp_path, monkeypatch, capsys):
+    project, run = TriedProject(tmp_path / "tried", seed), commands(capsys)
+    monkeypatch.setattr(launcher, "run_workflow", in_this_process)
+    monkeypatch.chdir(project.folder)
+    project.run()
+    expected = {FILE: read_by_name(run, FILE)}
+    for step in FIXED_TRIALS.get(seed) or draw_trials(project.random):
+        options = take_step(project, *step)
+        expected[options] = read_by_name(run, options)
+        assert read_by_name(run, FILE) == expected[FILE], step
+        if "--config" in options:
+            key = options[-1].partition("=")[0]
+            assert all(row["overrides"].startswith(f"{key}=") for row in expected[options]["rows"][1])
+
+    shutil.copytree("store", "copied")
+    assert run("pull", "store", "v", "--store", "pulled")[0] == 0
+    for options, results in expected.items():
+        assert all(status == 0 and content for status, content in results.values())
+        # `pull` copies current manifests, and the trials of a work folder share one.
+        for store in ("store", "copied") if "--config" in options else ("store", "copied", "pulled"):
+            assert read_by_name(run, options, store) == results, (options, store)
+    for store in ("copied", "pulled"):
+        assert features.open(store).videos("v") == features.open("store").videos("v")
 
 
 def test_results_of_an_older_config_after_curation(tmp_path, monkeypatch, capsys):

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from functools import cache, partial
 from pathlib import Path
+from typing import NamedTuple
 
 from features.cli._short_forms.export_heading import has_result
 from features.cli._short_forms.next_commands import skipped_folder_commands
@@ -21,8 +22,16 @@ from features.store.manifest import Manifest
 from features.store.naming import FOLDER_DATASET, ambiguity_error
 
 
-def select_videos(args: argparse.Namespace) -> tuple[Library, list[tuple[str, str]], Callable[[], Config]]:
-    """Return the library, each (dataset, video) to export, and a function that loads their config."""
+class SelectedVideo(NamedTuple):
+    """A video to export. `is_named` if the user has asked for this very video, not for its folder or dataset."""
+
+    dataset: str
+    id: str
+    is_named: bool
+
+
+def select_videos(args: argparse.Namespace) -> tuple[Library, list[SelectedVideo], Callable[[], Config]]:
+    """Return the library, the videos to export, and a function that loads their config."""
     if args.videos:
         library, names = _open_named(args, args.videos)
         config = partial(_config_of_videos, args, names[0].partition("/")[0])
@@ -36,7 +45,28 @@ def select_videos(args: argparse.Namespace) -> tuple[Library, list[tuple[str, st
         )
     videos = [pair for name in names for pair in stores.select_videos(library, name)]
     _reject_moved_videos(library, videos)
-    return library, videos, cache(config)
+    selected = [SelectedVideo(dataset, video, f"{dataset}/{video}" in names) for dataset, video in videos]
+    return library, selected, cache(config)
+
+
+def without_new_videos(library: Library, videos: Sequence[SelectedVideo], what: str) -> list[SelectedVideo]:
+    """Leave out, with a warning, the videos that came after the exported runs, unless they are what was asked for."""
+    datasets = dict.fromkeys(video.dataset for video in videos if not video.is_named)
+    new = {dataset: library._videos_without(dataset, [what]) for dataset in datasets}
+    return [video for video in videos if video.is_named or video.id not in new[video.dataset]] or list(videos)
+
+
+def training_videos(library: Library, videos: Sequence[SelectedVideo]) -> set[tuple[str, str]]:
+    """Return the training and validation videos that the user has not named. A run need not score them."""
+    splits = {}
+    for dataset in {video.dataset for video in videos}:
+        listing = library._listings(dataset)[0]
+        splits[dataset] = {video: row.split for video, row in listing.rows.items()}
+    return {
+        (video.dataset, video.id)
+        for video in videos
+        if not video.is_named and splits[video.dataset].get(video.id, "test") != "test"
+    }
 
 
 def _reject_moved_videos(library: Library, videos: Sequence[tuple[str, str]]) -> None:
@@ -56,11 +86,14 @@ def drop_outdated_scores(library: Library, datasets: Iterable[str]) -> list[str]
         scored = [each for each in library._listings(dataset) if has_result(each.stored, "scores")]
         outdated = [each for each in scored if each.change]
         has_current = len(outdated) < len(scored)
-        effect = "some scores are left out" if has_current else "the scores may be outdated"
-        notes += [f"{effect}: {each.outdated_message(each.change)}" for each in outdated]
         if has_current:
-            dropped = [each.stored for each in outdated]
-            library._take_results_from([root for root in library.roots if root not in dropped])
+            notes += [f"some scores are left out: {each.outdated_message(each.change)}" for each in outdated]
+        else:  # omitted videos have a warning of their own
+            changed = (each for each in outdated if not each.omission)
+            notes += [f"the scores may be outdated: {each.outdated_message(each.change)}" for each in changed]
+        if scored:  # a config without models may have other frames
+            kept = [each.stored for each in scored if not (has_current and each.change)]
+            library._take_results_from([root for root in library.roots if dataset not in root.datasets or root in kept])
     return notes
 
 

@@ -1,6 +1,6 @@
 """Export of any artifact, and of model scores, as files for pandas, MATLAB and other tools."""
 
-from collections.abc import Sequence
+from collections.abc import Container, Sequence
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -58,10 +58,23 @@ def export_artifacts(
 
     Raises ConfigError if an existing file would be overwritten without `replace`.
     """
+    return _export_artifacts(library, videos, kind, out, format_name, replace, optional=())
+
+
+def _export_artifacts(
+    library: Library,
+    videos: Sequence[tuple[str, str]],
+    kind: str,
+    out: Path,
+    format_name: str,
+    replace: bool,
+    optional: Container[tuple[str, str]],
+) -> tuple[list[str], list[str]]:
+    """Implement `export_artifacts`. The `optional` videos count as missing only if nothing is written."""
     require_format(format_name)
     names = file_names([video for _, video in videos], together=True)
     written: list[str] = []
-    missing: list[str] = []
+    errors: dict[tuple[str, str], str] = {}
     with staged_export(out, replace) as folder:
         for dataset, video in videos:
             with ExitStack() as stack:
@@ -71,12 +84,13 @@ def export_artifacts(
                     else:
                         exported = read_contents(library, stack.enter_context(library.read(dataset, video, kind)))
                 except NotStored as error:
-                    missing.append(f"  {error}")
+                    errors[dataset, video] = f"  {error}"
                     continue
                 files = _write_contents(exported, folder / names[video], kind, format_name)
             if exported.arrays and not replace:  # arrays are slow to write, so report conflicts early
                 check_no_overwrite(folder, out, [*files])
             written += [f"{out / path.name}: {summary}" for path, summary in files.items()]
+    missing = [line for video, line in errors.items() if not written or video not in optional]
     return [*written, *renaming_notes(names)], missing
 
 
