@@ -101,6 +101,8 @@ class FolderFrameLabels:
                 self.files.notes.append(f"the labels of {video} in an npz file are ignored, because it has others")
 
         by_video = self._with_inherited(by_id, listed)
+        if not by_video and (self.files.named_table or any(map(self._is_table, self._tables))):
+            return {}
         return by_video | self._other_files(folder, listed.keys() - by_video.keys())
 
     def _collect_sources(self, folder: Path, listed: Mapping[str, Path]) -> dict[str, Path | FrameLabels]:
