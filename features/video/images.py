@@ -74,6 +74,18 @@ def read_image_header(path: Path) -> ImageHeader:
         return _header(image)
 
 
+def _has_several_pages(path: Path) -> bool:
+    """Return whether a file is a TIFF with more than one page. False if it is unreadable, which indexing reports."""
+    if path.suffix.lower() not in (".tif", ".tiff"):
+        return False
+    try:
+        with _open_image(path) as image:
+            image.seek(1)
+    except (ValueError, OSError):
+        return False
+    return True
+
+
 @contextmanager
 def _open_image(path: Path) -> Iterator["Image.Image"]:
     from PIL import Image  # imported lazily: most processes never read an image
