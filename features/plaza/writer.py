@@ -84,7 +84,7 @@ def _write_share(clips: Sequence[PlazaClip], folder: Path, parent: int) -> None:
 
 def write_video(path: Path, images: Iterable[np.ndarray], view: Camera | CropWindow) -> None:
     """Encode uint8 (h, w, 3) RGB images of the view's size as H.264. Equal images give equal bytes."""
-    with av.open(str(path), "w", options={"fflags": "+bitexact"}) as container:
+    with av.open(str(path.absolute()), "w", options={"fflags": "+bitexact"}) as container:
         stream = container.add_stream("libx264", rate=FPS, options=X264_OPTIONS)
         stream.width, stream.height, stream.pix_fmt = view.width, view.height, "yuv420p"
         stream.codec_context.thread_count = 1

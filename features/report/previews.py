@@ -91,11 +91,11 @@ def _encode_joined(clips: Sequence[Path], starts: Sequence[float], path: Path, s
     import av
 
     height, width = size
-    with av.open(str(clips[0])) as first:
+    with av.open(str(clips[0].absolute())) as first:
         rate = float(first.streams.video[0].average_rate or 1)
     with _encoder(path, height, width, rate) as encode:
         for clip, start in zip(clips, starts, strict=False):
-            with av.open(str(clip)) as file:
+            with av.open(str(clip.absolute())) as file:
                 for frame in file.decode(video=0):
                     encode(start + (frame.time or 0.0), frame.to_ndarray(width=width, height=height, format="rgb24"))
 
@@ -176,7 +176,7 @@ def _encoder(path: Path, height: int, width: int, rate: float) -> Iterator[Calla
     import av
 
     rate = min(max(1, round(rate)), TICKS_PER_SECOND)
-    with atomic_write(path) as partial, av.open(str(partial), "w", "mp4", {"movflags": "faststart"}) as file:
+    with atomic_write(path) as partial, av.open(str(partial.absolute()), "w", "mp4", {"movflags": "faststart"}) as file:
         stream: Any = file.add_stream("libx264", rate=rate)
         stream.height, stream.width = height + height % 2, width + width % 2  # 4:2:0 needs even sides
         stream.pix_fmt = "yuv420p"

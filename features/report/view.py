@@ -303,7 +303,7 @@ def _write_mp4(path: Path, frames: Iterator[np.ndarray], fps: float) -> None:
     import av
 
     first = next(frames)
-    with av.open(str(path), "w", "mp4", {"movflags": "faststart"}) as file:
+    with av.open(str(path.absolute()), "w", "mp4", {"movflags": "faststart"}) as file:
         stream = file.add_stream("libx264", rate=Fraction(fps).limit_denominator(1000))
         # 4:2:0 needs even sides.
         stream.height, stream.width = (side + side % 2 for side in first.shape[:2])

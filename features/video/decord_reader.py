@@ -38,7 +38,7 @@ def read_decord(
     decord.logging.set_level(decord.logging.QUIET)
     position = 0
     try:
-        video = decord.VideoReader(str(path), num_threads=threads)
+        video = decord.VideoReader(str(path.absolute()), num_threads=threads)
         for number, checksum in zip(numbers, checksums, strict=True):
             if number > position and number in starts:
                 video.seek_accurate(number)

@@ -141,7 +141,7 @@ def _file_shows_masks(path: Path) -> bool:
     """Return whether frames sampled evenly from a video file all look like masks."""
     import cv2
 
-    video = cv2.VideoCapture(str(path))
+    video = cv2.VideoCapture(str(path.absolute()))
     frames = int(video.get(cv2.CAP_PROP_FRAME_COUNT))
     results = []
     for number in range(SAMPLE_SIZE):

@@ -136,7 +136,7 @@ def copy_first_seconds(path: Path, folder: Path) -> Path:
             (clip / name).symlink_to((path / name).absolute())
         return clip
     clip = clip.with_suffix(".mkv")
-    with open_video(path) as (source, stream), av.open(str(clip), "w") as out:
+    with open_video(path) as (source, stream), av.open(str(clip.absolute()), "w") as out:
         copy = out.add_stream_from_template(stream)
         first = stream.start_time or 0
         early = takewhile(
