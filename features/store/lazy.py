@@ -143,19 +143,26 @@ class LazyArray:
 
     def _select(self, entries: tuple[Any, ...]) -> Array:
         """Read the values of an index that `_plain_entries` has converted."""
+        values = self._select_stored(entries)
+        return values if self._raw else to_physical(self.spec, values)
+
+    def _select_stored(self, entries: tuple[Any, ...]) -> Array:
+        if len(entries) == 1 and isinstance(entries[0], int) and self._is_cached_read(1):
+            # In a loop over rows, the general case would take most of the time.
+            row = _split_index(entries[0], len(self))[0].start
+            offset = row % self.spec.chunk_rows
+            return np.array(self._chunk_at(row - offset)[offset])
         first, *others = expand_index(entries, self.shape)
         cuts = [_split_index(entry, size) for entry, size in zip(others, self.shape[1:], strict=True)]
-        window = tuple([dense for dense, _ in cuts])
-        within = tuple([rest for _, rest in cuts])
+        window = tuple(dense for dense, _ in cuts)
+        within = tuple(rest for _, rest in cuts)
         if isinstance(first, int | slice) and not any(map(_has_step, entries)):
             dense, rest = _split_index(first, len(self))
-            values = self._read_region((dense, *window))[(rest, *within)]
-        elif isinstance(first, int):
-            values = self._gather(_row_numbers([first], len(self)), window, within)[0]
-        else:
-            rows = range(len(self))[first] if isinstance(first, slice) else _row_numbers(first, len(self))
-            values = self._gather(rows, window, within)
-        return values if self._raw else to_physical(self.spec, values)
+            return self._read_region((dense, *window))[(rest, *within)]
+        if isinstance(first, int):
+            return self._gather(_row_numbers([first], len(self)), window, within)[0, ...]
+        rows = range(len(self))[first] if isinstance(first, slice) else _row_numbers(first, len(self))
+        return self._gather(rows, window, within)
 
     def _gather(self, rows: range | Array, window: tuple[slice, ...], within: tuple[Any, ...]) -> Array:
         """Read `row[window][within]` of some rows, block by block, so that the values between them never pile up."""
@@ -166,17 +173,20 @@ class LazyArray:
         return values
 
     def _read_region(self, region: tuple[slice, ...]) -> Array:
-        """Return a new array of stored values. A read of less than a chunk keeps that chunk for the next one."""
+        """Return a new array of stored values."""
         rows = region[0]
         size = self.spec.chunk_rows
-        is_small = 0 < rows.stop - rows.start < min(size, len(self))
-        if not (is_small and self._artifact._cache.enabled):
+        if not self._is_cached_read(rows.stop - rows.start):
             return self._decode(region)
         parts = [
             self._chunk_at(start)[(slice(max(0, rows.start - start), rows.stop - start), *region[1:])]
             for start in range(rows.start - rows.start % size, rows.stop, size)
         ]
         return np.concatenate(parts)
+
+    def _is_cached_read(self, rows: int) -> bool:
+        """Return whether a read of this many rows keeps its chunk, whose other rows the next read may want."""
+        return self._artifact._cache.enabled and 0 < rows < min(self.spec.chunk_rows, len(self))
 
     def _chunk_at(self, start: int) -> Array:
         """Return the cached rows of the chunk that begins at row `start`. The caller must not edit them."""
