@@ -251,7 +251,7 @@ def install(name: str, total: int, *words: str) -> str:
             show(f"  {name}: {count} packages, {size:.0f} MB, unpacking")
     if pip.wait():
         return "".join(last)
-    show(f"  {name}" + (f": {count} packages" if count else "") + (f", {size:.0f} MB" if size else "") + "\n")
+    show(f"  {name}" + (f": {count} packages" if count > 1 else "") + (f", {size:.0f} MB" if size else "") + "\n")
     return ""
 
 
