@@ -4,6 +4,7 @@ import cv2
 import numpy as np
 import pytest
 
+from features.extract.flow.backend import GrayBackend
 from tests.support.lab import Lab
 
 pytestmark = pytest.mark.integration
@@ -31,3 +32,14 @@ def test_the_warning_names_a_flight_and_its_advice_ends_it(tmp_path):
     assert "1 of 2 videos, such as flight, the flow in cubes and objects" in warning
     assert "stabilise: true" in warning
     assert not warnings_of(lab, flow={"backend": "dis", "stabilise": True}, **READERS)
+
+
+@pytest.mark.parametrize(("pixels", "moves"), [(0.12, False), (0.4, True)])
+def test_the_limit_counts_pixels_of_a_small_working_size(tmp_path, monkeypatch, pixels, moves):
+    def biased(self, first, second):
+        return np.full((len(first), 2, *first[0].shape), pixels / np.sqrt(2), np.float32)
+
+    monkeypatch.setattr(GrayBackend, "match", biased)
+    lab = Lab(tmp_path)
+    write_pan(lab.videos / "still", [0] * 6)
+    assert bool(warnings_of(lab, flow={"backend": "dis", "size": 32}, **READERS)) == moves

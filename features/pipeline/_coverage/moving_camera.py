@@ -14,7 +14,7 @@ from features.utils.formatting import format_count
 
 SAMPLED_VIDEOS, SAMPLED_FIELDS = 30, 5  # few, since every report repeats the check
 # Flow images have no grey level for 0, so a still camera moves by 0.11 pixels in them. They may have been enlarged
-# from a shorter side of 256.
+# from a shorter side of 256. A network's bias is likewise enlarged from a smaller working size.
 MIN_PIXELS, IMAGE_SIDE = 0.15, 256
 
 
@@ -46,7 +46,9 @@ def _unstabilised_flows(run: Run) -> dict[str, list[str]]:
 def _mostly_moves(run: Run, name: str, row: int) -> bool:
     """Return whether the camera moves in most of a video's sampled fields."""
     shape = run.size(row)
-    rounding = MIN_PIXELS * max(1, min(shape) / IMAGE_SIDE)
+    recipe = run.stages.features[name]
+    assert isinstance(recipe, FlowRecipe)
+    rounding = MIN_PIXELS * max(1, min(shape) / min(IMAGE_SIDE, *recipe.seen(*shape)))
     limit = max(rounding, MIN_CAMERA_SPEED * min(shape) / run.fps(row))
     with run.store.open("flow", run.keys[name][row]) as artifact:
         flow = artifact["flow"]
