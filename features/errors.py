@@ -30,6 +30,8 @@ from features.utils.urls import redact
 
 # Maximum message length in characters. Messages can quote file contents of any length.
 LONGEST = 480
+# Every config has a recipe for frames, but by default they are decoded again whenever they are needed.
+_FRAMES_NOT_STORED = "frames are not stored; set frames: lossless or frames: jpeg under 'features' in the config"
 
 
 class FeaturesError(Exception):

@@ -46,3 +46,14 @@ def test_label_files_beside_videos_get_a_note(root):
         (root / "test" / name).write_text("0")
     (note,) = (note for note in Folder(root, root.parent / "work").notes() if "beside" in note)
     assert "b.npy, same_gt.txt; frame labels belong in labels/" in note
+
+
+@pytest.mark.parametrize("name", ["test/mask/b.npy", "gt/test/b.txt", "Annotations/b_gt.mat", "test/labels/b.csv"])
+def test_label_files_in_a_neighbouring_folder_are_named_until_there_are_labels(root, name):
+    for file in (name, "lengths/b.txt", "masks/street.npy"):
+        (root / file).parent.mkdir(parents=True)
+        (root / file).write_text("0")
+    dataset = Folder(root, root.parent / "work")
+    assert f"are ignored: {name}; " in "".join(dataset.input_warnings()) and dataset.labels("test/b") is None
+    np.savez(root / "labels/gt.npz", b=[0, 1, 1])
+    assert not Folder(root, root.parent / "work").input_warnings()

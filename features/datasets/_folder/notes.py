@@ -1,5 +1,6 @@
 """The notes of a `folder` dataset: what it skips or may misread, and what its labels mean for a run."""
 
+import os
 import re
 from collections.abc import Iterable, Sequence
 from pathlib import Path
@@ -19,6 +20,8 @@ from features.errors import DatasetError
 MISPLACED_LABELS = r"label|labels?\.(csv|txt|tsv|xlsx|ods|npy|npz|json)"
 # Limits of the search for a misplaced table. A root may have a long log beside each video.
 _MAX_OPENED, _MAX_OPENED_BYTES = 10, 10**6
+# Other folders may hold features or detections, which are named after the videos too.
+_LABEL_FOLDER = re.compile(r"mask|label|anno|truth|(?<![a-z])gts?(?![a-z])", re.IGNORECASE)
 _LABELS_OF_VIDEO = r"(.+?)(?:[_. -](?:gt|labels?|masks?|annotations?))?\.(?:npy|npz|txt|csv|mat)"
 
 
@@ -54,16 +57,47 @@ def _has_ranges(path: Path) -> bool:
 
 
 def _labels_beside_videos(labels: FolderFrameLabels) -> list[str]:
-    """Return the files that look like the labels of a video in the same folder, which has no others."""
+    """Return the files that look like the labels of a video in the same folder, which has no others.
+
+    If no video has frame labels, neighbouring folders are searched too.
+    """
     stems: dict[Path, set[str]] = {}
-    for video in (video for video in labels.split.videos if video.id not in (labels.sources or {})):
-        stems.setdefault(video.path.parent, set()).update((video.path.stem, video.path.name))
-    return [
-        path.name
-        for folder, names in stems.items()
-        for path in sorted(list_entries(folder))
-        if (found := re.fullmatch(_LABELS_OF_VIDEO, path.name, re.IGNORECASE)) and names & {found[1], path.stem}
-    ]
+    for video in labels.split.videos:
+        if video.id not in (labels.sources or {}):
+            stems.setdefault(video.path.parent, set()).update((video.path.stem, video.path.name))
+    files = [file for folder, names in stems.items() for file in _named_after(names, folder)]
+    if labels.sources or labels.table:
+        return files
+    root = labels.files.folder
+    all_names = set().union(*stems.values())
+    for folder in _label_folders(root, set(stems)):
+        prefix = folder.relative_to(root).as_posix()
+        files += [f"{prefix}/{file}" for file in _named_after(all_names, folder)]
+    return files
+
+
+def _label_folders(root: Path, video_folders: set[Path]) -> list[Path]:
+    """List the likely folders of labels on the way from the root to the videos, such as `test/mask` or `gt/test`."""
+    parents = {each for folder in video_folders for each in (folder, *folder.parents) if each.is_relative_to(root)}
+    likely = {parent / name for parent in parents for name in _list_names(parent) if _LABEL_FOLDER.search(name)}
+    likely -= {*parents, root / LABELS_FOLDER}
+    mirrored = {parent.name for parent in parents}
+    inner = {folder / name for folder in likely for name in _list_names(folder) if name in mirrored}
+    return sorted(likely | inner)
+
+
+def _named_after(videos: set[str], folder: Path) -> list[str]:
+    """List a folder's files that are named like the labels of one of these videos."""
+    matches = map(re.compile(_LABELS_OF_VIDEO, re.IGNORECASE).fullmatch, _list_names(folder))
+    return sorted(match[0] for match in matches if match and videos & {match[1], match[0].rpartition(".")[0]})
+
+
+def _list_names(folder: Path) -> list[str]:
+    """List a folder without creating paths, since every run does so. A file or an unreadable folder gives no hint."""
+    try:
+        return os.listdir(folder)  # noqa: PTH208
+    except OSError:
+        return []
 
 
 def frame_label_notes(

@@ -73,8 +73,10 @@ def validate_videos(job: Job) -> tuple[Run, Receipt]:
     sweep_store(run.store)
     check_disk_space(run)
     require_weights(run)
+    printed = set(run.dataset._checked_input_warnings())  # at the start of the run
     for note in dataset_notes(run):
-        LOGGER.info("%s", note)
+        if note not in printed:
+            LOGGER.info("%s", note)
     undecodable = {v.id: p for v, p in zip(run.videos, run.videos.problems, strict=True) if p}
     LOGGER.info("%d of %d videos can be used", len(run.videos) - len(undecodable), len(run.videos))
     return run, job.receipt(computed=[run.dataset.name], failed=undecodable, frames=sum(counted.values()))
