@@ -170,3 +170,22 @@ def test_reproduces_vec_gradient_boxes(shared, clip, share):
         hits += sum(tuple(row) in ours for row in rows[is_integer].tolist())
         total += int(is_integer.sum())
     assert total > 50 and hits / total >= share
+
+
+@pytest.mark.parametrize("source", ["flow", "gradient"])
+def test_every_option_decides_about_one_region(source):
+    motion = np.zeros((90, 140, 1), np.uint8)
+    motion[10:22, 20:50] = 5  # kept
+    motion[60:80, 100:130] = 5  # its left part is within the margin of a detection
+    motion[30:38, 20:60] = 5  # too wide
+    motion[5:45, 80:88] = 5  # too tall
+    motion[50:60, 10:21] = 5  # too small
+    motion[65:85, 30:55] = 4  # too slow
+    detections = np.float32([[90, 62, 104, 77]])
+
+    options = {"grow": 5, "max_aspect": 3, "min_area": 0.012}
+    if source == "flow":
+        boxes = flow_boxes(motion * np.float32([0.6, -0.8]), detections, flow_motion_recipe(threshold=20, **options))
+    else:
+        boxes = gradient_boxes(motion.repeat(3, axis=2), detections, gradient_recipe(threshold=4, **options))
+    assert sorted(boxes.tolist()) == [[15, 5, 55, 27], [105, 55, 135, 85]]

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from hypothesis.extra.numpy import arrays
 
 from features.extract.boxes.presets import LBRSPR_THRESHOLDS
-from features.extract.boxes.select import box_areas, drop_covered, filter_by_score_and_area
+from features.extract.boxes.select import DetectionFilter, box_areas, drop_covered, filter_by_score_and_area
 
 GOLDEN = Path(__file__).parents[2] / "golden/lbrspr/boxes.npz"
 DATASETS = ["UCSDped1", "UCSDped2", "avenue", "ShanghaiTech"]
@@ -128,3 +128,21 @@ def as_set(table):
 def has_ties(table):
     """Return whether two boxes have equal area. As in the reference code, the later one then counts as larger."""
     return len(np.unique(box_areas(table))) < len(table)
+
+
+@pytest.mark.parametrize(
+    ("options", "kept"),
+    [
+        ({}, [0, 2]),
+        ({"cover": 0.4}, [2]),
+        ({"per_class": True}, [0, 1, 2]),
+        ({"best_class": True}, [0, 1]),
+        ({"score": 0.65}, [0, 1]),
+        ({"min_area": 0.02}, [2]),
+    ],
+)
+def test_each_option_of_the_filter_changes_the_selection(options, kept):
+    """Boxes 1 and 2 show one object as two classes, and cover half of box 0."""
+    boxes = np.float32([[45, 20, 54, 39, 0.7, 0], [10, 6, 49, 64, 0.9, 1], [10, 5, 49, 64, 0.6, 2]])
+    chosen = DetectionFilter(**{"score": 0.1, "min_area": 0, **options}).choose(boxes, 90, 140)
+    np.testing.assert_array_equal(chosen, boxes[kept])

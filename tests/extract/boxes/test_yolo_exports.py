@@ -212,3 +212,51 @@ def test_planning_reads_the_header_without_a_runtime(tmp_path):
         assert OnnxDetectorRecipe.configured({"weights": "net.onnx"}, context).person == 1
         assert not {"onnx", "onnxruntime", "torch"} & sys.modules.keys()"""
     assert subprocess.run([sys.executable, "-c", code, tmp_path], check=False).returncode == 0
+
+
+def three_candidates(end_to_end=False, joints=()):
+    """Return an output with the scores 0.9, 0.8 and 0.4. The first two boxes have an IoU of 0.25."""
+    candidates = [(50, 0.4), (20, 0.9), (26, 0.8)]
+    if end_to_end:
+        return np.pad([[x - 5, 20, x + 5, 40, score, 0, *joints] for x, score in candidates], [(0, 297), (0, 0)])
+    return np.pad([[x, 30, 10, 20, score, *joints] for x, score in candidates], [(0, CELLS - 3), (0, 0)]).T
+
+
+@pytest.mark.parametrize(
+    ("end_to_end", "options", "scores"),
+    [
+        (False, {}, [0.9, 0.8, 0.4]),
+        (False, {"floor": 0.5}, [0.9, 0.8]),
+        (False, {"nms": 0.2}, [0.9, 0.4]),
+        (False, {"limit": 1}, [0.9]),
+        (True, {"floor": 0.5, "nms": 0.2}, [0.9, 0.8]),
+        (True, {"limit": 1}, [0.9]),
+    ],
+)
+def test_thresholds_select_the_boxes(tmp_path, end_to_end, options, scores):
+    metadata = DETECT | {"names": {0: "person"}, "end2end": end_to_end}
+    save_network(tmp_path / "net.onnx", three_candidates(end_to_end), metadata=metadata)
+    (table,) = detector(tmp_path, **options).load(Machine()).detect([FRAME])
+    assert table[:, 4].tolist() == pytest.approx(scores)
+
+
+@pytest.mark.parametrize(
+    ("end_to_end", "options", "scores"),
+    [
+        (False, {"min_score": 0.5}, [0.9, 0.8]),
+        (False, {"nms": 0.2}, [0.9, 0.4]),
+        (True, {"min_score": 0.5}, [0.9, 0.8]),
+    ],
+)
+def test_thresholds_select_the_poses(tmp_path, end_to_end, options, scores):
+    save_network(tmp_path / "pose.onnx", three_candidates(end_to_end, JOINTS), metadata=POSE)
+    recipe = PosesRecipe.resolve({"backend": "onnx", "weights": "pose.onnx", **options}, context(tmp_path))
+    ((boxes, _),) = recipe.load(Machine()).persons([FRAME])
+    assert boxes[:, 4].tolist() == pytest.approx(scores)
+
+
+def test_size_sets_the_canvas_of_a_dynamic_export(tmp_path):
+    """The frame fills rows 16 to 79 of this canvas, unscaled."""
+    save_network(tmp_path / "net.onnx", **EXPORTS["v26"], shape=("batch", 3, "height", "width"))
+    (table,) = detector(tmp_path, size=[96, 128]).load(Machine()).detect([FRAME])
+    np.testing.assert_allclose(table, [[15, 4, 25, 24, 0.9, 1]], atol=0.01)

@@ -170,6 +170,16 @@ class TestFlow:
         np.testing.assert_allclose(clips.features[0, 0, 0], self.levels(3 * np.arange(4)).mean())
         np.testing.assert_allclose(clips.features[0, 0, 1], self.levels(-2 * np.arange(4)).mean())
 
+    @pytest.mark.parametrize(("at", "scale"), [("source", [1, 1]), ("resized", [3, 2])])
+    def test_flow_has_its_own_size_padding_bound_and_normalisation(self, extract, monkeypatch, at, scale):
+        inputs = []
+        monkeypatch.setattr(Tiny, "seen", lambda self, clips: inputs.append(clips.copy()))
+        self.see(extract, at=at, resize={"rule": "exact", "size": (40, 90)}, multiple=16, bound=7, mean=100, std=4)
+
+        vectors = np.clip(np.multiply([3, -3], scale), -7, 7)
+        assert inputs[0].shape[1:] == (2, 4, 48, 96)
+        np.testing.assert_allclose(inputs[0][0, :, 3, 0, 0], (np.rint(255 * (vectors + 7) / 14) - 100) / 4)
+
     def test_vectors_of_the_source_keep_their_length(self, extract):
         larger = {"resize": {"rule": "exact", "size": (40, 90)}}
         clips = self.see(extract, larger, at="source")

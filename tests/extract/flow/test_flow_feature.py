@@ -90,15 +90,17 @@ def extract_flow(tmp_path, recipe, pixels, batch=4):
     return store.open("flow", "0" * 64)
 
 
-def test_quantisation_error_is_at_most_1_128th_of_a_pixel(tmp_path):
+@pytest.mark.parametrize(("options", "steps"), [({}, 64), ({"steps_per_pixel": 10}, 10)])
+def test_quantisation_error_is_at_most_half_a_step(tmp_path, options, steps):
     pixels = panned(5, 64, 80, (2, 1))
-    recipe = FlowRecipe.resolve("dis", context())
+    recipe = FlowRecipe.resolve({"backend": "dis", **options}, context())
     exact = DisBackend(recipe, Machine()).pairs(pixels[:-1], pixels[1:])
     with extract_flow(tmp_path, recipe, pixels) as artifact:
         flow = artifact["flow"]
         assert flow.shape == (4, 2, 64, 80)
         assert artifact.raw("flow")[:].dtype == np.int16
-        assert np.abs(flow[:] - exact).max() <= 1 / 128
+        assert np.abs(flow[:] - exact).max() <= 0.5 / steps + 1e-6
+        np.testing.assert_allclose(artifact.raw("flow")[:] / steps, flow[:], rtol=1e-6)
 
 
 @pytest.mark.parametrize(("pairing", "rows"), [("forward", 0), ("lbrspr", 1), ("hf2vad", 1)])

@@ -90,6 +90,13 @@ def test_persons_are_selected_by_the_detectors_person_label(tmp_path: Path) -> N
         recipe(tmp_path, cats)
 
 
+def test_min_score_selects_the_boxes(folder: Path) -> None:
+    boxes = [[10, 20, 60, 90, score, 0, 0] for score in (0.5, 0.75)]
+    video = ArrayVideo(spots(1), upstream={"boxes": Boxes([boxes])})
+    ((rows, _),) = recipe(folder, min_score=0.6).load(Machine()).poses(video)
+    assert rows[:, :5].tolist() == [boxes[1][:5]]
+
+
 def test_joint_names_are_validated_in_pretrained_spelling(tmp_path: Path) -> None:
     saved(tmp_path, "vitpose", id2label=dict(enumerate(PRETRAINED_JOINT_NAMES)))
     assert "L_Eye" in PRETRAINED_JOINT_NAMES and recipe(tmp_path).load(Machine())

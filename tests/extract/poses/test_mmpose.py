@@ -62,6 +62,12 @@ def test_joints_match_mmpose():
             np.testing.assert_allclose(joints[:, 2], expected.pred_instances.keypoint_scores[0], rtol=1e-3)
 
 
+def test_random_weights_depend_on_the_seed():
+    backends = [load_rtmpose(2), recipe(seed=7).load(Machine())]
+    default, other = (next(backend.network.model.parameters()) for backend in backends)
+    assert not default.equal(other)
+
+
 def test_a_one_stage_network_needs_no_boxes(tmp_path):
     (tmp_path / "rtmo.py").write_text(RTMO)
     resolved = recipe("rtmo.py", boxes=None, folder=tmp_path, min_score=0.0)

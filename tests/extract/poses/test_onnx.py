@@ -10,6 +10,7 @@ import pytest
 from features.errors import ConfigError, WeightsError
 from features.extract.boxes.recipe import BoxesRecipe, DetectionFilter
 from features.extract.feature import Machine
+from features.extract.poses.decode import decode_dark
 from features.extract.poses.onnx import OnnxPoseRecipe, OnnxTopDown
 from features.extract.poses.table import COLUMNS, JOINTS
 from features.extract.poses.top_down import select_person_boxes
@@ -112,17 +113,34 @@ def test_batches_span_frames(tmp_path):
         np.testing.assert_allclose(person[0, :2], spot_position(number), atol=1.5)
 
 
-def test_every_column_of_a_box_that_is_larger_than_the_input(tmp_path):
-    """The padded box is 120 x 160 at (8, 14), so a cell of the 12 x 16 heatmaps has 10 pixels."""
+@pytest.mark.parametrize(("options", "left", "top", "cell"), [({}, 8, 14, 10), ({"padding": 1.5}, -4, -2, 12)])
+def test_every_column_of_a_box_that_is_larger_than_the_input(tmp_path, options, left, top, cell):
+    """By default the padded box is 120 x 160 at (8, 14), so a cell of the 12 x 16 heatmaps has 10 pixels."""
     number, maps = np.arange(17), np.zeros((1, 17, 16, 12), np.float32)
     rows, columns, scores = 2 + number % 11, 2 + number % 7, 0.9 - number / 50
     maps[0, number, rows, columns] = scores
     constant_net(tmp_path / "net.onnx", {"maps": maps})
     box = [20, 30, 116, 158, 0.6]
     video = ArrayVideo(spots(1, 200, 300), upstream={"boxes": Boxes([[[*box, 0, 0]]])})
-    ((table, _),) = recipe(tmp_path).load(Machine()).poses(video)
-    joints = np.column_stack([8 + 10 * columns, 14 + 10 * rows, scores])
+    ((table, _),) = recipe(tmp_path, **options).load(Machine()).poses(video)
+    joints = np.column_stack([left + cell * columns, top + cell * rows, scores])
     np.testing.assert_allclose(table, [[*box, scores.mean(), *joints.ravel()]], atol=1e-4)
+
+
+@pytest.mark.parametrize(("simcc", "score"), [("min", 0.25), ("mean", 0.5)])
+def test_simcc_combines_the_scores_of_both_axes(tmp_path, simcc, score):
+    x = np.tile(0.75 * (np.arange(96) == 31), (1, 17, 1))
+    y = np.tile(0.25 * (np.arange(128) == 100), (1, 17, 1))
+    constant_net(tmp_path / "net.onnx", {"x": x, "y": y})
+    joints = estimator(tmp_path, simcc=simcc).joints(np.zeros((1, 64, 48, 3), np.uint8))
+    assert joints.tolist() == [[[15.5, 50, score]] * 17]
+
+
+def test_size_and_blur_reach_the_heatmap_decoder(tmp_path):
+    maps = np.random.default_rng(0).random((1, 17, 16, 12), np.float32)
+    constant_net(tmp_path / "net.onnx", {"maps": maps}, size=("height", "width"))
+    joints = estimator(tmp_path, size=[128, 192], heatmap="dark", blur=5).joints(np.zeros((1, 128, 192, 3), np.uint8))
+    np.testing.assert_array_equal(joints, decode_dark(maps, stride=(16, 8), blur=5))
 
 
 def test_undetected_joint_is_zeroed(tmp_path):

@@ -77,20 +77,23 @@ def test_overlapping_persons_are_suppressed(tmp_path):
         ({"min_score": 0.95}, 1),
         ({"min_score": 0.2}, 3),
         ({"limit": 1}, 1),
-        ({"min_score": 0.2, "nms": 1.0}, 3),
+        ({"nms": 0.1}, 1),
     ],
 )
 def test_min_score_and_limit_filter_persons(tmp_path, parameters, count):
-    rtmo_net(tmp_path / "net.onnx", size=(96, 128), offsets=[(0, 0, 1.0), (40, 0, 0.9), (80, 0, 0.5)])
+    rtmo_net(tmp_path / "net.onnx", size=(96, 128), offsets=[(0, 0, 1.0), (12, 0, 0.9), (80, 0, 0.5)])
     assert len(poses(tmp_path, spots(1), **parameters)[0]) == count
 
 
-def test_input_is_bgr(tmp_path):
+@pytest.mark.parametrize(
+    ("options", "pixel"), [({}, [0, 0, 200]), ({"colour": "rgb", "mean": (20, 6, 8), "std": (4, 2, 1)}, [45, -3, -8])]
+)
+def test_input_is_bgr_unless_configured(tmp_path, options, pixel):
     rtmo_net(tmp_path / "net.onnx")
     frame = np.zeros((1, 64, 64, 3), np.uint8)
     frame[..., 0] = 200
-    inputs = backend(tmp_path).network._preprocess(frame)
-    assert inputs[0, :, 5, 5].tolist() == [0, 0, 200]
+    inputs = backend(tmp_path, **options).network._preprocess(frame)
+    assert inputs[0, :, 5, 5].tolist() == pixel
 
 
 @pytest.mark.parametrize(

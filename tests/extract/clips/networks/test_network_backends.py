@@ -53,6 +53,19 @@ def test_random_weights_depend_on_the_seed(choice: dict[str, Any]) -> None:
     assert difference(other, first) > 0.1
 
 
+def test_each_stream_of_i3d_loads_its_own_file(tmp_path: Path, context: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    loaded = {}
+    monkeypatch.setattr(
+        "features.extract.clips.inception.load_embedder",
+        lambda recipe, stream, weights, device: loaded.update({stream: weights.name}),
+    )
+    for name in ("a.pt", "b.pt"):
+        (tmp_path / name).write_text(name)
+    entry = {"preset": "arnet-fixed", "weights": "a.pt", "flow_weights": "b.pt"}
+    ClipsRecipe.resolve(entry, context).source.networks("cpu")
+    assert loaded == {"rgb": "a.pt", "flow": "b.pt"}
+
+
 def test_random_initialisation_preserves_the_global_rng_state() -> None:
     torch.manual_seed(3)
     expected = torch.rand(1)
