@@ -3,7 +3,7 @@
 Scoring follows yuguangnudt/LBR_SPR @420d334, test.py.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -41,8 +41,9 @@ class ErrorStatistics:
     @classmethod
     def of(cls, scores: np.ndarray) -> "ErrorStatistics":
         """Compute the statistics of training errors (n,)."""
+        mean = float(scores.mean(dtype=np.float64))
         deviation = float(scores.std(dtype=np.float64))
-        return cls(float(scores.mean(dtype=np.float64)), deviation if deviation > 0 else 1.0)
+        return cls(mean, deviation if deviation > 0 else 1.0)
 
     def standardised(self, scores: np.ndarray) -> np.ndarray:
         """Return the z-scores of errors (n,), as float64."""
@@ -76,8 +77,12 @@ def _load_block(model: Artifact, entry: Mapping[str, Any], recipe: LbrsprRecipe,
     prefix = block_name((entry["row"], entry["column"]))
     network = AutoEncoders(recipe.use_flow)
     network.load_state_dict(read_parameters(model, network, f"{prefix}."))
-    of = ErrorStatistics(**entry["of"]) if recipe.use_flow else None
-    return BlockModel(AutoEncoderRunner(network, device, recipe.precision), ErrorStatistics(**entry["raw"]), of)
+
+    return BlockModel(
+        engine=AutoEncoderRunner(network, device, recipe.precision),
+        raw=ErrorStatistics(**entry["raw"]),
+        of=ErrorStatistics(**entry["of"]) if recipe.use_flow else None,
+    )
 
 
 def cube_scores(models: Mapping[BlockIndex, BlockModel], samples: CubeSamples, recipe: LbrsprRecipe) -> np.ndarray:
@@ -90,11 +95,14 @@ def cube_scores(models: Mapping[BlockIndex, BlockModel], samples: CubeSamples, r
         rows = samples.rows_of(block)
         if len(rows) == 0:
             continue
-        raw, of = evaluate_errors(model.engine, samples, rows, recipe.batch)
-        total = model.raw.standardised(raw)
-        if of is not None and model.of is not None:
-            total = recipe.w_raw * total + recipe.w_of * model.of.standardised(of)
-        scores[rows] = total
+
+        frame_errors, flow_errors = evaluate_errors(model.engine, samples, rows, recipe.batch)
+        appearance = model.raw.standardised(frame_errors)
+        if flow_errors is None or model.of is None:
+            scores[rows] = appearance
+        else:
+            motion = model.of.standardised(flow_errors)
+            scores[rows] = recipe.w_raw * appearance + recipe.w_of * motion
     return scores
 
 
@@ -121,10 +129,12 @@ def score_video(
         if table.frames != video.frames:
             raise SourceError(f"video {video.name} has {video.frames} frames, but its cubes cover {table.frames}")
         parts = [cube_scores(models, part, recipe) for part in iter_samples(cubes, recipe, video.source)]
+
     scores = np.concatenate([np.zeros(0, np.float32), *parts])
-    if not np.isfinite(scores).all():
-        bad = int((~np.isfinite(scores)).sum())
-        raise FeaturesError(f"lbrspr: {bad} of {len(scores)} cube scores of video {video.name} are not finite")
+    invalid = np.count_nonzero(~np.isfinite(scores))
+    if invalid:
+        raise FeaturesError(f"lbrspr: {invalid} of {len(scores)} cube scores of video {video.name} are not finite")
+
     objects = np.column_stack([frame, table.values[:, :4], scores]).astype(np.float32)
     return frame_scores(video.frames, frame, scores, recipe.big_number), objects
 
@@ -142,6 +152,7 @@ class Lbrspr(Model[LbrsprRecipe]):
             entries = [_write_block(out, block, loaded) for block, loaded in pretrained_blocks(recipe)]
             out.note(trained=False, weights=recipe.weights.name, mode=recipe.mode, blocks=entries)
             return
+
         ordered = sort_by_digest(videos)
         samples = load_samples(ordered, recipe, resume)
         if len(samples) == 0:
@@ -149,28 +160,49 @@ class Lbrspr(Model[LbrsprRecipe]):
                 f"lbrspr: there are no cubes to train on in {format_count(len(videos), 'video')}; check the boxes"
             )
         progress(f"{len(samples)} cubes from {format_count(len(videos), 'video')}")
-        entries, cubes = [], [video.open("cubes").key for video in ordered]
+
+        cube_keys = [video.open("cubes").key for video in ordered]
+        trained_blocks = self._train_blocks(samples, cube_keys, resume, progress)
+        entries = [_write_block(out, block, trained) for block, trained in trained_blocks]
+        out.note(
+            cubes=len(samples),
+            videos=len(videos),
+            epochs=recipe.epochs,
+            seed=recipe.seed,
+            mode=recipe.mode,
+            blocks=entries,
+            history=_history(entries),
+        )
+
+    def _train_blocks(
+        self, samples: CubeSamples, cube_keys: list[str], resume: Path, progress: ProgressCallback
+    ) -> Iterator[tuple[BlockIndex, BlockResult]]:
+        """Train each block that has cubes, and yield it with its result."""
+        recipe = self.recipe
+        device = torch.device(self.device)
         done = 0
         for block in np.ndindex(recipe.blocks):
             rows = samples.rows_of(block)
-            if len(rows):
-                identity = digest("training", [recipe.digest, list(block), cubes])
-                checkpoint = resume / f"{block_name(block)}.safetensors", identity
-                with training_part(done, len(rows), len(samples)):
-                    trained = train_block(samples, rows, recipe, block, torch.device(self.device), checkpoint, progress)
-                done += len(rows)
-                entries.append(_write_block(out, block, trained))
-        statistics = {"cubes": len(samples), "videos": len(videos), "epochs": recipe.epochs, "seed": recipe.seed}
-        out.note(**statistics, mode=recipe.mode, blocks=entries, history=_history(entries))
+            if len(rows) == 0:
+                continue
+
+            path = resume / f"{block_name(block)}.safetensors"
+            identity = digest("training", [recipe.digest, list(block), cube_keys])
+            with training_part(first=done, count=len(rows), total=len(samples)):
+                trained = train_block(samples, rows, recipe, block, device, checkpoint=(path, identity), say=progress)
+            done += len(rows)
+            yield block, trained
 
     def score(
         self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: ProgressCallback
     ) -> None:
         """Score the cubes and frames of each video."""
         models = load_models(model, self.recipe, torch.device(self.device))
+
         scores = ScoresWriter(out)
         for number, video in enumerate(videos, start=1):
-            scores.video(video.source, *score_video(models, video, self.recipe))
+            frames, objects = score_video(models, video, self.recipe)
+            scores.video(video.source, frames, objects)
             progress(f"video {number} of {len(videos)}: {video.frames} frames")
         scores.close()
         out.note(transductive=True, score_of_frames_without_boxes=-self.recipe.big_number)
@@ -181,7 +213,9 @@ def _write_block(out: ArtifactWriter, block: tuple[int, int], trained: BlockResu
     prefix = block_name(block)
     for name, tensor in trained.parameters.items():
         _write_array(out, f"{prefix}.{name}", np.atleast_1d(tensor.contiguous().numpy()))
-    entry: dict[str, Any] = {"row": block[0], "column": block[1], "cubes": len(trained.raw_scores)}
+
+    row, column = block
+    entry: dict[str, Any] = {"row": row, "column": column, "cubes": len(trained.raw_scores)}
     for kind, scores in (("raw", trained.raw_scores), ("of", trained.of_scores)):
         if scores is not None:
             _write_array(out, f"{prefix}.training_errors_{kind}", scores)
@@ -196,10 +230,12 @@ def _history(blocks: Sequence[dict[str, Any]]) -> list[dict[str, Any]]:
     for block in blocks:
         rows = [(total, frame, flow) for frame, flow, total in block["losses"]]
         labels = {"block": f"{block['row']},{block['column']}"} if len(blocks) > 1 else {}
-        history += loss_history("epoch", range(1, len(rows) + 1), rows, ("loss", "frame loss", "flow loss"), **labels)
+        epochs = range(1, len(rows) + 1)
+        history += loss_history("epoch", epochs, rows, ("loss", "frame loss", "flow loss"), **labels)
     return history
 
 
 def _write_array(out: ArtifactWriter, name: str, values: np.ndarray) -> None:
-    out.add(ArraySpec(name, values.dtype.name, values.shape[1:], max(1, min(len(values), 65536))))
+    chunk_rows = max(1, min(len(values), 65536))
+    out.add(ArraySpec(name, values.dtype.name, values.shape[1:], chunk_rows))
     out.append(name, values)

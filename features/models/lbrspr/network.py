@@ -25,10 +25,15 @@ def named_sequential(**layers: nn.Module) -> nn.Sequential:
 
 def double_conv(channels_in: int, channels_out: int) -> nn.Sequential:
     """Build two 3x3 convolutions with bias, each followed by batch norm and ReLU."""
-    layers: list[nn.Module] = []
-    for channels in (channels_in, channels_out):
-        layers += [nn.Conv2d(channels, channels_out, 3, padding=1), nn.BatchNorm2d(channels_out), nn.ReLU(inplace=True)]
-    return named_sequential(conv=nn.Sequential(*layers))
+    layers = nn.Sequential(
+        nn.Conv2d(channels_in, channels_out, 3, padding=1),
+        nn.BatchNorm2d(channels_out),
+        nn.ReLU(inplace=True),
+        nn.Conv2d(channels_out, channels_out, 3, padding=1),
+        nn.BatchNorm2d(channels_out),
+        nn.ReLU(inplace=True),
+    )
+    return named_sequential(conv=layers)
 
 
 def down_block(channels: int) -> nn.Sequential:
@@ -46,8 +51,12 @@ def build_autoencoder(channels_out: int, width: int = 32) -> nn.Sequential:
     """Build an autoencoder from (n, 15, 32, 32) to (n, channels_out, 32, 32), with `width` base channels."""
     return nn.Sequential(
         named_sequential(conv=double_conv(RGB_CHANNELS, width)),
-        *(down_block(factor * width) for factor in (1, 2, 4)),
-        *(up_block(factor * width) for factor in (8, 4, 2)),
+        down_block(width),
+        down_block(2 * width),
+        down_block(4 * width),
+        up_block(8 * width),
+        up_block(4 * width),
+        up_block(2 * width),
         named_sequential(conv=nn.Conv2d(width, channels_out, 1)),
     )
 
@@ -64,7 +73,9 @@ class AutoEncoders(nn.Module):
 
     def forward(self, frames: Tensor) -> tuple[Tensor, Tensor | None]:
         """Map frames (n, 15, 32, 32) in 0..1 to their reconstruction and the flow (n, 10, 32, 32) or None."""
-        return self.raw_ae(frames), self.of_ae(frames) if self.use_flow else None
+        reconstructed = self.raw_ae(frames)
+        predicted_flow = self.of_ae(frames) if self.use_flow else None
+        return reconstructed, predicted_flow
 
 
 def cube_errors(out: Tensor, target: Tensor) -> Tensor:
@@ -90,8 +101,11 @@ class AutoEncoderRunner:
         with autocast(self._precision, self.device):
             reconstructed = self.network.raw_ae(frames)
             predicted = None if flow is None else self.network.of_ae(frames)
-        raw = cube_errors(reconstructed.float(), frames)
-        return raw, None if predicted is None or flow is None else cube_errors(predicted.float(), flow)
+
+        frame_errors = cube_errors(reconstructed.float(), frames)
+        if predicted is None or flow is None:
+            return frame_errors, None
+        return frame_errors, cube_errors(predicted.float(), flow)
 
     @torch.no_grad()
     def eval_errors(self, frames: Tensor, flow: Tensor | None) -> CubeErrors:

@@ -20,7 +20,8 @@ PRESETS: dict[str, dict[str, Any]] = {
     "shanghaitech": {"shrink_rate": 0.005, "w_raw": 0.1},
 }
 # For time and memory estimates. A frame has about 4 cubes indoors and 11 on UCSD Ped2.
-_CUBES_PER_FRAME, _SECONDS_PER_CUBE = 6, 0.02
+_CUBES_PER_FRAME = 6
+_SECONDS_PER_CUBE = 0.02
 
 
 class LbrsprRecipe(ModelRecipe):
@@ -86,11 +87,14 @@ class LbrsprRecipe(ModelRecipe):
 
         Raises ConfigError for an unknown or invalid parameter, and WeightsError for a missing pretrained file.
         """
-        entry, cubes = with_pretrained_files(entry_parameters(choice), context), context.recipes.get("cubes")
+        entry = with_pretrained_files(entry_parameters(choice), context)
+
+        cubes = context.recipes.get("cubes")
         has_flow = isinstance(cubes, CubesRecipe) and cubes.flow is not None
         if entry.get("use_flow") and not has_flow:
             raise ConfigError("lbrspr: use_flow is true, but the cubes have no flow; add 'flow' under 'features'")
         _check_cube_shape(cubes)
+
         defaults = cls._dataset_defaults(context.dataset)
         return validate_options(cls, "model lbrspr", {"use_flow": has_flow, **defaults, **entry})
 
@@ -141,18 +145,18 @@ class LbrsprRecipe(ModelRecipe):
 
     def shorter_schedule(self, fraction: float) -> str:
         """Name fewer epochs, with a warm-up in the same proportion."""
+        if self.epochs == 1 or self.weights:
+            return ""
+
         epochs = max(1, int(self.epochs * fraction))
-        return (
-            f"epochs: {epochs}, warmup: {self.warmup * epochs // self.epochs}"
-            if self.epochs > 1 and not self.weights
-            else ""
-        )
+        warmup = self.warmup * epochs // self.epochs
+        return f"epochs: {epochs}, warmup: {warmup}"
 
 
 def _check_cube_shape(cubes: Recipe | None) -> None:
     """Raise ConfigError unless the cubes have five frames of 32x32 pixels, as the network requires."""
-    if isinstance(cubes, CubesRecipe) and (shape := (cubes.length, cubes.patch)) != (5, 32):
+    if isinstance(cubes, CubesRecipe) and (cubes.length, cubes.patch) != (5, 32):
         raise ConfigError(
-            f"lbrspr needs cubes of 5 frames and 32x32 pixels, but the config has {shape[0]} frames and "
-            f"{shape[1]}x{shape[1]} pixels; use the cubes preset 'lbrspr'"
+            f"lbrspr needs cubes of 5 frames and 32x32 pixels, but the config has {cubes.length} frames and "
+            f"{cubes.patch}x{cubes.patch} pixels; use the cubes preset 'lbrspr'"
         )

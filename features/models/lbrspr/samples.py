@@ -51,7 +51,8 @@ class CubeSamples:
 
     def _batches(self, steps: Iterable[np.ndarray], device: torch.device) -> Iterator[tuple[Tensor, Tensor | None]]:
         """Yield the `batch` of each step's rows. Cubes in a file are read one step ahead."""
-        parts = read_ahead(self._select, steps) if isinstance(self.frames, np.memmap) else map(self._select, steps)
+        in_file = isinstance(self.frames, np.memmap)
+        parts = read_ahead(self._select, steps) if in_file else map(self._select, steps)
         return (part._to_tensors(device) for part in parts)
 
     def _select(self, rows: np.ndarray) -> "CubeSamples":
@@ -61,12 +62,15 @@ class CubeSamples:
         return CubeSamples(self.frames[rows], flow, self.factors[rows], self.blocks[rows])
 
     def _to_tensors(self, device: torch.device) -> tuple[Tensor, Tensor | None]:
-        frames = torch.from_numpy(self.frames).to(device).to(torch.float32).div_(255)
+        frames = torch.from_numpy(self.frames).to(device).to(torch.float32)
+        frames = frames.div_(255).permute(0, 3, 1, 2)
         if self.flow is None:
-            return frames.permute(0, 3, 1, 2), None
+            return frames, None
+
         flow = torch.from_numpy(self.flow).to(device).to(torch.float32)
         factors = torch.from_numpy(self.factors).to(device).repeat(1, FLOW_CHANNELS // 2)
-        return frames.permute(0, 3, 1, 2), flow.mul_(factors[:, None, None]).permute(0, 3, 1, 2)
+        flow = flow.mul_(factors[:, None, None]).permute(0, 3, 1, 2)
+        return frames, flow
 
     def rows_of(self, block: tuple[int, int]) -> np.ndarray:
         """Return the indices of the cubes in one block, int64."""
@@ -93,8 +97,13 @@ def assign_blocks(boxes: np.ndarray, height: int, width: int, blocks: tuple[int,
     """
     if len(boxes) == 0:
         return np.zeros((0, 2), np.int64)
-    x, y = (boxes[:, 0] + boxes[:, 2]) / 2, (boxes[:, 1] + boxes[:, 3]) / 2
-    indices = np.stack([y / (height / blocks[0]), x / (width / blocks[1])], axis=1).astype(np.int64)
+
+    centre_x = (boxes[:, 0] + boxes[:, 2]) / 2
+    centre_y = (boxes[:, 1] + boxes[:, 3]) / 2
+    block_height = height / blocks[0]
+    block_width = width / blocks[1]
+
+    indices = np.stack([centre_y / block_height, centre_x / block_width], axis=1).astype(np.int64)
     return indices.clip(0, np.array(blocks) - 1)
 
 
@@ -104,6 +113,7 @@ def load_samples(
     """Load all cubes of the videos into memory or, above `memory` bytes, into a temporary file in `folder`."""
     total = sum(video.open("cubes")["cubes"].shape[0] for video in videos)
     samples = _allocate_samples(total, recipe, folder, memory)
+
     start = 0
     for video in videos:
         with video.open("cubes") as cubes:
@@ -125,19 +135,27 @@ def iter_samples(cubes: Artifact, recipe: LbrsprRecipe, source: str) -> Iterator
         height, width = _require_statistic(cubes, "frame_size", source)
         blocks = assign_blocks(boxes, height, width, recipe.blocks)
     factors = flow_factors(cubes, source) if recipe.use_flow else np.ones(2, np.float32)
+
     for start in range(0, len(boxes), READ_ROWS):
         rows = slice(start, min(start + READ_ROWS, len(boxes)))
-        flow = stack_flow_channels(cubes.raw("flow_cubes")[rows]) if recipe.use_flow else None
-        if flow is not None and (flow == MISSING_FLOW).any():
-            raise SourceError(f"video {source[:12]}: its flow cubes have missing values; recompute its flow")
-        n = rows.stop - rows.start
-        yield CubeSamples(stack_frame_channels(cubes.raw("cubes")[rows]), flow, np.tile(factors, (n, 1)), blocks[rows])
+        flow = _read_flow(cubes, rows, source) if recipe.use_flow else None
+        frames = stack_frame_channels(cubes.raw("cubes")[rows])
+        yield CubeSamples(frames, flow, factors=np.tile(factors, (len(frames), 1)), blocks=blocks[rows])
+
+
+def _read_flow(cubes: Artifact, rows: slice, source: str) -> np.ndarray:
+    """Read flow cubes as stored, int16 (n, 32, 32, 10). Raises SourceError if values are missing."""
+    flow = stack_flow_channels(cubes.raw("flow_cubes")[rows])
+    if (flow == MISSING_FLOW).any():
+        raise SourceError(f"video {source[:12]}: its flow cubes have missing values; recompute its flow")
+    return flow
 
 
 def flow_factors(cubes: Artifact, source: str) -> np.ndarray:
     """Return the x and y scale from stored flow values to pixels at the flow's working resolution, float32 (2,)."""
     grid = _require_statistic(cubes, "flow_grid", source)
-    return np.array([grid["x"], grid["y"]], np.float32) * np.float32(cubes.raw("flow_cubes").attrs["scale_factor"])
+    pixels_per_step = np.float32(cubes.raw("flow_cubes").attrs["scale_factor"])
+    return np.array([grid["x"], grid["y"]], np.float32) * pixels_per_step
 
 
 def _require_statistic(cubes: Artifact, name: str, source: str) -> Any:
@@ -148,11 +166,13 @@ def _require_statistic(cubes: Artifact, name: str, source: str) -> Any:
 
 def _allocate_samples(n: int, recipe: LbrsprRecipe, folder: Path, memory: int) -> CubeSamples:
     """Allocate space for `n` cubes, memory-mapped in `folder` if they exceed `memory` bytes."""
-    row = PATCH_SIZE * PATCH_SIZE * (RGB_CHANNELS + (2 * FLOW_CHANNELS if recipe.use_flow else 0))
-    mapped = folder if n * row > memory else None
-    frames = _allocate_array(n, RGB_CHANNELS, np.uint8, mapped)
-    flow = _allocate_array(n, FLOW_CHANNELS, np.int16, mapped) if recipe.use_flow else None
-    return CubeSamples(frames, flow, np.empty((n, 2), np.float32), np.empty((n, 2), np.int64))
+    mapped = folder if n * recipe._cube_bytes > memory else None
+    return CubeSamples(
+        frames=_allocate_array(n, RGB_CHANNELS, np.uint8, mapped),
+        flow=_allocate_array(n, FLOW_CHANNELS, np.int16, mapped) if recipe.use_flow else None,
+        factors=np.empty((n, 2), np.float32),
+        blocks=np.empty((n, 2), np.int64),
+    )
 
 
 def _allocate_array(n: int, channels: int, dtype: Any, folder: Path | None) -> np.ndarray:

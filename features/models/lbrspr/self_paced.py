@@ -15,8 +15,10 @@ def self_paced_thresholds(scores: Tensor, step: int, shrink_rate: float) -> tupl
     """
     mean = scores.mean()
     deviation = scores.std() if scores.numel() > 1 else torch.full_like(mean, torch.nan)
+
     low = mean + deviation
-    return low, torch.maximum(mean + (4 - step * shrink_rate) * deviation, low)
+    high = mean + (4 - step * shrink_rate) * deviation
+    return low, torch.maximum(high, low)
 
 
 def self_paced_weights(scores: Tensor, step: int, shrink_rate: float, mode: str = "mixture") -> Tensor:
@@ -31,8 +33,8 @@ def self_paced_weights(scores: Tensor, step: int, shrink_rate: float, mode: str 
 def mixture_weights(scores: Tensor, low: Tensor, high: Tensor) -> Tensor:
     """Return 1 up to l1, 0 from l2 on, and l1 (l2 - s) / (s (l2 - l1)) in between. If s = l1 = l2, return 0."""
     between = (scores > low) & (scores < high)
-    falling = torch.where(between, low * (high - scores) / (scores * (high - low)), 1.0)
-    return torch.where(scores >= high, 0.0, falling)
+    falling = low * (high - scores) / (scores * (high - low))
+    return torch.where(between, falling, hard_weights(scores, low, high))
 
 
 def hard_weights(scores: Tensor, low: Tensor, high: Tensor) -> Tensor:

@@ -83,13 +83,22 @@ def batch_losses(errors: CubeErrors, weights: Tensor | None, recipe: LbrsprRecip
 
     The divisor uses the batch size, not the sum of the weights. Both losses use the weights of the frame error.
     """
-    raw, flow = (None if each is None else each if weights is None else each * weights for each in errors)
-    assert raw is not None
-    raw_loss = raw.sum() / (len(raw) * RGB_CHANNELS * PATCH_SIZE**2)
-    if flow is None:
-        return torch.stack([raw_loss, torch.zeros_like(raw_loss), recipe.lambda_raw * raw_loss])
-    flow_loss = flow.sum() / (len(flow) * FLOW_CHANNELS * PATCH_SIZE**2)
-    return torch.stack([raw_loss, flow_loss, recipe.lambda_raw * raw_loss + recipe.lambda_of * flow_loss])
+    frame_errors, flow_errors = errors
+    frame_loss = _weighted_mse(frame_errors, weights, RGB_CHANNELS)
+    if flow_errors is None:
+        flow_loss = torch.zeros_like(frame_loss)
+    else:
+        flow_loss = _weighted_mse(flow_errors, weights, FLOW_CHANNELS)
+
+    total = recipe.lambda_raw * frame_loss + recipe.lambda_of * flow_loss
+    return torch.stack([frame_loss, flow_loss, total])
+
+
+def _weighted_mse(errors: Tensor, weights: Tensor | None, channels: int) -> Tensor:
+    """Reduce the cubes' sums of squared errors (n,) to the weighted mean over all their values."""
+    if weights is not None:
+        errors = errors * weights
+    return errors.sum() / (len(errors) * channels * PATCH_SIZE**2)
 
 
 def train_step(
@@ -105,9 +114,13 @@ def train_step(
     if step is not None:
         scores, _ = engine.eval_errors(frames, None)
         weights = self_paced_weights(scores, step, recipe.shrink_rate, recipe.self_paced)
-    losses = batch_losses(engine.train_errors(frames, flow), weights, recipe)
+
+    errors = engine.train_errors(frames, flow)
+    losses = batch_losses(errors, weights, recipe)
+    total = losses[2]
+
     optimiser.zero_grad(set_to_none=True)
-    torch.autograd.backward(losses[2])
+    torch.autograd.backward(total)
     optimiser.step()
     return losses.detach()
 
@@ -131,27 +144,39 @@ def train_block(
     engine = AutoEncoderRunner(init_random(recipe, block), device, recipe.precision)
     optimiser = torch.optim.Adam(engine.network.parameters(), lr=recipe.learning_rate, fused=True)
     path, identity = checkpoint
+
     with deterministic_mode(device, recipe.precision):
-        counters = TrainingCounters()
-        if saved := load_checkpoint(path, identity):
-            engine.network.load_state_dict(saved.parameters)
-            restore_adam_state(engine.network, optimiser, saved.moments)
-            counters = TrainingCounters(**saved.facts["counters"])
+        counters = _resume(engine.network, optimiser, path, identity)
         for epoch in range(counters.epochs, recipe.epochs):
             started = time.monotonic()
             batches = list(iter_batches(rows, recipe, block, epoch))
             losses = _train_epoch(engine, optimiser, samples, batches, counters, recipe, say)
             if not np.isfinite(losses).all():
                 raise FeaturesError(f"lbrspr: the loss of epoch {epoch + 1} is not finite; lower learning_rate")
+
             counters.losses.append(losses)
             counters.epochs = epoch + 1
             adam = adam_state(engine.network, optimiser)
             save_checkpoint(path, identity, engine.network, adam, counters=asdict(counters))
+
             report_values({"epoch": counters.epochs, "loss": losses[2]})
-            say(_progress_message(block, counters, recipe, time.monotonic() - started))
-        raw, flow = evaluate_errors(engine, samples, rows, recipe.batch)
+            say(_progress_message(block, counters, recipe, seconds=time.monotonic() - started))
+
+        frame_errors, flow_errors = evaluate_errors(engine, samples, rows, recipe.batch)
+
     parameters = {name: value.cpu() for name, value in engine.network.state_dict().items()}
-    return BlockResult(parameters, counters.losses, raw, flow)
+    return BlockResult(parameters, counters.losses, raw_scores=frame_errors, of_scores=flow_errors)
+
+
+def _resume(network: AutoEncoders, optimiser: torch.optim.Optimizer, path: Path, identity: str) -> TrainingCounters:
+    """Restore the network and the optimiser from the checkpoint, if there is one, and return the progress so far."""
+    saved = load_checkpoint(path, identity)
+    if saved is None:
+        return TrainingCounters()
+
+    network.load_state_dict(saved.parameters)
+    restore_adam_state(network, optimiser, saved.moments)
+    return TrainingCounters(**saved.facts["counters"])
 
 
 def _train_epoch(
@@ -168,12 +193,17 @@ def _train_epoch(
     losses: list[Tensor] = []
     reported = time.monotonic()
     for frames, flow in samples._batches(steps, engine.device):
-        losses.append(train_step(engine, optimiser, frames, flow, counters.steps if weighted else None, recipe))
-        counters.steps += weighted
-        report_fraction((counters.epochs + len(losses) / len(steps)) / recipe.epochs)
+        self_paced_step = counters.steps if weighted else None
+        losses.append(train_step(engine, optimiser, frames, flow, self_paced_step, recipe))
+        if weighted:
+            counters.steps += 1
+
+        epoch_fraction = len(losses) / len(steps)
+        report_fraction((counters.epochs + epoch_fraction) / recipe.epochs)
         if time.monotonic() - reported > PROGRESS_SECONDS:
             reported = time.monotonic()
             progress(f"epoch {counters.epochs + 1}: {len(losses)} steps, loss {losses[-1][2].item():.5f}")
+
     mean: list[float] = torch.stack(losses).cpu().double().mean(dim=0).tolist()
     return mean
 
@@ -188,12 +218,14 @@ def evaluate_errors(
     engine: AutoEncoderRunner, samples: CubeSamples, rows: np.ndarray, batch: int
 ) -> tuple[np.ndarray, np.ndarray | None]:
     """Compute the frame errors and flow errors (or None) of `rows` in eval mode, float32 (len(rows),)."""
-    raw = np.empty(len(rows), np.float32)
-    of = None if samples.flow is None else np.empty(len(rows), np.float32)
+    frame_errors = np.empty(len(rows), np.float32)
+    flow_errors = None if samples.flow is None else np.empty(len(rows), np.float32)
+
     parts = [slice(start, start + batch) for start in range(0, len(rows), batch)]
-    for part, cubes in zip(parts, samples._batches((rows[part] for part in parts), engine.device), strict=True):
-        errors = engine.eval_errors(*cubes)
-        raw[part] = errors[0].cpu().numpy()
-        if of is not None and errors[1] is not None:
-            of[part] = errors[1].cpu().numpy()
-    return raw, of
+    batches = samples._batches((rows[part] for part in parts), engine.device)
+    for part, (frames, flow) in zip(parts, batches, strict=True):
+        batch_frame_errors, batch_flow_errors = engine.eval_errors(frames, flow)
+        frame_errors[part] = batch_frame_errors.cpu().numpy()
+        if flow_errors is not None and batch_flow_errors is not None:
+            flow_errors[part] = batch_flow_errors.cpu().numpy()
+    return frame_errors, flow_errors

@@ -28,23 +28,28 @@ def pretrained_blocks(recipe: LbrsprRecipe) -> Iterator[tuple[Block, BlockResult
     states = read_state_dicts(path)
     raw = _errors_of(states, recipe.raw_training_scores, path)
     flow = _errors_of(states, recipe.of_training_scores, path) if recipe.use_flow else {}
+
     for block, state in states.items():
         if state:
-            yield block, BlockResult(_parameters(state, recipe.use_flow, path), [], raw[block], flow.get(block))
+            parameters = _parameters(state, recipe.use_flow, path)
+            yield block, BlockResult(parameters, losses=[], raw_scores=raw[block], of_scores=flow.get(block))
 
 
 def read_state_dicts(path: Path) -> dict[Block, dict[str, Any]]:
     """Read each block's state dict without running pickled code; empty for a block without a model."""
     with reading(path, "model file of LBR-SPR", WeightsError):
         cells = by_block(load_checkpoint(path))
-        if not all(isinstance(cell, list) and len(cell) < 2 for cell in cells.values()) or not any(cells.values()):
+        well_formed = all(isinstance(cell, list) and len(cell) < 2 for cell in cells.values())
+        if not well_formed or not any(cells.values()):
             raise ValueError("expected a list with one state dict for each block")
         return {block: extract_state_dict(cell[0], path) if cell else {} for block, cell in cells.items()}
 
 
 def _errors_of(states: dict[Block, dict[str, Any]], scores: Weights | None, model: Path) -> dict[Block, np.ndarray]:
     errors = read_training_errors(weights_path(scores)) if scores else {}
-    if {block: bool(len(each)) for block, each in errors.items()} != {block: bool(states[block]) for block in states}:
+    has_errors = {block: len(values) > 0 for block, values in errors.items()}
+    has_model = {block: bool(state) for block, state in states.items()}
+    if has_errors != has_model:
         raise WeightsError(f"{model} and its training scores have different blocks; use the files of one training")
     return errors
 
@@ -52,11 +57,12 @@ def _errors_of(states: dict[Block, dict[str, Any]], scores: Weights | None, mode
 def _parameters(state: dict[str, Any], use_flow: bool, path: Path) -> dict[str, Tensor]:
     """Check a state dict against the network, and return the parameters that are used."""
     frames_only = {name: value for name, value in state.items() if not name.startswith("of_ae.")}
-    if use_flow and len(frames_only) == len(state):
+    has_flow = len(frames_only) < len(state)
+    if use_flow and not has_flow:
         raise WeightsError(f"{path} was trained without flow; set use_flow: false")
-    if not use_flow and len(frames_only) < len(state):
+    if has_flow and not use_flow:
         LOGGER.warning("%s also predicts flow, which is not scored; that needs use_flow and of_training_scores", path)
-    network = load_parameters(
-        AutoEncoders(use_flow), state if use_flow else frames_only, path.name, "LBR-SPR's network"
-    )
+
+    used = state if use_flow else frames_only
+    network = load_parameters(AutoEncoders(use_flow), used, path.name, "LBR-SPR's network")
     return network.state_dict()

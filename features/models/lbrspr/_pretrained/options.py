@@ -9,7 +9,8 @@ from features.extract.pretrained.weights import find_weights
 from features.models.lbrspr._pretrained.errors import read_training_errors
 from features.recipe import Context, Weights
 
-RAW, FLOW = "raw_training_scores", "of_training_scores"
+RAW = "raw_training_scores"
+FLOW = "of_training_scores"
 TRAINING_OPTIONS = ("epochs", "learning_rate", "warmup", "self_paced", "shrink_rate", "lambda_raw", "lambda_of", "seed")
 
 
@@ -19,21 +20,31 @@ def with_pretrained_files(entry: Mapping[str, Any], context: Context) -> dict[st
     Raises ConfigError for an option that contradicts them, and WeightsError for a missing or invalid file.
     """
     if entry.get("weights") is None:
-        for name in sorted({RAW, FLOW} & entry.keys()):
+        if score_options := entry.keys() & {RAW, FLOW}:
+            name = min(score_options)
             raise ConfigError(f"model lbrspr: {name} needs 'weights'; set the model file, or remove {name!r}")
         return dict(entry)
-    for name in sorted(entry.keys() & TRAINING_OPTIONS):
+
+    if training_options := entry.keys() & TRAINING_OPTIONS:
+        name = min(training_options)
         raise ConfigError(f"model lbrspr: {name} has no effect with pretrained weights; remove {name!r} or 'weights'")
+
     model = find_weights(entry["weights"], context.weights)
+    has_flow_scores = FLOW in entry or Path(_beside(model, FLOW)).is_file()
+    use_flow = entry.get("use_flow", has_flow_scores)
 
-    def find(kind: str) -> Weights:
-        if not (name := entry.get(kind) or _beside(model, kind)):
-            raise ConfigError(f"model lbrspr: {model.name} is not named like DATASET_model.npy; set {kind}: FILE")
-        return find_weights(name, context.weights)
+    raw = _find_scores(RAW, entry, model, context)
+    flow = _find_scores(FLOW, entry, model, context) if use_flow else None
+    blocks = _blocks(raw, entry.get("blocks"))
+    return {**entry, "weights": model, RAW: raw, FLOW: flow, "use_flow": use_flow, **blocks}
 
-    use_flow, raw = entry.get("use_flow", FLOW in entry or Path(_beside(model, FLOW)).is_file()), find(RAW)
-    files = {"weights": model, RAW: raw, FLOW: find(FLOW) if use_flow else None}
-    return {**entry, **files, "use_flow": use_flow, **_blocks(raw, entry.get("blocks"))}
+
+def _find_scores(kind: str, entry: Mapping[str, Any], model: Weights, context: Context) -> Weights:
+    """Look up the file of training scores that the entry names, or else the one beside the model."""
+    name = entry.get(kind) or _beside(model, kind)
+    if not name:
+        raise ConfigError(f"model lbrspr: {model.name} is not named like DATASET_model.npy; set {kind}: FILE")
+    return find_weights(name, context.weights)
 
 
 def _beside(model: Weights, kind: str) -> str:
@@ -47,7 +58,9 @@ def _blocks(scores: Weights, configured: Any) -> dict[str, Any]:
     """Return the parameter `blocks` of a file of scores, unless the file is missing."""
     if scores.path is None:
         return {}
-    blocks = [last + 1 for last in max(read_training_errors(scores.path))]
+
+    last_row, last_column = max(read_training_errors(scores.path))
+    blocks = [last_row + 1, last_column + 1]
     if configured not in (None, blocks, tuple(blocks)):
         raise ConfigError(f"model lbrspr: 'blocks' is {configured}, but {scores.name} has {blocks}; remove 'blocks'")
     return {"blocks": blocks}
