@@ -49,8 +49,11 @@ class PersonScores:
 
     def frames(self, count: int) -> np.ndarray:
         """Return the maximum score in each frame, float64 (count,); NaN for frames without a scored person."""
+        frames = self.objects[:, 0].astype(np.int64)
+        scores = self.objects[:, 5]
+
         highest = np.full(count, -np.inf)
-        np.maximum.at(highest, self.objects[:, 0].astype(np.int64), self.objects[:, 5])
+        np.maximum.at(highest, frames, scores)
         return np.where(np.isneginf(highest), np.nan, highest)
 
 
@@ -60,10 +63,13 @@ def window_scores(
 ) -> np.ndarray:
     """Compute the negative log-likelihood of normalised windows (n, 2, t, 18) in bits per dimension, float64 (n,)."""
     device = next(network.parameters()).device
-    batches = (windows[start : start + SCORING_BATCH_SIZE] for start in range(0, len(windows), SCORING_BATCH_SIZE))
+    parts = [np.empty(0, np.float32)]
     with deterministic_float32(precision):
-        parts = [bits_per_dim(network(torch.from_numpy(batch).to(device)), centre).cpu().numpy() for batch in batches]
-    return np.concatenate([np.empty(0, np.float32), *parts]).astype(np.float64)
+        for start in range(0, len(windows), SCORING_BATCH_SIZE):
+            batch = torch.from_numpy(windows[start : start + SCORING_BATCH_SIZE]).to(device)
+            scores = bits_per_dim(network(batch), centre)
+            parts.append(scores.cpu().numpy())
+    return np.concatenate(parts).astype(np.float64)
 
 
 def score_persons(
@@ -73,12 +79,20 @@ def score_persons(
 
     Raises SourceError if a score is not finite.
     """
+    if not found:
+        return PersonScores(objects=np.empty((0, 6)), ids=np.empty(0, np.int64))
+
     rule = window_rule(recipe)
-    objects, ids = [np.empty((0, 6))], [np.empty(0, np.int64)]
-    cuts = [rule.cut(person, recipe.seg_len, 1) for person in found]
-    windows = [rule.normalised(cut.joints, height) for cut in cuts]
-    scores = window_scores(network, np.concatenate(windows), recipe.R, recipe.precision) if windows else np.empty(0)
-    for person, cut, part in zip(found, cuts, np.split(scores, np.cumsum([len(cut) for cut in cuts])), strict=False):
+    cuts = [rule.cut(person, recipe.seg_len, stride=1) for person in found]
+    windows = np.concatenate([rule.normalised(cut.joints, height) for cut in cuts])
+
+    scores = window_scores(network, windows, recipe.R, recipe.precision)
+    ends = np.cumsum([len(cut) for cut in cuts])
+    scores_by_person = np.split(scores, ends[:-1])
+
+    objects = []
+    ids = []
+    for person, cut, part in zip(found, cuts, scores_by_person, strict=True):
         if not np.isfinite(part).all():
             raise SourceError(f"scores of person {person.id} are not finite; check that person's keypoints")
         frames, values = rule.on_frames(cut.starts, part, recipe.seg_len)
@@ -96,7 +110,9 @@ def fill_empty_frames(frame_scores: Sequence[np.ndarray]) -> tuple[list[np.ndarr
     all_scores = np.concatenate([np.empty(0), *frame_scores])
     finite = all_scores[np.isfinite(all_scores)]
     lowest = float(finite.min()) if len(finite) else 0.0
-    return [np.where(np.isnan(scores), lowest, scores) for scores in frame_scores], lowest
+
+    filled = [np.where(np.isnan(scores), lowest, scores) for scores in frame_scores]
+    return filled, lowest
 
 
 class Stgnf(Model[StgnfRecipe]):
@@ -113,21 +129,25 @@ class Stgnf(Model[StgnfRecipe]):
             write_parameters(out, checkpoint.parameters)
             out.note(**_rule_statistics(recipe), trained=False, weights=recipe.weights.name, **checkpoint.settings)
             return
+
         ordered = sort_by_digest(videos)
         samples = load_samples(ordered, recipe)
         _check_samples(samples, len(videos), recipe)
-        progress(
-            f"{len(samples) // recipe.num_transform} windows from {format_count(len(videos), 'video')}, "
-            f"{recipe.num_transform} variants"
-        )
-        state = resume / "stgnf.safetensors", _training_identity(recipe, ordered)
-        network, losses = train_network(samples, recipe, torch.device(self.device), state, progress)
+        windows = len(samples) // recipe.num_transform
+        abnormal_windows = int((samples.labels < 0).sum()) // recipe.num_transform
+        progress(f"{windows} windows from {format_count(len(videos), 'video')}, {recipe.num_transform} variants")
+
+        path = resume / "stgnf.safetensors"
+        identity = _training_identity(recipe, ordered)
+        device = torch.device(self.device)
+        network, losses = train_network(samples, recipe, device, checkpoint=(path, identity), say=progress)
+
         write_parameters(out, {name: value.cpu() for name, value in network.state_dict().items()})
         out.note(
             **_rule_statistics(recipe),
             trained=True,
-            windows=len(samples) // recipe.num_transform,
-            abnormal_windows=int((samples.labels < 0).sum()) // recipe.num_transform,
+            windows=windows,
+            abnormal_windows=abnormal_windows,
             videos=len(videos),
             losses=losses,
             history=loss_history("epoch", range(1, len(losses) + 1), zip(losses), ["loss"]),
@@ -142,18 +162,24 @@ class Stgnf(Model[StgnfRecipe]):
         network = NormalisingFlow(self.recipe.seg_len, self.recipe.K)
         network.load(read_parameters(model, network))
         network.to(torch.device(self.device)).eval()
+
         scored = []
         for number, video in enumerate(videos, start=1):
             scored.append(_score_video(network, video, self.recipe))
             progress(f"video {number} of {len(videos)}: {video.frames} frames")
-        frames = [each.frames(video.frames) for each, video in zip(scored, videos, strict=True)]
+
+        frames = [people.frames(video.frames) for people, video in zip(scored, videos, strict=True)]
         filled, lowest = fill_empty_frames(frames)
+
         scores = ScoresWriter(out, identified=True)
-        for video, values, each in zip(videos, filled, scored, strict=True):
-            scores.video(video.source, values, each.objects, each.ids)
+        for video, values, people in zip(videos, filled, scored, strict=True):
+            scores.video(video.source, values, people.objects, people.ids)
         scores.close()
-        calibration = {name: value for name, value in model.meta["statistics"].items() if name == "threshold"}
-        out.note(transductive=False, **{_NO_PERSON_SCORE: lowest}, **calibration)
+
+        out.note(transductive=False, **{_NO_PERSON_SCORE: lowest})
+        statistics = model.meta["statistics"]
+        if "threshold" in statistics:
+            out.note(threshold=statistics["threshold"])
 
 
 def calibrate_threshold(network: NormalisingFlow, videos: Sequence[Features], recipe: StgnfRecipe) -> dict[str, Any]:
@@ -162,13 +188,18 @@ def calibrate_threshold(network: NormalisingFlow, videos: Sequence[Features], re
     Frames without a scored person and videos with an anomalous person are excluded; no test video is read. Returns the
     `threshold` statistic, or an empty dict if no frames remain.
     """
-    normal = [video for video in videos if not recipe.supervised or not read_abnormal_joints(video).any()]
+    normal = videos
+    if recipe.supervised:
+        normal = [video for video in videos if not read_abnormal_joints(video).any()]
+
     scores = [_score_video(network, video, recipe).frames(video.frames) for video in normal]
     pooled = np.concatenate([np.empty(0), *scores])
     pooled = pooled[np.isfinite(pooled)]
     if len(pooled) == 0:
         return {}
-    return {"threshold": {"quantile": recipe.quantile, "value": float(np.quantile(pooled, recipe.quantile))}}
+
+    threshold = float(np.quantile(pooled, recipe.quantile))
+    return {"threshold": {"quantile": recipe.quantile, "value": threshold}}
 
 
 def _score_video(network: NormalisingFlow, video: Features, recipe: StgnfRecipe) -> PersonScores:
@@ -193,11 +224,12 @@ def _check_samples(samples: PoseSamples, videos: int, recipe: StgnfRecipe) -> No
 def _rule_statistics(recipe: StgnfRecipe) -> dict[str, Any]:
     """Return the statistics that describe the window rule."""
     rule = window_rule(recipe)
-    default, chosen = f"up to {MAX_MISSING_FRAMES} missing", f"up to {recipe.max_missing} missing"
+    default = f"up to {MAX_MISSING_FRAMES} missing"
+    chosen = f"up to {recipe.max_missing} missing"
     return {"rule": rule.name, "differences": [text.replace(default, chosen) for text in rule.differences]}
 
 
 def _training_identity(recipe: StgnfRecipe, videos: Sequence[Features]) -> str:
     """Return a digest of the recipe and inputs, which ties a checkpoint to its training run."""
-    kinds = ("poses", "tracks", *(("person_labels",) if recipe.supervised else ()))
-    return digest("training", [recipe.digest, [video.open(kind).key for video in videos for kind in kinds]])
+    keys = [video.open(kind).key for video in videos for kind in recipe.reads]
+    return digest("training", [recipe.digest, keys])

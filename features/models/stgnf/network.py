@@ -37,13 +37,19 @@ class ActNorm(nn.Module):
         if not self.initialised:
             assert self.training, "ActNorm is initialised by the first training batch"
             self._init_from_batch(x)
+
         logs = self.logs.flatten()
-        scale, bias = logs.exp().unbind(), self.bias.flatten().unbind()
-        return ((x[0] + bias[0]) * scale[0], (x[1] + bias[1]) * scale[1]), logs.sum()
+        scale = logs.exp().unbind()
+        bias = self.bias.flatten().unbind()
+
+        first = (x[0] + bias[0]) * scale[0]
+        second = (x[1] + bias[1]) * scale[1]
+        return (first, second), logs.sum()
 
     def inverse(self, z: ChannelPair) -> ChannelPair:
         """Invert `forward`."""
-        scale, bias = self.logs.flatten().neg().exp(), self.bias.flatten()
+        scale = self.logs.flatten().neg().exp()
+        bias = self.bias.flatten()
         return z[0] * scale[0] - bias[0], z[1] * scale[1] - bias[1]
 
     @torch.no_grad()
@@ -63,29 +69,40 @@ class CouplingNetwork(nn.Module):
         super().__init__()
         self.gcn = nn.ModuleDict({"conv": nn.Conv2d(1, 2, 1)})
         self.tcn = nn.Sequential(
-            nn.BatchNorm2d(2), nn.ReLU(), nn.Conv2d(2, 2, (taps, 1), padding=(taps // 2, 0)), nn.BatchNorm2d(2)
+            nn.BatchNorm2d(2),
+            nn.ReLU(),
+            nn.Conv2d(2, 2, (taps, 1), padding=(taps // 2, 0)),
+            nn.BatchNorm2d(2),
         )
         self.residual = nn.Sequential(nn.Conv2d(1, 2, 1), nn.BatchNorm2d(2)) if residual else None
 
     def forward(self, field: Tensor) -> ChannelPair:
         """Map one channel (n, t, joints) to two non-negative ones of that shape, or (n, t, 1) without a residual."""
-        series = self._temporal(field.mean(-1), field.shape[-1])
+        series = self._temporal(field.mean(-1), joints=field.shape[-1])
         if self.residual is None:
-            first, second = F.relu(series).unsqueeze(-1).unbind(1)
-            return first, second
+            shift, scale_logit = F.relu(series).unsqueeze(-1).unbind(1)
+            return shift, scale_logit
+
+        # The residual is slope * field + offset. The offset goes to the series, which has fewer values.
         conv, norm = self.residual
-        slope, offset = _fold_conv_norm(conv, norm, field, field.numel())
+        slope, offset = _fold_conv_norm(conv, norm, field, count=field.numel())
         first, second = (series + offset[:, None]).unsqueeze(-1).unbind(1)
-        return F.relu(torch.addcmul(first, slope[0], field)), F.relu(torch.addcmul(second, slope[1], field))
+
+        shift = F.relu(torch.addcmul(first, slope[0], field))
+        scale_logit = F.relu(torch.addcmul(second, slope[1], field))
+        return shift, scale_logit
 
     def _temporal(self, mean: Tensor, joints: int) -> Tensor:
         """Apply the temporal branch to the mean over joints, (n, t) to (n, 2, t)."""
         norm, _, conv, last = self.tcn
         assert isinstance(conv, nn.Conv2d) and conv.bias is not None
-        slope, offset = _fold_conv_norm(self.gcn["conv"], norm, mean, mean.numel() * joints)
+
+        slope, offset = _fold_conv_norm(self.gcn["conv"], norm, mean, count=mean.numel() * joints)
         activated = F.relu(mean[:, None] * slope[:, None] + offset[:, None])
-        # Batch norm cancels this bias, so it needs no gradient.
-        mixed = F.conv1d(activated, conv.weight[..., 0], conv.bias.detach(), padding=conv.weight.shape[2] // 2)
+
+        kernel = conv.weight[..., 0]
+        bias = conv.bias.detach()  # batch norm cancels it, so it needs no gradient
+        mixed = F.conv1d(activated, kernel, bias, padding=kernel.shape[2] // 2)
         return _batch_norm(last, mixed, joints)
 
 
@@ -99,22 +116,30 @@ class FlowStep(nn.Module):
 
     def forward(self, x: ChannelPair) -> tuple[ChannelPair, Tensor]:
         """Transform two channels (n, t, joints), and return them with the log-determinant (n,)."""
-        (second, first), logs = self.actnorm(x)
+        normalised, actnorm_logdet = self.actnorm(x)
+        second, first = normalised  # the channel swap
         shift, scale = self._coupling_shift_and_scale(first)
-        entries = first.shape[1] * first.shape[2]
-        logdet = scale.log().sum(dim=(1, 2)) * (first.shape[2] / scale.shape[2]) + entries * logs
-        return (first, (second + shift) * scale), logdet
+
+        _, frames, joints = first.shape
+        joints_per_scale = joints / scale.shape[2]  # without a residual, all joints share one scale
+        coupling_logdet = scale.log().sum(dim=(1, 2)) * joints_per_scale
+        logdet = coupling_logdet + frames * joints * actnorm_logdet
+
+        coupled = (second + shift) * scale
+        return (first, coupled), logdet
 
     def inverse(self, z: ChannelPair) -> ChannelPair:
         """Invert `forward`. Valid in eval mode only."""
-        shift, scale = self._coupling_shift_and_scale(z[0])
-        x: ChannelPair = self.actnorm.inverse((z[1] / scale - shift, z[0]))
-        return x
+        first, coupled = z
+        shift, scale = self._coupling_shift_and_scale(first)
+        second = coupled / scale - shift
+        return self.actnorm.inverse((second, first))
 
     def _coupling_shift_and_scale(self, field: Tensor) -> ChannelPair:
         """Predict the affine coupling's shift and scale from the conditioning channel."""
-        shift, raw = self.block[0](field)
-        return shift, torch.sigmoid(raw + 2) + EPSILON
+        shift, scale_logit = self.block[0](field)
+        scale = torch.sigmoid(scale_logit + 2) + EPSILON
+        return shift, scale
 
 
 class NormalisingFlow(nn.Module):
@@ -127,7 +152,8 @@ class NormalisingFlow(nn.Module):
     def __init__(self, seg_len: int, steps: int = 8) -> None:
         super().__init__()
         taps = seg_len // 2 + 1
-        self.flow = nn.ModuleDict({"layers": nn.ModuleList([FlowStep(taps, k > 0) for k in range(steps)])})
+        layers = [FlowStep(taps, residual=index > 0) for index in range(steps)]
+        self.flow = nn.ModuleDict({"layers": nn.ModuleList(layers)})
 
     @property
     def steps(self) -> Iterable[FlowStep]:
@@ -165,9 +191,12 @@ def bits_per_dim(flowed: tuple[Tensor, Tensor], centre: Tensor | float) -> Tenso
     """
     z, logdet = flowed
     mean = centre.reshape(-1, 1, 1, 1) if isinstance(centre, Tensor) else centre
-    count = z[0].numel()
+    dimensions = z[0].numel()
+
     squares = (z - mean).square().sum(dim=(1, 2, 3)) / (1 + EPSILON)
-    return (0.5 * (squares + count * math.log(2 * math.pi)) - logdet) / (math.log(2) * count)
+    negative_log_prior = 0.5 * (squares + dimensions * math.log(2 * math.pi))
+    nats = negative_log_prior - logdet
+    return nats / (math.log(2) * dimensions)
 
 
 def _fold_conv_norm(conv: nn.Module, norm: nn.Module, field: Tensor, count: int) -> ChannelPair:
@@ -180,14 +209,20 @@ def _fold_conv_norm(conv: nn.Module, norm: nn.Module, field: Tensor, count: int)
     weight = conv.weight.flatten()
     if not norm.training:
         factor = norm.weight * torch.rsqrt(_require_buffer(norm.running_var) + norm.eps)
-        return weight * factor, norm.bias + (conv.bias - _require_buffer(norm.running_mean)) * factor
+        slope = weight * factor
+        offset = norm.bias + (conv.bias - _require_buffer(norm.running_mean)) * factor
+        return slope, offset
+
     mean = field.mean()
     centred = (field - mean).flatten()
     variance = centred.dot(centred) / centred.numel()  # five times as fast as torch.var
+    output_mean = weight * mean + conv.bias
+    _update_running_stats(norm, output_mean, variance=weight.square() * variance, count=count)
+
     # Batch norm cancels the convolution's bias, so it needs no gradient.
     slope = weight * norm.weight * torch.rsqrt(weight.square() * variance + norm.eps)
-    _update_running_stats(norm, weight * mean + conv.bias, weight.square() * variance, count)
-    return slope, norm.bias - slope * mean
+    offset = norm.bias - slope * mean
+    return slope, offset
 
 
 def _batch_norm(norm: nn.Module, series: Tensor, joints: int) -> Tensor:
@@ -195,16 +230,18 @@ def _batch_norm(norm: nn.Module, series: Tensor, joints: int) -> Tensor:
     assert isinstance(norm, nn.BatchNorm2d)
     if not norm.training:
         return F.batch_norm(series, norm.running_mean, norm.running_var, norm.weight, norm.bias, eps=norm.eps)
+
     variance, mean = torch.var_mean(series.detach(), dim=(0, 2), correction=0)
-    _update_running_stats(norm, mean, variance, series[:, 0].numel() * joints)
+    _update_running_stats(norm, mean, variance, count=series[:, 0].numel() * joints)
     return F.batch_norm(series, None, None, norm.weight, norm.bias, training=True, eps=norm.eps)
 
 
 @torch.no_grad()
 def _update_running_stats(norm: nn.BatchNorm2d, mean: Tensor, variance: Tensor, count: int) -> None:
     assert norm.momentum is not None and norm.num_batches_tracked is not None
+    unbiased_variance = variance * (count / (count - 1))
     _require_buffer(norm.running_mean).lerp_(mean, norm.momentum)
-    _require_buffer(norm.running_var).lerp_(variance * (count / (count - 1)), norm.momentum)
+    _require_buffer(norm.running_var).lerp_(unbiased_variance, norm.momentum)
     norm.num_batches_tracked += 1
 
 

@@ -36,8 +36,16 @@ FIXED_OPTIONS: dict[str, Any] = {
 }
 # Parameters that only affect training.
 TRAINING_OPTIONS = (
-    *("seg_stride", "num_transform", "epochs", "batch_size", "learning_rate", "lr_decay", "seed"),
-    *("supervised", "abnormal_joints", "quantile"),
+    "seg_stride",
+    "num_transform",
+    "epochs",
+    "batch_size",
+    "learning_rate",
+    "lr_decay",
+    "seed",
+    "supervised",
+    "abnormal_joints",
+    "quantile",
 )
 
 
@@ -99,25 +107,33 @@ class StgnfRecipe(ModelRecipe):
 
     @model_validator(mode="after")
     def _check_window_options(self) -> "StgnfRecipe":
-        if self.windows == "sound" and not self.fill:
+        if self.windows == "sound":
+            self._check_sound_options()
+        else:
+            self._check_published_options()
+        return self
+
+    def _check_sound_options(self) -> None:
+        if not self.fill:
             raise ValueError(
                 "'fill' cannot be turned off with 'windows: sound', which always fills missing joints; set "
                 "'windows: published' to keep them"
             )
-        if self.windows == "sound" and self.frame_order == "string":
+        if self.frame_order == "string":
             raise ValueError("'frame_order: string' requires 'windows: published'; remove 'frame_order'")
-        if self.windows != "sound" and self.min_body_size is not None:
-            raise ValueError("'min_body_size' requires 'windows: sound'; remove 'min_body_size'")
-        if self.follow_body and not self.fill:
-            raise ValueError("'follow_body' applies to filled joints; set 'fill: true', or remove 'follow_body'")
-        if self.windows != "sound" and self.max_missing != MAX_MISSING_FRAMES:
-            raise ValueError("'max_missing' requires 'windows: sound'; remove 'max_missing'")
         if self.max_missing > self.seg_len - 2:
             raise ValueError(
                 f"'max_missing' is {self.max_missing}, but a window of {self.seg_len} frames starts and ends with a "
                 f"pose; set it to at most {self.seg_len - 2}"
             )
-        return self
+
+    def _check_published_options(self) -> None:
+        if self.min_body_size is not None:
+            raise ValueError("'min_body_size' requires 'windows: sound'; remove 'min_body_size'")
+        if self.follow_body and not self.fill:
+            raise ValueError("'follow_body' applies to filled joints; set 'fill: true', or remove 'follow_body'")
+        if self.max_missing != MAX_MISSING_FRAMES:
+            raise ValueError("'max_missing' requires 'windows: sound'; remove 'max_missing'")
 
     @property
     def window(self) -> int:
@@ -158,21 +174,23 @@ class StgnfRecipe(ModelRecipe):
 
         Raises ConfigError for an unknown or invalid parameter, and WeightsError if the checkpoint is not found.
         """
-        entry, tracks = entry_parameters(choice, "preset", "weights"), context.recipes.get("tracks")
+        tracks = context.recipes.get("tracks")
         if isinstance(tracks, TracksRecipe) and tracks.rows.kind != "poses":
             raise ConfigError(
                 f"model stgnf needs tracks of poses, not of {tracks.rows.kind}; set tracks: {{..., of: poses}}"
             )
+
+        entry = entry_parameters(choice, "preset", "weights")
         defaults = preset_settings("stgnf", PRESETS, choice.get("preset"), context.dataset.startswith)
         parameters = {**defaults, **_without_fixed_options(entry)}
         if "weights" in choice:
-            parameters = {
-                **_pretrained_parameters(entry, parameters),
-                "weights": find_weights(choice["weights"], context.weights),
-            }
+            parameters = _pretrained_parameters(entry, parameters)
+            parameters["weights"] = find_weights(choice["weights"], context.weights)
+
         if parameters.get("windows") == "published":
-            parameters = {"fill": False, **parameters}
-        return validate_options(cls, "model stgnf", {"follow_body": parameters.get("fill", True), **parameters})
+            parameters.setdefault("fill", False)
+        parameters.setdefault("follow_body", parameters.get("fill", True))
+        return validate_options(cls, "model stgnf", parameters)
 
     @property
     def reads(self) -> tuple[str, ...]:
@@ -232,4 +250,6 @@ def _pretrained_parameters(entry: Mapping[str, Any], parameters: Mapping[str, An
             )
     if entry.get("windows", "published") != "published":
         raise ConfigError("model stgnf: pretrained weights need 'windows: published'; remove 'windows' or 'weights'")
-    return {"windows": "published", **{name: parameters[name] for name in parameters if name not in TRAINING_OPTIONS}}
+
+    scoring_options = {name: value for name, value in parameters.items() if name not in TRAINING_OPTIONS}
+    return {"windows": "published", **scoring_options}

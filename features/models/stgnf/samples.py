@@ -99,12 +99,15 @@ def load_samples(videos: Sequence[Features], recipe: StgnfRecipe) -> PoseSamples
         with errors_for_video(video), np.errstate(over="ignore", invalid="ignore"):  # _check_windows reports the error
             cut = cut_tracks(read_pose_tracks(video), rule, recipe.seg_len, recipe.seg_stride)
             for transform, parts in enumerate(windows):
-                parts.append(rule.normalised(rule.augmented(cut.joints, transform), video.height))
-                _check_windows(parts[-1], video)
+                augmented = rule.augmented(cut.joints, transform)
+                normalised = rule.normalised(augmented, video.height)
+                _check_windows(normalised, video)
+                parts.append(normalised)
         labels.append(_window_labels(video, cut, recipe))
+
     return PoseSamples(
-        np.concatenate([part for parts in windows for part in parts]),
-        np.tile(np.concatenate(labels), recipe.num_transform),
+        windows=np.concatenate([part for parts in windows for part in parts]),
+        labels=np.tile(np.concatenate(labels), recipe.num_transform),
     )
 
 

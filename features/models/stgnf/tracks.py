@@ -48,21 +48,36 @@ def split_into_tracks(people: People) -> list[PoseTrack]:
     """
     order = np.lexsort((people.frames, people.ids))
     order = order[people.ids[order] != NO_TRACK_ID]
-    ids, frames = people.ids[order], people.frames[order]
-    repeats = np.flatnonzero((np.diff(ids) == 0) & (np.diff(frames) == 0))
+    ids = people.ids[order]
+    frames = people.frames[order]
+
+    same_person = np.diff(ids) == 0
+    repeats = np.flatnonzero(same_person & (np.diff(frames) == 0))
     if len(repeats):
         raise SourceError(f"person {ids[repeats[0]]} occurs twice in frame {frames[repeats[0]]}; recompute the tracks")
-    boxes = np.where(np.isfinite(people.boxes[:, :4]), people.boxes[:, :4], keypoint_boxes(people.keypoints))
-    parts = np.split(order, np.flatnonzero(np.diff(ids)) + 1) if len(order) else []
+
+    stored_boxes = people.boxes[:, :4]
+    boxes = np.where(np.isfinite(stored_boxes), stored_boxes, keypoint_boxes(people.keypoints))
+
+    boundaries = np.flatnonzero(~same_person) + 1
+    rows_by_person = np.split(order, boundaries) if len(order) else []
     return [
-        PoseTrack(int(people.ids[rows[0]]), people.frames[rows], people.keypoints[rows], boxes[rows], rows)
-        for rows in parts
+        PoseTrack(
+            id=int(people.ids[rows[0]]),
+            frames=people.frames[rows],
+            joints=people.keypoints[rows],
+            boxes=boxes[rows],
+            rows=rows,
+        )
+        for rows in rows_by_person
     ]
 
 
 def keypoint_boxes(keypoints: np.ndarray) -> np.ndarray:
     """Return the bounding boxes of the detected joints (n, j, 3), float64 (n, 4); zeros if there are none."""
-    return np.asarray(np.nan_to_num(bounding_boxes(keypoints[..., :2], keypoints[..., 2] != 0), posinf=0.0, neginf=0.0))
+    detected = keypoints[..., 2] != 0
+    boxes = bounding_boxes(keypoints[..., :2], detected)
+    return np.asarray(np.nan_to_num(boxes, posinf=0.0, neginf=0.0))
 
 
 def fill_missing_joints(person: PoseTrack, follow_body: bool = False) -> PoseTrack:
@@ -72,21 +87,29 @@ def fill_missing_joints(person: PoseTrack, follow_body: bool = False) -> PoseTra
     interpolated in time, and held before its first and after its last detection, so that a walker leaves it behind; a
     joint that was never detected gets the mean of the detected joints in each frame.
     """
-    track = person.at(np.flatnonzero((person.joints[..., 2] > 0).any(axis=1)))
-    detected = track.joints[..., 2] > 0
+    has_joints = (person.joints[..., 2] > 0).any(axis=1)
+    track = person.at(np.flatnonzero(has_joints))
+
+    fill = fill_along_body if follow_body else _fill_in_time
     joints = track.joints.copy()
-    if follow_body:
-        joints[..., :2] = fill_along_body(track.frames, track.joints)
-        return replace(track, joints=joints)
-    centre = (joints[..., :2] * detected[..., None]).sum(axis=1) / np.maximum(detected.sum(axis=1), 1)[:, None]
-    for joint in range(joints.shape[1]):
-        valid = detected[:, joint]
-        for axis in range(2):
-            values = joints[valid, joint, axis]
-            joints[:, joint, axis] = (
-                np.interp(track.frames, track.frames[valid], values) if valid.any() else centre[:, axis]
-            )
+    joints[..., :2] = fill(track.frames, track.joints)
     return replace(track, joints=joints)
+
+
+def _fill_in_time(frames: np.ndarray, joints: np.ndarray) -> np.ndarray:
+    """Interpolate the missing positions of joints (n, 17, 3), giving (n, 17, 2). Each frame needs a detected joint."""
+    points = joints[..., :2].copy()
+    detected = joints[..., 2] > 0
+    sums = (points * detected[..., None]).sum(axis=1)
+    centres = sums / detected.sum(axis=1, keepdims=True)
+
+    for joint, valid in enumerate(detected.T):
+        if valid.any():
+            for axis in range(2):
+                points[:, joint, axis] = np.interp(frames, frames[valid], points[valid, joint, axis])
+        else:
+            points[:, joint] = centres
+    return points
 
 
 def interpolate_track(person: PoseTrack) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
@@ -98,4 +121,7 @@ def interpolate_track(person: PoseTrack) -> tuple[np.ndarray, np.ndarray, np.nda
     frames = np.arange(person.frames[0], person.frames[-1] + 1)
     columns = person.joints[..., :2].reshape(len(person), -1)
     interpolated = np.stack([np.interp(frames, person.frames, column) for column in columns.T], axis=1)
-    return frames, interpolated.reshape(len(frames), -1, 2), np.isin(frames, person.frames)
+
+    joints = interpolated.reshape(len(frames), -1, 2)
+    detected = np.isin(frames, person.frames)
+    return frames, joints, detected

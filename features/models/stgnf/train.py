@@ -40,6 +40,7 @@ class FlatAdamax:
         gradients = torch.autograd.grad(loss, self._parameters, allow_unused=True, materialize_grads=True)
         self.vector.grad = torch.cat([gradient.flatten() for gradient in gradients])
         torch.nn.utils.clip_grad_norm_([self.vector], MAX_GRAD_NORM)
+
         self._adamax.param_groups[0]["lr"] = learning_rate
         self._adamax.step()
 
@@ -81,22 +82,30 @@ def train_network(
 
     Raises FeaturesError if the loss is not finite, or if the checkpoint is damaged or belongs to another run.
     """
-    network = build_seeded(recipe.seed, lambda: NormalisingFlow(recipe.seg_len, recipe.K)).to(device).train()
+    network = build_seeded(recipe.seed, lambda: NormalisingFlow(recipe.seg_len, recipe.K))
+    network.to(device).train()
     optimiser = FlatAdamax(network)
+
+    windows = torch.from_numpy(samples.windows)
+    centres = torch.from_numpy(samples.labels * np.float32(recipe.R))  # the mean of each window's prior
+
     path, identity = checkpoint
-    windows, centres = torch.from_numpy(samples.windows), torch.from_numpy(samples.labels * np.float32(recipe.R))
     with deterministic_mode(device, recipe.precision):
         losses: list[float] = []
         if saved := load_checkpoint(path, identity):
             network.load(saved.parameters)
             optimiser.restore(saved.moments)
             losses = saved.facts["losses"]
+
         for epoch in range(len(losses), recipe.epochs):
             started = time.monotonic()
-            losses.append(_train_epoch(network, optimiser, windows, centres, recipe, epoch, say))
+            loss = _train_epoch(network, optimiser, windows, centres, recipe, epoch, say)
+            losses.append(loss)
             save_checkpoint(path, identity, network, optimiser.moments(), losses=losses)
-            report_values({"epoch": epoch + 1, "loss": losses[-1]})
-            say(f"epoch {epoch + 1} of {recipe.epochs}: loss {losses[-1]:.4f}, {time.monotonic() - started:.0f} s")
+
+            seconds = time.monotonic() - started
+            report_values({"epoch": epoch + 1, "loss": loss})
+            say(f"epoch {epoch + 1} of {recipe.epochs}: loss {loss:.4f}, {seconds:.0f} s")
     return network.eval(), losses
 
 
@@ -110,17 +119,26 @@ def _train_epoch(
     progress: ProgressCallback,
 ) -> float:
     """Train for one epoch and return the mean negative log-likelihood, in bits per dimension."""
-    device, rate, reported = optimiser.vector.device, learning_rate(recipe, epoch), time.monotonic()
+    device = optimiser.vector.device
+    rate = learning_rate(recipe, epoch)
+    reported = time.monotonic()
+
     losses: list[Tensor] = []
     for rows in iter_batches(len(windows), recipe, epoch):
         indices = torch.from_numpy(rows)
-        loss = bits_per_dim(network(windows[indices].to(device)), centres[indices].to(device)).mean()
+        batch = windows[indices].to(device)
+        batch_centres = centres[indices].to(device)
+
+        loss = bits_per_dim(network(batch), batch_centres).mean()
         optimiser.step(loss, rate)
         losses.append(loss.detach())
-        report_fraction((epoch + min(1.0, len(losses) * recipe.batch_size / len(windows))) / recipe.epochs)
+
+        epoch_fraction = min(1.0, len(losses) * recipe.batch_size / len(windows))
+        report_fraction((epoch + epoch_fraction) / recipe.epochs)
         if time.monotonic() - reported > PROGRESS_SECONDS:
             reported = time.monotonic()
             progress(f"epoch {epoch + 1}: {len(losses)} steps, loss {losses[-1].item():.4f}")
+
     mean = torch.stack(losses).cpu().double().mean().item()
     if not np.isfinite(mean):
         raise FeaturesError(f"stgnf: the loss of epoch {epoch + 1} is not finite; lower learning_rate")

@@ -70,11 +70,14 @@ def _read_npz(path: Path) -> dict[str, Tensor]:
 
 def _infer_settings(state: Mapping[str, Tensor]) -> dict[str, float]:
     """Infer the window length and the number of flow steps from the parameters, and R if the file has it."""
-    kernel = state.get("flow.layers.0.block.0.tcn.2.weight")
     steps = {name.split(".")[2] for name in state if name.startswith("flow.layers.")}
     settings: dict[str, float] = {"K": len(steps)}
+
+    kernel = state.get("flow.layers.0.block.0.tcn.2.weight")
     if kernel is not None and kernel.ndim == 4:
-        settings["seg_len"] = 2 * (kernel.shape[2] - 1)
+        taps = kernel.shape[2]
+        settings["seg_len"] = 2 * (taps - 1)
+
     prior = state.get(f"{PRIOR_PREFIX}_normal")
     if prior is not None and prior.ndim == 3 and prior.numel():
         settings["R"] = float(prior[0, 0, 0])
@@ -92,12 +95,14 @@ def _validate_parameters(
         raise WeightsError(
             f"{path} contains no STG-NF parameters; expected names that start with flow.layers.0.actnorm"
         )
+
     expected = NormalisingFlow(int(settings["seg_len"]), int(settings["K"])).state_dict()
     mismatched = sorted(expected.keys() ^ parameters.keys())
     if mismatched:
         raise WeightsError(
             f"{path} belongs to another network: {mismatched[0]} and {len(mismatched) - 1} more names do not match"
         )
+
     for name, value in expected.items():
         if parameters[name].shape != value.shape:
             raise WeightsError(

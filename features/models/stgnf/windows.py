@@ -53,6 +53,12 @@ def apply_shear(joints: np.ndarray, transform: int) -> np.ndarray:
     return np.asarray(np.einsum("ij,njtv->nitv", SHEARS[transform // 2], joints))
 
 
+def _negate_x(joints: np.ndarray) -> np.ndarray:
+    """Mirror windows (n, 2, t, 18) horizontally."""
+    signs = np.array([-1, 1], np.float32)
+    return np.asarray(joints * signs[:, None, None])
+
+
 class PoseWindowRule(ABC):
     """A stateless strategy that cuts tracks into windows and maps window scores to frames.
 
@@ -112,21 +118,28 @@ class PublishedRule(PoseWindowRule):
 
     def cut(self, person: PoseTrack, seg_len: int, stride: int) -> PoseWindows:
         """Cut a window at every `stride`-th index except the last, keeping those with at most 2 missing frames."""
-        person = fill_missing_joints(person, self.follow_body) if self.fill else person
+        if self.fill:
+            person = fill_missing_joints(person, self.follow_body)
         firsts = np.arange(0, len(person) - seg_len, stride)
         if len(firsts) == 0:
             return empty_windows(seg_len)
+
         positions = firsts[:, None] + np.arange(seg_len)
         starts = person.frames[firsts]
         present = (person.frames[positions] < starts[:, None] + seg_len).sum(axis=1)
         kept = present >= seg_len - MAX_MISSING_FRAMES
-        joints = to_openpose18(self._joints_in_frame_order(person))[..., :2].astype(np.float32)[positions[kept]]
-        return PoseWindows(joints.transpose(0, 3, 1, 2), starts[kept], person.rows[firsts][kept])
+
+        poses = to_openpose18(self._joints_in_frame_order(person))
+        points = poses[..., :2].astype(np.float32)
+        windows = points[positions[kept]]  # (n, t, 18, 2)
+        return PoseWindows(joints=windows.transpose(0, 3, 1, 2), starts=starts[kept], rows=person.rows[firsts][kept])
 
     def augmented(self, joints: np.ndarray, transform: int) -> np.ndarray:
         """Shear, and flip by negating x, without swapping left and right joints."""
         joints = apply_shear(joints, transform)
-        return joints * np.array([-1, 1], np.float32)[:, None, None] if transform % 2 else joints
+        if transform % 2 == 0:
+            return joints
+        return _negate_x(joints)
 
     def normalised(self, joints: np.ndarray, height: int) -> np.ndarray:
         """Divide by 856 and 480 regardless of the frame size, centre, and divide by the standard deviation of y.
@@ -135,6 +148,7 @@ class PublishedRule(PoseWindowRule):
         """
         relative = joints.transpose(0, 2, 3, 1) / ASSUMED_SIZE
         centred = relative - relative.mean(axis=(1, 2), keepdims=True)
+
         deviation = centred[..., 1].std(axis=(1, 2))
         if (deviation == 0).any():
             raise SourceError("all joints of a window have the same y, which the published rule cannot normalise")
@@ -190,11 +204,15 @@ class SoundRule(PoseWindowRule):
         person = fill_missing_joints(person, self.follow_body)
         if len(person) == 0 or person.frames[-1] - person.frames[0] + 1 < seg_len:
             return empty_windows(seg_len)
+
         frames, joints, detected = interpolate_track(person)
         missing = sliding_window_view(~detected, seg_len).sum(axis=1)
         ends_detected = detected[: len(missing)] & detected[seg_len - 1 :]
-        firsts = np.flatnonzero(ends_detected & (missing <= self.max_missing))[::stride]
-        windows = sliding_window_view(to_openpose18(joints).astype(np.float32), seg_len, axis=0)[firsts]
+        usable = ends_detected & (missing <= self.max_missing)
+        firsts = np.flatnonzero(usable)[::stride]
+
+        points = to_openpose18(joints).astype(np.float32)
+        windows = sliding_window_view(points, seg_len, axis=0)[firsts]  # (n, 18, 2, t)
         starts = frames[firsts]
         rows = person.rows[np.searchsorted(person.frames, starts)]
         return PoseWindows(windows.transpose(0, 2, 3, 1), starts, rows)
@@ -204,7 +222,7 @@ class SoundRule(PoseWindowRule):
         joints = apply_shear(joints, transform)
         if transform % 2 == 0:
             return joints
-        return np.asarray(joints[..., MIRRORED18] * np.array([-1, 1], np.float32)[:, None, None])
+        return _negate_x(joints[..., MIRRORED18])
 
     def normalised(self, joints: np.ndarray, height: int) -> np.ndarray:
         """Centre each window and divide by the body size, which is independent of frame size and motion.
@@ -215,11 +233,15 @@ class SoundRule(PoseWindowRule):
         points = joints.astype(np.float64)
         body = points - points.mean(axis=3, keepdims=True)
         size = np.sqrt((body**2).mean(axis=(1, 2, 3)))
-        centred = points - points.mean(axis=(2, 3), keepdims=True)
         minimum = self.min_body_size or MIN_BODY_SIZE * height
-        return np.asarray(centred / np.maximum(size, minimum)[:, None, None, None], np.float32)
+        size = np.maximum(size, minimum)
+
+        centred = points - points.mean(axis=(2, 3), keepdims=True)
+        return np.asarray(centred / size[:, None, None, None], np.float32)
 
     def on_frames(self, starts: np.ndarray, scores: np.ndarray, seg_len: int) -> tuple[np.ndarray, np.ndarray]:
         """Give each frame the mean score of the windows that contain it."""
-        frames, window, count = np.unique(starts[:, None] + np.arange(seg_len), return_inverse=True, return_counts=True)
-        return frames, np.bincount(window.ravel(), np.repeat(scores, seg_len), len(frames)) / count
+        covered = (starts[:, None] + np.arange(seg_len)).ravel()
+        frames, positions, counts = np.unique(covered, return_inverse=True, return_counts=True)
+        sums = np.bincount(positions, weights=np.repeat(scores, seg_len), minlength=len(frames))
+        return frames, sums / counts
