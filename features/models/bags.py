@@ -82,7 +82,10 @@ def load_bags(videos: Sequence[Features], prepare: PreprocessFn, folder: Path) -
     """
     ordered = sort_by_digest(videos)
     annotations = tuple(require_annotation(video) for video in ordered)
-    keys, lengths, shape = [], [], ()
+
+    keys = []
+    lengths = []
+    shape: tuple[int, ...] = ()
     with tempfile.TemporaryFile(dir=folder) as file:
         for video in ordered:
             with video.open("clips") as artifact:
@@ -120,7 +123,10 @@ def fit_sample_size(recipe: BagRecipeT, bags: Bags, out: ArtifactWriter, progres
     if not recipe.fit_sample_size:
         return recipe
     abnormal = int(bags.abnormal.sum())
-    size = max(1, min(recipe.sample_size, abnormal, len(bags) - abnormal or abnormal))
+    normal = len(bags) - abnormal
+    smaller_class = min(abnormal, normal) if normal else abnormal
+    size = max(1, min(recipe.sample_size, smaller_class))
+
     progress(f"sample_size is {size}: {abnormal} of {len(bags)} training videos are abnormal")
     out.note(sample_size=size)
     return recipe.fitted(size)

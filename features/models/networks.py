@@ -46,14 +46,22 @@ def train_on_bags(
     """
     state = CheckpointPaths(resume, bags.identity(recipe))
     schedule = TrainingSchedule(
-        steps, recipe.learning_rate, recipe.weight_decay, recipe.seed, recipe.snapshots, recipe.precision
+        steps=steps,
+        learning_rate=recipe.learning_rate,
+        weight_decay=recipe.weight_decay,
+        seed=recipe.seed,
+        snapshots=recipe.snapshots,
+        precision=recipe.precision,
     )
     trained = train_steps(network, losses_of, schedule, state, progress)
+
     write_parameters(out, trained.parameters)
     for path in trained.snapshots:
         snapshot = read_state(path, state.identity)
         assert snapshot is not None, path
-        write_parameters(out, snapshot[0], f"{path.stem}.")
+        parameters, _ = snapshot
+        write_parameters(out, parameters, prefix=f"{path.stem}.")
+
     out.note(**bags.facts(), steps=steps, seed=recipe.seed, losses=trained.losses)
     out.note(history=trained._history(steps, terms))
 

@@ -29,7 +29,8 @@ from features.utils.atomic import atomic_write
 REPORT_STEPS = 100
 SAVE_SECONDS = 60.0
 ADAM_MOMENTS = ("exp_avg", "exp_avg_sq", "step")
-NETWORK_PREFIX, OPTIMISER_PREFIX = "network.", "optimiser."
+NETWORK_PREFIX = "network."
+OPTIMISER_PREFIX = "optimiser."
 
 DETERMINISTIC_SETTINGS: Any = deterministic  # typed as Any because mypy cannot see its attribute
 
@@ -147,6 +148,7 @@ def train_steps(
     """
     trainer = _Trainer(network.train(), losses_of, schedule, state)
     trainer.load()
+
     last_save = time.monotonic()
     with deterministic_mode(trainer.device, schedule.precision):
         while trainer.steps < schedule.steps:
@@ -154,8 +156,12 @@ def train_steps(
             if time.monotonic() - last_save > SAVE_SECONDS:
                 trainer.save()
                 last_save = time.monotonic()
-    parameters = {name: value.detach().cpu() for name, value in network.state_dict().items()}
-    return TrainingResult(parameters, tuple(map(state.snapshot, schedule.early.values())), trainer.losses)
+
+    return TrainingResult(
+        parameters={name: value.detach().cpu() for name, value in network.state_dict().items()},
+        snapshots=tuple(state.snapshot(number) for number in schedule.early.values()),
+        losses=trainer.losses,
+    )
 
 
 class _Trainer:
@@ -169,7 +175,11 @@ class _Trainer:
     def __init__(
         self, network: nn.Module, losses_of: StepLossFn, schedule: TrainingSchedule, state: CheckpointPaths
     ) -> None:
-        self._network, self._losses_of, self._schedule, self._state = network, losses_of, schedule, state
+        self._network = network
+        self._losses_of = losses_of
+        self._schedule = schedule
+        self._state = state
+
         self.device = next(network.parameters()).device
         self._optimiser = torch.optim.Adam(
             network.parameters(), lr=schedule.learning_rate, weight_decay=schedule.weight_decay, fused=True
@@ -179,36 +189,52 @@ class _Trainer:
 
     def stretch(self) -> str:
         """Train for up to `REPORT_STEPS` steps and return a progress message."""
-        until, early = min(self._schedule.steps, self.steps + REPORT_STEPS), self._schedule.early
+        until = min(self._schedule.steps, self.steps + REPORT_STEPS)
+        snapshot_numbers = self._schedule.early
         losses: list[Tensor] = []
         while self.steps < until:
             losses.append(self._train_step())
             report_fraction(self.steps / self._schedule.steps)
-            if self.steps in early:
-                write_state(self._state.snapshot(early[self.steps]), self._state.identity, self._network.state_dict())
-        self.losses.append(torch.stack(losses).cpu().double().mean(dim=0).tolist())
-        if not np.isfinite(self.losses[-1]).all():
+            if self.steps in snapshot_numbers:
+                path = self._state.snapshot(snapshot_numbers[self.steps])
+                write_state(path, self._state.identity, self._network.state_dict())
+
+        means = torch.stack(losses).cpu().double().mean(dim=0).tolist()
+        if not np.isfinite(means).all():
             raise FeaturesError(f"the loss before step {self.steps} is not finite; lower learning_rate")
-        report_values({"step": self.steps, "loss": self.losses[-1][0]})
-        return f"step {self.steps} of {self._schedule.steps}: loss {self.losses[-1][0]:.5f}"
+        self.losses.append(means)
+
+        total = means[0]
+        report_values({"step": self.steps, "loss": total})
+        return f"step {self.steps} of {self._schedule.steps}: loss {total:.5f}"
 
     def save(self) -> None:
         """Write a checkpoint."""
-        adam, state = adam_state(self._network, self._optimiser), self._state
-        save_checkpoint(state.file, state.identity, self._network, adam, steps=self.steps, losses=self.losses)
+        save_checkpoint(
+            self._state.file,
+            self._state.identity,
+            self._network,
+            moments=adam_state(self._network, self._optimiser),
+            steps=self.steps,
+            losses=self.losses,
+        )
 
     def load(self) -> None:
         """Resume from the latest checkpoint, if there is one."""
         if saved := load_checkpoint(self._state.file, self._state.identity):
             self._network.load_state_dict(saved.parameters)
             restore_adam_state(self._network, self._optimiser, saved.moments)
-            self.steps, self.losses = saved.facts["steps"], saved.facts["losses"]
+            self.steps = saved.facts["steps"]
+            self.losses = saved.facts["losses"]
 
     def _train_step(self) -> Tensor:
         """Take one optimiser step, seeded by its index so that resuming is reproducible; return the losses."""
-        with torch.random.fork_rng(devices=[self.device] if self.device.type == "cuda" else []):
-            torch.manual_seed(int(np.random.SeedSequence([self._schedule.seed, self.steps]).generate_state(1)[0]))
+        seed = np.random.SeedSequence([self._schedule.seed, self.steps]).generate_state(1)[0]
+        gpus = [self.device] if self.device.type == "cuda" else []
+        with torch.random.fork_rng(devices=gpus):
+            torch.manual_seed(int(seed))
             losses = self._losses_of(self.steps)
+
         self._optimiser.zero_grad(set_to_none=True)
         torch.autograd.backward(losses[0])
         self._optimiser.step()
@@ -227,7 +253,8 @@ class TrainingCheckpoint(NamedTuple):
 def save_checkpoint(path: Path, identity: str, network: nn.Module, moments: Mapping[str, Tensor], **facts: Any) -> None:
     """Atomically write the network and optimiser state to `path`. `identity` identifies the run."""
     tensors = {NETWORK_PREFIX + name: value for name, value in network.state_dict().items()}
-    write_state(path, identity, tensors | {OPTIMISER_PREFIX + name: value for name, value in moments.items()}, **facts)
+    tensors |= {OPTIMISER_PREFIX + name: value for name, value in moments.items()}
+    write_state(path, identity, tensors, **facts)
 
 
 def load_checkpoint(path: Path, identity: str) -> TrainingCheckpoint | None:
@@ -236,12 +263,14 @@ def load_checkpoint(path: Path, identity: str) -> TrainingCheckpoint | None:
     Raises FeaturesError if the file is damaged or belongs to another run.
     """
     state = read_state(path, identity)
-    return (
-        None
-        if state is None
-        else TrainingCheckpoint(
-            _strip_prefix(state[0], NETWORK_PREFIX), _strip_prefix(state[0], OPTIMISER_PREFIX), state[1]
-        )
+    if state is None:
+        return None
+
+    tensors, facts = state
+    return TrainingCheckpoint(
+        parameters=_strip_prefix(tensors, NETWORK_PREFIX),
+        moments=_strip_prefix(tensors, OPTIMISER_PREFIX),
+        facts=facts,
     )
 
 
@@ -263,7 +292,8 @@ def read_state(path: Path, identity: str) -> tuple[dict[str, Tensor], dict[str, 
         return None
     try:
         with safe_open(path, "pt") as file:
-            metadata, tensors = file.metadata(), {name: file.get_tensor(name) for name in file.keys()}  # noqa: SIM118
+            metadata = file.metadata()
+            tensors = {name: file.get_tensor(name) for name in file.keys()}  # noqa: SIM118
     except SafetensorError as error:
         raise FeaturesError(f"checkpoint {path} is damaged ({error}); delete it to train from scratch") from None
     if metadata["identity"] != identity:

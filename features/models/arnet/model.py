@@ -34,20 +34,31 @@ class ArNet(Model[ArNetRecipe]):
         recipe = fit_sample_size(self.recipe, bags, out, progress)
         sampler = ArNetSampler(bags, recipe, reuse=True)
         progress(f"{len(bags.rows)} clips of {len(bags)} videos, {bags.abnormal.sum()} of them abnormal")
-        network = build_seeded(recipe.seed, lambda: init_random(recipe, bags.channels)).to(self.device)
+
+        network = build_seeded(recipe.seed, lambda: init_random(recipe, bags.channels))
+        network.to(self.device)
+
         # As in the reference code, an epoch has one step per training video, regardless of the batch size.
         steps = recipe.epochs * len(bags)
-        losses_of = partial(step_losses, network, sampler, recipe)
-        train_on_bags(bags, recipe, steps, network, losses_of, resume, out, progress, ("MIL loss", "centre loss"))
+        train_on_bags(
+            bags,
+            recipe,
+            steps,
+            network,
+            losses_of=partial(step_losses, network, sampler, recipe),
+            resume=resume,
+            out=out,
+            progress=progress,
+            terms=("MIL loss", "centre loss"),
+        )
 
     def score(
         self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: ProgressCallback
     ) -> None:
         """Score each clip, and assign the clip scores to their frames."""
         channels = int(model.meta["statistics"]["channels"])
-        networks = load_networks(
-            model, lambda: build_network(self.recipe, channels), self.recipe.snapshots, self.device
-        )
+        build = partial(build_network, self.recipe, channels)
+        networks = load_networks(model, build, self.recipe.snapshots, self.device)
         score_clip_videos(networks, videos, out, self.recipe.snapshots, frame_scores, progress)
 
 
@@ -55,21 +66,26 @@ def step_losses(network: ArNetwork, sampler: ArNetSampler, recipe: ArNetRecipe, 
     """Sample the batch for `step` and compute its losses, (3,)."""
     batch = sampler.batch(step)
     device = network.classifier.weight.device
-    lengths, abnormal = (
-        torch.from_numpy(each).to(device, non_blocking=True) for each in (batch.lengths, batch.abnormal)
-    )
+    lengths = torch.from_numpy(batch.lengths).to(device, non_blocking=True)
+    abnormal = torch.from_numpy(batch.abnormal).to(device, non_blocking=True)
     clips = torch.from_numpy(batch.clips).to(device)
+
     if recipe.skip_padding and isinstance(network, SingleClipNetwork):
-        return compute_losses(network.forward_padded(clips, lengths), lengths, abnormal, recipe)
-    return compute_losses(network(clips), lengths, abnormal, recipe)
+        scores = network.forward_padded(clips, lengths)
+    else:
+        scores = network(clips)
+    return compute_losses(scores, lengths, abnormal, recipe)
 
 
 @torch.no_grad()
 def frame_scores(networks: Sequence[ArNetwork], clips: Clips, frames: int) -> np.ndarray:
     """Score the frames of one video, float64 (networks, frames), with all its clips in one batch."""
-    features = torch.from_numpy(mean_over_crops(clips.features))[None].to(networks[0].classifier.weight.device)
+    device = networks[0].classifier.weight.device
+    features = mean_over_crops(clips.features)
+    batch = torch.from_numpy(features)[None].to(device)
+
     with deterministic_float32(networks[0].precision):
-        scores = [network(features)[0].cpu().double().numpy() for network in networks]
+        scores = [network(batch)[0].cpu().double().numpy() for network in networks]
     return np.stack([clip_to_frame_scores(clip_scores, clips.start, clips.stop, frames) for clip_scores in scores])
 
 
@@ -80,8 +96,10 @@ def compute_losses(scores: Tensor, lengths: Tensor, abnormal: Tensor, recipe: Ar
     lengths   int64 (videos,): number of clips in each video, without the zero padding
     abnormal  bool (videos,)
     """
-    dmil, centre = dynamic_mil_loss(scores, lengths, abnormal, recipe), centre_loss(scores, abnormal)
-    return torch.stack([recipe.dmil_weight * dmil + recipe.centre_weight * centre, dmil, centre])
+    dmil = dynamic_mil_loss(scores, lengths, abnormal, recipe)
+    centre = centre_loss(scores, abnormal)
+    total = recipe.dmil_weight * dmil + recipe.centre_weight * centre
+    return torch.stack([total, dmil, centre])
 
 
 def dynamic_mil_loss(scores: Tensor, lengths: Tensor, abnormal: Tensor, recipe: ArNetRecipe) -> Tensor:
@@ -90,9 +108,14 @@ def dynamic_mil_loss(scores: Tensor, lengths: Tensor, abnormal: Tensor, recipe: 
     The mean is taken over the selected scores of all videos, so long videos have more weight.
     """
     rank = torch.arange(scores.shape[1], device=scores.device)
-    sorted_scores = scores.masked_fill(rank >= lengths[:, None], -1.0).sort(dim=1, descending=True).values
-    top_k = rank < ((lengths + recipe.k - 1) // recipe.k)[:, None]
-    targets = abnormal[:, None].expand_as(top_k)[top_k].to(scores.dtype)
+    is_padding = rank >= lengths[:, None]
+    sorted_scores = scores.masked_fill(is_padding, -1.0).sort(dim=1, descending=True).values
+
+    top_counts = (lengths + recipe.k - 1) // recipe.k
+    top_k = rank < top_counts[:, None]
+    clip_labels = abnormal[:, None].expand_as(top_k)
+    targets = clip_labels[top_k].to(scores.dtype)
+
     loss = functional.binary_cross_entropy if recipe.loss == "ce" else functional.mse_loss
     return loss(sorted_scores[top_k], targets)
 

@@ -30,7 +30,8 @@ class ArNetwork(nn.Module):
         return self._classify(represented)
 
     def _classify(self, represented: Tensor) -> Tensor:
-        return torch.sigmoid(self.classifier(self.dropout(represented.float()))).squeeze(2)
+        logits = self.classifier(self.dropout(represented.float()))
+        return torch.sigmoid(logits).squeeze(2)
 
 
 class SingleClipNetwork(ArNetwork):
@@ -48,8 +49,11 @@ class SingleClipNetwork(ArNetwork):
         """Like `forward`, but apply the linear layer to one row of zeros instead of all the padding after `lengths`."""
         real = torch.arange(clips.shape[1], device=clips.device) < lengths[:, None]
         with autocast(self.precision, clips.device):
-            rows, padding = self.represent(clips[real]), self.represent(clips.new_zeros(1, 1, clips.shape[2]))
-        return self._classify(padding.expand(clips.shape).index_put((real,), rows))
+            rows = self.represent(clips[real])
+            padding = self.represent(clips.new_zeros(1, 1, clips.shape[2]))
+
+        represented = padding.expand(clips.shape).index_put((real,), rows)
+        return self._classify(represented)
 
 
 class MeanConvNetwork(ArNetwork):
@@ -64,8 +68,10 @@ class MeanConvNetwork(ArNetwork):
     def represent(self, clips: Tensor) -> Tensor:
         """Apply the three convolutions and combine their outputs."""
         channels_first = clips.transpose(1, 2)
-        layers = (self.conv1, self.conv2, self.conv3)
-        return self.combine(*(functional.relu(layer(channels_first)) for layer in layers)).transpose(1, 2)
+        one = functional.relu(self.conv1(channels_first))
+        three = functional.relu(self.conv2(channels_first))
+        five = functional.relu(self.conv3(channels_first))
+        return self.combine(one, three, five).transpose(1, 2)
 
     def combine(self, one: Tensor, three: Tensor, five: Tensor) -> Tensor:
         """Average the three outputs, each (videos, channels, clips)."""

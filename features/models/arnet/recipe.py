@@ -56,10 +56,15 @@ class ArNetRecipe(BagModelRecipe):
 
     def estimated_training_seconds(self, workload: Workload) -> float:
         """Estimate the CPU seconds. A batch is padded to its longest video, and Adam updates every parameter."""
-        videos, lengths = self._videos_per_step(workload), sorted(workload.clips.tolist()) or [0]
-        longest = min(self.max_seqlen, lengths[len(lengths) * videos // (videos + 1)])
-        step = 0.002 + 1.4e-8 * self._parameters(workload) + videos * longest * self._seconds_per_clip(workload)
-        return float(self.epochs * len(workload.frames) * step)
+        videos = self._videos_per_step(workload)
+        lengths = sorted(workload.clips.tolist()) or [0]
+        expected_longest = lengths[len(lengths) * videos // (videos + 1)]
+        clips_per_step = videos * min(self.max_seqlen, expected_longest)
+
+        update_seconds = 0.002 + 1.4e-8 * self._parameters(workload)
+        step_seconds = update_seconds + clips_per_step * self._seconds_per_clip(workload)
+        steps = self.epochs * len(workload.frames)
+        return float(steps * step_seconds)
 
     def estimated_scoring_seconds(self, workload: Workload) -> float:
         """Estimate the CPU seconds of one forward pass over the clips for each snapshot."""

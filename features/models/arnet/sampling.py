@@ -38,7 +38,9 @@ class ArNetSampler:
     """
 
     def __init__(self, bags: Bags, recipe: ArNetRecipe, reuse: bool = False) -> None:
-        self._bags, self._recipe, self._reuse = bags, recipe, reuse
+        self._bags = bags
+        self._recipe = recipe
+        self._reuse = reuse
         self._buffer = np.empty(0, np.float32)
         self._groups = split_by_label(bags, recipe.sample_size)
         self._ahead: dict[int, tuple[np.ndarray, list[np.ndarray]]] = {}
@@ -47,22 +49,30 @@ class ArNetSampler:
         """Sample the batch for `step`, without replacement."""
         videos, sampled = self._ahead.get(step) or self._draw(step)
         self._ahead = {step + 1: self._draw(step + 1)}
+
         lengths = np.array([len(rows) for rows in sampled])
-        size = len(videos) * int(lengths.max()) * self._bags.channels
-        if not self._reuse or len(self._buffer) < size:
-            self._buffer = np.empty(size, np.float32)
-        clips = self._buffer[:size].reshape(len(videos), lengths.max(), self._bags.channels)
+        clips = self._allocate(len(videos), int(lengths.max()))
         for padded, video, rows in zip(clips, videos, sampled, strict=True):
+            features = np.asarray(self._bags[video], np.float32)
             # The default mode would copy twice.
-            np.take(np.asarray(self._bags[video], np.float32), rows, axis=0, out=padded[: len(rows)], mode="clip")
+            np.take(features, rows, axis=0, out=padded[: len(rows)], mode="clip")
             padded[len(rows) :] = 0
         return ArNetBatch(clips, lengths, self._bags.abnormal[videos])
+
+    def _allocate(self, videos: int, clips: int) -> np.ndarray:
+        """Return uninitialised space for a batch, float32 (videos, clips, channels)."""
+        size = videos * clips * self._bags.channels
+        if not self._reuse or len(self._buffer) < size:
+            self._buffer = np.empty(size, np.float32)
+        return self._buffer[:size].reshape(videos, clips, self._bags.channels)
 
     def _draw(self, step: int) -> tuple[np.ndarray, list[np.ndarray]]:
         """Return a step's videos and each one's clip indices, which the disk starts to read."""
         generator = np.random.default_rng([self._recipe.seed, step])
-        videos = np.concatenate([generator.choice(group, self._recipe.sample_size, False) for group in self._groups])
+        halves = [generator.choice(group, self._recipe.sample_size, replace=False) for group in self._groups]
+        videos = np.concatenate(halves)
         sampled = [self._sample_clips(video, generator) for video in videos]
+
         if isinstance(self._bags, Bags):  # any other sequence of videos has no file
             rows = [first + clips for first, clips in zip(self._bags.offsets[videos], sampled, strict=True)]
             request_rows(self._bags.rows, np.concatenate(rows))
@@ -70,14 +80,17 @@ class ArNetSampler:
 
     def _sample_clips(self, video: int, generator: np.random.Generator) -> np.ndarray:
         """Sample at most `max_seqlen` clip indices: jittered for an abnormal video, a window for a normal one."""
-        clips, max_length = len(self._bags[video]), self._recipe.max_seqlen
+        clips = len(self._bags[video])
+        max_length = self._recipe.max_seqlen
 
         def draw(low: np.ndarray, high: np.ndarray) -> np.ndarray:
             return np.asarray(generator.integers(low, high, endpoint=True))
 
         if clips <= max_length:
             return np.arange(clips)
-        return (sample_jittered if self._bags.abnormal[video] else sample_window)(clips, max_length, draw)
+        if self._bags.abnormal[video]:
+            return sample_jittered(clips, max_length, draw)
+        return sample_window(clips, max_length, draw)
 
 
 def sample_jittered(clips: int, length: int, draw: RandIntFn) -> np.ndarray:

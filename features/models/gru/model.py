@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 
 import numpy as np
@@ -35,53 +36,57 @@ class Gru(Model[GruRecipe]):
     def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: ProgressCallback) -> None:
         """Train the network and write its parameters."""
         recipe = self.recipe
+        schedule = TrainingSchedule(
+            steps=recipe.steps,
+            learning_rate=recipe.learning_rate,
+            weight_decay=recipe.weight_decay,
+            seed=recipe.seed,
+            snapshots=0,
+            precision=recipe.precision,
+        )
+        sources = sorted(video.source for video in videos)
+        checkpoints = CheckpointPaths(resume, identity=digest("training", [recipe.digest, sources]))
+
         with ExitStack() as stack:
-            labelled = [
-                self._labelled_video(video, stack.enter_context(video.open("maps"))._with_small_caches())
-                for video in videos
-            ]
-            labels = np.concatenate([np.zeros(0), *(item.frames for item in labelled)])
-            if not {0, 1} <= set(labels):
-                raise DatasetError(
-                    "model 'gru' needs both normal and abnormal frames, but the labels contain only one class; "
-                    "if only the test videos are labelled, set folds: 4"
-                )
+            labelled = []
+            for video in videos:
+                maps = stack.enter_context(video.open("maps"))
+                labelled.append(self._labelled_video(video, maps._with_small_caches()))
+            _require_both_classes(labelled)
+
             channels = labelled[0].maps["maps"].shape[1]
-            network = build_seeded(recipe.seed, lambda: GruNetwork(channels, recipe.hidden, recipe.dropout)).to(
-                self.device
-            )
+            network = build_seeded(recipe.seed, lambda: GruNetwork(channels, recipe.hidden, recipe.dropout))
+            network.to(self.device)
 
-            def losses(step: int) -> Tensor:
-                """Sample a batch and return its total, frame-level and cell-level binary cross-entropy."""
-                sequences = sample_sequences(labelled, recipe.frames, recipe.batch)
-                maps, frames, cells = (
-                    torch.from_numpy(np.stack(part)).to(self.device) for part in zip(*sequences, strict=True)
-                )
-                output = network(maps)
-                parts = torch.stack([_masked_bce(output.frames, frames), _masked_bce(output.cells, cells)])
-                return torch.cat([(parts[0] + CELL_LOSS_WEIGHT * parts[1])[None], parts])
+            losses_of = partial(self._step_losses, network, labelled)
+            trained = train_steps(network, losses_of, schedule, checkpoints, progress)
 
-            schedule = TrainingSchedule(
-                recipe.steps,
-                recipe.learning_rate,
-                recipe.weight_decay,
-                recipe.seed,
-                snapshots=0,
-                precision=recipe.precision,
-            )
-            state = CheckpointPaths(
-                resume, digest("training", [recipe.digest, sorted(video.source for video in videos)])
-            )
-            trained = train_steps(network, losses, schedule, state, progress)
         write_parameters(out, trained.parameters)
         out.note(channels=channels, losses=trained.losses)
         out.note(history=trained._history(recipe.steps, ("frame loss", "cell loss")))
 
+    def _step_losses(self, network: GruNetwork, videos: Sequence[LabelledMaps], step: int) -> Tensor:
+        """Sample a batch and return its total, frame-level and cell-level binary cross-entropy, (3,).
+
+        The training loop has already seeded PyTorch's generator for `step`.
+        """
+        sequences = sample_sequences(videos, length=self.recipe.frames, count=self.recipe.batch)
+        batch = [np.stack(arrays) for arrays in zip(*sequences, strict=True)]
+        maps, frame_labels, cell_labels = (torch.from_numpy(array).to(self.device) for array in batch)
+
+        output = network(maps)
+        frame_loss = _masked_bce(output.frames, frame_labels)
+        cell_loss = _masked_bce(output.cells, cell_labels)
+        total = frame_loss + CELL_LOSS_WEIGHT * cell_loss
+        return torch.stack([total, frame_loss, cell_loss])
+
     def _labelled_video(self, video: Features, maps: Artifact) -> LabelledMaps:
         """Pair a video's feature maps with its frame and grid cell labels; -1 marks an unknown label."""
         assert video.truth is not None
-        labels, grid = video.truth.labels.astype(np.float32), maps["maps"].shape[2:]
-        cells = label_cells(video.truth, (grid[0], grid[1]), self.recipe.share).astype(np.float32)
+        labels = video.truth.labels.astype(np.float32)
+
+        rows, columns = maps["maps"].shape[2:]
+        cells = label_cells(video.truth, (rows, columns), self.recipe.share).astype(np.float32)
         if video.truth.masks is None:  # the location of the anomaly is unknown
             cells[labels != 0] = -1
         return LabelledMaps(maps, labels, cells)
@@ -91,7 +96,9 @@ class Gru(Model[GruRecipe]):
     ) -> None:
         """Write frame and cell probabilities, attention maps, and the regions of anomalous cells."""
         channels = int(model.meta["statistics"]["channels"])
-        (network,) = load_networks(model, lambda: GruNetwork(channels, self.recipe.hidden), 0, self.device)
+        build = partial(GruNetwork, channels, self.recipe.hidden)
+        (network,) = load_networks(model, build, snapshots=0, device=self.device)
+
         writer = ScoresWriter(out, cells=[CELL_SCORES, CELL_ATTENTION])
         for number, video in enumerate(videos, start=1):
             with video.open("maps") as maps, deterministic_float32(self.recipe.precision):
@@ -105,15 +112,30 @@ class Gru(Model[GruRecipe]):
     def _predict(self, network: GruNetwork, maps: Artifact, frames: int) -> tuple[np.ndarray, ...]:
         """Return a video's frame probabilities (frames,), cell probabilities (frames, rows, columns) and attention."""
         memory: Tensor | None = None
-        parts = []
+        frame_scores = []
+        cell_scores = []
+        attention = []
         for start in range(0, frames, CHUNK_FRAMES):
             chunk = read_maps(maps, start, min(start + CHUNK_FRAMES, frames))
-            output = network(torch.from_numpy(chunk)[None].to(self.device), memory)
+            batch = torch.from_numpy(chunk)[None].to(self.device)
+            output = network(batch, memory)
             memory = output.memory
-            parts.append(
-                [each[0].cpu().numpy() for each in (output.frames.sigmoid(), output.cells.sigmoid(), output.attention)]
-            )
-        return tuple(np.concatenate(part) for part in zip(*parts, strict=True))
+
+            frame_scores.append(output.frames[0].sigmoid().cpu().numpy())
+            cell_scores.append(output.cells[0].sigmoid().cpu().numpy())
+            attention.append(output.attention[0].cpu().numpy())
+        return np.concatenate(frame_scores), np.concatenate(cell_scores), np.concatenate(attention)
+
+
+def _require_both_classes(videos: Sequence[LabelledMaps]) -> None:
+    """Raise DatasetError unless the videos have both normal and anomalous frames."""
+    has_normal = any(0 in video.frames for video in videos)
+    has_abnormal = any(1 in video.frames for video in videos)
+    if not (has_normal and has_abnormal):
+        raise DatasetError(
+            "model 'gru' needs both normal and abnormal frames, but the labels contain only one class; "
+            "if only the test videos are labelled, set folds: 4"
+        )
 
 
 def _masked_bce(logits: Tensor, labels: Tensor) -> Tensor:

@@ -41,21 +41,39 @@ class GruNetwork(nn.Module):
     def forward(self, maps: Tensor, memory: Tensor | None = None) -> GruOutput:
         """Score `maps` (videos, frames, channels, rows, columns), continuing from the GRU state `memory`."""
         videos, frames, _, rows, columns = maps.shape
-        flat = self.even(maps.flatten(0, 1))
-        flat = torch.cat([flat, _coordinate_grid(rows, columns, flat.device).expand(len(flat), -1, -1, -1)], dim=1)
-        embedded = dropout2d(torch.relu(self.see(flat)), self.dropout, self.training)
-        attention = self.look(embedded).flatten(1).softmax(dim=1).view(-1, 1, rows, columns)
+        embedded = self._embed(maps.flatten(0, 1))
+
+        attention_logits = self.look(embedded).flatten(1)
+        attention = attention_logits.softmax(dim=1).view(-1, 1, rows, columns)
         pooled = (attention * embedded).sum(dim=(2, 3))
+
         context, memory = self.remember(pooled.view(videos, frames, -1), memory)
         context = context.flatten(0, 1)
+
         frame_logits = self.judge_frame(torch.cat([pooled, context], dim=1))
-        tiled = context[..., None, None].expand(-1, -1, rows, columns)
-        cell_logits = self.judge_place(torch.cat([embedded, tiled], dim=1))
-        shape = (videos, frames, rows, columns)
-        return GruOutput(frame_logits.view(videos, frames), cell_logits.view(shape), attention.view(shape), memory)
+        tiled_context = context[..., None, None].expand(-1, -1, rows, columns)
+        cell_logits = self.judge_place(torch.cat([embedded, tiled_context], dim=1))
+
+        return GruOutput(
+            frames=frame_logits.view(videos, frames),
+            cells=cell_logits.view(videos, frames, rows, columns),
+            attention=attention.view(videos, frames, rows, columns),
+            memory=memory,
+        )
+
+    def _embed(self, maps: Tensor) -> Tensor:
+        """Embed each location of maps (n, channels, rows, columns) with its coordinates, (n, hidden, rows, columns)."""
+        count, _, rows, columns = maps.shape
+        normalised = self.even(maps)
+        coordinates = _coordinate_grid(rows, columns, maps.device).expand(count, -1, -1, -1)
+
+        inputs = torch.cat([normalised, coordinates], dim=1)
+        embedded = torch.relu(self.see(inputs))
+        return dropout2d(embedded, self.dropout, self.training)
 
 
 def _coordinate_grid(rows: int, columns: int, device: torch.device) -> Tensor:
     """Return the y and x coordinate of each location in -1..1, float32 (1, 2, rows, columns)."""
-    down, right = (torch.linspace(-1, 1, count, device=device) for count in (rows, columns))
+    down = torch.linspace(-1, 1, rows, device=device)
+    right = torch.linspace(-1, 1, columns, device=device)
     return torch.stack(torch.meshgrid(down, right, indexing="ij"))[None]

@@ -27,7 +27,7 @@ from features.models.networks import load_networks, train_on_bags
 from features.models.training import build_seeded
 from features.store.artifact import Artifact, ArtifactWriter
 
-SCORING_BATCH_SIZE = 256  # batch size for scoring
+SCORING_BATCH_SIZE = 256  # windows
 
 
 class Lad(Model[LadRecipe]):
@@ -46,16 +46,27 @@ class Lad(Model[LadRecipe]):
             raise DatasetError(
                 f"lad: features have {bags.channels} dimensions, but the network needs a multiple of {MAP_SIZE**2}"
             )
+
         recipe = fit_sample_size(recipe, bags, out, progress)
         sampler = LadSampler(bags, labels, recipe)
         progress(f"{len(bags.rows)} clips of {len(bags)} videos, {len(sampler.classes)} classes")
         out.note(classes=sampler.classes, abnormal_share=float(labels.mean()))
+
+        network = build_seeded(recipe.seed, lambda: LadNetwork(bags.channels, len(sampler.classes), recipe))
+        network.to(self.device)
+
         steps = min(recipe.max_steps, recipe.max_epoch * len(bags))
-        network = build_seeded(recipe.seed, lambda: LadNetwork(bags.channels, len(sampler.classes), recipe)).to(
-            self.device
+        train_on_bags(
+            bags,
+            recipe,
+            steps,
+            network,
+            losses_of=partial(step_losses, network, sampler, recipe),
+            resume=resume,
+            out=out,
+            progress=progress,
+            terms=("class loss", "score loss"),
         )
-        losses_of = partial(step_losses, network, sampler, recipe)
-        train_on_bags(bags, recipe, steps, network, losses_of, resume, out, progress, ("class loss", "score loss"))
 
     def score(
         self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: ProgressCallback
@@ -63,16 +74,22 @@ class Lad(Model[LadRecipe]):
         """Score each video's frames, and record the predicted classes of the video and of its windows."""
         recipe = self.recipe
         statistics = model.meta["statistics"]
-        build = partial(LadNetwork, int(statistics["channels"]), len(statistics["classes"]), recipe)
-        names, categories, window_categories = statistics["classes"], [], []
+        names = statistics["classes"]
+        build = partial(LadNetwork, int(statistics["channels"]), len(names), recipe)
+        networks = load_networks(model, build, recipe.snapshots, self.device)
+
+        categories = []
+        window_categories = []
 
         def frame_scores(networks: Sequence[LadNetwork], clips: Clips, frames: int) -> np.ndarray:
             probabilities, scores = _classify_and_score(networks, clips, frames, recipe)
-            categories.append(names[probabilities.mean(axis=0).argmax()])
-            window_categories.append(dict(Counter(names[index] for index in probabilities.argmax(axis=1))))
+            video_class = probabilities.mean(axis=0).argmax()
+            categories.append(names[video_class])
+
+            windows_per_class = Counter(names[index] for index in probabilities.argmax(axis=1))
+            window_categories.append(dict(windows_per_class))
             return scores
 
-        networks = load_networks(model, build, recipe.snapshots, self.device)
         score_clip_videos(networks, videos, out, recipe.snapshots, frame_scores, progress)
         out.note(categories=categories, window_categories=window_categories)
 
@@ -81,15 +98,20 @@ def step_losses(network: LadNetwork, sampler: LadSampler, recipe: LadRecipe, ste
     """Sample the batch for `step` and compute its losses, (3,)."""
     batch = sampler.batch(step)
     device = network.fc_down.weight.device
-    logits, scores = network(torch.from_numpy(batch.clips).to(device))
-    return compute_losses(logits, scores, torch.from_numpy(batch.classes), torch.from_numpy(batch.labels), recipe)
+    clips = torch.from_numpy(batch.clips).to(device)
+    classes = torch.from_numpy(batch.classes)
+    labels = torch.from_numpy(batch.labels)
+
+    logits, scores = network(clips)
+    return compute_losses(logits, scores, classes, labels, recipe)
 
 
 def compute_losses(logits: Tensor, scores: Tensor, classes: Tensor, labels: Tensor, recipe: LadRecipe) -> Tensor:
     """Compute the total loss, the cross-entropy of the classes (n,) and the smooth L1 loss of the scores, (3,)."""
     class_loss = functional.cross_entropy(logits, classes.to(logits.device))
     score_loss = functional.smooth_l1_loss(scores, labels.to(scores.device))
-    return torch.stack([recipe.class_weight * class_loss + recipe.score_weight * score_loss, class_loss, score_loss])
+    total = recipe.class_weight * class_loss + recipe.score_weight * score_loss
+    return torch.stack([total, class_loss, score_loss])
 
 
 def score_frames(
@@ -110,24 +132,32 @@ def _classify_and_score(
     features = mean_over_crops(clips.features)
     windows = window_clips(len(clips), recipe.max_seqlen, recipe.windows)
     outputs = [score_windows(network, features, windows) for network in networks]
-    start, stop = (edges.ravel() for edges in score_frame_ranges(clips.start, clips.stop))
+
+    probabilities, _ = outputs[-1]
+    scores = [_window_to_frame_scores(window_scores, clips, frames) for _, window_scores in outputs]
+    return probabilities, np.stack(scores)
+
+
+def _window_to_frame_scores(window_scores: np.ndarray, clips: Clips, frames: int) -> np.ndarray:
+    """Convert one network's scores (windows, length, 16) to frame scores, float64 (frames,)."""
+    maxima = max_over_windows(window_scores, len(clips)).astype(np.float64)
+    start, stop = score_frame_ranges(clips.start, clips.stop)
     nonempty = stop > start
-    maxima = (max_over_windows(scores, len(clips)).ravel().astype(np.float64) for _, scores in outputs)
-    scores = np.stack(
-        [clip_to_frame_scores(each[nonempty], start[nonempty], stop[nonempty], frames) for each in maxima]
-    )
-    return outputs[-1][0], scores
+    return clip_to_frame_scores(maxima[nonempty], start[nonempty], stop[nonempty], frames)
 
 
 @torch.no_grad()
 def score_windows(network: LadNetwork, features: np.ndarray, windows: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
     """Score windows (windows, length): float32 probabilities (windows, classes) and scores (windows, length, 16)."""
     device = network.fc_down.weight.device
-    classes, scores = [], []
+    probabilities = []
+    scores = []
     for start in range(0, len(windows), SCORING_BATCH_SIZE):
-        batch = torch.from_numpy(features[windows[start : start + SCORING_BATCH_SIZE]]).to(device)
+        clip_indices = windows[start : start + SCORING_BATCH_SIZE]
+        batch = torch.from_numpy(features[clip_indices]).to(device)
         with deterministic_float32(network.convlstm1.precision):
             logits, batch_scores = network(batch)
-        classes.append(logits.softmax(dim=1).cpu().numpy())
+
+        probabilities.append(logits.softmax(dim=1).cpu().numpy())
         scores.append(batch_scores.cpu().numpy())
-    return np.concatenate(classes), np.concatenate(scores)
+    return np.concatenate(probabilities), np.concatenate(scores)

@@ -17,15 +17,20 @@ class ConvLstmCell(nn.Module):
 
     def __init__(self, channels: int, precision: Precision) -> None:
         super().__init__()
-        self.channels, self.precision = channels, precision
+        self.channels = channels
+        self.precision = precision
         self.Gates = nn.Conv2d(channels + HIDDEN_CHANNELS, 4 * HIDDEN_CHANNELS, 3, padding=1)
 
     def forward(self, maps: Tensor) -> Tensor:
         """Map inputs (steps, n, channels, 4, 4) to the hidden states of all steps, (steps, n, 128, 4, 4)."""
-        hidden, cell, outputs = None, None, []
+        # Both states start at zero, so the first step leaves out their terms.
+        hidden = None
+        cell = None
+        outputs = []
         for from_input in self._input_gates(maps):
             gates = from_input if hidden is None else from_input + self._recurrent_gates(hidden)
             input_gate, forget_gate, output_gate, candidate = gates.chunk(4, dim=1)
+
             update = input_gate.sigmoid() * candidate.tanh()
             cell = update if cell is None else forget_gate.sigmoid() * cell + update
             hidden = output_gate.sigmoid() * cell.tanh()
@@ -42,7 +47,8 @@ class ConvLstmCell(nn.Module):
     def _recurrent_gates(self, hidden: Tensor) -> Tensor:
         """Compute the recurrent term of the gates from the previous hidden state."""
         with autocast(self.precision, hidden.device):
-            return functional.conv2d(hidden, self.Gates.weight[:, self.channels :], padding=1).float()
+            weight = self.Gates.weight[:, self.channels :]
+            return functional.conv2d(hidden, weight, padding=1).float()
 
 
 class MlpHead(nn.Module):
@@ -78,6 +84,11 @@ class LadNetwork(nn.Module):
         """Map windows (n, max_seqlen, channels) to logits (n, classes) and scores (n, max_seqlen, 16)."""
         count, steps = windows.shape[:2]
         maps = windows.transpose(0, 1).reshape(steps, count, -1, MAP_SIZE, MAP_SIZE)
-        last = self.convlstm2(self.convlstm1(maps))[-1]
-        hidden = functional.relu(self.fc_down(last.flatten(1)))
-        return self.cls_head(hidden), self.reg_head(hidden).sigmoid().view(count, steps, SCORES_PER_CLIP)
+
+        states = self.convlstm2(self.convlstm1(maps))
+        last_state = states[-1].flatten(1)
+        hidden = functional.relu(self.fc_down(last_state))
+
+        class_logits = self.cls_head(hidden)
+        scores = self.reg_head(hidden).sigmoid()
+        return class_logits, scores.view(count, steps, SCORES_PER_CLIP)

@@ -98,5 +98,6 @@ class LadRecipe(BagModelRecipe):
 
     def shorter_schedule(self, fraction: float) -> str:
         """Name fewer epochs and steps, since either may end the training."""
-        epochs, steps = (max(1, int(limit * fraction)) for limit in (self.max_epoch, self.max_steps))
+        epochs = max(1, int(self.max_epoch * fraction))
+        steps = max(1, int(self.max_steps * fraction))
         return f"max_epoch: {epochs}, max_steps: {steps}"

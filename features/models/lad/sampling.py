@@ -1,5 +1,6 @@
 """Clip windows and their labels for the LAD2000 model: random for training, sliding for scoring."""
 
+import math
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Literal
@@ -53,7 +54,10 @@ class LadSampler:
     """
 
     def __init__(self, bags: Bags, labels: np.ndarray, recipe: LadRecipe) -> None:
-        self._bags, self._labels, self._recipe = bags, labels, recipe
+        self._bags = bags
+        self._labels = labels
+        self._recipe = recipe
+
         self.classes = class_names(bags.annotations)
         self._class = np.array([self.classes.index(annotation._class_name) for annotation in bags.annotations])
         self._groups = split_by_label(bags, recipe.sample_size, both=bool(bags.abnormal.all()))
@@ -63,6 +67,7 @@ class LadSampler:
         """Sample the batch for `step`. No video appears twice in the same half."""
         videos, windows = self._ahead.get(step) or self._draw(step)
         self._ahead = {step + 1: self._draw(step + 1)}
+
         clips = np.zeros((len(videos), self._recipe.max_seqlen, self._bags.channels), np.float32)
         labels = np.zeros((*clips.shape[:2], SCORES_PER_CLIP), np.float32)
         for number, rows in enumerate(windows):
@@ -74,9 +79,12 @@ class LadSampler:
         """Return a step's videos and each window's rows in the bags, which the disk starts to read."""
         rng = np.random.default_rng([self._recipe.seed, step])
         abnormal, normal = (rng.choice(group, self._recipe.sample_size, replace=False) for group in self._groups)
+        videos = np.concatenate([abnormal, normal])
+
         starts = [self._abnormal_start(video, rng) for video in abnormal]
         starts += [self._sample_start(video, rng) for video in normal]
-        videos, offsets = np.concatenate([abnormal, normal]), self._bags.offsets
+
+        offsets = self._bags.offsets
         firsts = offsets[videos] + starts
         stops = np.minimum(firsts + self._recipe.max_seqlen, offsets[videos + 1])
         windows = [np.arange(first, stop) for first, stop in zip(firsts, stops, strict=True)]
@@ -85,7 +93,8 @@ class LadSampler:
 
     def _sample_start(self, video: int, rng: np.random.Generator) -> int:
         """Sample the first clip of a training window of `max_seqlen` clips."""
-        return int(rng.integers(0, max(0, len(self._bags[video]) - self._recipe.max_seqlen), endpoint=True))
+        last_start = max(0, len(self._bags[video]) - self._recipe.max_seqlen)
+        return int(rng.integers(0, last_start, endpoint=True))
 
     def _abnormal_start(self, video: int, rng: np.random.Generator) -> int:
         """Sample window starts until the window has an anomalous frame or the tries run out."""
@@ -108,7 +117,10 @@ def class_names(annotations: Sequence[Annotation]) -> list[str]:
     its folder; here it is `normal`, unless the dataset sets `normal_class: folder`.
     """
     categories = {annotation._class_name for annotation in annotations}
-    return [*sorted(categories - {NORMAL}), *sorted(categories & {NORMAL})]
+    names = sorted(categories - {NORMAL})
+    if NORMAL in categories:
+        names.append(NORMAL)
+    return names
 
 
 def read_labels(videos: Sequence[Features], recipe: LadRecipe) -> np.ndarray:
@@ -123,14 +135,17 @@ def read_labels(videos: Sequence[Features], recipe: LadRecipe) -> np.ndarray:
 def _labels_of(video: Features, recipe: LadRecipe) -> np.ndarray:
     """Derive a training video's clip labels from its frame labels; unknown frames count as abnormal."""
     labels = require_annotation(video).labels(video.frames)
-    if recipe.unknown == "refuse" and (labels < 0).any():
+    unknown = labels < 0
+    if recipe.unknown == "refuse" and unknown.any():
         raise DatasetError(
             f"lad: training video {video.name} has no frame labels, which this model requires; use a dataset that has "
             "them (lad2000), or set 'unknown: abnormal' to treat all frames of such videos as abnormal"
         )
+    labels = np.where(unknown, 1, labels).astype(np.int8)
+
     with video.open("clips") as artifact:
         clips = read_clips(artifact)
-    return clip_labels(np.where(labels < 0, 1, labels).astype(np.int8), clips.start, clips.stop)
+    return clip_labels(labels, clips.start, clips.stop)
 
 
 def window_clips(clips: int, length: int, rule: WindowRule) -> np.ndarray:
@@ -140,8 +155,10 @@ def window_clips(clips: int, length: int, rule: WindowRule) -> np.ndarray:
     different windows, as the reference test.py does: it concatenates the windows, then reads the result as the first
     clip of every window, the second clip of every window, and so on.
     """
-    padded = -(-clips // length) * length
-    indices: np.ndarray = np.arange(padded - length + 1)[:, None] + np.arange(length)
+    padded = math.ceil(clips / length) * length
+    starts = np.arange(padded - length + 1)
+    indices: np.ndarray = starts[:, None] + np.arange(length)
+
     if rule == "published":
         indices = indices.reshape(length, -1).T
     return indices.clip(max=clips - 1)
@@ -163,13 +180,17 @@ def score_frame_ranges(start: np.ndarray, stop: np.ndarray) -> tuple[np.ndarray,
     A 16-frame clip has one score per frame. In a shorter clip the last scores cover no frames; in a longer one the
     frames are divided evenly.
     """
-    length, steps = np.maximum(stop - start, SCORES_PER_CLIP)[:, None], np.arange(SCORES_PER_CLIP + 1)
-    edges = np.minimum(start[:, None] + -(-length * steps // SCORES_PER_CLIP), stop[:, None])
+    lengths = np.maximum(stop - start, SCORES_PER_CLIP)
+    fractions = np.arange(SCORES_PER_CLIP + 1) / SCORES_PER_CLIP
+    offsets = np.ceil(lengths[:, None] * fractions).astype(np.int64)
+
+    edges = np.minimum(start[:, None] + offsets, stop[:, None])
     return edges[:, :-1], edges[:, 1:]
 
 
 def clip_labels(labels: np.ndarray, start: np.ndarray, stop: np.ndarray) -> np.ndarray:
     """Convert frame labels (frames,) to (clips, 16), using each score's first frame or else the clip's last one."""
     first, _ = score_frame_ranges(start, stop)
-    targets: np.ndarray = labels[np.minimum(first, stop[:, None] - 1)]
+    last_of_clip = stop[:, None] - 1
+    targets: np.ndarray = labels[np.minimum(first, last_of_clip)]
     return targets
