@@ -20,11 +20,14 @@ def window_indices(frame: int, frames: int, context: int, border: Border) -> np.
 
     If the clip is shorter than the window, its last frame is repeated. The reference code fails in that case.
     """
-    first, length = frame - context, 2 * context + 1
+    first = frame - context
+    length = 2 * context + 1
     if border == "predict":
         length = context + 1
     elif border == "elastic":
-        first = min(max(first, 0), max(frames - length, 0))
+        last_start = max(frames - length, 0)
+        first = min(max(first, 0), last_start)
+
     return np.clip(np.arange(first, first + length), 0, frames - 1)
 
 
@@ -40,8 +43,8 @@ def sliding_windows(
         while read <= indices[-1]:
             buffer[read] = next(source)
             read += 1
-        for index in [index for index in buffer if index < indices[0]]:
-            del buffer[index]
+
+        buffer = {index: row for index, row in buffer.items() if index >= indices[0]}
         yield [buffer[index] for index in indices]
 
 
@@ -57,8 +60,8 @@ def crop_bounds(boxes: np.ndarray, height: int, width: int) -> np.ndarray:
 
 def is_nonempty(boxes: np.ndarray, height: int, width: int) -> np.ndarray:
     """Return a bool (k,) mask of the boxes that contain at least one pixel of the frame."""
-    bounds = crop_bounds(boxes, height, width)
-    return np.asarray((bounds[:, 2] > bounds[:, 0]) & (bounds[:, 3] > bounds[:, 1]))
+    x1, y1, x2, y2 = crop_bounds(boxes, height, width).T
+    return np.asarray((x2 > x1) & (y2 > y1))
 
 
 def crop_cubes(images: Sequence[np.ndarray], boxes: np.ndarray, size: int) -> np.ndarray:
@@ -68,8 +71,10 @@ def crop_cubes(images: Sequence[np.ndarray], boxes: np.ndarray, size: int) -> np
     antialiasing, fixed-point arithmetic for uint8. Every box must contain a pixel.
     """
     height, width, channels = images[0].shape
+    bounds = crop_bounds(boxes, height, width).tolist()
+
     cubes = np.empty((len(boxes), len(images), size, size, channels), images[0].dtype)
-    for cube, (x1, y1, x2, y2) in zip(cubes, crop_bounds(boxes, height, width).tolist(), strict=True):
+    for cube, (x1, y1, x2, y2) in zip(cubes, bounds, strict=True):
         for patch, image in zip(cube, images, strict=True):
             cv2.resize(image[y1:y2, x1:x2], (size, size), dst=patch)
     return cubes

@@ -32,7 +32,8 @@ PRESETS: dict[str, dict[str, Any]] = {
 ENTRY_KEYS = ("preset", "context", "border", "patch", "with_flow")
 CHUNK_ROWS = 8  # cubes per chunk; a random read decodes a whole chunk
 # A checksum covers the cubes that fit in a block, in whole units if one fits. The content digest depends on both.
-_BLOCK_UNIT_ROWS, _BLOCK_BYTES = 64, 16 * 2**20
+_BLOCK_UNIT_ROWS = 64
+_BLOCK_BYTES = 16 * 2**20
 _DETECTIONS_PER_FRAME = 2.5  # mean of YOLOX-nano on 17 surveillance clips, which have from 0 to 11
 
 
@@ -67,19 +68,15 @@ class CubesRecipe(PlainRecipe, FrameBasedRecipe, Extractor, RowPerObject):
         """
         entry = cls._expand_name(choice) if isinstance(choice, str) else dict(choice)
         require_known("cubes", entry, ENTRY_KEYS)
+
         preset = entry.pop("preset", "lbrspr")
         require_known("cubes", [preset], PRESETS, "preset")
+
         with_flow = entry.pop("with_flow", "flow" in context.recipes)
         if with_flow not in (True, False):
             raise ConfigError(f"cubes: 'with_flow' is {with_flow!r}, expected true or false")
-        needed = ["boxes", "flow"] if with_flow else ["boxes"]
-        if missing := [kind for kind in needed if kind not in context.recipes]:
-            raise _FeatureMissing(f"the feature 'cubes' needs {' and '.join(map(repr, missing))}")
-        upstream = {
-            "flow": None,
-            **{kind: context.recipes[kind] for kind in needed},
-            "frames": input_frames_recipe(context),
-        }
+
+        upstream = _upstream_recipes(context, with_flow)
         return validate_options(cls, "cubes", upstream | PRESETS[preset] | entry)
 
     @property
@@ -90,13 +87,16 @@ class CubesRecipe(PlainRecipe, FrameBasedRecipe, Extractor, RowPerObject):
     @property
     def reads(self) -> tuple[str, ...]:
         """The upstream features: boxes, and flow if there are flow cubes."""
-        return (*super().reads, "boxes", *(["flow"] if self.flow else []))
+        upstream = ("boxes", "flow") if self.flow else ("boxes",)
+        return (*super().reads, *upstream)
 
     @property
     def _row_arrays(self) -> list[RowArray]:
         pixels = self.length * self.patch**2
-        flow = [RowArray("flow_cubes", pixels * 4, 0.7 / 4, CHUNK_ROWS)] if self.flow else []
-        return [BOX_ROWS, RowArray("cubes", pixels * 3, 2.0 / 3, CHUNK_ROWS), *flow]
+        arrays = [BOX_ROWS, RowArray("cubes", pixels * 3, 2.0 / 3, CHUNK_ROWS)]
+        if self.flow:
+            arrays.append(RowArray("flow_cubes", pixels * 4, 0.7 / 4, CHUNK_ROWS))
+        return arrays
 
     @property
     def _row_source(self) -> str:
@@ -123,17 +123,23 @@ class CubesRecipe(PlainRecipe, FrameBasedRecipe, Extractor, RowPerObject):
             out.add(array)
         table = TableWriter(out, "boxes", COLUMNS)
         boxes = video.upstream["boxes"].table("boxes")
-        empty = total = 0
+
+        empty = 0
+        total = 0
         for frame, (images, flows) in enumerate(self._windows(video)):
             frame_boxes = boxes.frame(frame)
             nonempty = frame_boxes[is_nonempty(frame_boxes, video.height, video.width)]
+            empty += len(frame_boxes) - len(nonempty)
+            total += len(nonempty)
+
             out.append("cubes", crop_cubes(images, nonempty, self.patch))
             if flows is not None:
-                out.append("flow_cubes", np.moveaxis(crop_cubes(flows, nonempty, self.patch), -1, 2))
+                flow_cubes = crop_cubes(flows, nonempty, self.patch)
+                out.append("flow_cubes", np.moveaxis(flow_cubes, -1, 2))  # components are stored before y and x
             table.frame(nonempty)
-            empty, total = empty + len(frame_boxes) - len(nonempty), total + len(nonempty)
             progress(frame + 1)
         table.close()
+
         out.note(cubes=total, boxes_without_pixels=empty, frame_size=[video.height, video.width])
         if self.flow is not None:
             x, y = self.flow.scale(video.height, video.width).tolist()
@@ -146,29 +152,34 @@ class CubesRecipe(PlainRecipe, FrameBasedRecipe, Extractor, RowPerObject):
     def finish_join(self, video: VideoInput, segments: Sequence[Artifact], out: ArtifactWriter) -> None:
         """Count the cubes of all segments, and the boxes that have none."""
         total = sum(len(segment["cubes"]) for segment in segments)
-        out.note(cubes=total, boxes_without_pixels=len(video.upstream["boxes"]["boxes"]) - total)
+        boxes = video.upstream["boxes"]["boxes"]
+        out.note(cubes=total, boxes_without_pixels=len(boxes) - total)
 
     def arrays(self) -> list[ArraySpec]:
         """Return the specs of the artifact's arrays, excluding the table of boxes."""
-        length, patch, flow = self.length, self.patch, self.flow
-        dims = ("cube", "frame", "y", "x", "channel")
-        values = length * patch * patch
-        # Level 5 takes twice as long and saves 2 %.
+        pixels = self.length * self.patch**2
         cubes = ArraySpec(
-            "cubes", "uint8", (length, patch, patch, 3), CHUNK_ROWS, dims, level=4, block_rows=_block_rows(values * 3)
+            "cubes",
+            "uint8",
+            (self.length, self.patch, self.patch, 3),
+            CHUNK_ROWS,
+            ("cube", "frame", "y", "x", "channel"),
+            level=4,  # level 5 takes twice as long and saves 2 %
+            block_rows=_block_rows(pixels * 3),
         )
-        if flow is None:
+        if self.flow is None:
             return [cubes]
+
         flow_cubes = ArraySpec(
             "flow_cubes",
             "int16",
-            (length, 2, patch, patch),
+            (self.length, 2, self.patch, self.patch),
             CHUNK_ROWS,
             ("cube", "frame", "component", "y", "x"),
             units="pixel",
-            scale_factor=1 / flow.steps_per_pixel,
+            scale_factor=1 / self.flow.steps_per_pixel,
             fill_value=FILL_VALUE,
-            block_rows=_block_rows(values * 2 * np.dtype(np.int16).itemsize),
+            block_rows=_block_rows(pixels * 2 * np.dtype(np.int16).itemsize),
         )
         return [cubes, flow_cubes]
 
@@ -179,14 +190,32 @@ class CubesRecipe(PlainRecipe, FrameBasedRecipe, Extractor, RowPerObject):
             """Yield each frame's temporal context window of rows."""
             return sliding_windows(rows, video.frames, self.context, self.border)
 
-        images = around(chain.from_iterable(video.blocks(frames_per_block(video.height, video.width, 1))))
+        blocks = video.blocks(frames_per_block(video.height, video.width, 1))
+        images = chain.from_iterable(blocks)
         if self.flow is None:
-            return zip(images, repeat(None))
-        flows = around(frame_flows(video.upstream["flow"]["flow"], range(video.frames)))
-        return zip(images, flows, strict=True)
+            return zip(around(images), repeat(None))
+
+        flows = frame_flows(video.upstream["flow"]["flow"], range(video.frames))
+        return zip(around(images), around(flows), strict=True)
+
+
+def _upstream_recipes(context: Context, with_flow: bool) -> dict[str, Any]:
+    """Return the recipes of the features that cubes are cropped from. Raises ConfigError if the config lacks one."""
+    needed = ["boxes", "flow"] if with_flow else ["boxes"]
+    missing = [repr(kind) for kind in needed if kind not in context.recipes]
+    if missing:
+        raise _FeatureMissing(f"the feature 'cubes' needs {' and '.join(missing)}")
+
+    return {
+        "flow": context.recipes["flow"] if with_flow else None,
+        "boxes": context.recipes["boxes"],
+        "frames": input_frames_recipe(context),
+    }
 
 
 def _block_rows(cube_bytes: int) -> int:
     """Return the number of cubes per checksum."""
     fitting = max(1, _BLOCK_BYTES // cube_bytes)
-    return fitting // _BLOCK_UNIT_ROWS * _BLOCK_UNIT_ROWS or fitting
+    if fitting < _BLOCK_UNIT_ROWS:
+        return fitting
+    return fitting // _BLOCK_UNIT_ROWS * _BLOCK_UNIT_ROWS
