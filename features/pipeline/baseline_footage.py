@@ -26,7 +26,7 @@ def _footage_of(run: Run, stage: ModelStage) -> list[tuple[str, str]]:
         (run.keys[KIND][row], video.camera)
         for row, video in videos
         # A test video's annotation is a label, which a baseline must not see.
-        if not (video.split == "train" and video.annotation and video.annotation.abnormal)
+        if not (video.split == "train" and video._listed_annotation and video._listed_annotation.abnormal)
     ]
 
 

@@ -324,7 +324,7 @@ def _serialise_video(video: Video) -> list[Any]:
         row.append({role: os.fspath(path) for role, path in video.files.items()})
         row.append(astuple(video.recording) if video.recording else None)
         row.append(astuple(video.annotation) if video.annotation else None)
-        row += [video.truth, video.camera, video.began]
+        row += [video.truth, video.camera, video.began, video._has_derived_annotation]
     return row
 
 
@@ -343,11 +343,23 @@ def _deserialise_video(
     truth: str = "",
     camera: str = "",
     began: str = "",
+    is_derived: bool = False,
 ) -> Video:
     sidecars = {role: Path(name) for role, name in (files or {}).items()}
     recorded = Recording(*recording) if recording else None
     annotated = _deserialise_annotation(*annotation) if annotation else None
-    return Video(video_id, Path(path), split, sidecars, recorded, annotated, truth=truth, camera=camera, began=began)
+    return Video(
+        video_id,
+        Path(path),
+        split,
+        sidecars,
+        recorded,
+        annotated,
+        truth=truth,
+        camera=camera,
+        began=began,
+        _has_derived_annotation=is_derived,
+    )
 
 
 def _deserialise_annotation(category: str, runs: Sequence[Sequence[int]] | None, filed_as: str = "") -> Annotation:

@@ -224,7 +224,7 @@ class Run:
         # Query the dataset last: in a job, that lists its videos again.
         return (
             all(video.split == "test" for video in self.videos)
-            and any(video.annotation for video in self.videos)
+            and any(video._listed_annotation for video in self.videos)
             and self.dataset.trains_on_test()
         )
 
@@ -490,7 +490,8 @@ def _annotation_content(annotation: Annotation | None) -> list[object] | None:
 
 def _is_training_example(video: Video, one_class: bool) -> bool:
     """Return whether a video is labelled and, for a one-class model, labelled normal."""
-    return video.annotation is not None and not (one_class and video.annotation.abnormal)
+    annotation = video._listed_annotation
+    return annotation is not None and not (one_class and annotation.abnormal)
 
 
 def _suits_supervision(video: Video, taught: Supervision) -> bool:
@@ -499,5 +500,6 @@ def _suits_supervision(video: Video, taught: Supervision) -> bool:
         return bool(video.truth)
     if taught:
         return True
-    is_labelled_abnormal = video.annotation is not None and video.annotation.abnormal
+    annotation = video._listed_annotation
+    is_labelled_abnormal = annotation is not None and annotation.abnormal
     return not (video.split == "train" and is_labelled_abnormal)

@@ -19,7 +19,7 @@ def resolve_evaluation(config: Config, stages: Stages, videos: Sequence[Video]) 
 
     Raises ConfigError for an unknown protocol, or for a model that has the name of a baseline.
     """
-    smoothings = [smoothing.name for stage in stages.models if (smoothing := stage.recipe.smoothing)]
+    smoothings = filter(None, map(smoothing_name, stages.models))
     frames = stages.recipes["frames"]
     assert isinstance(frames, FramesRecipe)
     has_pixels = all(video.recording is None for video in videos if video.split in EVALUATED_SPLITS)
@@ -30,6 +30,15 @@ def resolve_evaluation(config: Config, stages: Stages, videos: Sequence[Video]) 
         if stage.label in recipe.beside:
             raise ConfigError(f"model {stage.label!r} has the same name as a baseline; give it another 'label'")
     return _without_length_baselines(recipe, stages, videos) if has_estimated_lengths(videos) else recipe
+
+
+def smoothing_name(stage: ModelStage) -> str:
+    """Name a model's smoothing; "" if it has none. A filter over clips differs for each variant of them."""
+    smoothing = stage.recipe.smoothing
+    if smoothing is None:
+        return ""
+    clips = stage.feature("clips")
+    return smoothing.name if clips == "clips" else f"{smoothing.name} of {clips}"
 
 
 def has_estimated_lengths(videos: Sequence[Video]) -> bool:
@@ -43,9 +52,9 @@ def _without_length_baselines(recipe: EvaluationRecipe, stages: Stages, videos: 
     A frame's relative position needs no true length. But it ranks whole videos by whether their length is even.
     The number of a frame with a label of its own is exact, unless the features give the video no time axis.
     """
-    evaluated = [video for video in videos if video.split in EVALUATED_SPLITS]
-    has_intervals = any(video.annotation and video.annotation.runs for video in evaluated)
-    has_label_files = not any(video.annotation for video in evaluated)
+    annotations = [video._listed_annotation for video in videos if video.split in EVALUATED_SPLITS]
+    has_intervals = any(annotation and annotation.runs for annotation in annotations)
+    has_label_files = not any(annotations)
     dropped = {baseline.compute for baseline in BASELINES.values() if baseline.uses_length}
     if not (has_intervals or has_label_files):
         dropped.add(middle_of_video)
@@ -64,9 +73,14 @@ def _clips_have_a_stride(stages: Stages) -> bool:
 
 
 def all_test_videos_annotated(videos: Sequence[Video]) -> bool:
-    """Return whether there are test videos and all of them are annotated."""
+    """Return whether there are test videos and the dataset lists all of them with an annotation."""
     test_videos = [video for video in videos if video.split in EVALUATED_SPLITS]
-    return bool(test_videos) and all(video.annotation is not None for video in test_videos)
+    return bool(test_videos) and all(video._listed_annotation is not None for video in test_videos)
+
+
+def needs_test_annotations(stage: ModelStage) -> bool:
+    """Return whether a model trains on the test videos' annotations, which a run derives if the dataset omits them."""
+    return stage.recipe.taught in ("videos", "frames") and "test" in stage.recipe.trains_on
 
 
 def evaluated_features(recipe: EvaluationRecipe, stages: Stages) -> list[str]:

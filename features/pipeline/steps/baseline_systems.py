@@ -14,6 +14,7 @@ from features.evaluate.evaluation import System
 from features.evaluate.recipe import BaselineRecipe
 from features.extract.feature import VideoInput
 from features.extract.frames.recipe import FramesRecipe
+from features.pipeline._evaluation.evaluated import smoothing_name
 from features.pipeline._evaluation.frame_differences import DifferencedVideo
 from features.pipeline._evaluation.result_caveats import input_caveats
 from features.pipeline.baseline_footage import training_footage
@@ -33,8 +34,8 @@ DENSE_FEATURES = frozenset(("flow", "motion"))
 
 def comparable_baselines(names: Sequence[str], stage: ModelStage) -> tuple[str, ...]:
     """Return the names of the baselines that are smoothed as this model is, or that no smoothing would improve."""
-    smoothing = stage.recipe.smoothing
-    return tuple(smoothed_name(name, smoothing.name) if smoothing and BASELINES[name].reads else name for name in names)
+    smoothing = smoothing_name(stage)
+    return tuple(smoothed_name(name, smoothing) if smoothing and BASELINES[name].reads else name for name in names)
 
 
 class BaselineSystems:
@@ -49,12 +50,16 @@ class BaselineSystems:
         return [*plain, *self._smoothed([system for system in plain if BASELINES[system.name].reads])]
 
     def _smoothed(self, systems: Sequence[System]) -> Iterator[System]:
-        smoothings = {each.name: (each, stage) for stage in self._run.stages.models if (each := stage.recipe.smoothing)}
+        smoothings = {
+            smoothing_name(stage): (each, stage)
+            for stage in self._run.stages.models
+            if (each := stage.recipe.smoothing)
+        }
         for smoothing, stage in smoothings.values() if systems else ():
             videos = {video: open_features(self._run, row, stage) for video, row in self._rows.items()}
             for system in systems:
                 scores = {video: smoothing.apply(values, videos[video]) for video, values in system.scores.items()}
-                name = smoothed_name(system.name, smoothing.name)
+                name = smoothed_name(system.name, smoothing_name(stage))
                 yield System(name, "baseline", scores, system.training, caveats=system.caveats)
 
     def _system(self, baseline: Baseline) -> System:
