@@ -159,14 +159,16 @@ def _source_video(args: argparse.Namespace, library: "Library", dataset: str, vi
 
 
 def _name_default_model(library: "Library", dataset: str, video: str) -> None:
-    """Say whose scores were drawn, if several models have scored the video."""
+    """Say whose scores were drawn, if several models or configs have scored the video."""
     from features.exchange.view.videos import scoring_models
 
     models = scoring_models(library, dataset, video)
-    if len(models) > 1:
-        run = next(root for root in library.roots if models[0] in root.named.get("scores", ()))
+    runs = [root for name in models for root in library.roots if name in root.named.get("scores", ())]
+    if len(runs) > 1:
+        run = runs[0]
         label = models[0].removeprefix(f"{dataset}/")
-        note = f"showing the model {label} of {run.origin or run.config or run.path}; choose another with --model NAME"
+        config = run.origin or run.config or run.path
+        note = f"showing the model {label} of {config}; choose with --model or --config-file"
         print(printable(note), file=sys.stderr)
 
 
