@@ -86,20 +86,12 @@ def align_scores(
         return dict(scores)
 
     frames = {video: len(labels[video]) for video in labelled}
-    unscored = min(int(np.isfinite(row).argmax()) for row in labelled.values())  # at the start of every video
-    fit = _best_fit(labelled, frames)
-
-    # A stated start of 0 moves nothing, so it keeps a layout that fits most videos, such as one score per clip.
-    fits_most = 2 * fit.mismatches < len(labelled)
-    if first is not None and (first or unscored or not fits_most):
-        padded = {video: _pad_to_frames(video, row[unscored:], frames[video], first) for video, row in labelled.items()}
-        return {**scores, **padded}
-
-    if numbered and unscored and _is_one_based(labelled, frames, fit, unscored):
+    if first is not None:
+        return {**scores, **_from_stated_start(labelled, frames, first)}
+    if numbered and _is_one_based(labelled, frames):
         return _without_first(scores)
 
-    if first is None:
-        _reject_equal_shortfall(labelled, frames, fit)
+    _reject_equal_shortfall(labelled, frames)
     return dict(scores)
 
 
@@ -125,8 +117,30 @@ def _without_first(scores: Mapping[str, np.ndarray]) -> dict[str, np.ndarray]:
     return {video: row[1:] for video, row in scores.items()}
 
 
-def _is_one_based(scores: Mapping[str, np.ndarray], frames: Mapping[str, int], fit: _Fit, unscored: int) -> bool:
-    """Return whether a table without a frame 0 counts from 1. Raises DatasetError if it can be read both ways."""
+def _leading_unscored(scores: Mapping[str, np.ndarray]) -> int:
+    """Return the number of frames at the start that no video has a score for."""
+    return min(int(np.isfinite(row).argmax()) for row in scores.values())
+
+
+def _from_stated_start(
+    scores: Mapping[str, np.ndarray], frames: Mapping[str, int], first: int
+) -> dict[str, np.ndarray]:
+    """Move each video's first score to frame `first`."""
+    unscored = _leading_unscored(scores)
+    # If nothing moves, a layout that fits most videos is kept, such as one score per clip.
+    fits_most = 2 * _best_fit(scores, frames).mismatches < len(scores)
+    if first == 0 and unscored == 0 and fits_most:
+        return dict(scores)
+    return {video: _pad_to_frames(video, row[unscored:], frames[video], first) for video, row in scores.items()}
+
+
+def _is_one_based(scores: Mapping[str, np.ndarray], frames: Mapping[str, int]) -> bool:
+    """Return whether a table's frame numbers count from 1. Raises DatasetError if they can be read both ways."""
+    unscored = _leading_unscored(scores)
+    if not unscored:
+        return False
+
+    fit = _best_fit(scores, frames)
     if _best_fit(_without_first(scores), frames).rank < fit.rank:
         return True
 
@@ -139,13 +153,14 @@ def _is_one_based(scores: Mapping[str, np.ndarray], frames: Mapping[str, int], f
     return False
 
 
-def _reject_equal_shortfall(scores: Mapping[str, np.ndarray], frames: Mapping[str, int], fit: _Fit) -> None:
+def _reject_equal_shortfall(scores: Mapping[str, np.ndarray], frames: Mapping[str, int]) -> None:
     """Raise DatasetError if all videos lack the same number of scores, since they may be missing at either end."""
     shortfall, *others = {frames[video] - len(row) for video, row in scores.items()}
     if others or shortfall <= 0:
         return
 
     # The same count could also be per-clip scores, but only if they are constant within each clip.
+    fit = _best_fit(scores, frames)
     are_clip_scores = not fit.mismatches and (fit.layout.each == 1 or _constant_within_clips(scores))
     if not are_clip_scores:
         raise DatasetError(
