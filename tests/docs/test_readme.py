@@ -47,3 +47,9 @@ def test_idea_gets_the_auc_of_plain_python(tmp_path, monkeypatch, capsys):
     scores = np.full(len(labels), -1.0)
     np.maximum.at(scores, frames, distances.sum((1, 2)))
     assert float(printed[1]) == pytest.approx(100 * roc_auc_score(labels, scores), abs=0.05)
+
+
+def test_the_chain_is_the_shipped_config_and_not_a_copy():
+    assert not any(re.search(r"^features:", text, re.MULTILINE) for text in BLOCKS)
+    shipped = re.search(r"snakemake .*", (PROJECT / "config/chain.yaml").read_text(encoding="utf-8"))[0]
+    assert shipped in "".join(BLOCKS[: BLOCKS.index(IDEA)]).splitlines()
