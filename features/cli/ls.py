@@ -80,26 +80,29 @@ def _sorted(rows: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
 
 
 def video_rows(library: Library, store: Store, dataset: str) -> list[dict[str, Any]]:
-    """Return each video with the state of its features: there, untrained, failed, missing or unplanned."""
+    """Return each video with its files and its features' states: there, untrained, failed, missing or unplanned."""
     from features.video.scan import open_scan_cache
 
     videos, unusable = library.videos(dataset), open_scan_cache(store).unusable()
-    states = {kind: _artifact_states(library, store, dataset, videos, kind) for kind in library.kinds(dataset)}
+    keys = {kind: [library.key(dataset, video, kind) or "" for video in videos] for kind in library.kinds(dataset)}
+    paths = {kind: store._find_all(kind, [key for key in keys[kind] if key]) for kind in keys}
+    states = {kind: _artifact_states(library, store, dataset, kind, keys[kind], set(paths[kind])) for kind in keys}
     rows = []
     for row, video in enumerate(videos):
         features = {kind: column[row] for kind, column in states.items()}
         if unusable and library.source(dataset, video) in unusable:
             # A decoding failure is recorded once per video, not per feature.
             features = {kind: "failed" if state == "missing" else state for kind, state in features.items()}
-        rows.append({"video": video, "features": features})
+        files = {kind: str(path.absolute()) for kind in keys if (path := paths[kind].get(keys[kind][row]))}
+        rows.append({"video": video, "features": features, "files": files})
     return rows
 
 
-def _artifact_states(library: Library, store: Store, dataset: str, videos: list[str], kind: str) -> list[str]:
+def _artifact_states(
+    library: Library, store: Store, dataset: str, kind: str, keys: list[str], stored: set[str]
+) -> list[str]:
     """Return the state of a feature for each video: "there", "untrained", "failed", "missing" or "unplanned"."""
-    keys = [library.key(dataset, video, kind) for video in videos]
     planned = [key for key in keys if key]
-    stored = set(compress(planned, store.present(kind, planned)))
     states = dict.fromkeys(store.failures(kind, [key for key in planned if key not in stored]), "failed")
     states |= dict.fromkeys(stored, "there")
     for root in library.roots:

@@ -89,6 +89,16 @@ def find_present(store: Path, wanted: Mapping[str, Collection[str]]) -> dict[str
     """Return feature -> keys that exist, among those wanted. May include other keys from the same folders."""
     existing: dict[str, set[str]] = {kind_of(name): set() for name in wanted}
     by_suffix = {f"{kind}{suffix}": keys for kind, keys in existing.items() for suffix in SUFFIXES.values()}
+    for names in _list_objects(store, wanted):
+        for name in names:
+            key, _, ending = name.partition(".")
+            if ending in by_suffix:
+                by_suffix[ending].add(key)
+    return {name: existing[kind_of(name)] for name in wanted}
+
+
+def _list_objects(store: Path, wanted: Mapping[str, Collection[str]]) -> Iterator[list[str]]:
+    """Yield file names for each folder that may hold wanted keys: all, or the wanted ones if that is cheaper."""
     by_folder: dict[str, dict[str, list[str]]] = defaultdict(lambda: defaultdict(list))
     for name, keys in wanted.items():
         kind = kind_of(name)
@@ -104,11 +114,7 @@ def find_present(store: Path, wanted: Mapping[str, Collection[str]]) -> dict[str
         else:
             names = list(_files(folder))
             folder_size = max(folder_size, len(names))
-        for name in names:
-            key, _, ending = name.partition(".")
-            if ending in by_suffix:
-                by_suffix[ending].add(key)
-    return {name: existing[kind_of(name)] for name in wanted}
+        yield names
 
 
 def _files(folder: Path) -> Iterator[str]:

@@ -53,6 +53,7 @@ SKIPPED_COMMANDS = {
     },
     "snakemake --cores 4 --configfile config/lbrspr-released": "its plan reads the weights, which are stubs here",
     "features runs --protocol lbrspr-merge": "it needs a run of the config lbrspr",
+    "features ls videos --store h5": "its run is only planned; tests/docs/test_other_readers.py runs both",
     "source ": "it is about the user's own shell",
     "mkdir store && chgrp ": "it needs a group of users",
     "chmod ": "it needs a group of users",
@@ -386,7 +387,8 @@ SKIPPED_BLOCKS = {
     '"farneback": ': "it is a line of a dictionary",
     "search(store, ": "it needs real networks; tests/cli/test_find.py has small ones",
     "(lightning.LightningModule)": "it needs Lightning; tests/pipeline/test_torch_trainers.py runs these hooks",
-    "<key>.flow.h5": "this store has no HDF5; tests/store/formats reads some",
+    "files.json": "it needs a shell; tests/docs/test_other_readers.py runs it",
+    'files["test/1"]': "the same",
 }
 
 
@@ -416,8 +418,7 @@ def block_error(example: Example, scope: dict[str, Any]) -> str:
     """Return the error that a block raises, or "" if it runs."""
     if any(part in example.text for part in SKIPPED_BLOCKS):
         return ""
-    key = str(features.open("store").key("plaza", "test/1", "flow"))
-    text = example.text.replace("<key>", f"store/objects/{key[:2]}/{key}")
+    text = example.text
     for pattern, place in REPLACEMENTS.items():
         text = re.sub(pattern, place, text)
     try:
