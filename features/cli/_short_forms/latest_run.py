@@ -15,7 +15,7 @@ from features.cli.shared import configs, stores
 from features.cli.shared.arguments import DEFAULT_CONFIG
 from features.config._own_configs import own_config, own_project
 from features.config.schema import Config
-from features.errors import ConfigError, FeaturesError
+from features.errors import _FRAMES_NOT_STORED, ConfigError, FeaturesError
 from features.store.layout import _is_store
 from features.store.library import Library
 from features.store.manifest import Manifest
@@ -39,6 +39,8 @@ def select_videos(args: argparse.Namespace) -> tuple[Library, list[SelectedVideo
         library, names, config = _open_run(args, run), list(run.datasets), partial(_config_of, args, run)
     else:
         hint = open_project(args)._project_hint(lambda root: has_result(root, args.what)) if _has_store(args) else ""
+        if args.what == "frames" and not hint:
+            raise ConfigError(f"no run of this project has frames: {_FRAMES_NOT_STORED}")
         raise ConfigError(
             f"no run of this project has {args.what}; specify the videos whose {args.what} to export, e.g. plaza/test; "
             f"`features ls` lists them{hint}"

@@ -110,7 +110,7 @@ def full_summary(forecast: Forecast, reasons: Sequence[Reason]) -> str:
     """Format the table of stored and remaining work, with reasons, notes and warnings below it."""
     rows = list(forecast_rows(forecast))
     lines = format_table_and_reasons(forecast.run, rows, reasons, free_bytes(forecast.run.config.store[0]))
-    return "\n".join([*lines, *cost_notes(forecast, rows), *_warnings(forecast.run)])
+    return "\n".join([*lines, *cost_notes(forecast, rows), *run_warnings(forecast.run)])
 
 
 def brief_summary(forecast: Forecast) -> str:
@@ -126,7 +126,7 @@ def brief_summary(forecast: Forecast) -> str:
     else:
         work = f"no features to compute ({cost})" if steps.seconds else "no features to compute"
     first = printable(f"{run.called}: {format_count(len(run.videos), 'video')}, {work}")
-    return "\n".join([first, *root_causes(find_reasons(run)), *advice(forecast, steps, brief=True), *_warnings(run)])
+    return "\n".join([first, *root_causes(find_reasons(run)), *advice(forecast, steps, brief=True), *run_warnings(run)])
 
 
 def advice(forecast: Forecast, steps: StepsEstimate, brief: bool = False) -> list[str]:
@@ -139,11 +139,12 @@ def _untimed(steps: StepsEstimate) -> str:
     return f" plus the time of {' and '.join(steps.untimed)}" if steps.untimed else ""
 
 
-def _warnings(run: Run) -> list[str]:
+def run_warnings(run: Run, weights: bool = True) -> list[str]:
+    """Return what every command and Snakemake say before a run. Without `weights`, missing ones are left out."""
     lines = [f"skipping model {label}: {reason}" for label, reason in run.stages.skipped.items()]
     lines += map(printable, learned_notices(run.config, run.dataset.name, run.stages))
     lines += map(printable, code_notices(run))
     lines += map(printable, without_unused_notes(run, run.dataset._checked_input_warnings()))
-    if missing := required_weights(run):
+    if weights and (missing := required_weights(run)):
         lines.append(f"before a run, {describe_missing_weights(missing, run.config)}")
     return lines
