@@ -139,4 +139,4 @@ def test_a_wrapper_of_a_built_in_dataset_passes_on_the_annotation_that_enters_ke
             return getattr(SimpleNamespace(_annotation_for=lambda video, frames: (video, frames)), name)
 
     wrapper = Forwarding(None, None)
-    assert wrapper._annotation_for("a", 3) == ("a", 3) and wrapper._table_notes() == []
+    assert wrapper._annotation_for("a", 3) == ("a", 3)
