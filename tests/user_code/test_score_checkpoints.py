@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 from features.pipeline.receipts import write_receipt
-from tests.pipeline.test_own_code import edit, run, steps, stored
+from tests.pipeline.test_own_code import edit, notices, run, steps, stored
 from tests.support.lab import do, order
 from tests.user_code.test_fit_effects import CONFIG, TORCH
 from tests.user_code.test_lost_values import PARAMETRISED
@@ -54,9 +54,21 @@ def test_a_pasted_path_serves_only_its_own_training(lab, is_listed):
     assert steps(lab, **later) == {"score"} and values(lab, later) == {2}
     assert steps(lab, **config(3)) == {"train", "score"} and values(lab, config(3)) == {3}
     assert len(list(Path("work/checkpoints").glob("*/best.npy"))) == 3
+    assert not any("abandoned" in line for line in notices(lab, **config(3)))
     shutil.rmtree("work/checkpoints")
     edit("return np.full(video.frames, np.load", "return -np.full(video.frames, np.load")
     assert "until they are deleted" in run(lab, **config(3))[1]["model"]
+
+
+def test_old_weights_may_serve_fit_but_not_a_constant_of_score(lab):
+    plain = BEST.replace('supervision = "videos"', "")
+    write(plain)
+    path = run(lab, **config(1))[1]["model"].partition("the checkpoints stay in ")[2] + "/best.npy"
+    write(plain.replace("np.load(self.best)", "np.load(OLD)") + f"OLD = {path!r}")
+    assert steps(lab, **config(1)) == {"score"}
+    assert "belongs to another training" in run(lab, **config(2))[1]["model"]
+    write(plain.replace("np.load(self.best)", f"np.load({path!r})").replace("10 *", f"np.load({path!r}) *"))
+    assert steps(lab, **config(2)) == {"train", "score"}
 
 
 @pytest.mark.slow

@@ -97,13 +97,17 @@ class Checkpoints:
             make_folder(self.job_folder)
             self.kept.touch()
 
+    def is_kept(self) -> bool:
+        """Return whether a stored model may need them, or those of a fold."""
+        return any(each.kept.exists() for each in self.with_folds())
+
     def is_complete(self) -> bool:
         """Return whether they are those of a `fit` that has ended."""
         return self.folder.is_dir() and (self.provenance.exists() or self.kept.exists())
 
     def delete(self) -> None:
-        """Delete both folders, unless they or those of a fold are `kept`."""
-        if any(each.kept.exists() for each in self.with_folds()):
+        """Delete both folders, unless they are kept."""
+        if self.is_kept():
             return
         for folder in (self.folder, self.job_folder):
             shutil.rmtree(folder, ignore_errors=True)

@@ -4,7 +4,7 @@ import copy
 import inspect
 import json
 import logging
-from collections.abc import Callable, Collection, Sequence, Set
+from collections.abc import Callable, Sequence
 from contextlib import nullcontext, suppress
 from dataclasses import replace
 from functools import partial
@@ -40,9 +40,9 @@ from features.models._user_model.object_scores import probe_video
 from features.models._user_model.recipe import UserClassRecipe, as_names
 from features.models._user_model.score_checkpoints import (
     BORROWED,
+    CheckpointReads,
+    borrowed_trainings,
     checkpoints_parameter,
-    find_trainings,
-    reject_other_trainings,
     trainings_read,
 )
 from features.models._user_model.scores import UserScores, UserScoresWriter, read_result, scored_values
@@ -131,9 +131,7 @@ class UserClassModel(Model[UserClassRecipe]):
         if not effects.is_complete:  # before the check, whose `score` may load other weights or replace a network
             save_networks(fitted, rest, checkpoints.folder)
         facts = {
-            BORROWED: sorted(
-                find_trainings(self._code.watch.opened_paths()).keys() - find_trainings([checkpoints.folder])
-            ),
+            BORROWED: borrowed_trainings(self._code, checkpoints.folder),
             RETURNED: returned,
             HISTORY: log.history,
             TENSORS: [name for name in arrays if is_tensor(result[name])],
@@ -180,43 +178,24 @@ class UserClassModel(Model[UserClassRecipe]):
         instance = self._restore(model, outcome.effects, check)
         state, writer = outcome.state(instance), UserScoresWriter(out, self._code.where)
         outputs = {**check.files, **outcome.statistics.get(OUTPUTS, {})}
-        own = (
-            find_trainings([self._training_folder]).keys()
-            if self._training_folder
-            else {model.key, f"{model.key}/fold-0"}
-        )
-        allowed = {*own, *outcome.statistics.get(BORROWED, ()), *self._chosen_trainings(instance)}
+        checkpoint_reads = CheckpointReads(instance.code, self.recipe, model, self._training_folder)
         for number, video in enumerate(sort_by_digest(videos), start=1):
             try:
                 result = self._score(instance, state, self._guarded(video))
             except UserCodeError as error:
-                self._check_checkpoints(instance, own, allowed)
+                checkpoint_reads.check()
                 require_outputs(instance.code, outputs)  # the weights of another model may not even load
                 advice = _advice(error, outcome.statistics.get(TENSORS, []), check.recipe == self.recipe.digest)
                 failure = NotRestored if find_lost_value(error) else UserCodeError
                 raise failure(f"{error}{advice}") from error.__cause__
             writer.add(video, result)
             progress(f"video {number} of {len(videos)}: {video.frames} frames")
-        self._check_checkpoints(instance, own, allowed)
+        checkpoint_reads.check()
         read = require_outputs(instance.code, outputs)
         writer.close()
         out.note(
             **{OPENED_STORE: False, **instance.code.opened_files(besides=outputs)}, **({OUTPUTS: read} if read else {})
         )
-
-    def _chosen_trainings(self, instance: Instance) -> Collection[str]:
-        """Return the trainings whose checkpoints the constructor has read, or that an option names."""
-        options = [str(value) for name, value in self.recipe.options.items() if name != "files"]
-        weights = self.recipe.weights and self.recipe.weights.path
-        return find_trainings([*instance.code.watch.opened_paths(), *options, str(weights)])
-
-    def _check_checkpoints(self, instance: Instance, own: Set[str], allowed: Set[str]) -> None:
-        """Keep the model's `own` checkpoints if `score` has read them, and reject those that are not `allowed`."""
-        if not self.recipe.has_fit:
-            return
-        reject_other_trainings(instance.code, allowed)
-        if self._training_folder and self._training_folder.is_dir() and own & trainings_read(instance.code).keys():
-            Checkpoints(self._training_folder).keep()
 
     def _restore(self, model: Artifact, effects: FitEffects, check: FitCheck) -> Instance:
         """Return an instance as `fit` left it."""

@@ -32,6 +32,7 @@ def checkpoint_notices(run: Run) -> Iterator[str]:
             yield f"{stage.label}: resuming from {os.path.relpath(own.folder)}"
         if earlier:
             yield f"{stage.label}: to resume the work that was set aside, first run: {earlier[-1].resume_command}"
+    found = {name: each for name, each in found.items() if not each.is_kept()}
     folders = (folder for each in found.values() for folder in (each.folder, each.job_folder) if folder.is_dir())
     if sizes := {folder.name: folder_bytes(folder) for folder in folders}:
         yield (
