@@ -263,6 +263,11 @@ class ModelRecipe(Recipe):
         return isinstance(getattr(self, "false_alarms", ""), int | float | None)
 
     @property
+    def _adapts_to_footage(self) -> bool:
+        """Whether a trained model allows for another frame size, and for a higher frame rate."""
+        return False
+
+    @property
     def _why_no_threshold(self) -> str:
         """The end of a sentence about a trained model of this recipe that has no alarm threshold."""
         if self._raises_alarms:

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable, Sequence
 
+from features.config._training_footage import Footage, footage_caveats
 from features.config.stages import ModelStage
 from features.datasets._holdout import HoldOut, scored_split
 from features.datasets._notes import NOT_COMPARABLE
@@ -49,7 +50,21 @@ def model_caveats(run: Run, stage: ModelStage, evaluated: Sequence[int]) -> tupl
         *inputs,
         *_schedule(run, stage),
         *_missing_training(run, stage),
+        *_other_footage(run, stage, evaluated),
     )
+
+
+def footage_notes(run: Run) -> list[str]:
+    """Return the caveats on the frame rate and size as notes, since a run without labels has no table."""
+    learned = (stage for stage in run.stages.models if stage.learned and not stage.members)
+    return [
+        f"{stage.label}: {each}" for stage in learned for each in _other_footage(run, stage, run.scored(stage).used)
+    ]
+
+
+def _other_footage(run: Run, stage: ModelStage, rows: Iterable[int]) -> list[str]:
+    videos = (Footage.of(run.seconds(row), *run.size(row)) for row in rows)
+    return footage_caveats(run.store, run.stages, stage, videos)
 
 
 def dataset_notes(run: Run) -> list[str]:

@@ -1,0 +1,113 @@
+"""The caveat on footage whose frame rate or size differs from that of a model's training videos."""
+
+import json
+from collections.abc import Iterable, Iterator, Sequence
+from math import inf
+from typing import NamedTuple
+
+import numpy as np
+
+from features.config._trained_lookup import with_all_projects
+from features.config.stages import ModelStage, Stages
+from features.extract.clips.recipe import ClipsRecipe
+from features.extract.feature import FeatureRecipe
+from features.store.library import Library
+from features.store.manifest import Manifest
+from features.store.store import Store
+from features.store.video_metadata import DatasetMetadata
+from features.utils.formatting import format_count
+from features.video.rate import DEFAULT_FPS, close_gaps
+
+TOLERANCE = 1.05  # 29.97 and 30 fps are alike, as are 1080 and 1088 pixels
+
+
+class Footage(NamedTuple):
+    """A video after sampling. Copies that `fps` adds do not count in its rate, since they show no motion."""
+
+    rate: float
+    height: int
+    width: int
+
+    @classmethod
+    def of(cls, seconds: np.ndarray, height: int, width: int) -> "Footage":
+        """Describe sampled frames with these timestamps."""
+        times = close_gaps(np.unique(seconds))
+        return cls((len(times) - 1) / float(np.ptp(times)) if len(times) > 1 else DEFAULT_FPS, height, width)
+
+
+def footage_caveats(
+    store: Store, stages: Stages, stage: ModelStage, videos: Iterable[Footage], subject: str = ""
+) -> list[str]:
+    """Return the caveat on a `learned` model, as in `trained at 10 fps, but 1 video has 5 fps`, if there is one.
+
+    `subject` replaces the number of videos.
+    """
+    trained = _training_footage(store, stage) if stage.learned else []
+    if not trained:
+        return []
+    inputs = [stages.recipes[name] for name in stage.reads.values()]
+    limit = min(stages.sampling.fps or inf, max(map(_highest_rate, inputs)))
+    known = np.minimum(trained, [limit, inf, inf])
+    new = np.minimum(np.reshape(list(videos), (-1, 3)), [limit, inf, inf])
+    below = new < known.min(axis=0) / TOLERANCE
+    outside = below | (new > known.max(axis=0) * TOLERANCE)
+    adapts = stage.recipe._unwrapped._adapts_to_footage
+    other_rate = (below if adapts else outside)[:, 0]
+    other_size = outside[:, 1:].any(axis=1) & (not adapts and any(map(_depends_on_size, inputs)))
+    differences = [(rows, words) for rows, words in ((other_rate, _rates), (other_size, _sizes)) if rows.any()]
+    if not differences:
+        return []
+    count = int((other_rate | other_size).sum())
+    expected = " and ".join(words(known) for _, words in differences)
+    found = " and ".join(words(new[rows]) for rows, words in differences)
+    verb = "has" if count == 1 else "have"
+    return [f"trained at {expected}, but {subject or format_count(count, 'video')} {verb} {found}"]
+
+
+def _training_footage(store: Store, stage: ModelStage) -> list[Footage]:
+    """Describe the videos that a model was trained on, as far as the store's manifests list them."""
+    if not store.has("model", stage.learned):
+        return []
+    with store.open("model", stage.learned) as model:
+        keys = {key for kind in stage.reads for key in model.meta["inputs"].get(kind, ())}
+    manifests = with_all_projects(Library(store)).roots
+    with_model = (each for each in manifests if stage.learned in each.named.get("model", {}).values())
+    return [footage for manifest in with_model for footage in _footage_with(manifest, keys)]
+
+
+def _footage_with(manifest: Manifest, keys: set[str]) -> Iterator[Footage]:
+    """Describe a manifest's videos that have one of these feature keys."""
+    for dataset, videos in manifest.datasets.items():
+        features = manifest.features.get(dataset, {}).values()
+        sources = {source for of_feature in features for source, key in of_feature.items() if key in keys}
+        metadata = DatasetMetadata(dataset, json.loads(manifest.facts.get(dataset) or "{}"))
+        used = (metadata[video] for video in metadata if videos.get(video) in sources)
+        yield from (Footage.of(video.seconds, video.height, video.width) for video in used)
+
+
+def _highest_rate(recipe: FeatureRecipe) -> float:
+    """Return the frame rate to which a feature reduces faster videos."""
+    view = recipe.source._clip_view if isinstance(recipe, ClipsRecipe) else None
+    return view.fps if view and view.fps else inf
+
+
+def _depends_on_size(recipe: FeatureRecipe) -> bool:
+    """Return False for clips that are imported, or resized together with their flow vectors."""
+    if not isinstance(recipe, ClipsRecipe):
+        return True
+    if (view := recipe.source._clip_view) is None:
+        return recipe.decodes
+    return view.resize.rule not in ("exact", "shorter") or (view.flow is not None and view.flow.at == "source")
+
+
+def _rates(footage: np.ndarray) -> str:
+    return _range([f"{rate:.3g}" for rate in sorted(footage[:, 0])]) + " fps"
+
+
+def _sizes(footage: np.ndarray) -> str:
+    by_area = footage[np.lexsort([footage[:, 1], footage[:, 1] * footage[:, 2]])]
+    return _range([f"{width:.0f} x {height:.0f}" for _, height, width in by_area]) + " pixels"
+
+
+def _range(ordered: Sequence[str]) -> str:
+    return ordered[0] if ordered[0] == ordered[-1] else f"{ordered[0]} to {ordered[-1]}"
