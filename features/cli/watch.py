@@ -2,8 +2,12 @@
 
 SOURCE is a URL such as rtsp://..., a device such as /dev/video0, or a file. Each alarm prints one JSON line to stdout
 when it starts and another when it ends, and saves an image and a clip in --out. A line with "status" instead of
-"alarm" tells when the camera is offline, covered, frozen, moved or not recognised, and when it is back. Throughput and
-dropped video are logged to stderr.
+"alarm" tells when video is missing or dropped, when the camera is offline, covered, frozen, moved or not recognised,
+and when it is back. Throughput is logged to stderr.
+
+A source without timestamps, such as MJPEG over HTTP, is timed by the arrival of its frames. A replaced file is
+reopened. Files and pipes wait for the model. Other video waits in compressed form, and is dropped beyond 30 s or
+256 MB. Decoded frames take up to 2.5 GB, plus 3 bytes per pixel for the last 2.5 s and for the model's context.
 
 To keep a password off the command line, write ${NAME} in the URL, in single quotes; it is read from the environment.
 """
@@ -25,11 +29,13 @@ from features.live.alarm_log import print_status
 from features.live.chunks import Chunk, read_chunks
 from features.live.history import StreamHistory
 from features.utils.credentials import variable_names
+from features.video._live.state import SourceState
 from features.video.ignore_regions import ignored_pixels, outline_ignored, parse_region
 from features.video.stream import _IncompleteDownload
 
 if TYPE_CHECKING:
     from features.live.scorer import LiveScorer
+    from features.store.library import Library
 
 EXAMPLE = """
 features watch rtsp://camera.local/stream --model lobby
@@ -44,7 +50,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Add the command's options."""
     parser.add_argument("source", metavar="SOURCE", help="stream URL, camera device or video file")
     parser.add_argument(
-        "--model", metavar="NAME", help="trained model to use, by its dataset name (required if there are several)"
+        "--model",
+        metavar="NAME",
+        help="trained model to use, by its dataset name or config file (required if there are several)",
     )
     parser.add_argument(
         "--threshold", type=float, help="raise an alarm above this score (default: the model's threshold)"
@@ -54,7 +62,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         type=float,
         default=2.0,
         metavar="SECONDS",
-        help="length of each scored chunk (default: 2, or the model's minimum)",
+        help="score after this much video, or after 256 MB of frames (default: 2)",
     )
     parser.add_argument("--paced", action="store_true", help="read a file in real time, like a camera")
     parser.add_argument(
@@ -107,6 +115,7 @@ def parse_size(word: str) -> float:
 
 def run(args: argparse.Namespace) -> int:
     """Score the source chunk by chunk until it ends. Ignored regions are hidden from the model but not in clips."""
+    from features.config._training_footage import Footage, footage_caveats
     from features.config.trained import load_trained_stages
     from features.extract.runtime.devices import configure_machine
     from features.live.scorer import LiveScorer
@@ -121,17 +130,16 @@ def run(args: argparse.Namespace) -> int:
     model = select_trained_model(library, args.model)
     stages = load_trained_stages(library, model)
     scorer = LiveScorer(stages, store, configure_machine(args.device, args.cores))
-    threshold = scorer.threshold if args.threshold is None else args.threshold
-    if threshold is None:
-        raise ConfigError(
-            "this model was trained without normal videos, so it has no threshold; pass --threshold SCORE"
-        )
-    live = args.paced or not Path(args.source).is_file()
+    threshold = _own_threshold(scorer) if args.threshold is None else args.threshold
+    can_wait = Path(args.source).is_file() or Path(args.source).is_fifo()
     args.out.mkdir(parents=True, exist_ok=True)
-    parts = read_chunks(args.source, stages.sampling, max(args.piece, scorer.shortest), live, args.paced, causes=True)
+    source = SourceState()
+    live = args.paced or not can_wait
+    parts = read_chunks(args.source, stages.sampling, args.piece, live, args.paced, causes=True, _state=source)
+    too_short = SourceError(f"{args.source}: the source ended before there were enough frames to score")
     first = next((part for part in parts if isinstance(part, Chunk)), None)
     if first is None:
-        raise SourceError(f"{args.source}: the source ended before there were enough frames to score")
+        raise too_short
     ignored = ignored_pixels(regions, *first.size)
     recent = StreamHistory(scorer.label, first.fps, threshold)
     folder = AlarmFolder(args.out, args.keep, print_status)
@@ -139,8 +147,16 @@ def run(args: argparse.Namespace) -> int:
     stored = tuple(to_stored_region(text, lambda: first.size) for text in args.ignore)
     stream = stream_scorer(scorer, threshold, stored, ignored)
     height, width = first.size
-    print_status("; ".join([f"connected: {width} x {height} pixels", f"model {model}", *stream.sensitivity]))
-    with hook as command, Watcher(stream, recent, folder, command, model, _alarms_only(args, scorer)) as watcher:
+    rate = source.rate or first.fps
+    footage = Footage(rate / stages.sampling.every, *first.pictures.shape[1:3])
+    caveats = footage_caveats(store, stages, stages.models[0], [footage], "this source")
+    connected = f"connected: {width} x {height} pixels at {rate:.3g} fps"
+    print_status(
+        "; ".join([connected, f"model {_name_model(library, model, scorer.label)}", *stream.sensitivity, *caveats])
+    )
+    alarms_only = _alarms_only(args, scorer)
+    incomplete = None
+    with hook as command, Watcher(stream, recent, folder, command, model, alarms_only, source) as watcher:
         try:
             for part in chain([first], parts):
                 if isinstance(part, Chunk):
@@ -150,9 +166,25 @@ def run(args: argparse.Namespace) -> int:
                     watcher.interrupt(part)
         except _IncompleteDownload as error:  # the frames that did arrive still get their alarms and hooks
             incomplete = error
-        else:
-            return 0
-    raise incomplete
+    if incomplete or not recent.frames:
+        raise incomplete or too_short
+    return 0
+
+
+def _name_model(library: "Library", model: str, label: str) -> str:
+    """Name a training and which of its models is used, and also its config if there was a choice."""
+    from features.config._trained_lookup import chosen_config
+    from features.config.trained import find_training_manifest
+
+    chosen = chosen_config(library, model, find_training_manifest(library, model))
+    return f"{model} ({label} of {chosen})" if chosen else f"{model} ({label})"
+
+
+def _own_threshold(scorer: "LiveScorer") -> float:
+    """Return the model's alarm threshold. Raises ConfigError, with the reason, if it has none."""
+    if scorer.threshold is None:
+        raise ConfigError(f"the model {scorer.label} {scorer.model.recipe._why_no_threshold}; pass --threshold SCORE")
+    return scorer.threshold
 
 
 def _alarms_only(args: argparse.Namespace, scorer: "LiveScorer") -> bool:

@@ -44,7 +44,7 @@ class AlarmLog:
         self._recent, self._folder, self._command = recent, folder, command
         self._alarms, self._recorder = AlarmDetector(recent.threshold, recent.fps), ClipRecorder(recent.fps)
         self._start = self._last_status = time.monotonic()
-        self._count, self._lost, self._from, self._name = 0, 0.0, 0.0, ""
+        self._count, self._from, self._name = 0, 0.0, ""
         self._sight: AlarmSnapshot | None = None  # of the alarm in progress
         self._learned, self._normal = learned, list[Mark]()  # marks for the last chunk and the alarm in progress
 
@@ -62,7 +62,6 @@ class AlarmLog:
         """Process the scores of one chunk."""
         self._recorder.add(self._recent.frames, piece.pictures[1:-1])
         self._recent.add(piece, judged)
-        self._lost += piece.lost
         now = [judged.normal] if judged.normal else []
         self._normal = [merge_marks([*self._normal, *now])] if self._normal or now else []
         self._handle_events(self._alarms.add(judged.frames))
@@ -83,11 +82,10 @@ class AlarmLog:
         self._handle_events(self._alarms.add(np.empty(0), last=True))
 
     def speed(self) -> str:
-        """Format the throughput and any dropped video: `1 min 20 s scored, 9.8 frames/s`."""
+        """Format the throughput: `1 min 20 s scored, 9.8 frames/s`."""
         frames = self._recent.frames
         rate = frames / max(time.monotonic() - self._start, 1e-3)
-        lost = f", {format_duration(self._lost)} dropped because the model was busy" if self._lost else ""
-        return f"{format_duration(frames / self._recent.fps)} scored, {rate:.1f} frames/s{lost}"
+        return f"{format_duration(frames / self._recent.fps)} scored, {rate:.1f} frames/s"
 
     def _handle_events(self, events: Iterable[tuple[AnomalyEvent, bool]]) -> None:
         """Begin or end each (alarm, is over) event, and update the peak snapshot of the ongoing alarm."""

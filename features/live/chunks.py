@@ -2,16 +2,18 @@
 
 import queue
 import threading
-from collections.abc import Callable, Iterable, Iterator
-from contextlib import suppress
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 import numpy as np
 
+from features.video._live.frames import longest_step
+from features.video._live.state import SourceState
 from features.video.sampling import Sampling
-from features.video.stream import ConnectionEvent, LiveFrame, reconnecting_frames
+from features.video.stream import ConnectionEvent, LiveFrame, _Drop, reconnecting_frames
 
 MAX_QUEUED_CHUNKS = 2  # maximum number of chunks queued for the model
+_MAX_CHUNK_BYTES = 256_000_000  # two seconds of 4K would take 1.3 GB
 
 
 @dataclass(frozen=True)
@@ -36,25 +38,44 @@ class Chunk:
     lost: float = 0.0
     began: str = ""
 
+    @property
+    def _count(self) -> int:
+        """The number of frames, without the two of context."""
+        return len(self.times) - 2
+
+    def _part(self, start: int, stop: int) -> "Chunk":
+        """Return a range of the n frames, with its own context frames."""
+        return replace(
+            self,
+            first=self.first + start,
+            seconds=float(self.times[start + 1]),
+            pictures=self.pictures[start : stop + 2],
+            times=self.times[start : stop + 2],
+            lost=0.0 if start else self.lost,
+        )
+
 
 def read_chunks(
-    source: str, sampling: Sampling, seconds: float, live: bool, paced: bool, causes: bool = False
+    source: str,
+    sampling: Sampling,
+    seconds: float,
+    live: bool,
+    paced: bool,
+    causes: bool = False,
+    _state: SourceState | None = None,
 ) -> Iterator[Chunk | ConnectionEvent]:
     """Yield chunks of the given duration and the interruptions of a source, read in a background thread.
 
-    At most two chunks are queued. If `live`, further chunks are dropped and counted in the next chunk's `lost`;
-    otherwise reading blocks, as it does for a video file at a URL unless it is `paced`. For `causes`, see
-    `reconnecting_frames`.
+    At most two chunks are queued. If `live`, further video waits in compressed form. Beyond 30 s or 256 MB, it is
+    dropped, which is an interruption and counts in the next chunk's `lost`. Otherwise reading blocks, as it does for a
+    video file at a URL unless it is `paced`. For `causes`, see `reconnecting_frames`.
     """
+    state = _state or SourceState()
+    state.may_drop = live
     waiting: queue.Queue[Chunk | ConnectionEvent | BaseException | None] = queue.Queue(MAX_QUEUED_CHUNKS)
-    is_download = threading.Event()
-    frames = reconnecting_frames(source, sampling, paced, causes, is_download.set)
+    frames = reconnecting_frames(source, sampling, paced, causes, None, state)
     parts = split_into_chunks(frames, sampling.fps, seconds)
-
-    def can_wait() -> bool:
-        return not live or (is_download.is_set() and not paced)
-
-    threading.Thread(target=_read_into_queue, args=(parts, can_wait, waiting), daemon=True).start()
+    threading.Thread(target=_read_into_queue, args=(parts, waiting), daemon=True).start()
     while (part := waiting.get()) is not None:
         if isinstance(part, BaseException):
             raise part
@@ -62,67 +83,65 @@ def read_chunks(
 
 
 def _read_into_queue(
-    parts: Iterable[Chunk | ConnectionEvent],
-    can_wait: Callable[[], bool],
-    waiting: "queue.Queue[Chunk | ConnectionEvent | BaseException | None]",
+    parts: Iterable[Chunk | ConnectionEvent], waiting: "queue.Queue[Chunk | ConnectionEvent | BaseException | None]"
 ) -> None:
-    """Queue chunks and connection events, then None or the error.
-
-    A source that cannot wait drops chunks if the queue is full. The last chunk before an interruption or the end is
-    never dropped, since it has to carry the dropped time.
-    """
-    dropped: Chunk | None = None
-
-    def put_after_dropped(item: ConnectionEvent | BaseException | None) -> None:
-        if dropped is not None:
-            waiting.put(dropped)
-        waiting.put(item)
-
+    """Queue chunks and connection events, then None or the error."""
     try:
         for part in parts:
-            if isinstance(part, ConnectionEvent):
-                put_after_dropped(part)
-                dropped = None
-                continue
-            lost = dropped.lost + (len(dropped.pictures) - 2) / dropped.fps if dropped else 0.0
-            dropped = replace(part, lost=lost)
-            with suppress(queue.Full):
-                waiting.put(dropped, block=can_wait())
-                dropped = None
-        put_after_dropped(None)
+            waiting.put(part)
+        waiting.put(None)
     except BaseException as error:  # re-raised in the main thread
-        put_after_dropped(error)
+        waiting.put(error)
 
 
 def split_into_chunks(
     frames: Iterable[LiveFrame | ConnectionEvent], fps: float | None, seconds: float
 ) -> Iterator[Chunk | ConnectionEvent]:
-    """Group frames into chunks of the given duration. Each frame belongs to one chunk.
+    """Group frames into chunks of the given duration, or of 256 MB if that is less. Each frame belongs to one chunk.
 
     Without `fps`, the rate is estimated from the first chunk. A change of frame size or an interruption starts a new
     chunk.
     """
     buffer: list[LiveFrame] = []
     number = 1
+    lost = 0.0
 
     def make_chunk() -> Chunk:
-        rate = fps or (len(buffer) - 1) / max(buffer[-1].seconds - buffer[0].seconds, 1e-3)
+        nonlocal lost
         times, pictures, sizes = zip(*buffer, strict=True)
-        return Chunk(number, times[1], rate, np.stack(pictures), np.array(times), sizes[0])
+        chunk = Chunk(number, times[1], fps or _mean_rate(times), np.stack(pictures), np.array(times), sizes[0], lost)
+        lost = 0.0
+        return chunk
 
     for shot in frames:
         if buffer and (isinstance(shot, ConnectionEvent) or shot.picture.shape != buffer[-1].picture.shape):
             if len(buffer) > 2:
                 yield make_chunk()
             number, buffer = number + len(buffer), []
+        if isinstance(shot, _Drop):
+            lost += shot.seconds or 0.0
         if isinstance(shot, ConnectionEvent):
             yield shot
             continue
         buffer.append(shot)
-        enough = len(buffer) >= max(1, round(seconds * fps)) + 2 if fps else shot.seconds - buffer[0].seconds >= seconds
-        if enough and len(buffer) > 2:
+        if _is_full(buffer, fps, seconds):
             chunk = make_chunk()
-            yield chunk
             number, fps, buffer = number + len(buffer) - 2, chunk.fps, buffer[-2:]
+            yield chunk
     if len(buffer) > 2:
         yield make_chunk()
+
+
+def _is_full(frames: Sequence[LiveFrame], fps: float | None, seconds: float) -> bool:
+    if len(frames) <= 2:
+        return False
+    if (len(frames) + 1) * frames[0].picture.nbytes > _MAX_CHUNK_BYTES:
+        return True
+    return len(frames) >= round(seconds * fps) + 2 if fps else frames[-1].seconds - frames[0].seconds >= seconds
+
+
+def _mean_rate(times: Sequence[float]) -> float:
+    """Return the frames per second, without any gap."""
+    steps = np.diff(times)
+    usual = steps[steps <= longest_step(steps.tolist())]
+    return len(usual) / max(float(usual.sum()), 1e-3)

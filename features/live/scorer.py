@@ -2,7 +2,7 @@
 
 import tempfile
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 from pathlib import Path
@@ -15,20 +15,21 @@ from features.datasets.base import Video
 from features.errors import ConfigError
 from features.evaluate.scores import Scores, SpeedMeasures
 from features.extract._user_function import own_environment
-from features.extract.feature import Machine, VideoInput
+from features.extract.feature import FeatureRecipe, Machine, VideoInput
 from features.extract.frames.stored import StoredFrames
 from features.extract.runtime._own_code import plugins_on
 from features.live.chunks import Chunk
 from features.models.base import Features
-from features.models.scores import _EMPTY_FRAME_SCORE
+from features.models.scores import _EMPTY_FRAME_SCORE, _NO_PERSON_SCORE
 from features.models.unusual.marks import Mark
-from features.store.artifact import Artifact
+from features.store.artifact import Artifact, ArtifactWriter
 from features.store.store import Store
 from features.video.index import VideoIndex
 from features.video.sampling import Sampling
 
 # Temporary files go to this RAM disk if it exists.
 RAM_DISK = Path("/dev/shm")  # noqa: S108
+_LIVE_VIDEO = Video("live", Path(), "test")
 
 
 @dataclass(frozen=True)
@@ -63,6 +64,17 @@ class ChunkScores:
     measures: SpeedMeasures | None = None
     normal: Mark | None = None
 
+    def _part(self, start: int, stop: int) -> "ChunkScores":
+        """Return the scores of a range of frames, numbered from 0."""
+        rows = (self.objects[:, 0] >= start) & (self.objects[:, 0] < stop)
+        return replace(
+            self,
+            frames=self.frames[start:stop],
+            objects=self.objects[rows] - np.array([start, 0, 0, 0, 0, 0]),
+            reasons=self.reasons[rows],
+            measures=self.measures.only(rows) if self.measures else None,
+        )
+
 
 class CachedModel:
     """A trained model whose arrays are cached in memory on first read."""
@@ -80,7 +92,7 @@ class CachedModel:
 class LiveScorer:
     """A scorer of chunks that uses the first model of `stages`, already trained and saved in `store`.
 
-    `model` is the model's worker, `trained` its artifact, and `shortest` its minimum chunk length in seconds.
+    `model` is the model's worker, `trained` its artifact, and `shortest` the seconds that `judge` needs in a chunk.
 
     Raises ConfigError if the model needs precomputed features, which a live source does not have.
     """
@@ -102,7 +114,7 @@ class LiveScorer:
 
     @cached_property
     def threshold(self) -> float | None:
-        """The model's alarm threshold, or None if it was trained without normal videos."""
+        """The model's alarm threshold, or None if it has none."""
         recorded = self.trained.meta["statistics"].get("threshold")
         return float(recorded["value"]) if recorded else None
 
@@ -111,55 +123,73 @@ class LiveScorer:
 
         alarm  score above which a mark is prepared, in case the user reports a false positive
         """
-        with self._settings(), self._scratch_store(piece) as (store, video):
-            with store.create("scores", _placeholder_key(0), recipe=self.model.recipe, inputs={}) as out:
-                self.model.score(self.trained, [video], out, _silent)
-            artifact = store.open("scores", _placeholder_key(0))
-            result = _trim_context(Scores(artifact), len(piece.pictures) - 2)
-            if _EMPTY_FRAME_SCORE in artifact.meta["statistics"]:
-                result = _without_empty_alarms(result, alarm)
-            if not (result.frames > alarm).any():
-                return result
-            everything = slice(0, len(piece.pictures))
-            return replace(result, normal=self.model.mark(self.trained, video, everything, alarm))
+        with self._scratch_store() as store:
+            video = self._chunk_features(piece, store)
+            return self._score(store, video, range(1, video.frames - 1), alarm)
 
     @contextmanager
     def features(self, piece: Chunk) -> Iterator[Features]:
         """Compute a chunk's features as for a stored video. They are discarded on exit."""
-        with self._settings(), self._scratch_store(piece) as (_, video):
-            yield video
+        with self._scratch_store() as store:
+            yield self._chunk_features(piece, store)
 
     @contextmanager
-    def _scratch_store(self, piece: Chunk) -> Iterator[tuple[Store, Features]]:
+    def _scratch_store(self) -> Iterator[Store]:
+        """Yield a temporary store for one artifact of each kind, with the plug-ins' settings in force."""
         parent = RAM_DISK if RAM_DISK.is_dir() else None
-        with tempfile.TemporaryDirectory(prefix="features-watch-", dir=parent) as folder:
-            store = Store(Path(folder) / "store", create=True)
-            self._extract_features(piece, store)
-            count, height, width, _ = piece.pictures.shape
-            opener = partial(_open_chunk_artifact, store)
-            video = Features(_placeholder_key(0), count, height, width, "test", opener, clock=lambda: piece.times)
-            yield store, replace(video, began=piece.began) if self.model.recipe.by_hour else video
+        with self._settings(), tempfile.TemporaryDirectory(prefix="features-watch-", dir=parent) as folder:
+            yield Store(Path(folder) / "store", create=True)
 
-    def _extract_features(self, piece: Chunk, store: Store) -> None:
-        count, height, width, _ = piece.pictures.shape
-        # Keep the fraction of a second, so that the same frames get thumbnails as in a recording of the source.
-        seconds = tuple((piece.times - np.floor(piece.times[0])).tolist())
-        # Some cameras give timestamps only in milliseconds.
-        index = VideoIndex(
-            _placeholder_key(0), "none", count, height, width, 0, seconds, (), clock="frame rate", time_base=(1, 1000)
-        )
-        upstream: dict[str, Artifact] = {}
-        for kind, recipe in self._features.items():
-            read = {name: upstream[name] for name in recipe.reads}
-            frames = upstream.get("frames")
-            video = ChunkInput(Video("live", Path(), "test"), index, Sampling(), read, frames, pictures=piece.pictures)
-            inputs = {"source": index.digest, **{name: artifact.key for name, artifact in read.items()}}
-            with (
-                self._environments[kind](),
-                store.create(kind, _placeholder_key(0), recipe=recipe, inputs=inputs) as out,
-            ):
-                self._extractors[kind].extract(video, out, _silent)
-            upstream[kind] = store.open(kind, _placeholder_key(0))
+    def _chunk_features(self, piece: Chunk, store: Store) -> Features:
+        index = _chunk_index(piece.times, *piece.pictures.shape[1:3])
+        video = ChunkInput(_LIVE_VIDEO, index, Sampling(), {}, None, pictures=piece.pictures)
+        for kind in self._features:
+            self._extract(kind, video, store)
+        return self._model_input(store, index, piece.times, piece.began)
+
+    def _extract(self, kind: str, video: VideoInput, store: Store) -> None:
+        """Compute one feature into a scratch store that has the features that it reads."""
+        with _create_chunk_artifact(store, self._features[kind]) as out:
+            self._extract_to(out, video, store)
+
+    def _extract_to(self, out: ArtifactWriter, video: VideoInput, store: Store) -> None:
+        upstream = {name: _open_chunk_artifact(store, name) for name in self._features[out.kind].reads}
+        video = replace(video, upstream=upstream, stored=upstream.get("frames"))
+        with self._environments[out.kind]():
+            self._extractors[out.kind].extract(video, out, _silent)
+
+    def _model_input(self, store: Store, index: VideoIndex, times: np.ndarray, began: str) -> Features:
+        opener = partial(_open_chunk_artifact, store)
+        video = Features(index.digest, index.frames, index.height, index.width, "test", opener, clock=lambda: times)
+        return replace(video, began=began) if self.model.recipe.by_hour else video
+
+    def _score(self, store: Store, video: Features, frames: range, alarm: float) -> ChunkScores:
+        """Score the features in a scratch store, and return the scores of `frames`. The rest is context."""
+        with store.create("scores", _placeholder_key(0), recipe=self.model.recipe, inputs={}) as out:
+            self.model.score(self.trained, [video], out, _silent)
+        with _open_chunk_artifact(store, "scores") as artifact:
+            result = _read_scores(Scores(artifact))._part(frames.start, frames.stop)
+            if artifact.meta["statistics"].keys() & {_EMPTY_FRAME_SCORE, _NO_PERSON_SCORE}:
+                result = _without_empty_alarms(result, alarm)
+        if not (result.frames > alarm).any():
+            return result
+        marked = slice(max(0, frames.start - 1), frames.stop + 1)
+        return replace(result, normal=self.model.mark(self.trained, video, marked, alarm))
+
+
+def _chunk_index(times: np.ndarray, height: int, width: int) -> VideoIndex:
+    """Describe frames with these timestamps as a video."""
+    # Keep the fraction of a second, so that the same frames get thumbnails as in a recording of the source.
+    seconds = tuple((times - np.floor(times[0])).tolist())
+    # Some cameras give timestamps only in milliseconds.
+    return VideoIndex(
+        _placeholder_key(0), "none", len(times), height, width, 0, seconds, (), clock="frame rate", time_base=(1, 1000)
+    )
+
+
+def _create_chunk_artifact(store: Store, recipe: FeatureRecipe) -> AbstractContextManager[ArtifactWriter]:
+    key = _placeholder_key(0)
+    return store.create(recipe.kind, key, recipe=recipe, inputs=dict.fromkeys(("source", *recipe.reads), key))
 
 
 def _placeholder_key(number: int) -> str:
@@ -176,22 +206,14 @@ def _silent(_: Any) -> None:
 
 
 def _without_empty_alarms(scores: ChunkScores, alarm: float) -> ChunkScores:
-    """Keep frames without objects below a negative threshold. One chunk does not show how low the scores can be."""
+    """Keep frames without objects below the threshold. One chunk does not show how low the scores can be."""
     empty = ~np.isin(np.arange(len(scores.frames)), scores.objects[:, 0])
     below = np.nextafter(np.float32(alarm), np.float32(-np.inf))
     return replace(scores, frames=np.where(empty, np.minimum(scores.frames, below), scores.frames))
 
 
-def _trim_context(scores: Scores, count: int) -> ChunkScores:
-    """Return the scores without the context frames at both ends of the chunk."""
-    objects = scores.objects(_placeholder_key(0))
-    inner = (objects[:, 0] >= 1) & (objects[:, 0] <= count)
-    reasons = scores.object_reasons(_placeholder_key(0)) if scores.reasons else objects[:, 5:]
-    measures = scores.measures(_placeholder_key(0))
-    return ChunkScores(
-        scores.frames(_placeholder_key(0))[1:-1],
-        objects[inner] - np.array([1, 0, 0, 0, 0, 0]),
-        reasons[inner],
-        scores.reasons,
-        measures.only(inner) if measures else None,
-    )
+def _read_scores(scores: Scores) -> ChunkScores:
+    source = _placeholder_key(0)
+    objects = scores.objects(source)
+    reasons = scores.object_reasons(source) if scores.reasons else objects[:, 5:]
+    return ChunkScores(scores.frames(source), objects, reasons, scores.reasons, scores.measures(source))

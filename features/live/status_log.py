@@ -10,6 +10,10 @@ from features.utils.formatting import format_duration, printable
 STATUS_WORDS = {
     "ok": "the camera's view is back; alarms are on",
     "offline": "the source was lost, so alarms are OFF; reconnecting",
+    "gap": "the source skipped some video, so alarms were OFF",
+    "dropped": "video was dropped because the model was too far behind, so alarms were OFF; use more --cores, a GPU "
+    "or a smaller stream",
+    "unscored": "too little video arrived in one stretch for the model, so alarms were OFF",
     "covered": "the camera is covered or shows no detail, so alarms are OFF",
     "frozen": "the image is frozen, so nothing new can raise an alarm",
     "moved": "the camera has moved, so alarms are OFF; turn it back, or train on footage of the new view",
@@ -28,13 +32,15 @@ class StatusLog:
 
     def __init__(self, command: AlarmCommand, alarms_only: bool = False) -> None:
         self._command, self._alarms_only = command, alarms_only
-        self._state, self._cause, self._since, self._off = "ok", "", 0.0, 0.0
+        self._state, self._cause, self._since = "ok", "", 0.0
+        self._durations: dict[str, float] = {}  # seconds in each state, up to `_since`
 
     def update(self, state: str, seconds: float, cause: str = "") -> None:
         """Note the state at a time of the source. `cause` is the error that keeps a source offline."""
         if (state, cause) == (self._state, self._cause):
             return
-        self._off += seconds - self._since if self._state != "ok" else 0.0
+        seconds = max(seconds, self._since)
+        self._durations = self._durations_until(seconds)
         self._state, self._cause, self._since = state, cause, seconds
         now, words = datetime.now().astimezone(), STATUS_WORDS[state] + (f" ({printable(cause)})" if cause else "")
         print_status(f"{now:%Y-%m-%d %H:%M:%S}: {words}")
@@ -46,5 +52,15 @@ class StatusLog:
 
     def summary(self, seconds: float) -> str:
         """Return how long alarms were off up to a time of the source, as the end of a sentence; "" if never."""
-        off = self._off + (seconds - self._since if self._state != "ok" else 0.0)
-        return f"; alarms were OFF for {format_duration(off)}" if off > 0 else ""
+        off = {state: time for state, time in self._durations_until(seconds).items() if state != "ok" and time > 0}
+        parts = ", ".join(f"{state}: {format_duration(time)}" for state, time in off.items())
+        return f"; alarms were OFF for {format_duration(sum(off.values()))} ({parts})" if off else ""
+
+    def _add_gap(self, start: float, stop: float) -> None:
+        """Report missing video, unless alarms were off anyway."""
+        if self._state == "ok" and stop > self._since:
+            self.update("gap", start)
+            self.update("ok", stop)
+
+    def _durations_until(self, seconds: float) -> dict[str, float]:
+        return self._durations | {self._state: self._durations.get(self._state, 0.0) + seconds - self._since}

@@ -1,5 +1,6 @@
 """Scoring of a live source as one timeline, so that its alarms are those of the recorded video."""
 
+from collections import deque
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Protocol
@@ -7,6 +8,8 @@ from typing import Protocol
 import numpy as np
 
 from features.evaluate.scores import SpeedMeasures
+from features.live._window.context import stream_context
+from features.live._window.scoring import SlidingWindow, TooShort
 from features.live.chunks import Chunk
 from features.live.scorer import ChunkScores, LiveScorer
 from features.models.unusual.blocks import Block, read_blocks
@@ -22,10 +25,11 @@ from features.video.ignore_regions import fill_ignored
 
 @dataclass(frozen=True)
 class ViewStatus:
-    """The state of the camera's view from `seconds` on: `ok`, `covered`, `frozen`, `moved`, `unknown`, `untrained`."""
+    """The state of the camera's view from `seconds` on: a key of `STATUS_WORDS`, and the error that caused it."""
 
     state: str
     seconds: float
+    cause: str = ""
 
 
 Result = tuple[Chunk, ChunkScores] | ViewStatus
@@ -34,7 +38,7 @@ Result = tuple[Chunk, ChunkScores] | ViewStatus
 class StreamScorer(Protocol):
     """Turns the chunks of a source into scored chunks, which may come later and be cut differently.
 
-    `sensitivity` describes where the model's alarms begin, if that is known.
+    `sensitivity` describes where the model's alarms begin, if that is known, or that its scores are approximate.
     """
 
     sensitivity: Sequence[str]
@@ -57,12 +61,12 @@ def stream_scorer(
     if isinstance(scorer.model, UnusualModel):
         detector = scorer.model.detector(scorer.trained).without_camera_names()
         return TimelineStream(scorer, replace(detector, mark_above=threshold, ignore=(*detector.ignore, *regions)))
-    return IndependentChunks(scorer, threshold, ignored)
+    return _WindowStream(scorer, threshold, ignored)
 
 
 @dataclass
 class IndependentChunks:
-    """Scores each chunk as a video of its own, for models without state."""
+    """Scores each chunk as a video of its own. `stream_scorer` also gives a model its context."""
 
     scorer: LiveScorer
     threshold: float
@@ -78,6 +82,55 @@ class IndependentChunks:
     def finish(self) -> Iterator[Result]:
         """Yield nothing, since no frame is held back."""
         yield from ()
+
+
+class _WindowStream:
+    """Scores each frame once its context has arrived, and holds it for display until then."""
+
+    def __init__(self, scorer: LiveScorer, threshold: float, ignored: np.ndarray | None) -> None:
+        self._scorer = scorer
+        self._threshold = threshold
+        self._ignored = ignored
+        self._context = stream_context(scorer.model.recipe, scorer._features)
+        self.sensitivity: Sequence[str] = self._context.caveats
+        self._window: SlidingWindow | None = None
+        self._waiting: deque[Chunk] = deque()
+
+    def push(self, piece: Chunk, shown: np.ndarray) -> Iterator[Result]:
+        """Take the next chunk, and yield the results that are now final."""
+        if self._window and not self._window.frames.is_continued_by(piece):
+            yield from self.finish()
+        masked = replace(piece, pictures=fill_ignored(piece.pictures, self._ignored))
+        if self._window:
+            self._window.frames.add(masked)
+        else:
+            self._window = SlidingWindow(self._scorer, self._context, masked)
+        self._waiting.append(replace(piece, pictures=shown))
+        yield from self._with_frames(self._window.score(self._threshold))
+
+    def finish(self) -> Iterator[Result]:
+        """Score the remaining frames as the end of a video. Later chunks start a new one."""
+        window = self._window
+        self._window = None
+        if window is None:
+            return
+        try:
+            yield from self._with_frames(window.finish(self._threshold))
+        except TooShort as error:
+            yield ViewStatus("unscored", float(self._waiting[0].times[0]), str(error))
+            self._waiting.clear()
+
+    def _with_frames(self, scores: ChunkScores | None) -> Iterator[Result]:
+        """Pair scores with the oldest waiting frames."""
+        done = 0
+        while scores and done < len(scores.frames):
+            chunk = self._waiting.popleft()
+            count = min(chunk._count, len(scores.frames) - done)
+            if count < chunk._count:
+                self._waiting.appendleft(chunk._part(count, chunk._count))
+            yield ViewStatus("ok", float(chunk.times[0]))
+            yield chunk._part(0, count), scores._part(done, done + count)
+            done += count
 
 
 class TimelineStream:

@@ -1,9 +1,7 @@
 """`features watch` scores a live source like a run scores the recorded video."""
 
 import json
-import threading
 import time
-from collections.abc import Iterator
 from datetime import datetime
 from pathlib import Path
 from types import SimpleNamespace
@@ -25,7 +23,6 @@ from features.models.stgnf.recipe import StgnfRecipe
 from features.store.library import Library
 from features.store.store import Store
 from features.video import stream
-from features.video.sampling import Sampling
 from features.video.stream import LiveFrame
 from tests.extract.poses.nets import rtmo_net
 from tests.support.commands import Run, commands
@@ -136,7 +133,6 @@ def test_camera_reconnects_until_interrupted(lobby: Lab, features: Run, monkeypa
         if seconds > 0.05:  # the camera is permanently gone
             raise KeyboardInterrupt
 
-    monkeypatch.setattr("features.live.chunks.MAX_QUEUED_CHUNKS", 9)  # the mock camera sends faster than real time
     monkeypatch.setattr(stream, "INITIAL_BACKOFF", 0.01)
     monkeypatch.setattr(stream, "time", SimpleNamespace(monotonic=time.monotonic, sleep=sleep))
     write_video(Path("run.ts"), frames=100, speed=9, seed=3)
@@ -144,7 +140,8 @@ def test_camera_reconnects_until_interrupted(lobby: Lab, features: Run, monkeypa
     status, output, progress = features("watch", address, "--store", store, "--threshold", 0.05)
     assert status == 130
     assert [line.partition(": ")[2] for line in progress.splitlines()][:4] == [
-        "96 x 72 pixels; model lobby",
+        "96 x 72 pixels at 25 fps; model lobby (attributes); "
+        "scores are approximate, because tracks may depend on the whole video",
         "the source was lost, so alarms are OFF; reconnecting",
         "the source is back after 0.001 s",
         "the camera's view is back; alarms are on",
@@ -221,18 +218,7 @@ def test_a_download_that_breaks_off_is_an_error(lobby: Lab, features: Run, name:
     assert json.loads(output.splitlines()[-1])["over"]
 
 
-@pytest.mark.parametrize("end", [[], [stream.ConnectionEvent()]])
-def test_video_dropped_before_an_end_is_counted(monkeypatch: pytest.MonkeyPatch, end: list[object]) -> None:
-    sent = threading.Event()
-
-    def camera(*_: object) -> Iterator[object]:
-        yield from (LiveFrame(number / 10, np.zeros((2, 2, 3), np.uint8), (2, 2)) for number in range(102))
-        sent.set()
-        yield from end
-
-    monkeypatch.setattr("features.live.chunks.reconnecting_frames", camera)
-    parts = read_chunks("rtsp://camera", Sampling("fps", fps=10), 1, live=True, paced=False)
-    first = next(parts)
-    sent.wait()
-    chunks = [part for part in (first, *parts) if isinstance(part, Chunk)]
-    assert len(chunks) < 10 and len(chunks) + sum(chunk.lost for chunk in chunks) == 10
+def test_dropped_video_counts_in_the_next_chunk() -> None:
+    frames = [LiveFrame(number / 10, np.zeros((2, 2, 3), np.uint8), (2, 2)) for number in range(70)]
+    parts = split_into_chunks([*frames[:10], stream._Drop(4.1), *frames[50:]], 10, 1)
+    assert [part.lost for part in parts if isinstance(part, Chunk)] == [0, 4.1, 0]
