@@ -5,6 +5,8 @@ import json
 import pytest
 
 import features
+from features.cli import main
+from features.store._run_times import record_run_time
 from tests.releases.samples import install_sample, release_samples
 from tests.support.commands import commands
 
@@ -20,9 +22,13 @@ def test_trial_with_other_labels_is_named_and_a_deleted_video_stays_away(sample,
     assert list(features.open("store").dataset("v", ["boxes"])) == list(own) and "train/tb" not in own
 
 
+@pytest.mark.parametrize(("overrides", "abnormal"), [((), 8), (("--config", "dataset.labels=other.csv"), 0)])
+@pytest.mark.parametrize("has_run_again", [False, True])
 @pytest.mark.parametrize("sample", release_samples("trials"))
-def test_export_takes_the_labels_of_the_config_itself(sample, tmp_path, monkeypatch, capsys):
+def test_export_takes_the_labels_of_the_named_run(sample, overrides, abnormal, has_run_again, tmp_path, monkeypatch):
     monkeypatch.chdir(install_sample(sample, tmp_path))
-    assert commands(capsys)("export", "scores", "--config-file", "config.yaml", "--out", "out")[0] == 0
+    if has_run_again:
+        record_run_time(tmp_path / "store", "config.yaml", "v")
+    assert main(["export", "scores", "--config-file", "config.yaml", "--out", "out", *overrides]) == 0
     labels = [line.split(",")[2] for line in (tmp_path / "out/eb_scores.csv").read_text().splitlines()[1:]]
-    assert labels.count("1") == 8
+    assert labels.count("1") == abnormal

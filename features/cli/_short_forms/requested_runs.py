@@ -41,7 +41,7 @@ def open_requested(args: argparse.Namespace, datasets: Sequence[str] = ()) -> Li
     # Runs with other overrides share a generated file, so they supersede each other's manifests.
     earlier = library.earlier_roots if has_config or has_dataset else []
     if has_config:
-        of_config = trials.latest_versions(latest_first(root for root in (*roots, *earlier) if _is_from(root, name)))
+        of_config = latest_first(root for root in (*roots, *earlier) if _is_from(root, name))
         legacy = [root for root in roots if root.config is None]
         # The library also resolves the paths of other projects, and explains an unknown config.
         roots, earlier = [*of_config, *legacy] if of_config else stores.open_library(args).roots, []
@@ -50,10 +50,11 @@ def open_requested(args: argparse.Namespace, datasets: Sequence[str] = ()) -> Li
     if has_dataset:
         roots = _of_stated_dataset(args, roots, earlier, datasets)
     if has_config:
-        roots = _of_config(args, roots, name, prefers_own_dataset=not (has_dataset or datasets))
-        library.roots = roots  # so no other config decides the videos
-    elif has_dataset:
-        library.roots = latest_first(roots)
+        roots = _without_trials(roots, name, data_overrides(changes))
+        if not (has_dataset or datasets):
+            roots = _of_config_file(args, roots, name)
+    if has_config or has_dataset:
+        library.roots = latest_first(roots)  # so no other run decides the videos
     library._take_results_from(trials.latest_per_config(library.roots))
     return library
 
@@ -68,13 +69,14 @@ def dataset_of(config: Config) -> str:
     return config.called(open_dataset(config).name)
 
 
-def _of_config(args: argparse.Namespace, roots: list[Manifest], name: str, prefers_own_dataset: bool) -> list[Manifest]:
-    """Select the runs with the fewest overrides besides the stated ones."""
-    if not any(root.origin and root.config == name != name_of(root).config for root in roots):  # not a generated file
-        roots = trials.own_runs(trials.with_overrides(roots, data_overrides(configs.parse_overrides(args.config))))
-    if prefers_own_dataset:
-        roots = _of_config_file(args, roots, name)
-    return _without_further_overrides(latest_first(roots), name)
+def _without_trials(roots: list[Manifest], name: str, data: frozenset[str]) -> list[Manifest]:
+    """Select the runs with the fewest overrides besides those in `name` and `data`."""
+    roots = latest_first(roots)
+    is_generated_file = any(root.config == name != name_of(root).config for root in roots)
+    may_lack_overrides = bool(data) and not any(root.data_digest for root in roots)  # before 0.8.0
+    if not (is_generated_file or may_lack_overrides):
+        roots = trials.own_runs(trials.with_overrides(trials.latest_versions(roots), data))
+    return _without_further_overrides(roots, name)
 
 
 def _has_name(root: Manifest, name: str) -> bool:
@@ -115,7 +117,6 @@ def _without_further_overrides(roots: Sequence[Manifest], name: str) -> list[Man
 
 def _of_config_file(args: argparse.Namespace, roots: list[Manifest], name: str) -> list[Manifest]:
     """Prefer the runs on the dataset that --config-file states, or else those without further overrides."""
-    roots = _without_further_overrides(roots, name)
     if args.config_file is not DEFAULT_CONFIG:
         with suppress(FeaturesError):  # the file may be gone, or leave its videos to the command line
             stated = _of_dataset(roots, configs.load_config_from_args(args))
