@@ -66,9 +66,11 @@ class _ArrayBuffer:
         """Buffer rows and write every chunk that they complete."""
         stored = to_stored(self.spec, rows, self.statistics)
         self.leaves.update(stored)
+
         while len(stored):
             part = stored[: self._chunk_rows - self._pending_rows]
             stored = stored[len(part) :]
+
             # Copy buffered rows, because the caller may reuse its array.
             is_whole_chunk = len(part) == self._chunk_rows
             self._pending.append(part if is_whole_chunk else part.copy())
@@ -141,6 +143,7 @@ class ArtifactWriter:
         """
         if name not in self._arrays:
             raise StoreError(f"array {name!r} was not added; available: {', '.join(self._arrays) or 'none'}")
+
         start = time.perf_counter()
         self._arrays[name].append(np.asarray(rows), self._out)
         self.spent += time.perf_counter() - start
@@ -165,6 +168,7 @@ class ArtifactWriter:
         if both_zarr and chunk_rows == 1 and rows.spec.chunk_rows == 1:
             self._copy_encoded(source, name)
             return
+
         for start in range(0, len(rows), chunk_rows):
             array.append(rows[start : start + chunk_rows], self._out)
 
@@ -173,6 +177,7 @@ class ArtifactWriter:
         rows = source.raw(name)
         reader = cast("ZarrReader", source.reader)
         out = cast("ZarrWriter", self._out)
+
         map_rows = map if is_remote(source.address) else out._map_in_threads  # threads can share only a local file
         decoded = map_rows(lambda start: rows[start : start + 1], range(len(rows)))
         for number, row in enumerate(decoded):
@@ -225,6 +230,7 @@ class ArtifactWriter:
         """
         if "arrays" in facts:
             raise StoreError("the statistic name 'arrays' is reserved by the store; choose another name")
+
         try:
             text = json.dumps(facts, default=_numpy_to_json, allow_nan=False)
         except (TypeError, ValueError) as error:
@@ -240,6 +246,7 @@ class ArtifactWriter:
         start = time.perf_counter()
         for array in self._arrays.values():
             array.flush(self._out)
+
         if self._credited_seconds:
             late["seconds"] = round(late.get("seconds", 0.0) + self._credited_seconds, 3)
         leaves = {name: array.leaves.content() for name, array in self._arrays.items()}
@@ -255,6 +262,7 @@ class ArtifactWriter:
             "leaves": leaves,
             "digest": artifact_digest(leaves),
         }
+
         self._out.close(metadata)
         self.spent += time.perf_counter() - start
 
@@ -360,6 +368,7 @@ class Artifact:
         """
         if self._closed:
             raise StoreError(f"{self.address} is closed; read from it inside the with block")
+
         was_forked = self._pid != os.getpid()
         if self._reader is None or was_forked:
             self._close_reader()
@@ -491,6 +500,7 @@ class Artifact:
                 return JpegFrames(self, name, raw)
             advice = "" if isinstance(name, str) else "; choose one before its rows, as in artifact[NAME][3]"
             raise KeyError(f"{self.kind} has no array {name!r}; available: {', '.join(available)}{advice}")
+
         array = LazyArray(self, name, raw)
         # The version is tested first, because reading the spec of a remote array costs a request.
         may_be_resized = not raw and self.meta.get("format_version") == RESIZED_FORMAT_VERSION
@@ -511,7 +521,9 @@ class Artifact:
                 f"{self.address} has format version {version}, but only versions up to {RESIZED_FORMAT_VERSION} "
                 "are supported; update vad-features"
             )
-        key, kind = str(meta.get("key")), str(meta.get("kind"))
+
+        key = str(meta.get("key"))
+        kind = str(meta.get("kind"))
         if parse_artifact_name(self.address) not in (None, (key, kind)):
             self._close_reader()
             raise Damaged._with_remedy(

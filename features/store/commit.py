@@ -164,6 +164,7 @@ def _open_temporary_file(disk: Disk, final: Path) -> Iterator[tuple[DiskFile, Pa
     with as_store_error(final):
         disk.make_folder(final.parent)
         file = DiskFile(disk, temporary)
+
     try:
         yield file, temporary
     except BaseException as error:
@@ -172,11 +173,13 @@ def _open_temporary_file(disk: Disk, final: Path) -> Iterator[tuple[DiskFile, Pa
             file.close()
         with suppress(OSError):
             disk.unlink(temporary)
+
         if isinstance(file.failure, OSError):
             raise _store_error(file.failure, final, file.written) from error
         if file.failure is not None and file.failure is not error:
             raise file.failure from error
         raise
+
     with as_store_error(final):
         if temporary.exists():
             disk.unlink(temporary)

@@ -61,6 +61,8 @@ def read_stated_shape(path: Path, limits: DecoderLimits = DEFAULT_LIMITS) -> tup
     """Return (frames, height, width) from a source's header, without decoding. The values may be wrong.
 
     Raises the same errors as `make_index`.
+
+    Kept for compatibility; the package does not call it.
     """
     with borrow_decoder(limits) as decoder:
         return decoder.stated(str(path.absolute()))
@@ -121,6 +123,7 @@ def read_blocks(
     numbers = sampled[start:stop]
     if not len(numbers):
         return
+
     reaches_end = stop is None or stop >= len(sampled)
     read = _Read(
         path,
@@ -170,12 +173,14 @@ class _Read:
         covered = numbers
         if only is not None:
             numbers = numbers[only]
+
         uses_decord = reader == "decord" and self.index.reader != "images"
         if uses_decord and len(numbers):
             read_by_decord = yield from self._decord_blocks(numbers, cache)
             numbers = numbers[read_by_decord:]
         if not len(numbers):
             return
+
         request = self._request(numbers)
         if self.index.provisional:  # the frames that are left out must be checked too
             request["seek"] = seek_plan(self.index, covered, self.end)
@@ -195,10 +200,15 @@ class _Read:
         if self._uses_swscale:
             LOGGER.warning("%s: decord cannot scale with swscale; PyAV reads the video instead", self.path)
             return 0
+
         require_reader("decord")
         checksums = frame_checksums(self.path, self.index, self.limits, cache)[numbers].tolist()
-        spans = self.index.seek.spans(numbers.tolist()) if self.index.seek and self._can_seek(numbers) else []
-        starts = numbers[np.searchsorted(numbers, [point.frame for point, _ in spans])].tolist()
+
+        starts = []
+        if self.index.seek and self._can_seek(numbers):
+            keyframes = [point.frame for point, _ in self.index.seek.spans(numbers.tolist())]
+            starts = numbers[np.searchsorted(numbers, keyframes)].tolist()
+
         request = {**self._request(numbers), "checksums": checksums, "starts": starts}
         return (yield from _decord_blocks(self.path, request, self.size, self.limits))
 
@@ -226,16 +236,18 @@ def seek_plan(index: VideoIndex, numbers: np.ndarray, stop: int) -> dict[str, An
     With a provisional index no frame is skipped, up to frame `stop`, since all have to be checked eventually.
     """
     assert index.seek is not None
-    numerator, denominator = index.time_base
-    spans = []
     if index.provisional:
         bounds = [(index.seek.point_before(int(numbers[0])), stop)]
     else:
         bounds = index.seek.spans(numbers.tolist())
+
+    numerator, denominator = index.time_base
+    spans = []
     for point, end in bounds:
         ticks = [round(second * denominator / numerator) for second in index.seconds[point.frame : end]]
         times = encode_runs([index.seek.origin + tick for tick in ticks])
         spans.append([point, times, index.seek.checksums_of(point.frame, end).hex()])
+
     return {
         "clock": index.seek.clock,
         "orientation": index.orientation,
@@ -284,7 +296,8 @@ def read_frames_at(
     Decoding starts at the nearest verified keyframes, or at the start of a source that is not `seekable`. For the other
     arguments and the errors, see `read_blocks`.
     """
-    rows = max(1, min(SELECTED_BLOCK_ROWS, SLOT_BYTES // (3 * size[0] * size[1])))
+    frame_bytes = 3 * size[0] * size[1]
+    rows = max(1, min(SELECTED_BLOCK_ROWS, SLOT_BYTES // frame_bytes))
     options = {"block": rows, "whole": False, "quick": quick}
     end = int(numbers[-1]) + 1
     read = _Read(path, index, size, end=end, options=options, limits=limits, seek=True, scaler=scaler)
@@ -328,9 +341,12 @@ def _assembled_blocks(
 ) -> Iterator[np.ndarray]:
     """Copy frames out of a ring buffer of small slots, and yield them in blocks."""
     rows = request["block"]
-    filled = done = 0
+    filled = 0  # rows of the current block
+    done = 0  # frames of the earlier blocks
     pool = BlockPool()
-    for part in decoder.frames(str(path.absolute()), request, ring_shape(min(rows, count), *size)):
+    ring = ring_shape(min(rows, count), *size)
+
+    for part in decoder.frames(str(path.absolute()), request, ring):
         if not filled:
             block = pool.take((min(rows, count - done), *size, 3))
         block[filled : filled + len(part)] = part

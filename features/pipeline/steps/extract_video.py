@@ -77,6 +77,7 @@ class Extraction:
         self.recipe = stages.feature(name)
         self.store: Store = open_store(config)
         self.scans: ScanCache = scan_cache_for(config, self.store)
+
         if stages.threaded(name):
             threads = min(threads, MAX_BLOCK_THREADS)
         self.threads = threads
@@ -86,10 +87,12 @@ class Extraction:
             self.machine = configure_machine(device, threads, for_subprocess=True)
         else:
             self.machine = configure_machine(device, threads)
+
         # The user's code may change the working folder while a thread reads ahead.
         self._work_folder = config.work.absolute()
         self.reader = config.reader
         self.checksum_cache = self._work_folder / "frame-checksums"
+
         self.storing = 0.0
         self._lock = Lock()
         self._fallbacks = 0  # networks that ended up on the CPU; known only once `extractor` is loaded
@@ -168,12 +171,14 @@ class Extraction:
         matches_index = is_unchanged(video.path, index) or has_digest(self.scans, video, index.digest)
         if not matches_index:
             raise file_changed_error(video.path)
+
         files = video_input_digests(video, file_digests(self.scans, video, self.stages.roles))
         has_gaps = bool(index.gaps)
         keys = self.stages.keys(index.digest, files, index.rate, has_gaps, video.id)
         inputs = self.stages.inputs(self.name, index.digest, files, keys, index.rate, has_gaps, video.id)
         key = keys[self.name]
         self._log_if_corrected(video, key, inputs)
+
         source = self._input(video, index, keys, stack)
         return OpenVideo(source, key=key, inputs=inputs, watch=watch)
 
@@ -189,6 +194,7 @@ class Extraction:
         """Yield the writer of a video's artifact, and commit it unless the video's files changed in the meantime."""
         if self.machine.device != "cpu":
             self.loaded_extractor()  # only loading reveals a fallback, and a job that joins segments may not have
+
         with into.create(
             self.recipe.kind,
             video.key,
@@ -219,10 +225,12 @@ class Extraction:
             kind: stack.enter_context(self.store.open(kind, keys[name]))
             for kind, name in self.stages.reads(self.name).items()
         }
+
         stored = None
         may_read_stored_frames = self.recipe.kind != "frames" and "frames" in keys
         if may_read_stored_frames and self.store.has("frames", keys["frames"]):
             stored = stack.enter_context(self.store.open("frames", keys["frames"]))
+
         source = VideoInput(
             video,
             index,
@@ -233,6 +241,7 @@ class Extraction:
             reader=self.reader,
             checksum_cache=self.checksum_cache,
         )
+
         frames = self.stages.recipes["frames"]
         assert isinstance(frames, FramesRecipe)
         # With JPEG frames, the decoded pixels are not those that models and baselines get.
