@@ -4,12 +4,15 @@ Adam turns rounding errors in small gradients into whole steps, so two correct t
 therefore checks its own gradient against the recorded one, and then takes its step with the recorded one.
 """
 
+import re
+from unittest.mock import Mock
+
 import numpy as np
 import torch
 from torch.optim.optimizer import register_optimizer_step_pre_hook
 
 from features.models._progress import listening
-from tests.models.training import train
+from tests.models.training import CPU
 
 
 def flat_gradient(optimiser):
@@ -27,9 +30,16 @@ class RecordedTraining:
     def __init__(self, store, recipe, videos, folder):
         self.gradients = []
         self.fractions = []
+        self.values = []
+        self.log = []
         self.replayed = 0
-        with register_optimizer_step_pre_hook(self._record), listening(self.fractions.append):
-            self.model = train(store, "a", recipe, videos, folder)
+        with (
+            register_optimizer_step_pre_hook(self._record),
+            listening(Mock(side_effect=self.fractions.append, show=self.values.append)),
+            store.create("model", "a" * 64, recipe=recipe, inputs={}) as out,
+        ):
+            recipe.load(CPU).train(videos, out, folder, self.log.append)
+        self.model = store.open("model", "a" * 64)
         self.statistics = self.model.meta["statistics"]
 
     def _record(self, optimiser, args, kwargs):
@@ -62,5 +72,12 @@ class RecordedTraining:
         assert (np.diff([0, *self.fractions]) > 0).all() and self.fractions[-1] == 1
 
     def assert_history(self, names, rows):
+        """Check the stored history and the live reports. `names` start with the counter and the total loss."""
         recorded = [[entry[name] for name in names] for entry in self.statistics["history"]]
         np.testing.assert_allclose(recorded, rows, rtol=1e-4)
+
+        counter = names[0]
+        expected = np.array(rows)[:, :2]
+        np.testing.assert_allclose([[each[counter], each["loss"]] for each in self.values], expected, rtol=1e-4)
+        logged = re.findall(rf"{counter} (\d+) of {rows[-1][0]}: loss ([-\d.]+)", "\n".join(self.log))
+        np.testing.assert_allclose(np.array(logged, float), expected, rtol=1e-4, atol=1e-4)

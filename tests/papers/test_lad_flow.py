@@ -40,4 +40,6 @@ def test_the_plan_notes_longer_vectors_if_the_authors_size_is_known(preset):
     clips = recipes(read_config({"features": {"flow": "tvl1", "clips": {"preset": preset, "stream": "both"}}}))["clips"]
     note = "are 2.7 times as long as those of the preset's authors; set frames: {max_side: 320}"
     assert (note in "".join(clips.plan_notes(480, 856))) == (preset not in ("urdmu", "i3d"))
+    portrait = note.replace("856 x 480", "480 x 856")
+    assert (portrait in "".join(clips.plan_notes(856, 480))) == (preset not in ("urdmu", "i3d"))
     assert "flow vectors" not in "".join(clips.plan_notes(240, 320))

@@ -260,3 +260,28 @@ def test_size_sets_the_canvas_of_a_dynamic_export(tmp_path):
     save_network(tmp_path / "net.onnx", **EXPORTS["v26"], shape=("batch", 3, "height", "width"))
     (table,) = detector(tmp_path, size=[96, 128]).load(Machine()).detect([FRAME])
     np.testing.assert_allclose(table, [[15, 4, 25, 24, 0.9, 1]], atol=0.01)
+
+
+WIDE = (1, 3, 64, 96)  # 126 cells. The frame is scaled by three quarters, and a centred one starts at row 8
+
+
+@pytest.mark.parametrize("layout", ["v8", "v8 transposed", "v5", "raw YOLOX"])
+def test_boxes_on_a_canvas_that_is_not_square(tmp_path, layout):
+    yolox = np.zeros((126, 7))
+    yolox[12 + 2] = [0.5, 1.75, *RAW_YOLOX[0, 2:]]  # row 1, column 2 of the finest grid
+    exports = {
+        "v8": {"output": one_row(126, V8[:, 0]).T},
+        "v8 transposed": {"output": one_row(126, V8[:, 0]), "metadata": DETECT},
+        "v5": {"output": one_row(3 * 126, EXPORTS["v5"]["output"][0])},
+        "raw YOLOX": {"output": yolox, "expects": PLAIN_BGR},
+    }
+    save_network(tmp_path / "net.onnx", **exports[layout], shape=WIDE)
+    (table,) = detector(tmp_path).load(Machine()).detect([FRAME])
+    np.testing.assert_allclose(0.75 * table[:, :4], [[15, 12, 25, 32]], atol=0.01)
+
+
+def test_poses_on_a_canvas_that_is_not_square(tmp_path):
+    save_network(tmp_path / "pose.onnx", one_row(126, [*CENTRED, 0.9, *JOINTS]).T, metadata=POSE, shape=WIDE)
+    ((boxes, joints),) = PosesRecipe.resolve("pose.onnx", context(tmp_path)).load(Machine()).persons([FRAME])
+    np.testing.assert_allclose(0.75 * boxes[:, :4], [[15, 12, 25, 32]], atol=0.01)
+    np.testing.assert_allclose(0.75 * joints[0, :, :2], [[20, 12 + joint] for joint in range(17)], atol=0.01)

@@ -85,3 +85,20 @@ def test_flownet2_with_one_layer_for_each_subnetwork(monkeypatch, align_corners)
 
     flow = flow_of(frames, backend="flownet2", weights="random", seed=7, colour="bgr", align_corners=align_corners)
     np.testing.assert_allclose(flow, expected, atol=1e-3)
+
+
+@pytest.mark.parametrize(
+    ("entry", "seconds"),
+    [
+        ({"backend": "dis"}, 0.06 * 0.1),
+        ({"backend": "flownet2", "weights": "random"}, 0.06 * 15),
+        ({"backend": "raft", "weights": "own.pth", "iterations": 5}, 0.06 * (3 + 5) + 2 * 0.06**2),
+        ({"backend": "raft", "weights": "own.pth", "model": "small"}, 0.06 * (0.9 + 12 * 0.3) + 2 * 0.06**2),
+    ],
+)
+def test_estimates_count_the_megapixels_of_the_working_size(tmp_path, entry, seconds):
+    (tmp_path / "own.pth").write_text("weights")
+    recipe = FlowRecipe.resolve({**entry, "size": 200}, context(weights=[tmp_path]))
+    assert recipe.estimated_seconds(400, 600) == pytest.approx(seconds)
+    if recipe.backend == "raft":
+        assert recipe.estimated_extra_memory(400, 600) == pytest.approx(4 * (25 * 38) ** 2 * 4 / 3)

@@ -10,6 +10,7 @@ from features.extract.flow.dis import DisRecipe
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.motion.recipe import MotionRecipe
 from features.store.store import Store
+from tests.extract.flow.test_flow_feature import extract_flow
 from tests.extract.flow.test_stored_size import CONTEXT, compute, resolve
 
 SHAPE = 120, 200
@@ -76,6 +77,15 @@ def test_the_result_does_not_depend_on_earlier_fields():
 @pytest.mark.parametrize("stored_size", ["frame", "working"])
 def test_a_pan_is_not_stored(stored_size, tmp_path):
     assert np.median(np.abs(stored(tmp_path, resolve(stabilise=True, stored_size=stored_size)))) < 0.1
+
+
+def test_an_oblique_flight_is_not_stored(tmp_path, monkeypatch):
+    """Unlike a pan, it is a homography only if the height and width are right."""
+    rows = (ground() + walkers())[None]
+    monkeypatch.setattr("features.extract.flow.dis.DisBackend.rows", lambda self, video: [(rows, 2)])
+    recipe = FlowRecipe.resolve({"backend": "dis", "stabilise": True}, CONTEXT)
+    with extract_flow(tmp_path, recipe, np.zeros((2, *SHAPE, 3), np.uint8)) as artifact:
+        np.testing.assert_allclose(artifact["flow"][0], walkers(), atol=0.01)
 
 
 def test_it_enters_the_key_only_when_set():

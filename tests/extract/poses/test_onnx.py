@@ -136,6 +136,11 @@ def test_simcc_combines_the_scores_of_both_axes(tmp_path, simcc, score):
     assert joints.tolist() == [[[15.5, 50, score]] * 17]
 
 
+def test_movenet_gives_y_and_x_as_fractions_of_the_input(tmp_path):
+    constant_net(tmp_path / "net.onnx", {"joints": np.tile([0.25, 0.5, 0.75], (1, 1, 17, 1))})
+    assert estimator(tmp_path).joints(np.zeros((1, 64, 48, 3), np.uint8)).tolist() == [[[24, 16, 0.75]] * 17]
+
+
 def test_size_and_blur_reach_the_heatmap_decoder(tmp_path):
     maps = np.random.default_rng(0).random((1, 17, 16, 12), np.float32)
     constant_net(tmp_path / "net.onnx", {"maps": maps}, size=("height", "width"))

@@ -92,6 +92,7 @@ def test_training_and_scores_match_a_plain_script(store, tmp_path, loss, skip_pa
         training.assert_stored(network, prefix)
         expected.append(np.repeat(clip_scores(network, clip_means(new)).tolist(), 16))
 
+    assert training.log[0] == "63 clips of 7 videos, 3 of them abnormal"
     training.assert_finished()
     training.assert_history(["step", "loss", "MIL loss", "centre loss"], [[21, *np.mean(losses, axis=0)]])
     scores = score(store, "b", training.model, recipe, [new])

@@ -11,6 +11,7 @@ from features.evaluate.scores import Scores
 from features.extract.maps.stored import read_maps
 from features.models.base import FrameTruth
 from features.models.cell_regions import find_regions
+from features.models.gru.model import _masked_bce
 from features.models.gru.recipe import GruRecipe
 from tests.models.replay import RecordedTraining, derived_seed
 from tests.models.scenes import scene
@@ -121,3 +122,8 @@ def test_training_and_scores_match_a_plain_script(store, tmp_path, monkeypatch):
     np.testing.assert_allclose(scores.maps(new.source).scores, cells, atol=5e-4)
     np.testing.assert_allclose(scores.maps(new.source).attention, attention, atol=1e-4)
     np.testing.assert_allclose(scores.objects(new.source), find_regions(cells, 60, 80), rtol=1e-5)
+
+
+@pytest.mark.parametrize(("labels", "loss"), [([-1.0, -1.0], 0), ([-1.0, 1.0], np.log(2))])
+def test_the_loss_with_at_most_one_known_label(labels, loss):
+    assert _masked_bce(torch.tensor([3.0, 0.0]), torch.tensor(labels)).item() == pytest.approx(loss)

@@ -98,6 +98,7 @@ def test_training_and_scores_match_a_plain_script(store, tmp_path, limits, steps
         training.replay_step(adam, terms[0])
         losses.append(terms.tolist())
 
+    assert training.log[0] == "40 clips of 5 videos, 3 classes"
     training.assert_finished()
     training.assert_stored(network)
     training.assert_history(["step", "loss", "class loss", "score loss"], [[steps, *np.mean(losses, axis=0)]])

@@ -48,6 +48,13 @@ def test_the_golden_network_gives_the_reference_errors(store, tmp_path):
     assert (block.raw.mean, block.raw.deviation, block.of.mean, block.of.deviation) == (3, 2, 30, 20)
 
 
+def test_a_recipe_without_its_training_scores_is_rejected(store, tmp_path):
+    save(tmp_path, model=[[[{"weight": torch.ones(1)}]]], raw_training_scores=[[ERRORS]])
+    recipe = LbrsprRecipe(weights=resolve(tmp_path).weights)
+    with pytest.raises(WeightsError, match="and its training scores have different blocks"):
+        training.train(store, "a", recipe, [], tmp_path)
+
+
 def constant_network(value):
     """Return the state of a network whose every output is `value`, as saved from DataParallel."""
     state = OrderedDict((f"module.{name}", 0 * each) for name, each in AutoEncoders(False).state_dict().items())

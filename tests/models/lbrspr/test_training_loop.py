@@ -108,6 +108,8 @@ def test_training_and_scores_match_a_plain_script(store, video, tmp_path, monkey
         total = 0.3 * frame_z + 1.9 * flow_z if use_flow else frame_z
         expected = np.where((new_blocks == block).all(axis=1), total, expected)
 
+    assert training.log[0] == "21 cubes from 2 videos"
+    assert training.log[1].startswith("block 0,0 ")
     training.assert_finished()
     training.assert_history(["epoch", "loss", "frame loss", "flow loss"], history)
     labels = [entry["block"] for entry in training.statistics["history"]]

@@ -88,6 +88,7 @@ def test_training_and_scores_match_a_plain_script(store, video, tmp_path, monkey
             losses.append(loss.item())
         history.append([epoch + 1, np.mean(losses)])
 
+    assert training.log[0] == f"{len(windows) // 3} windows from 2 videos, 3 variants"
     training.assert_finished()
     training.assert_stored(network)
     training.assert_history(["epoch", "loss"], history)
