@@ -95,6 +95,12 @@ def test_a_short_name_keeps_a_folder_of_several_prefixes_whole(tmp_path):
     assert splits(tmp_path) == {"clips/day": "test"}
 
 
+def test_a_short_name_means_a_prefix_rather_than_its_folder(tmp_path):
+    layouts.files(tmp_path, *(f"Fight/{prefix}_{frame}.png" for prefix in ("fight", "brawl") for frame in range(12)))
+    write_labels(tmp_path, "fight", "json")
+    assert [*splits(tmp_path)] == ["Fight/brawl", "Fight/fight"]
+
+
 @pytest.mark.parametrize("normal", ["quiet", "quiet/a.mp4"])
 def test_normal_videos_that_are_links_are_not_tested(tmp_path, normal):
     layouts.files(tmp_path, "cache/0", "root/b.mp4", "root/quiet/.keep")

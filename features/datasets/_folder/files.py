@@ -78,14 +78,23 @@ class FolderFiles:
         """Return folder ID -> (video name -> path) for the folders under `root` that hold frames of several videos."""
         if self.options.prefixes == "none":
             return {}
-        named = cache(lambda: self._named(paths) if root == self.folder else set())  # few datasets need it
-        return separate_videos(paths, self.work, lambda video: video in named(), self.notes)
+        typed = cache(lambda: self._typed_names(paths) if root == self.folder else {})  # few datasets need them
 
-    def _named(self, paths: Mapping[str, Path]) -> set[str]:
-        """Return the IDs among `paths` that the split file or the frame labels of single videos name."""
+        def is_named(folder: str, inner: Collection[str]) -> bool:
+            """Return whether a name means the folder itself: `fight` may also be the video `test/Fight/fight`."""
+            return any(name == folder or name not in inner for name in typed().get(folder, ()))
+
+        return separate_videos(paths, self.work, is_named, self.notes)
+
+    def _typed_names(self, paths: Mapping[str, Path]) -> dict[str, list[str]]:
+        """Return ID -> its names in the split file and in the frame labels of single videos."""
         names = VideoNames(self.folder, paths)
-        typed = [*(parts_from_table(self.split_table) if self.split_table else ()), *self.label_names(names)]
-        return {videos[0] for videos in map(names.find, typed) if len(videos) == 1}
+        listed = parts_from_table(self.split_table) if self.split_table else {}
+        typed: dict[str, list[str]] = {}
+        for name in (*listed, *self.label_names(names)):
+            if len(videos := names.find(name)) == 1:
+                typed.setdefault(videos[0], []).append(name)
+        return typed
 
     @cached_property
     def range_tables(self) -> list[Path]:

@@ -5,16 +5,14 @@ import re
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-from features.datasets._folder.files import list_entries, list_tables
+from features.datasets._folder.files import is_range_table, list_entries, list_tables
 from features.datasets._folder.frame_labels import FolderFrameLabels
-from features.datasets._folder.range_table import open_range_table
 from features.datasets.annotations._label_cells import unused_column_notes
 from features.datasets.annotations.folder_annotations import format_first_few, label_summary, one_class_note
 from features.datasets.annotations.folder_labels import INTERVALS_FILE, LabelFile
 from features.datasets.annotations.labels import FrameLabels, IntervalLabels
 from features.datasets.base import Video
 from features.datasets.discovery.videos import LABELS_FOLDER
-from features.errors import DatasetError
 
 # Names that users commonly give to label files. These are not read, so a note points to `labels/`.
 MISPLACED_LABELS = r"label|labels?\.(csv|txt|tsv|xlsx|ods|npy|npz|json)"
@@ -50,10 +48,7 @@ def table_notes(labels: FolderFrameLabels) -> list[str]:
 
 
 def _has_ranges(path: Path) -> bool:
-    try:
-        return path.stat().st_size <= _MAX_OPENED_BYTES and open_range_table(path) is not None
-    except DatasetError:
-        return False
+    return path.stat().st_size <= _MAX_OPENED_BYTES and is_range_table(path)
 
 
 def _labels_beside_videos(labels: FolderFrameLabels) -> list[str]:

@@ -21,16 +21,18 @@ from features.utils.formatting import format_count
 
 
 def separate_videos(
-    paths: Mapping[str, Path], work: Path, is_named: Callable[[str], bool], notes: list[str]
+    paths: Mapping[str, Path], work: Path, is_named: Callable[[str, Collection[str]], bool], notes: list[str]
 ) -> dict[str, dict[str, Path]]:
     """Return folder ID -> (video name -> path) for the folders of frames that hold several videos.
 
-    A folder stays whole if labels or the split file call it a video (`is_named`), or if its names leave doubt. Lines on
-    what was done are appended to `notes`.
+    A folder stays whole if labels or the split file call it a video (`is_named`, given its ID and the videos in it),
+    or if its names leave doubt. Lines on what was done are appended to `notes`.
     """
     found = {video: groups for video, path in paths.items() if (groups := _groups_of(path))}
     several = [video for video, groups in found.items() if len(groups.videos) > 1]
-    certain = {video: found[video] for video in several if found[video].certain and not is_named(video)}
+    certain = {
+        video: found[video] for video in several if found[video].certain and not is_named(video, found[video].videos)
+    }
     if whole := sorted(set(several) - certain.keys()):
         notes.append(f"read as one video although the names of its images restart: {_first(whole)}")
     if not certain:
@@ -41,7 +43,7 @@ def separate_videos(
     # In such a layout, a class that has only one video is a folder of videos too.
     for video in found.keys() - several:
         (name,) = found[video].videos
-        if name and name not in paths[video].name and video.count("/") in depths and not is_named(video):
+        if name and name not in paths[video].name and video.count("/") in depths and not is_named(video, [name]):
             parts[video] = {_video_id_of(name, with_suffix=True): paths[video]}
     notes.append(
         f"frames are grouped into {format_count(sum(map(len, parts.values())), 'video')} by the prefixes of their "
