@@ -16,7 +16,7 @@ from features.pipeline.estimates.measurements import MeasuredRates
 from features.pipeline.inspection import inspect_run
 from features.pipeline.manifest import stored_manifest
 from features.pipeline.receipts import Receipt
-from features.store._run_times import last_run_time
+from features.store._run_times import run_time, with_run_time
 from features.store.store import Store
 
 pytestmark = pytest.mark.integration
@@ -177,7 +177,7 @@ def test_only_saving_a_plan_changes_the_work_folder(finished):
     planner.save_plan(draft)
     assert (folder / "plan.zip").exists() and (work / "rates.json").exists() and not (work / "plans/old").exists()
     assert (work / NO_MEDIA).exists(), "or the next run would take previews for videos"
-    assert last_run_time(finished.folder, finished.folder / "store", stored_manifest(draft.run)) >= started
+    assert run_time(with_run_time(stored_manifest(draft.run), finished.folder / "store")) >= started
 
 
 def test_the_evaluation_job_has_the_users_name_for_the_dataset(lab):
