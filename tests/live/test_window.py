@@ -90,7 +90,7 @@ def write_walk(path, frames, fps, seed):
     background = cv2.blur(np.random.default_rng(0).integers(30, 130, (48, 64, 3), np.uint8), (3, 3))
     masks = np.zeros((frames, 48, 64), bool)
     with av.open(str(path), "w") as container:
-        video = container.add_stream("libx264", fps, {"crf": "8"}, width=64, height=48)
+        video = container.add_stream("libx264", fps, {"qp": "8"}, width=64, height=48)
         for mask, position in zip(masks, np.cumsum(draw.uniform(0.3, 2.5, frames)), strict=True):
             left = int(abs(position % 88 - 44))
             mask[14:36, left : left + 18] = True
@@ -166,7 +166,8 @@ def test_any_chunk_length_gives_the_scores_of_a_run(project, train, name):
         assert [time for chunk, _ in results for time in chunk.times[1:-1]] == times
         difference = np.abs(np.concatenate([scores.frames for _, scores in results]) - expected).max()
         print(f"{name} {source} {seconds:.1f} s: {difference:.1e} of {np.ptp(expected):.1e}; waits for {delay} frames")
-        assert difference < tolerance * np.ptp(expected) and delay < 30
+        assert np.ptp(expected) > 1e-4 and delay < 30
+        assert difference < 1e-6 + tolerance * np.ptp(expected)
 
 
 def scored(results):

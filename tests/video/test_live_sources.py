@@ -46,7 +46,7 @@ def test_arrivals_give_the_times_of_capture(fps, fault):
         arrivals = arrivals[np.minimum(np.arange(len(arrivals)) | (3 if fps > 4 else 0), len(arrivals) - 1)]
     times = smoothed(1000 + np.maximum.accumulate(arrivals) + np.arange(len(arrivals)) * 1e-6)
     np.testing.assert_allclose(times, captured, atol=0.6)
-    np.testing.assert_allclose(np.diff(times), np.diff(captured), rtol=0.15)
+    np.testing.assert_allclose(np.diff(times), np.diff(captured), rtol=0.1)
 
 
 def test_the_clock_follows_a_camera_that_halves_its_rate():

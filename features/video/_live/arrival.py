@@ -109,6 +109,9 @@ class ArrivalClock:
 def _median_interval(arrivals: Sequence[float]) -> float:
     """Return the Theil-Sen slope of arrival times. They are sampled evenly in time, so that a burst counts once."""
     times = np.array(arrivals)
-    frames = np.unique(np.searchsorted(times, np.linspace(times[0] + BURST_SECONDS, times[-1], 16), side="right") - 1)
+    moments = np.linspace(times[0] + BURST_SECONDS, times[-1] - BURST_SECONDS, 16)  # the last burst may be incomplete
+    frames = np.unique(np.searchsorted(times, moments, side="right") - 1)
+    if len(frames) == 1:
+        frames = np.append(frames, len(times) - 1)
     earlier, later = (frames[side] for side in np.triu_indices(len(frames), 1))
     return float(np.median((times[later] - times[earlier]) / (later - earlier)))
