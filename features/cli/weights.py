@@ -161,7 +161,10 @@ def download_for_config(config: "Config", folder: Path | None = None) -> list[Pa
 
 
 def download_one(name: str, folder: Path) -> Path:
-    """Download one file or Hub model; see `features.extract.pretrained.downloads.download_weights`."""
+    """Download one file or Hub model; see `features.extract.pretrained.downloads.download_weights`.
+
+    Kept for compatibility; the package does not call it.
+    """
     from features.extract.pretrained.downloads import download_weights
 
     return download_weights(name, folder)

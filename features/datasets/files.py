@@ -47,6 +47,8 @@ def cached_count(folder: Path | None, sources: Iterable[Path], count: Callable[[
     """Return `count()`, cached in `folder` if one is given, or 1 if the files cannot be read.
 
     The fallback keeps a video with a damaged file in the listing, so that only this video fails on import.
+
+    Kept for compatibility; the package does not call it.
     """
     try:
         return count() if folder is None else int(cached_array(folder, list(sources), lambda: np.array([count()]))[0])

@@ -200,7 +200,10 @@ def plot_roc(curves: Sequence[ChartLine], label: str) -> Markup:
 
 
 def plot_bars(rows: Mapping[str, float], texts: Sequence[str], quantity: str, label: str) -> Markup:
-    """Plot one horizontal bar per row, top to bottom, labelled with `texts`."""
+    """Plot one horizontal bar per row, top to bottom, labelled with `texts`.
+
+    Kept for compatibility; the package does not call it.
+    """
     from matplotlib.ticker import MaxNLocator
 
     height = 26 * max(len(rows), 1)

@@ -139,6 +139,8 @@ def probe_stated_shape(path: Path) -> tuple[int, int, int]:
     """Return (frames, height, width) from a source's header, without decoding. The values may be wrong.
 
     Raises SourceError if it is neither a video nor a folder of images.
+
+    Kept for compatibility; the package does not call it.
     """
     return probe_header(path)[:3]
 

@@ -39,6 +39,8 @@ def pck(
     A keypoint is correct if its error is at most `share` times `sizes` (n,), the longer box side in pixels. See `oks`
     for the other arguments. Sources: Yang & Ramanan, PAMI 2013; open-mmlab/mmpose 1.3.2, PCKAccuracy with norm_item
     `bbox`.
+
+    Kept for compatibility; the package does not call it.
     """
     near = _squared_distances(found, truth) <= (share * np.asarray(sizes, np.float64)[:, None]) ** 2
     visible = np.asarray(visible, bool)

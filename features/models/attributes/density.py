@@ -91,5 +91,8 @@ def max_per_frame(scores: np.ndarray, frames: np.ndarray, count: int, without: f
 
 
 def sum_ignoring_nan(parts: Sequence[np.ndarray]) -> np.ndarray:
-    """Sum several arrays (n,), treating NaN as 0. Returns float64 (n,)."""
+    """Sum several arrays (n,), treating NaN as 0. Returns float64 (n,).
+
+    Kept for compatibility; the package does not call it.
+    """
     return np.asarray(np.nansum(np.stack(parts), axis=0))

@@ -137,7 +137,10 @@ def _sums(earlier: Iterable[Receipt]) -> list[list[Any]]:
 def work_seconds(
     stages: Stages, videos: RunVideos, missing: Mapping[str, np.ndarray], rates: MeasuredRates
 ) -> np.ndarray:
-    """Estimate float64 (videos,) seconds for all the work that each video still needs."""
+    """Estimate float64 (videos,) seconds for all the work that each video still needs.
+
+    Kept for compatibility; the package does not call it.
+    """
     frames = expected_frames(videos, stages.sampling)
     seconds = np.zeros(len(frames))
     for name, recipe in stages.features.items():
