@@ -62,13 +62,21 @@ def main(build: str) -> int:
     first = "setting up .venv (first run only): 660 MB to download, 2.5 GB on disk, a few minutes"
     print("updating .venv" if is_installed("vad-features") else first, flush=True)
     upgrade_pip()
-    error = install_and_compile(
-        lambda: install_lock("base"),
-        lambda: install_torch(build),
-        lambda: install_lock("dev"),
-        lambda: install_lock("openmmlab"),
-        lambda: install("this project", 1, "--no-deps", "--no-build-isolation", "--editable", str(HERE.parent)),
-    )
+    with ThreadPoolExecutor(1) as background:
+        # Until the first lock is installed, the other cores have nothing to compile.
+        wheels = background.submit(cache_openmmlab_wheels)
+
+        def install_openmmlab() -> str:
+            wheels.result()
+            return install_lock("openmmlab")
+
+        error = install_and_compile(
+            lambda: install_lock("base"),
+            lambda: install_torch(build),
+            lambda: install_lock("dev"),
+            install_openmmlab,
+            lambda: install("this project", 1, "--no-deps", "--no-build-isolation", "--editable", str(HERE.parent)),
+        )
     if error:
         print(error, file=sys.stderr)
         return 1
@@ -80,6 +88,15 @@ def upgrade_pip() -> None:
     """Install the locked pip, which only saves time. A mirror or a wheel folder may lack it."""
     if install("pip", 1, "--compile", "--retries", "1", "--require-hashes", "-r", str(HERE / "pip.lock")):
         show("  pip: the locked version cannot be installed; continuing with the bundled one\n")
+
+
+def cache_openmmlab_wheels() -> None:
+    """Build the packages that come as source into pip's cache. After an error, their installation tries again."""
+    if is_installed("onedl-mmcv"):
+        return
+    with tempfile.TemporaryDirectory() as folder:
+        options = ["--no-deps", "--require-hashes", "-r", str(HERE / "openmmlab.lock"), "--wheel-dir", folder]
+        subprocess.run([*PIP, "--no-input", "wheel", *options], capture_output=True, check=False)
 
 
 def install_and_compile(*steps: Callable[[], str]) -> str:

@@ -159,13 +159,15 @@ def test_an_update_on_a_login_node_keeps_the_cuda_build(install: Any, build: str
 
 
 def test_setup_downloads_no_weights(install: Any, tmp_path: Path) -> None:
-    install.subprocess = None  # nothing is run but the mock of pip
+    others = []  # what is run besides the mock of `pip install`
+    install.subprocess = SimpleNamespace(run=lambda words, **options: others.append(words))
     install.sys.stderr, install.sys.stdout, install.list_modules = sys.stderr, sys.stdout, set
     install.sysconfig = SimpleNamespace(get_path=lambda name: str(tmp_path))
     if not (PROJECT / "features").is_dir():
         pytest.skip("`make setup` needs a checkout")
     assert install.main("cpu") == 0
     assert sorted(path.suffix for path in tmp_path.iterdir()) == [".pth", ".py"]
+    assert len(others) == 1 and {"pip", "wheel", "--require-hashes"} <= set(others[0])
     everything = install.calls.copy()
     assert everything[:5] == ["pip", "base", "torch-cpu", "dev", "openmmlab"]
     install.failing = [len(install.calls) + 1]
