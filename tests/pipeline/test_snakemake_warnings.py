@@ -53,11 +53,13 @@ def test_a_dry_run_ends_with_the_warnings_of_plan(project, capsys):
     assert all(screen.count(line) == 1 for line in warnings.splitlines())
 
 
-def test_a_real_run_starts_with_them_and_does_not_repeat_them(project):
-    project.run(features=SETTINGS["features"], models=[], report="table")
-    screen = screen_of(project, report="table")
+def test_a_real_run_starts_with_them_and_does_not_repeat_them(project, caplog):
+    caplog.set_level("INFO", "features")
+    project.run(**SETTINGS, report="table")
+    screen = screen_of(project, "--forcerun", "report", report="table")
     for text in ("no method fit", "test/mask/1.npy"):
         assert screen.count(text) == 1 and screen.index(text) < screen.index("Job stats")
+        assert text not in caplog.text, "a job repeats it"
     assert "There is no table, because no test video has labels" in screen
 
 
