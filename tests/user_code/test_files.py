@@ -178,5 +178,5 @@ def test_a_librarys_cache_gets_no_warning(lab, monkeypatch, caplog, cache, warns
     monkeypatch.setenv("XDG_CACHE_HOME", str(lab.folder / cache))
     Path("cache").mkdir()
     Path("cache/fonts.json").write_text("7")
-    assert value("", "int(open('cache/fonts.json').read())") == 7
+    assert value("", "int(Path('cache/fonts.json').read_text())") == 7
     assert ("does not cover" in caplog.text) == warns

@@ -21,8 +21,8 @@ def pass_configuration_to_srun() -> None:
     plugin = sys.modules.get("snakemake_executor_plugin_slurm_jobstep")
     kept = {name: os.environ[name] for name in CONFIGURATION_VARIABLES if name in os.environ}
 
-    def start(*arguments: Any, env: Any = None, **options: Any) -> Any:
-        return subprocess.Popen(*arguments, env={**(env or os.environ), **kept}, **options)
+    def start(command: str, env: Any = None, **options: Any) -> Any:
+        return subprocess.Popen(command, env={**(env or os.environ), **kept}, **options)
 
     if plugin and kept:
         vars(plugin)["subprocess"] = SimpleNamespace(**{**vars(subprocess), "Popen": start})

@@ -64,7 +64,8 @@ def _remote_reason(facts: dict[str, Any], log: Path, *scheduler_logs: Path) -> s
     logged = logged_errors(log)
     if logged and (not exceeded or _KILLED in logged[-1]):
         return ""
-    quoted = "; ".join(filter(None, [state, *_STARTUP_ERROR.findall(output)[-1:], *errors[-_QUOTED_ERRORS:]]))
+    causes = [error for error in errors if any(sign.search(error) for sign in _EXCEEDED.values())] or errors
+    quoted = "; ".join(filter(None, [state, *_STARTUP_ERROR.findall(output)[-1:], *causes[-_QUOTED_ERRORS:]]))
     if exceeded:
         advice = f"to give it more, pass --set-resources {facts['rule_name']}:{exceeded[0]}"
     else:
