@@ -20,6 +20,7 @@ COMMANDS = [
         "summary arnet",
         "summary poselift",
         "summary stgnf-aihub",
+        "blind_baselines",
         "detectors",
         "small_people",
     ),
