@@ -287,7 +287,7 @@ class Net:
 def test_a_training_that_hides_the_time_limit_is_repeated(shared):
     run = Run(shared, "time-limit")
     run.write_project(MLP)
-    run.end(run.start("frames", "--cores", "1"))
+    run.end(run.start("--cores", "1", "frames"))
     process = run.submit("train")
     wait_for((run.folder / "waiting").exists, 300)
     time_out(output_of("squeue", "-h", "-t", "running", "-o", "%i"))
