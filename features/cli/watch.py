@@ -148,12 +148,11 @@ def run(args: argparse.Namespace) -> int:
     stream = stream_scorer(scorer, threshold, stored, ignored)
     height, width = first.size
     rate = source.rate or first.fps
-    footage = Footage(rate / stages.sampling.every, *first.pictures.shape[1:3])
-    caveats = footage_caveats(store, stages, stages.models[0], [footage], "this source")
     connected = f"connected: {width} x {height} pixels at {rate:.3g} fps"
-    print_status(
-        "; ".join([connected, f"model {_name_model(library, model, scorer.label)}", *stream.sensitivity, *caveats])
-    )
+    print_status("; ".join([connected, f"model {_name_model(library, model, scorer.label)}", *stream.sensitivity]))
+    footage = Footage(rate / stages.sampling.every, *first.pictures.shape[1:3])
+    for caveat in footage_caveats(store, stages, stages.models[0], [footage], "this source"):
+        print_status(f"{scorer.label}: {caveat}")
     alarms_only = _alarms_only(args, scorer)
     incomplete = None
     with hook as command, Watcher(stream, recent, folder, command, model, alarms_only, source) as watcher:

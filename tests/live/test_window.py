@@ -43,6 +43,12 @@ class Smoothed:
     def score(self, video):
         return np.convolve(video.open("clips")["features"][:].sum((1, 2)), [1, 2, 3])[1:-1]
 
+class LogNorm:
+    reads = ("clips",)
+
+    def score(self, video):  # a random network's output is tiny
+        return np.log(np.abs(video.open("clips")["features"][:]).sum((1, 2)))
+
 class Pixels:
     reads = ("frames", "flow")
 
@@ -63,6 +69,23 @@ CASES = {
         {"clips": CLIPS | {"stride": 3, "tail": "repeat", "fps": 7}},
         True,
         1e-4,
+    ),
+    "own-network": (
+        {"name": "own.py:LogNorm"},
+        {
+            "clips": {
+                "preset": "mobilenet",
+                "weights": "random",
+                "resize": {"rule": "exact", "size": [32, 32]},
+                "crops": "whole",
+                "length": 4,
+                "stride": 4,
+                "shown": None,
+                "side": None,
+            }
+        },
+        False,
+        1e-2,
     ),
     "lad": (LAD, {"clips": CLIPS | {"tail": "repeat-extra"}}, True, 1e-4),
     "sentences": ({"name": "sentences"}, {"clips": CLIPS | {"stride": 7}}, True, 1e-4),
