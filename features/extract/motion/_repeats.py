@@ -53,8 +53,8 @@ def _spans(values: np.ndarray) -> np.ndarray:
 def _stretches(rows: np.ndarray, times: np.ndarray) -> Iterator[np.ndarray]:
     """Yield the positions of the new images in each stretch of motion."""
     amounts = np.sqrt(np.einsum("ij,ij->i", rows, rows))
+    amounts[1:][amounts[1:] == amounts[:-1]] = 0  # a repeat that the extractor recognised
     is_new = amounts > 0
-    is_new[1:] &= amounts[1:] != amounts[:-1]  # a repeat that the extractor recognised
     for first in np.flatnonzero(is_new):
         stop = np.searchsorted(times, times[first] + MAX_INTERVAL)
         for last in range(first + 2, stop):

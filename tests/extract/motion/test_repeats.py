@@ -38,3 +38,7 @@ def test_other_pauses_are_no_repeats(pattern):
 def test_recognised_repeats_distort_nothing():
     assert rate_of(np.repeat(walking(32), 2)) is None
     assert rate_of(np.repeat(walking(32), 2), seconds=np.repeat(np.arange(32) / 5, 2)) is None
+
+
+def test_rate_when_only_some_repeats_are_recognised():
+    assert rate_of(np.outer(walking(20), [1, 1, 0.02, 0.02, 0.01, 0.03]).ravel(), 30) == pytest.approx(5, abs=0.2)
