@@ -76,6 +76,7 @@ def _label_folders(root: Path, video_folders: set[Path]) -> list[Path]:
     parents = {each for folder in video_folders for each in (folder, *folder.parents) if each.is_relative_to(root)}
     likely = {parent / name for parent in parents for name in _list_names(parent) if _LABEL_FOLDER.search(name)}
     likely -= {*parents, root / LABELS_FOLDER}
+    likely -= {root / each.name for each in likely if re.fullmatch(MISPLACED_LABELS, each.name.lower())}  # own note
     mirrored = {parent.name for parent in parents}
     inner = {folder / name for folder in likely for name in _list_names(folder) if name in mirrored}
     return sorted(likely | inner)
