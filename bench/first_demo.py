@@ -46,7 +46,7 @@ def results(project: Path, output: str) -> set[str]:
     """Return the lines of the printed table, and each artifact's file name with its content digest."""
     table = next(paragraph for paragraph in output.split("\n\n") if "AUC" in paragraph)
     lines = set(table.splitlines())
-    for file in project.glob("store/objects/*/*"):
+    for file in project.glob("store/objects/*/[!.]*"):
         with read_artifact(file) as artifact:
             lines.add(f"{file.name} {artifact.meta['digest']}")
     return lines
