@@ -13,6 +13,7 @@ import numpy as np
 import pytest
 
 from features.extract.feature import Machine
+from features.extract.flow._tvl1.jit import kernel
 from features.extract.flow._tvl1.pyramid import VARIANTS
 from features.extract.flow._tvl1.warping import DataTerm
 from features.extract.flow.tvl1 import Tvl1Backend, Tvl1Recipe
@@ -123,3 +124,7 @@ def test_bounds_checks_pass_and_a_generic_cpu_gives_equal_bytes():
 def test_images_of_different_sizes_are_rejected():
     with pytest.raises(ValueError, match=r"shapes \(16, 319\) and \(16, 320\)"):
         VARIANTS["tsn"].calc(np.zeros((16, 319), np.uint8), np.zeros((16, 320), np.uint8))
+
+
+def test_kernels_release_the_gil_so_that_threads_scale():
+    assert kernel(lambda: 0).targetoptions["nogil"]
