@@ -222,13 +222,13 @@ def find_listings(dataset: str, selected: Sequence[Manifest], runs: Sequence[Man
 
 
 def describe_difference(first: Listing, second: Listing) -> str:
-    """Name what differs between the metadata of two listings, or return ""."""
+    """Name what differs between the metadata of two listings, or return "". The second may have a subset."""
     pairs = [(row, second.rows[video]) for video, row in first.rows.items() if video in second.rows]
     if any(one.sampling != other.sampling for one, other in pairs):
         return "the frame sampling"
     if first.latest is second.latest:
         return ""
-    if (first.rows.keys() ^ second.rows.keys()) - first.new_videos - second.new_videos:
+    if second.rows.keys() - first.rows.keys() - first.new_videos:
         return "the list of videos"
     if any(one.split != other.split for one, other in pairs):
         return "the split"

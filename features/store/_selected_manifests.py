@@ -84,16 +84,19 @@ class SelectedManifests:
         """The latest run of the selected config, and that of each of its trials."""
         if self._config is None:
             return self._project_roots
-        return trials.with_overrides(self._latest_versions, self._config.data)
-
-    @cached_property
-    def _latest_versions(self) -> list[Manifest]:
-        return trials.latest_versions(latest_first([*self._named_roots, *self._generated_roots]))
+        return trials.latest_versions(latest_first([*self._named_roots, *self._generated_roots]), self._config.data)
 
     @cached_property
     def _related_runs(self) -> list[Manifest]:
         """The runs beside which a selected one may be a trial."""
-        return trials.latest_versions(latest_first([*self._project_roots, *self._generated_roots]))
+        needs_earlier = self._config or any(name_of(root).data for root in self._project_roots)
+        earlier = self._earlier_with_origin if needs_earlier else []
+        return trials.latest_versions(latest_first([*self._project_roots, *earlier]))
+
+    @cached_property
+    def _earlier_with_origin(self) -> list[Manifest]:
+        """Runs with different overrides share a manifest's name, so these include the last runs of some."""
+        return [root for root in self._read_manifests(earlier=True) if root.origin]
 
     @cached_property
     def _named_roots(self) -> list[Manifest]:
@@ -112,7 +115,7 @@ class SelectedManifests:
         """All versions of the manifests that have the selected config as their origin, latest run first."""
         if self._config is None:
             return []
-        versions = latest_first([*self._project_roots, *self._read_manifests(earlier=True)])
+        versions = latest_first([*self._project_roots, *self._earlier_with_origin])
         return [root for root in versions if root.origin and _is_name_of(self._config.config, root.origin, root)]
 
     @cached_property

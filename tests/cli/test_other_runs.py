@@ -11,6 +11,7 @@ import features
 from features.config.schema import read_config
 from features.pipeline import launcher
 from features.pipeline.planner import make_plan
+from features.report.runs import find_run, list_runs
 from features.store._runs.names import run_name
 from tests.support.commands import commands
 from tests.support.edited_project import write_video
@@ -64,6 +65,19 @@ def test_subset_of_a_benchmark_leaves_the_whole_alone(project, run):
     assert len(features.open("store", config="config.yaml root=small").videos("avenue")) == 2
     with pytest.raises(features.errors.StoreError, match="the list of videos of 'avenue' differs"):
         features.open("store").dataset("avenue", ["clips"])
+    project.run()
+    assert len(features.open("store").dataset("avenue")) == 3
+
+
+def test_past_trial_keeps_no_deleted_video_and_is_chosen_by_its_override(project, run):
+    trial = project.trial(project.other_labels())
+    runs = list_runs(features.open("store"))
+    assert find_run(runs, runs[0].key).config == "config.yaml"
+    Path("v/test/ec.avi").unlink()
+    project.run()
+    store = features.open("store")
+    assert store.videos("v") == list(store.dataset("v")) and "test/ec" not in store.videos("v")
+    assert overrides(run, *trial[2:]) == [trial[-1].replace('"', "")]
 
 
 def test_snakemake_keeps_a_trial_apart_and_publishes_no_path(project, run):

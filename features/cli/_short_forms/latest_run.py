@@ -54,8 +54,8 @@ def select_videos(args: argparse.Namespace) -> tuple[Library, list[SelectedVideo
 def without_new_videos(library: Library, videos: Sequence[SelectedVideo], what: str) -> list[SelectedVideo]:
     """Leave out, with a warning, the videos that came after the exported runs, unless they are what was asked for."""
     datasets = dict.fromkeys(video.dataset for video in videos if not video.is_named)
-    new = {dataset: library._videos_without(dataset, [what]) for dataset in datasets}
-    return [video for video in videos if video.is_named or video.id not in new[video.dataset]] or list(videos)
+    kept = {dataset: set(library.videos(dataset)) - library._videos_without(dataset, [what]) for dataset in datasets}
+    return [video for video in videos if video.is_named or video.id in kept[video.dataset]] or list(videos)
 
 
 def training_videos(library: Library, videos: Sequence[SelectedVideo]) -> set[tuple[str, str]]:

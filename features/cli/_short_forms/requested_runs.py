@@ -75,7 +75,7 @@ def _without_trials(roots: list[Manifest], name: str, data: frozenset[str]) -> l
     is_generated_file = any(root.config == name != name_of(root).config for root in roots)
     may_lack_overrides = bool(data) and not any(root.data_digest for root in roots)  # before 0.8.0
     if not (is_generated_file or may_lack_overrides):
-        roots = trials.own_runs(trials.with_overrides(trials.latest_versions(roots), data))
+        roots = trials.own_runs(trials.latest_versions(roots, data))
     return _without_further_overrides(roots, name)
 
 

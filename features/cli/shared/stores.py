@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING
 from features.cli.shared.arguments import DEFAULT_CONFIG
 from features.cli.shared.configs import config_values, load_config_from_args, parse_overrides
 from features.errors import ConfigError, NotStored
-from features.store._runs.names import run_name
+from features.store._runs.names import data_overrides, run_name
+from features.store._runs.trials import is_trial
 from features.store.library import Library
 from features.store.linked import with_linked_stores
 from features.store.naming import RESULT_KEYS
@@ -61,7 +62,17 @@ def open_library(args: argparse.Namespace, only: Store | RemoteStore | None = No
     changes = parse_overrides(args.config)
     # `is`, not `==`: an explicit `--config-file config.yaml` limits names to that config.
     chosen = args.config_file is not DEFAULT_CONFIG or any(key.partition(".")[0] in RESULT_KEYS for key in changes)
-    return Library(only or open_stores(args), args.project, run_name([args.config_file], changes) if chosen else None)
+    store = only or open_stores(args)
+    if chosen or data_overrides(changes):
+        library = Library(store, args.project, run_name([args.config_file], changes))
+        if chosen or _selects_trial(library):
+            return library
+    return Library(store, args.project)
+
+
+def _selects_trial(library: Library) -> bool:
+    """Return whether overrides of the data name a trial. Otherwise they only say where the videos are."""
+    return bool(library._generated_roots) and all(is_trial(run, library._related_runs) for run in library.roots)
 
 
 def split_video_name(library: Library, name: str) -> tuple[str, str]:

@@ -51,7 +51,7 @@ def data_overrides(changes: Mapping[str, Any]) -> frozenset[str]:
     >>> sorted(data_overrides({"root": "./small/", "dataset": {"name": "avenue", "labels": "none"}, "device": "cpu"}))
     ['dataset.labels=none', 'dataset=avenue', 'root=small']
     """
-    values = {}
+    values: dict[str, Any] = {}
     for key in sorted(key for key in changes if key.partition(".")[0] in _DATA_KEYS):
         if isinstance(changes[key], Mapping):
             values |= {f"{key}.{option}": value for option, value in changes[key].items()}

@@ -8,6 +8,7 @@ All functions take and return manifests with the latest run first.
 
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from dataclasses import replace
+from pathlib import Path
 
 from features.store._runs.data import (
     dataset_kind,
@@ -18,6 +19,7 @@ from features.store._runs.data import (
 )
 from features.store._runs.names import RunName, is_dataset_option, name_of
 from features.store.manifest import Manifest
+from features.utils._local_paths import relative_if_inside
 
 
 def config_and_dataset(run: Manifest) -> tuple[str, ...]:
@@ -30,13 +32,19 @@ def latest_per_config(runs: Iterable[Manifest]) -> list[Manifest]:
     return _first_of_each(runs, config_and_dataset)
 
 
-def latest_versions(manifests: Sequence[Manifest]) -> list[Manifest]:
-    """Drop the runs that a later one has replaced, as after an edit. A trial replaces only its own earlier runs."""
-    runs = _first_of_each(manifests, lambda run: (config_and_dataset(run), name_of(run), _has_unknown_overrides(run)))
+def latest_versions(manifests: Sequence[Manifest], data: frozenset[str] = frozenset()) -> list[Manifest]:
+    """Drop the runs that a later one has replaced, as after an edit. A trial replaces only its own earlier runs.
+
+    `data` selects the runs with these overrides. If none has them, they only say where the videos are now.
+    """
+    stored = _first_of_each(manifests, lambda run: (config_and_dataset(run), name_of(run), _has_unknown_overrides(run)))
+    runs = [_with_effective_name(run, stored) for run in stored]
+    if any(data <= name_of(run).data for run in runs):
+        runs = [run for run in runs if data <= name_of(run).data or _has_unknown_overrides(run)]
+
     kept: list[Manifest] = []
     later: dict[tuple[str, ...], list[Manifest]] = {}
-    for stored in runs:
-        run = _with_effective_name(stored, runs)
+    for run in runs:
         rivals = later.setdefault(config_and_dataset(run), [])
         if not any(_replaces(rival, run) for rival in rivals):
             rivals.append(run)
@@ -51,13 +59,6 @@ def own_runs(runs: Sequence[Manifest]) -> list[Manifest]:
         return [other for other in runs if config_and_dataset(other) == config_and_dataset(run)]
 
     return latest_per_config(run for run in runs if not (name_of(run).data and is_trial(run, rivals(run))))
-
-
-def with_overrides(runs: Sequence[Manifest], data: frozenset[str]) -> list[Manifest]:
-    """Select the runs that may have these overrides. If none has them, they only say where the videos are now."""
-    if not any(data <= name_of(run).data for run in runs):
-        return list(runs)
-    return [run for run in runs if data <= name_of(run).data or _has_unknown_overrides(run)]
 
 
 def is_trial(run: Manifest, others: Sequence[Manifest]) -> bool:
@@ -147,7 +148,7 @@ def _recovered_overrides(run: Manifest, others: Sequence[Manifest]) -> frozenset
     options = dataset_options(run.asked).items() - dataset_options(own.asked).items()
     overrides = {f"dataset.{name}={run.asked['dataset'][name]}" for name, _ in options}
     if run.place != own.place:
-        overrides.add(f"root={run.place}")
+        overrides.add(f"root={relative_if_inside(Path(run.path), run.place)}")
     return frozenset(overrides or {"dataset=(other videos or labels)"})
 
 
