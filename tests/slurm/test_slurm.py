@@ -111,7 +111,8 @@ class Run:
         """Wrap `sbatch` as a site does. The wrapper records each submission, and ends with the shell command `then`."""
         wrapper = self.folder / "bin" / "sbatch"
         wrapper.parent.mkdir()
-        submit = f'job=$({which("sbatch")} "$@") || exit; echo $job | tee -a {self.folder}/submitted'
+        submit = f'job=$({which("sbatch")} "$@") || exit; [ "$1" = --test-only ] && exit\n'
+        submit += f"echo $job | tee -a {self.folder}/submitted"
         wrapper.write_text(f"#!/bin/sh\necho '{BANNER}'\n{submit}\n{then}\n", encoding="utf-8")
         wrapper.chmod(0o755)
 
