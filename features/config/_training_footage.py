@@ -11,6 +11,7 @@ from features.config._trained_lookup import with_all_projects
 from features.config.stages import ModelStage, Stages
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.feature import FeatureRecipe
+from features.store._retention.trainings import is_training, model_keys
 from features.store.library import Library
 from features.store.manifest import Manifest
 from features.store.store import Store
@@ -42,7 +43,7 @@ def footage_caveats(
 
     `subject` replaces the number of videos.
     """
-    trained = _training_footage(store, stage) if stage.learned else []
+    trained = training_footage(store, stage) if stage.learned else []
     if not trained:
         return []
     inputs = [stages.recipes[name] for name in stage.reads.values()]
@@ -64,15 +65,19 @@ def footage_caveats(
     return [f"trained at {expected}, but {subject or format_count(count, 'video')} {verb} {found}"]
 
 
-def _training_footage(store: Store, stage: ModelStage) -> list[Footage]:
+def training_footage(store: Store, stage: ModelStage) -> list[Footage]:
     """Describe the videos that a model was trained on, as far as the store's manifests list them."""
     if not store.has("model", stage.learned):
         return []
     with store.open("model", stage.learned) as model:
         keys = {key for kind in stage.reads for key in model.meta["inputs"].get(kind, ())}
-    manifests = with_all_projects(Library(store)).roots
-    with_model = (each for each in manifests if stage.learned in each.named.get("model", {}).values())
-    return [footage for manifest in with_model for footage in _footage_with(manifest, keys)]
+    library = with_all_projects(Library(store))
+    manifests = _trainings(library.roots, stage) or _trainings(store.roots(), stage)  # its config may have run since
+    return sorted({footage for manifest in manifests for footage in _footage_with(manifest, keys)})
+
+
+def _trainings(manifests: Iterable[Manifest], stage: ModelStage) -> list[Manifest]:
+    return [each for each in manifests if is_training(each) and stage.learned in model_keys(each)]
 
 
 def _footage_with(manifest: Manifest, keys: set[str]) -> Iterator[Footage]:

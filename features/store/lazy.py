@@ -158,7 +158,8 @@ class LazyArray:
         within = tuple(rest for _, rest in cuts)
         if isinstance(first, int | slice) and not any(map(_has_step, entries)):
             dense, rest = _split_index(first, len(self))
-            return self._read_region((dense, *window))[(rest, *within)]
+            values: Array = self._read_region((dense, *window))[(rest, *within)]
+            return values
         if isinstance(first, int):
             return self._gather(_row_numbers([first], len(self)), window, within)[0, ...]
         rows = range(len(self))[first] if isinstance(first, slice) else _row_numbers(first, len(self))

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Sequence
 
-from features.config._training_footage import Footage, footage_caveats
+from features.config._training_footage import Footage, footage_caveats, training_footage
 from features.config.stages import ModelStage
 from features.datasets._holdout import HoldOut, scored_split
 from features.datasets._notes import NOT_COMPARABLE
@@ -136,7 +136,11 @@ def declared_caveats(run: Run) -> list[Sequence[str]]:
         [*_folds(run, stage), *_schedule(run, stage), *_missing_training(run, stage)] for stage in run.stages.models
     )
     of_dataset = [str(_expected_videos(run, "test")), *_other_differences(run), *_validation(run)]
-    return [ground_truth_inputs(run, run.stages.features), of_dataset, *of_models, *run.stages._grids.items()]
+    # The caveat on other footage depends on what the store's manifests know of a training.
+    learned = (training_footage(run.store, stage) for stage in run.stages.models if stage.learned)
+    footage = ([f"{each.rate:.6g} {each.height} {each.width}" for each in of_model] for of_model in learned)
+    ground_truth = ground_truth_inputs(run, run.stages.features)
+    return [ground_truth, of_dataset, *of_models, *run.stages._grids.items(), *footage]
 
 
 def _folds(run: Run, stage: ModelStage) -> list[str]:
