@@ -53,7 +53,7 @@ def lab(tmp_path, monkeypatch):
 )
 def test_only_differences_that_reach_the_model_are_named(lab, monkeypatch, features, new, expected):
     trained = [Footage(20, 72, 96), Footage(29.97, 72, 96)]
-    monkeypatch.setattr(_training_footage, "_training_footage", lambda *_: trained)
+    monkeypatch.setattr(_training_footage, "training_footage", lambda *_: trained)
     stages = resolve(lab.config(features=features, models=["arnet" if "clips" in features else "unusual"]), "hall")
     caveats = footage_caveats(None, stages, replace(stages.models[0], learned="key"), [Footage(*new), *trained])
     assert caveats == ([f"trained at {expected}"] if expected else [])
