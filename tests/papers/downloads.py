@@ -1,16 +1,21 @@
 """What each source of a dataset delivers, and nothing more, as a few synthetic files."""
 
+import json
 import shutil
 from functools import partial
 
 import numpy as np
 
+from features.config.schema import load_config
+from features.config.yaml_loader import parse_key_values
+from features.installation import find_config_file
+from features.pipeline.run_loader import open_dataset
 from tests.datasets import posed_layouts
 from tests.datasets.weak_layouts import features, lines
 from tests.papers import trees
 
 FRAMES = 32
-LABELS, TRACK = trees.labels(FRAMES), range(FRAMES)
+LABELS = trees.labels(FRAMES)
 UBNORMAL = {
     "normal_training": "normal_scene_1_scenario_1",
     "abnormal_training": "abnormal_scene_1_scenario_2",
@@ -29,6 +34,21 @@ WEAK = {
     "lad2000-ucsdped2": ("UCSDPed2_a_001", "UCSDPed2_n_001", "UCSDPed2_a_004"),
 }
 WEAK |= {"lad2000-shanghaitech": WEAK["shanghaitech-weak"], "lad2000-ucf_crime": WEAK["ucf_crime"]}
+
+
+def dataset_of(config, *settings):
+    return open_dataset(load_config(find_config_file(config), **parse_key_values(settings)))
+
+
+def random_poses(name):
+    """Return one person's keypoints in each frame of a clip, as lists of 17 times x, y and score."""
+    rng = np.random.default_rng(list(name.encode()))
+    return rng.uniform([8, 2, 0.5], [20, 30, 1], (FRAMES, 17, 3)).reshape(FRAMES, -1).tolist()
+
+
+def tracked(folder, name):
+    track = {f"{frame:04}": {"keypoints": pose, "scores": 2.0} for frame, pose in enumerate(random_poses(name))}
+    lines(folder / f"{name}{posed_layouts.ENDING}", json.dumps({"1": track}))
 
 
 def part_of(write, *names):
@@ -54,15 +74,15 @@ def ucf_crime(root):
 
 
 def tracked_poses(base):
-    posed_layouts.tracked(base / "pose/train", {"01_002": TRACK})
-    posed_layouts.tracked(base / "pose/test", {"01_0014": TRACK})
+    tracked(base / "pose/train", "01_002")
+    tracked(base / "pose/test", "01_0014")
     posed_layouts.frame_masks(base / "gt/test_frame_mask", {"01_0014": LABELS})
 
 
 def stgnf_poses(root):
     tracked_poses(root / "data/ShanghaiTech")
     for folder, name in zip(("train", "abnormal_train", "test"), UBNORMAL.values(), strict=False):
-        posed_layouts.tracked(root / "data/UBnormal/pose" / folder, {name: TRACK})
+        tracked(root / "data/UBnormal/pose" / folder, name)
     posed_layouts.array_as_text(root / f"data/UBnormal/gt/{UBNORMAL['abnormal_test']}_tracks.txt", 1 - LABELS)
 
 
@@ -75,17 +95,21 @@ def trajectories(base):
 def njust(root):
     trees.njust(root, FRAMES)
     for split in ("train", "test"):
-        posed_layouts.njust_poses(root / split / "pose/1.json", TRACK)
+        poses = enumerate(random_poses(split))
+        entries = [{"image_id": frame, "track_id": 1, "score": 0.9, "keypoints": pose} for frame, pose in poses]
+        lines(root / split / "pose/1.json", json.dumps(entries))
 
 
 def aihub_poses(root):
     for number, split in enumerate(("train", "test"), 1):
-        posed_layouts.tracked(root / "pose" / split, {f"C021_A20_SY15_P01_S0{number}_01DAS": TRACK})
+        tracked(root / "pose" / split, f"C021_A20_SY15_P01_S0{number}_01DAS")
 
 
 def lad_features(names, root):
+    rng = np.random.default_rng(0)
     for name in names:
-        features(root / "features_video/i3d/combine" / name, {"feature": FRAMES // 16}, 2048)
+        file = trees.in_new_folder(root / "features_video/i3d/combine" / name / "feature.npy")
+        np.save(file, rng.random((FRAMES // 16, 2048), np.float32))
 
 
 def lad_lists(names, root):

@@ -1,20 +1,15 @@
 """Every shipped config plans on only the files that its own error lists, and no archive is needed twice."""
 
 import json
-import re
 import shlex
 import shutil
 from pathlib import Path
 
 import pytest
 
-from features.config.schema import load_config, read_config_keys
-from features.config.yaml_loader import parse_key_values
-from features.installation import find_config_file
-from features.pipeline.run_loader import open_dataset
-from tests.papers.downloads import deliver
+from features.config.schema import read_config_keys
+from tests.papers.downloads import dataset_of
 from tests.papers.trees import TREES
-from tests.support.commands import commands
 from tests.support.paths import PROJECT
 from tests.support.shipped import shipped_configs
 
@@ -32,32 +27,8 @@ OTHERS = [
 EXPERIMENTS = sorted({*SHIPPED, *OTHERS, *((words[3], *words[5:]) for words in GUIDE)})
 
 
-def dataset_of(config, *settings):
-    return open_dataset(load_config(find_config_file(config), **parse_key_values(settings)))
-
-
 def flow_of(dataset):
     return "unusual", f"dataset={TREES[dataset][0]}", "features={flow: dis}", "models=[]"
-
-
-@pytest.fixture
-def follow_error(capsys):
-    """A function that adds the files that a plan's error lists, checks that they suffice, and returns their names."""
-
-    def follow(config, *settings):
-        command = "plan", "--json", "--config-file", config, "--config", "store=store", *settings
-        errors = commands(capsys)(*command)[2]
-        listed = re.findall(r"^- (.+?) \(", errors, re.MULTILINE)
-        for source in listed:
-            deliver(source, dataset_of(config, *settings).name, Path(re.search(r"these files in (.+?),", errors)[1]))
-        status, out, errors = commands(capsys)(*command)
-        assert status == 0, errors
-        plan = json.loads(out)
-        assert not plan["skipped_models"] and all(row["videos"] > 1 for row in plan["features"])
-        assert not any("will stop a run" in note for note in plan["notes"])
-        return listed
-
-    return follow
 
 
 @pytest.mark.parametrize("experiment", EXPERIMENTS, ids=" ".join)
