@@ -150,6 +150,13 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
         self._refused_since.clear()
         super().report_job_submission(*arguments, **options)
 
+    def run_jobs(self, jobs: Sequence[Any]) -> None:
+        """Submit jobs. Those without a GPU drop a default `gpu_model`, which the plugin reads to choose a partition."""
+        for job in jobs:
+            if job.resources.get("gpu_model") and job.resources.get("gpu") == 0:
+                job.resources.gpu_model = ""
+        super().run_jobs(jobs)
+
     def run_job(self, job: Any) -> None:
         """Submit a job, unless SLURM has accepted an earlier submission whose reply was lost."""
         if job not in self._unanswered:

@@ -32,6 +32,7 @@ def test_every_caveat_is_declared():
         "training saw the test videos and their labels": False,
         "snapshot chosen on test labels": False,
         "uses test labels": False,
+        "folds not isolated, so it may have seen test labels": False,
     }
 
 
