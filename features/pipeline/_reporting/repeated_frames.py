@@ -13,7 +13,6 @@ from features.store.layout import kind_of
 BLOCK_SECONDS = 6.4  # one chunk at the default 10 fps
 BLOCKS_PER_RUN = 256
 MAX_BLOCKS_PER_VIDEO = 32
-RATE_STEP = 0.5  # fps
 
 
 def repeated_frame_notes(run: Run, rows: Sequence[int]) -> list[str]:
@@ -43,8 +42,7 @@ def _camera_rate(run: Run, name: str, row: int, count: int) -> float | None:
     blocks = [slice(start, start + length) for start in starts[(stride - 1) // 2 :: stride]]
 
     with run.store.open("motion", run.keys[name][row]) as artifact:
-        rate = estimate_camera_rate((artifact["motion"][block], seconds[block]) for block in blocks)
-    return None if rate is None else RATE_STEP * round(rate / RATE_STEP)
+        return estimate_camera_rate((artifact["motion"][block], seconds[block]) for block in blocks)
 
 
 def _setting(run: Run, row: int, rate: float) -> str:

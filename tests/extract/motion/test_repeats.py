@@ -42,3 +42,23 @@ def test_recognised_repeats_distort_nothing():
 
 def test_rate_when_only_some_repeats_are_recognised():
     assert rate_of(np.outer(walking(20), [1, 1, 0.02, 0.02, 0.01, 0.03]).ravel(), 30) == pytest.approx(5, abs=0.2)
+
+
+@pytest.mark.parametrize("fps, camera", [(30, 5), (30, 10), (30, 12), (25, 6.25), (25, 8)])
+@pytest.mark.parametrize("seed", range(3))
+def test_repeats_that_pass_for_new_images_do_not_raise_the_rate(fps, camera, seed):
+    is_new = np.diff(np.arange(4 * fps + 1) * camera // fps) > 0
+    speeds = np.where(is_new, 1, 0.02) * walking(4 * fps)
+    speeds[np.random.default_rng(seed).choice(np.flatnonzero(~is_new), is_new.sum() // 3, replace=False)] *= 30
+    assert rate_of(speeds, fps) == camera
+
+
+def test_recognised_repeats_count_towards_the_rhythm():
+    speeds = walking(24)[np.arange(30) * 8 // 10]
+    speeds[[6, 26]] = 0
+    assert rate_of(speeds) == 8
+
+
+def test_an_unsteady_camera_gets_the_rate_of_its_longer_intervals():
+    images = np.cumsum(np.random.default_rng(0).integers(4, 7, 36))
+    assert rate_of(np.isin(np.arange(180), images) * walking(180), 30) == 5
