@@ -11,7 +11,7 @@ from PIL import Image
 
 import features
 from features.datasets.discovery.sidecars import contains_masks
-from features.datasets.discovery.videos import skipped_image_notes
+from features.datasets.discovery.videos import find_videos, skipped_image_notes
 from features.video import stream
 from features.video.sampling import Sampling
 from tests.support.typed_commands import typed as typed
@@ -82,3 +82,13 @@ def test_ignored_tiff_pages_are_noted(tmp_path, pages):
     for number in range(2):
         first.save(tmp_path / f"run{number}.tif", save_all=True, append_images=others)
     assert ("only the first page" in "".join(skipped_image_notes([tmp_path]))) == (pages > 1)
+
+
+@pytest.mark.parametrize("pages", [1, 3])
+def test_a_tiff_stack_beside_videos_is_noted(tmp_path, pages):
+    first, *others = [Image.new("L", (16, 16), page) for page in range(pages)]
+    first.save(tmp_path / "loose.tif", save_all=True, append_images=others)
+    (tmp_path / "a.mp4").touch()
+    notes = []
+    assert find_videos(tmp_path, notes) == [(tmp_path / "a.mp4", False)]
+    assert ("loose.tif" in "".join(notes)) == (pages > 1)
