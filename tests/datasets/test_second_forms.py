@@ -17,9 +17,9 @@ SECOND_HALF = [0] * 10 + [1] * 10
 WARNING = "possibly another form"
 
 
-def write(root, name, seed=0, step=1):
+def write(root, name, seed=0, step=1, camera=0):
     """Write 20 frames of one camera as a file or, if the name ends in a slash, every `step`-th as smaller images."""
-    scene = cv2.resize(np.random.default_rng(0).integers(0, 150, (6, 8, 3), np.uint8), (96, 64))
+    scene = cv2.resize(np.random.default_rng(camera).integers(0, 150, (6, 8, 3), np.uint8), (96, 64))
     frames = np.repeat(scene[None], 20, axis=0)
     for number, frame in enumerate(frames):
         frame[12 * seed : 12 * seed + 10, 4 * number : 4 * number + 6] = 255
@@ -129,3 +129,32 @@ def test_an_unlabelled_training_video_gets_the_warning(tmp_path):
     layouts.files(tmp_path, "a.mp4", "a.avi", "b.mp4")
     (tmp_path / "split.csv").write_text("video,split,label\na.mp4,train,abnormal\na.avi,train,\nb,test,")
     assert "a.avi (like a.mp4)" in read(tmp_path)[1]
+
+
+@pytest.mark.parametrize("other", ["west/001/", "west/001.avi"])
+@pytest.mark.parametrize("camera", [0, 1])
+def test_a_namesake_from_another_scene_gets_no_warning(tmp_path, other, camera):
+    write(tmp_path, "east/001.mp4")
+    write(tmp_path, other, camera=camera)
+    assert (WARNING in read(tmp_path, f"{TIMES}east/001.mp4,0:01,0:02")[1]) == (camera == 0)
+
+
+@pytest.mark.parametrize("folder", ["quiet", "root/quiet", "root/normal"])
+@pytest.mark.parametrize("form", ["link", "copy", "frames", "other footage"])
+def test_an_abnormal_video_among_the_normal_ones_is_named(tmp_path, folder, form):
+    root, normal = tmp_path / "root", tmp_path / folder
+    write(root, "cam/x.mp4")
+    write(root, "cam/y.mp4", seed=1)
+    layouts.files(root, "labels/cam/x.txt")
+    np.savetxt(root / "labels/cam/x.txt", SECOND_HALF, "%d")
+    normal.mkdir()
+    if form == "link":
+        (normal / "x.mp4").symlink_to(root / "cam/x.mp4")
+    elif form == "copy":
+        shutil.copy(root / "cam/x.mp4", normal)
+    else:
+        write(normal, "x/", seed=0 if form == "frames" else 2)
+
+    dataset = Folder(root, tmp_path / "work", normal=None if normal.name == "normal" else normal)
+    assert dataset.labels("cam/x").tolist() == SECOND_HALF
+    assert ("normal/x (like cam/x)" in "".join(dataset.input_warnings())) == (form != "other footage")

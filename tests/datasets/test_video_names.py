@@ -107,3 +107,30 @@ def test_normal_videos_that_are_links_are_not_tested(tmp_path, normal):
     root = tmp_path / "root"
     (root / "quiet/a.mp4").symlink_to(tmp_path / "cache/0")
     assert splits(root, normal=root / normal) == {"normal/a": "train", "b": "test"}
+
+
+@pytest.mark.parametrize("folder", ["quiet", "root/quiet"])
+@pytest.mark.parametrize("stated", ["", "split file", "labels", "only video"])
+def test_the_target_of_a_normal_link_is_tested_only_on_purpose(tmp_path, folder, stated):
+    layouts.files(tmp_path, "root/a.mp4", "root/b.mp4", f"{folder}/.keep")
+    root = tmp_path / "root"
+    (tmp_path / folder / "calm.mp4").symlink_to(root / "a.mp4")
+    if stated == "split file":
+        (root / "split.csv").write_text("a,test\nb,test\n")
+    elif stated == "labels":
+        write_labels(root, "a", "npy")
+    elif stated == "only video":
+        (root / "b.mp4").unlink()
+
+    dataset = Folder(root, tmp_path / "work", normal=tmp_path / folder)
+    assert ("a" in [video.id for video in dataset.videos()]) == bool(stated)
+    note = "as normal and tested: normal/calm and a;" if stated else "a (read as normal/calm)"
+    assert note in "".join(dataset.input_warnings())
+
+
+@pytest.mark.parametrize("kind", ["npy", "tsv"])
+def test_an_ambiguous_label_file_is_named_with_a_new_path(tmp_path, kind):
+    layouts.files(tmp_path, "east/b.mp4", "west/b.mp4")
+    write_labels(tmp_path, "b", kind)
+    with pytest.raises(DatasetError, match=f"labels/b.{kind}: .*; move or rename .* labels/east/b.{kind}$"):
+        splits(tmp_path)

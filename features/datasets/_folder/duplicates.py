@@ -61,6 +61,10 @@ class Duplicates:
                 labels.setdefault(video, []).append((videos, needs_times))
         return labels
 
+    def has_frame_labels(self, video: str) -> bool:
+        """Return whether any frame labels may mean this ID."""
+        return video in self._labels
+
     def with_labelled_forms(self, parts: Mapping[str, str]) -> dict[str, str]:
         """Extend ID -> part of the dataset by the labelled forms whose video has a part only in another form."""
         extended = dict(parts)

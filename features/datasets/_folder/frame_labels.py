@@ -103,7 +103,7 @@ class FolderFrameLabels:
         by_video = self._with_inherited(by_id, listed)
         if not by_video and (self.files.named_table or any(map(self._is_table, self._tables))):
             return {}
-        return by_video | self._other_files(folder, listed.keys() - by_video.keys())
+        return by_video | self._other_files(listed.keys() - by_video.keys())
 
     def _collect_sources(self, folder: Path, listed: Mapping[str, Path]) -> dict[str, Path | FrameLabels]:
         """Return name -> labels, from the files of single videos and the file of intervals."""
@@ -135,8 +135,8 @@ class FolderFrameLabels:
             )
 
         name_of: dict[str, str] = {}
-        for name in sources:
-            video = names.identify(name, str(folder))
+        for name, source in sources.items():
+            video = names.identify_file(name, source) if isinstance(source, Path) else names.identify(name, str(folder))
             if video in name_of and video in listed:
                 both = " and of ".join(sorted([name, name_of[video]], reverse=True))
                 raise DatasetError(f"{folder} has labels of {both}, which are the same video; remove one")
@@ -153,14 +153,15 @@ class FolderFrameLabels:
         }
         return own | {video: labels for video, labels in inherited.items() if video not in own}
 
-    def _other_files(self, folder: Path, unlabelled: set[str]) -> dict[str, Path]:
+    def _other_files(self, unlabelled: set[str]) -> dict[str, Path]:
         """Find workbooks and linked files with short names. They may be the user's notes, so other labels win."""
         names = self.split.names
         files = {}
         for path, name in self.files.label_files.items():
             videos = names.find(name)
             if videos and unlabelled.issuperset(videos) and not self._is_table(path) and self._has_labels(path):
-                files[names.require(name, str(folder))] = path
+                names.identify_file(name, path)  # rejects an ambiguous name
+                files[videos[0]] = path
         return files
 
     def _has_labels(self, path: Path) -> bool:

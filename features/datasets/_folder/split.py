@@ -1,5 +1,6 @@
 """The split of a `folder` dataset, and the video-level labels that its folders and its split file give."""
 
+import os
 from collections.abc import Mapping
 from functools import cached_property
 from pathlib import Path
@@ -16,6 +17,7 @@ from features.datasets._splits import (
     parts_from_table,
     splits_of,
 )
+from features.datasets.annotations.folder_annotations import format_first_few
 from features.datasets.annotations.video_labels import (
     SPLIT_FOLDERS,
     VideoLabel,
@@ -24,7 +26,7 @@ from features.datasets.annotations.video_labels import (
     merge_labels,
 )
 from features.datasets.base import NORMAL, Split, Video
-from features.datasets.discovery._duplicates import choose_names
+from features.datasets.discovery._duplicates import choose_names, duplicate_notes
 from features.errors import DatasetError
 from features.utils.formatting import format_count
 from features.utils.tables import Sheet
@@ -58,6 +60,8 @@ class FolderSplit:
         splits, normal = self._splits(self.files.paths), self.files.normal_paths
         if duplicate := next((name for name in normal if name in splits), ""):
             raise DatasetError(f"{self.files.folder} also has a video {duplicate}; rename its folder {NORMAL}")
+        if normal:
+            self._drop_normal_from_test(splits)
         splits |= dict.fromkeys(normal, "train")
         order = natural_sorted(splits)
         return [Video(name, self.paths[name], split) for split in SPLITS for name in order if splits[name] == split]
@@ -160,6 +164,30 @@ class FolderSplit:
         for name in dropped:
             splits.pop(name, None)
         return dropped
+
+    def _drop_normal_from_test(self, splits: dict[str, Split]) -> None:
+        """Skip the test videos that are also in the option `normal`, as through links, and warn of any that stay."""
+        by_target = {os.path.realpath(path): name for name, path in self.files.normal_paths.items()}
+        tested = [name for name, split in splits.items() if split == "test"]
+        shared = {name: twin for name in tested if (twin := by_target.get(os.path.realpath(self.paths[name])))}
+        skipped = {name for name in shared if not self._is_tested_on_purpose(name)}
+        if len(skipped) == len(tested):  # nothing else could be meant to be scored
+            skipped.clear()
+
+        for name in skipped:
+            del splits[name]
+        self.files.notes += duplicate_notes(((shared[name], [name]) for name in skipped), "the option normal")
+        if leaks := [f"{twin} and {name}" for name, twin in shared.items() if name not in skipped]:
+            self.files.notes.append(
+                f"one video is both trained on as normal and tested: {format_first_few(leaks)}; "
+                f"remove it from {self.options.normal}"
+            )
+
+    def _is_tested_on_purpose(self, video: str) -> bool:
+        """Return whether a test video is in a split file, has frame labels, or is labelled abnormal."""
+        names = (video, *self.aliases.get(video, ()))
+        is_abnormal = any(label.abnormal for label in filter(None, map(self._labels_by_name.get, names)))
+        return bool(self.files.split_table) or is_abnormal or any(map(self._duplicates.has_frame_labels, names))
 
     def _parts_from_file(self, sheet: Sheet, paths: Mapping[str, Path]) -> dict[str, str]:
         """Read which part of the dataset each video is in, and keep any video-level labels that the table has."""

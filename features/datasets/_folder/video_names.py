@@ -6,7 +6,7 @@ from pathlib import Path, PurePosixPath
 
 from features.datasets.annotations.folder_annotations import format_first_few
 from features.datasets.discovery.file_types import is_video_name
-from features.datasets.discovery.videos import normalize_nfc
+from features.datasets.discovery.videos import LABELS_FOLDER, normalize_nfc
 from features.errors import DatasetError
 from features.registry import nearest
 from features.utils.tables import normalize_spaces
@@ -98,6 +98,16 @@ class VideoNames:
         """Like `require`, but a name that fits only a duplicate gives that duplicate's ID."""
         videos = self.candidates(name)
         return videos[0] if len(videos) == 1 else self.require(name, where)
+
+    def identify_file(self, name: str, file: Path) -> str:
+        """Like `identify`, for a label file whose path below `labels/` gives the name."""
+        videos = self.find(name)
+        if len(videos) > 1:
+            raise DatasetError(
+                f"{file}: {name!r} fits {format_first_few(videos)}; move or rename the file to match one of these, "
+                f"such as {LABELS_FOLDER}/{videos[0]}{file.suffix}"
+            )
+        return self.identify(name, str(file))
 
     def require(self, name: str, where: str) -> str:
         """Return the ID of the one video with this name. Raises DatasetError, which starts with `where`."""

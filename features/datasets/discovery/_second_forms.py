@@ -1,11 +1,14 @@
 """Second forms of a video: its extracted frames, and converted copies."""
 
+import filecmp
 import os
 import re
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import islice
 from pathlib import Path
+
+import numpy as np
 
 from features.datasets.discovery.file_types import is_video_name, without_suffix
 from features.errors import FeaturesError
@@ -24,6 +27,7 @@ FORM_WORDS = re.compile(
 MAX_INSPECTED = 10  # pairs; every listing decodes them
 SEARCHED_FRAMES = 60  # a tool that samples frames may not begin with the first
 COMPARED_SIZE = (48, 48)  # small enough to hide any resizing and compression
+MIN_SCENE_CORRELATION = 0.7  # between two frames of one camera
 
 
 def _plain_name(video: str) -> str:
@@ -66,51 +70,124 @@ def _pair_by_name(paths: Mapping[str, Path]) -> list[tuple[str, str]]:
     return [(found[0], folder) for folder, found in namesakes.items() if len(found) == 1 and paths[folder].is_dir()]
 
 
-def _shows_video(folder: Path, file: Path) -> bool:
-    """Return whether a folder's first image is among the first frames of a file. False if either is unreadable."""
+def _shows_video(form: Path, video: Path) -> bool:
+    """Return whether the first frame of `form` is among the first of `video`. False if either is unreadable."""
     try:
-        return read_in_subprocess(_starts_with_image, file, list_images(folder)[0])
+        return read_in_subprocess(_starts_with_image, video, form)
     except (FeaturesError, ValueError, OSError):  # both stay videos, so indexing reports it
         return False
 
 
-def _starts_with_image(file: Path, image: Path) -> bool:
+def _starts_with_image(video: Path, other: Path) -> bool:
+    return any(_are_same_image([first, frame]) for first in _read_start(other, 1) for frame in _read_start(video))
+
+
+def _read_start(video: Path, count: int = SEARCHED_FRAMES) -> Iterator[np.ndarray]:
+    """Yield the first frames of a file or folder of images, as RGB of `COMPARED_SIZE`."""
     import cv2
 
     from features.video.decoding import DecodingPass, open_video
 
-    first = cv2.resize(read_image(image), COMPARED_SIZE, interpolation=cv2.INTER_AREA)
-    with open_video(file) as (container, stream):
-        decoding = DecodingPass(file, container, stream)
-        frames = (decoding.screen.rgb(frame) for frame in islice(decoding.frames(), SEARCHED_FRAMES))
-        shrunk = (cv2.resize(frame, COMPARED_SIZE, interpolation=cv2.INTER_AREA) for frame in frames)
-        return any(_are_same_image([first, frame]) for frame in shrunk)
+    if video.is_dir():
+        for image in list_images(video)[:count]:
+            yield cv2.resize(read_image(image), COMPARED_SIZE, interpolation=cv2.INTER_AREA)
+        return
+    with open_video(video) as (container, stream):
+        decoding = DecodingPass(video, container, stream)
+        for frame in islice(decoding.frames(), count):
+            yield cv2.resize(decoding.screen.rgb(frame), COMPARED_SIZE, interpolation=cv2.INTER_AREA)
+
+
+def _are_different_scenes(video: Path, other: Path) -> bool:
+    """Return whether two videos clearly begin with different scenes. False if either is unreadable or blank."""
+    try:
+        return read_in_subprocess(_correlate_starts, video, other) < MIN_SCENE_CORRELATION
+    except (FeaturesError, ValueError, OSError):  # indexing reports it
+        return False
+
+
+def _correlate_starts(video: Path, other: Path) -> float:
+    """Return the highest correlation of one of `video`'s first frames with the first of `other`; NaN for blank ones."""
+    import cv2
+
+    frames = [*_read_start(other, 1), *_read_start(video)]
+    # Ranks keep one bright object from deciding.
+    ranks = [cv2.equalizeHist(cv2.cvtColor(frame, cv2.COLOR_RGB2GRAY)).ravel() for frame in frames]
+    with np.errstate(invalid="ignore", divide="ignore"):
+        return float(np.corrcoef(ranks)[0, 1:].max())
 
 
 def second_form_warnings(unlabelled: Sequence[str], abnormal: Iterable[str], paths: Mapping[str, Path]) -> list[str]:
     """Warn of videos that count as normal for lack of a label, but may be another form of an abnormal one.
 
     Namesakes of one file type in unrelated folders, such as `east/001.mp4` and `west/001.mp4`, are from two cameras.
+    So are those of two types that show different scenes.
     """
     by_name: dict[str, str] = {}
     by_target: dict[str, str] = {}
-    by_stem: dict[str, dict[str, str]] = defaultdict(dict)  # stem -> file type -> video
+    by_stem = defaultdict(list)
     for video in abnormal:
         by_name[_plain_name(video)] = video
         by_target[os.path.realpath(paths[video])] = video
-        by_stem[_stem(video)][_file_type(paths[video])] = video
+        by_stem[_stem(video)].append(video)
 
-    pairs = []
+    suspects = {}
+    namesakes = []
     for video in unlabelled:
-        converted = (other for kind, other in by_stem[_stem(video)].items() if kind != _file_type(paths[video]))
-        other = by_target.get(os.path.realpath(paths[video])) or by_name.get(_plain_name(video)) or next(converted, "")
-        if other:
-            pairs.append(f"{video} (like {other})")
+        if other := by_target.get(os.path.realpath(paths[video])) or by_name.get(_plain_name(video)):
+            suspects[video] = other
+        else:
+            file_type = _file_type(paths[video])
+            namesakes += [(video, other) for other in by_stem[_stem(video)] if _file_type(paths[other]) != file_type]
+
+    for number, (video, other) in enumerate(namesakes):
+        if number >= MAX_INSPECTED or not _are_different_scenes(paths[other], paths[video]):
+            suspects.setdefault(video, other)
+    return _format_warning(suspects, "label both, or move one out of the dataset")
+
+
+def normal_copy_warnings(
+    normal: Mapping[str, Path], others: Mapping[str, Path], is_abnormal: Callable[[str], bool]
+) -> list[str]:
+    """Warn of videos that the user calls normal, but that are links to abnormal ones, or copies with their names.
+
+    A name alone is no evidence here, since normal footage is often from the same camera and numbered alike.
+    """
+    by_target = {os.path.realpath(path): video for video, path in others.items()}
+    by_stem = defaultdict(list)
+    for video in others:
+        by_stem[_stem(video)].append(video)
+
+    suspects = {}
+    converted = []
+    for video, path in normal.items():
+        linked = by_target.get(os.path.realpath(path))
+        for other in filter(is_abnormal, [linked] if linked else by_stem[_stem(video)]):
+            if linked or _have_same_bytes(path, others[other]):
+                suspects[video] = other
+            elif _file_type(path) != _file_type(others[other]):
+                converted.append((video, other))
+
+    inspected = converted[:MAX_INSPECTED]
+    suspects |= {video: other for video, other in inspected if _shows_video(normal[video], others[other])}
+    return _format_warning(suspects, "remove it from the normal videos")
+
+
+def _have_same_bytes(file: Path, other: Path) -> bool:
+    try:
+        return file.stat().st_size > 0 and filecmp.cmp(file, other, shallow=False)
+    except OSError:  # indexing reports it
+        return False
+
+
+def _format_warning(suspects: Mapping[str, str], advice: str) -> list[str]:
+    """Return the warning, if any, for normal video -> the abnormal one that it resembles."""
+    pairs = [f"{video} (like {other})" for video, other in suspects.items()]
     if not pairs:
         return []
     return [
         f"counted as normal, but possibly another form of an abnormal video: {', '.join(pairs[:3])}"
-        f"{and_more(pairs, 3)}; label both, or move one out of the dataset"
+        f"{and_more(pairs, 3)}; {advice}"
     ]
 
 
