@@ -9,6 +9,7 @@ import cv2
 import numpy as np
 import pytest
 
+from features.errors import Transient
 from features.live import chunks
 from features.video import stream
 from features.video._live import arrival, backlog
@@ -70,6 +71,33 @@ def test_large_frames_make_short_chunks(monkeypatch):
     assert [chunk.pictures.nbytes for chunk in chunks.split_into_chunks(frames, 10, 2)] == [96] * 3
 
 
+@pytest.mark.parametrize(
+    ("by_arrival", "lengths", "wait"),
+    [(True, (100, 3), 0), (True, (100, 3), 4), (True, (3, 100), 0), (False, (100, 3), 0), (False, (100, 100), 4)],
+)
+def test_an_outage_keeps_its_length_although_first_frames_are_held(monkeypatch, by_arrival, lengths, wait):
+    def connection(source, sampling, paced, on_download, state):
+        """Answer after `wait` seconds, send 10 fps, and hold the frames of the first two seconds."""
+        count = next(counts)
+        start = clock.now + wait
+        if by_arrival:
+            state.arrived = start
+        for frame in range(count):
+            clock.now = start + max(frame, min(20, count - 1)) / 10
+            yield LiveFrame(frame / 10, None, (2, 2))
+        raise Transient("lost")
+
+    def sleep(seconds):
+        clock.now += seconds
+
+    counts = iter(lengths)
+    clock = SimpleNamespace(now=50.0, monotonic=lambda: clock.now, sleep=sleep)
+    monkeypatch.setattr(stream, "time", clock)
+    monkeypatch.setattr(stream, "live_frames", connection)
+    *_, back = islice(reconnecting_frames("camera", TEN), lengths[0] + 2)
+    assert back.seconds == pytest.approx(stream.INITIAL_BACKOFF + wait)
+
+
 @pytest.mark.integration
 class TestOnLoopback:
     def test_mjpeg_is_timed_by_its_arrival(self, monkeypatch):
@@ -80,7 +108,7 @@ class TestOnLoopback:
         url, state = serve(head + b"".join(parts), 1, silent=2).replace("tcp:", "http:"), SourceState()
         frames = list(islice(reconnecting_frames(url, TEN, _state=state), 60))
         assert [number(frame.picture) for frame in frames] == [n // 2 for n in range(60)]
-        assert state.rate == pytest.approx(5)
+        assert state.rate == pytest.approx(5) and state.arrived == pytest.approx(0)
 
     def test_a_pipe_has_no_timeout(self, tmp_path, monkeypatch):
         monkeypatch.setattr(stream, "WAIT_SECONDS", 1e-9)

@@ -9,6 +9,8 @@ from typing import Any
 import av
 import numpy as np
 
+from features.video._live.state import SourceState
+
 TIME_BASE = Fraction(1, 10**9)
 MEASURING_SECONDS = 2.0  # packets wait this long at the start and after a pause, while their rate is measured
 RATE_SECONDS = 5.0  # the rate then follows the arrivals of this long
@@ -27,10 +29,13 @@ def lacks_timestamps(container: Any) -> bool:
     )
 
 
-def stamp_arrivals(packets: Iterable[Any], interval: float) -> Iterator[Any]:
+def stamp_arrivals(packets: Iterable[Any], interval: float, state: SourceState) -> Iterator[Any]:
     """Set the timestamps of packets, in `TIME_BASE`. They must be read as soon as they arrive."""
     arrivals = ((time.monotonic(), packet) for packet in packets)
-    for seconds, packet in ArrivalClock(interval).smooth(arrivals):
+    clock = ArrivalClock(interval)
+    for seconds, packet in clock.smooth(arrivals):
+        assert clock.origin is not None
+        state.arrived = clock.origin
         packet.pts = packet.dts = round(seconds / TIME_BASE)
         yield packet
 
@@ -41,7 +46,7 @@ class ArrivalClock:
     def __init__(self, interval: float) -> None:
         self._interval = interval
         self._arrivals: deque[float] = deque()
-        self._origin: float | None = None  # the capture of the first frame, on the clock of the arrivals
+        self.origin: float | None = None  # the capture of the first frame, on the clock of the arrivals
         self._seconds = 0.0  # of the latest frame
 
     def smooth(self, arrivals: Iterable[tuple[float, Any]]) -> Iterator[tuple[float, Any]]:
@@ -68,12 +73,12 @@ class ArrivalClock:
         self._measure()
         offsets = np.arange(len(held)) * self._interval
         captured = float((np.array(self._arrivals) - offsets).min())  # no frame arrives early
-        if self._origin is None:
-            self._origin = captured
+        if self.origin is None:
+            self.origin = captured
             first = 0.0
         else:
             first = self._seconds + self._interval
-            missing = captured - self._origin - first
+            missing = captured - self.origin - first
             first += round(missing / self._interval) * self._interval if missing > JITTER_SECONDS else 0.0
         yield from zip((first + offsets).tolist(), held, strict=True)
         self._seconds = first + float(offsets[-1])
@@ -81,12 +86,12 @@ class ArrivalClock:
 
     def _follow(self, arrival: float) -> float:
         """Advance by one interval, stretched or shortened if the clock has drifted from the arrivals."""
-        assert self._origin is not None
+        assert self.origin is not None
         self._arrivals.append(arrival)
         while len(self._arrivals) > MIN_ARRIVALS and arrival - self._arrivals[0] > RATE_SECONDS:
             self._arrivals.popleft()
         self._measure()
-        error = arrival - self._origin - self._seconds - self._interval
+        error = arrival - self.origin - self._seconds - self._interval
         drift = error - np.clip(error, -JITTER_SECONDS, JITTER_SECONDS)
         self._seconds += self._interval * float(1 + np.clip(drift / RATE_SECONDS, -0.2, 0.2))
         return self._seconds
@@ -102,7 +107,7 @@ class ArrivalClock:
             return
         measured = _median_interval(self._arrivals)
         whole = 1 / max(1, round(1 / measured))
-        preferred = (whole,) if self._origin is None else (self._interval, whole)
+        preferred = (whole,) if self.origin is None else (self._interval, whole)
         self._interval = next((each for each in preferred if abs(each / measured - 1) < RATE_TOLERANCE), measured)
 
 

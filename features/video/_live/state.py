@@ -43,6 +43,7 @@ class SourceState:
     may_drop  whether the source cannot wait for its reader
     rate      frames per second before sampling
     origin    `time.monotonic()` at the source's time 0
+    arrived   the same at the first frame of this connection, if its frames are timed by their arrival
     new_gaps  the gaps just found, in the time of the connection
     gaps      those that the source left and that are not reported yet, in the time of the source
     replaced  whether the file that was just read has been replaced
@@ -52,6 +53,7 @@ class SourceState:
     may_drop: bool = False
     rate: float = 0.0
     origin: float = inf
+    arrived: float = inf
     new_gaps: deque[Gap] = field(default_factory=deque)
     gaps: deque[Gap] = field(default_factory=deque)
     replaced: bool = False
