@@ -58,11 +58,12 @@ def footage_caveats(
     differences = [(rows, words) for rows, words in ((other_rate, _rates), (other_size, _sizes)) if rows.any()]
     if not differences:
         return []
-    count = int((other_rate | other_size).sum())
     expected = " and ".join(words(known) for _, words in differences)
-    found = " and ".join(words(new[rows]) for rows, words in differences)
-    verb = "has" if count == 1 else "have"
-    return [f"trained at {expected}, but {subject or format_count(count, 'video')} {verb} {found}"]
+    if np.array_equal(other_rate, other_size):
+        found = f"{_videos_have(other_rate, subject)} {_rates(new[other_rate])} and {_sizes(new[other_size])}"
+    else:
+        found = " and ".join(f"{_videos_have(rows, subject)} {words(new[rows])}" for rows, words in differences)
+    return [f"trained at {expected}, but {found}"]
 
 
 def training_footage(store: Store, stage: ModelStage) -> list[Footage]:
@@ -103,6 +104,12 @@ def _depends_on_size(recipe: FeatureRecipe) -> bool:
     if (view := recipe.source._clip_view) is None:
         return recipe.decodes
     return view.resize.rule not in ("exact", "shorter") or (view.flow is not None and view.flow.at == "source")
+
+
+def _videos_have(selected: np.ndarray, subject: str) -> str:
+    count = int(selected.sum())
+    verb = "has" if count == 1 else "have"
+    return f"{subject or format_count(count, 'video')} {verb}"
 
 
 def _rates(footage: np.ndarray) -> str:

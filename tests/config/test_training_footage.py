@@ -59,6 +59,14 @@ def test_only_differences_that_reach_the_model_are_named(lab, monkeypatch, featu
     assert caveats == ([f"trained at {expected}"] if expected else [])
 
 
+def test_rate_and_size_are_counted_separately(lab, monkeypatch):
+    monkeypatch.setattr(_training_footage, "training_footage", lambda *_: [Footage(10, 48, 64)])
+    stages = resolve(lab.config(features={"clips": CLIPS}, models=["arnet"]), "hall")
+    videos = [Footage(25, 48, 64), Footage(30, 48, 64), Footage(10, 36, 48)]
+    (caveat,) = footage_caveats(None, stages, replace(stages.models[0], learned="key"), videos)
+    assert caveat.endswith("but 2 videos have 25 to 30 fps and 1 video has 48 x 36 pixels")
+
+
 def test_copies_and_gaps_do_not_change_the_rate():
     assert Footage.of(np.repeat([0, 0.2, 0.4, 60, 60.2], 2), 8, 8).rate == pytest.approx(5)
 
