@@ -247,7 +247,10 @@ class UserClassModel(Model[UserClassRecipe]):
             "score takes 'checkpoints', but only runs in the training's work folder have them, until they are deleted"
         )
         if parameter.default is not None:
-            raise UserCodeError(f"{problem}; return the weights from fit, or raise 'version' ({self._code.where})")
+            raise UserCodeError(
+                f"{problem}; for 'features score', 'watch' or another work folder, return the weights from fit and "
+                f"remove that parameter; only if they were deleted, raise 'version' ({self._code.where})"
+            )
         if not self._has_warned:
             self._has_warned = True
             LOGGER.warning("%s: %s; it gets None", self._code.where, problem)
