@@ -1,4 +1,4 @@
-"""The standard streams of the user's code in a job: its output goes to the job's log, and it cannot wait for input."""
+"""The standard streams of the user's code. In a job, its output goes to the log, and it cannot wait for input."""
 
 import gc
 import io
@@ -7,10 +7,10 @@ import os
 import re
 import sys
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager, redirect_stdout, suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, NoReturn
+from typing import Any, NoReturn, TextIO
 
 NO_TERMINAL = (
     "a job has no terminal for a debugger or for input; remove this line, or call your code in Python: fit and score "
@@ -74,6 +74,23 @@ def job_streams() -> Iterator[None]:
             stack.enter_context(_replaced(sys, "breakpointhook", _reject_input))
         stack.enter_context(_info_to_stderr())
         yield
+
+
+@contextmanager
+def reserve_stdout() -> Iterator[TextIO]:
+    """Yield the only stream that reaches stdout. Other output, also of libraries and programs, goes to stderr."""
+    stdout = sys.stdout
+    if stdout is not sys.__stdout__ or not isinstance(stdout, io.TextIOWrapper):  # a caller captures it
+        with redirect_stdout(sys.stderr):
+            yield stdout
+        return
+
+    stdout.reconfigure(line_buffering=True)
+    with os.fdopen(os.dup(1), "w", encoding="utf-8") as reserved, ExitStack() as stack:
+        stack.callback(os.dup2, reserved.fileno(), 1)
+        os.dup2(2, 1)
+        stack.callback(lambda: sys.stdout.flush())  # the code may have put its own stream there
+        yield reserved
 
 
 @contextmanager

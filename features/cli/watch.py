@@ -3,7 +3,7 @@
 SOURCE is a URL such as rtsp://..., a device such as /dev/video0, or a file. Each alarm prints one JSON line to stdout
 when it starts and another when it ends, and saves an image and a clip in --out. A line with "status" instead of
 "alarm" tells when video is missing or dropped, when the camera is offline, covered, frozen, moved or not recognised,
-and when it is back. Throughput is logged to stderr.
+and when it is back. Throughput and whatever your own code prints go to stderr.
 
 A source without timestamps, such as MJPEG over HTTP, is timed by the arrival of its frames. A replaced file is
 reopened. Files and pipes wait for the model. Other video waits in compressed form, and is dropped beyond 30 s or
@@ -18,8 +18,9 @@ from dataclasses import replace
 from datetime import datetime, timedelta
 from itertools import chain
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TextIO
 
+from features._user_code.output import reserve_stdout
 from features.cli.shared import arguments, stores
 from features.cli.shared.trained_model import select_trained_model
 from features.errors import ConfigError, SourceError
@@ -114,6 +115,13 @@ def parse_size(word: str) -> float:
 
 
 def run(args: argparse.Namespace) -> int:
+    """Watch the source, with nothing but JSON lines on stdout."""
+    with reserve_stdout() as stdout:
+        _watch(args, stdout)
+    return 0
+
+
+def _watch(args: argparse.Namespace, stdout: TextIO) -> None:
     """Score the source chunk by chunk until it ends. Ignored regions are hidden from the model but not in clips."""
     from features.config._training_footage import Footage, footage_caveats
     from features.config.trained import load_trained_stages
@@ -155,7 +163,7 @@ def run(args: argparse.Namespace) -> int:
         print_status(f"{scorer.label}: {caveat}")
     alarms_only = _alarms_only(args, scorer)
     incomplete = None
-    with hook as command, Watcher(stream, recent, folder, command, model, alarms_only, source) as watcher:
+    with hook as command, Watcher(stream, recent, folder, command, model, alarms_only, source, stdout) as watcher:
         try:
             for part in chain([first], parts):
                 if isinstance(part, Chunk):
@@ -167,7 +175,6 @@ def run(args: argparse.Namespace) -> int:
             incomplete = error
     if incomplete or not recent.frames:
         raise incomplete or too_short
-    return 0
 
 
 def _name_model(library: "Library", model: str, label: str) -> str:

@@ -5,7 +5,7 @@ import sys
 import time
 from collections.abc import Callable, Iterable
 from datetime import datetime
-from typing import Any
+from typing import Any, TextIO
 
 import numpy as np
 
@@ -30,7 +30,10 @@ def print_status(line: str) -> None:
 
 
 class AlarmLog:
-    """A reporter of alarms and throughput. On exit, it also reports the alarm in progress."""
+    """A reporter of alarms and throughput. On exit, it also reports the alarm in progress.
+
+    A video's first and last frame are only context and have no score. An alarm that reaches one includes it.
+    """
 
     def __init__(
         self,
@@ -39,7 +42,10 @@ class AlarmLog:
         command: AlarmCommand,
         learned: str,
         caveat: Callable[[], str] = str,
+        _stdout: TextIO | None = None,
     ) -> None:
+        self._stdout = _stdout
+        self._was_paused = False
         self._caveat = caveat  # returns the end of the last line
         self._recent, self._folder, self._command = recent, folder, command
         self._alarms, self._recorder = AlarmDetector(recent.threshold, recent.fps), ClipRecorder(recent.fps)
@@ -74,12 +80,13 @@ class AlarmLog:
     def pause(self, found: ConnectionEvent) -> None:
         """End the alarm in progress when the source is interrupted, since later frames do not continue it."""
         self._flush_alarms()
+        self._was_paused = True
         self._recorder.clear()
         self._normal = []
         self._start += found.seconds or 0.0  # exclude downtime from the throughput
 
-    def _flush_alarms(self) -> None:
-        self._handle_events(self._alarms.add(np.empty(0), last=True))
+    def _flush_alarms(self, video_ended: bool = False) -> None:
+        self._handle_events(self._alarms.add(np.empty(0), last=True), video_ended)
 
     def speed(self) -> str:
         """Format the throughput: `1 min 20 s scored, 9.8 frames/s`."""
@@ -87,16 +94,21 @@ class AlarmLog:
         rate = frames / max(time.monotonic() - self._start, 1e-3)
         return f"{format_duration(frames / self._recent.fps)} scored, {rate:.1f} frames/s"
 
-    def _handle_events(self, events: Iterable[tuple[AnomalyEvent, bool]]) -> None:
+    def _handle_events(self, events: Iterable[tuple[AnomalyEvent, bool]], video_ended: bool = False) -> None:
         """Begin or end each (alarm, is over) event, and update the peak snapshot of the ongoing alarm."""
         for alarm, over in events:
-            (self._end if over else self._begin)(alarm)
+            if over:
+                self._end(alarm, video_ended)
+            else:
+                self._begin(alarm)
         if alarm_in_progress := self._alarms.current:
             self._peak_snapshot(alarm_in_progress)
 
     def _begin(self, alarm: AnomalyEvent) -> None:
         """Report the start of an alarm immediately, with an image."""
-        self._count, self._from = self._count + 1, self._recent.seconds(alarm.first)
+        self._count += 1
+        reaches_start = alarm.first == 0 and not self._was_paused
+        self._from = self._recent._start if reaches_start else self._recent.seconds(alarm.first)
         self._name, self._sight = self._folder.name(self._count), self._recent.sight(alarm)
         picture = self._folder.picture(self._name, self._sight.picture)
         self._note()
@@ -104,9 +116,11 @@ class AlarmLog:
         fields = {"at": now, "reason": self._sight.reason, "box": self._sight.box, "picture": picture}
         self._command.add(HookCall(self._count, self._print(alarm, False, fields), picture))
 
-    def _end(self, alarm: AnomalyEvent) -> None:
+    def _end(self, alarm: AnomalyEvent, video_ended: bool) -> None:
         """Report a finished alarm, and replace its image with that of the peak."""
-        sight, to = self._peak_snapshot(alarm), self._recent.seconds(alarm.last)
+        sight = self._peak_snapshot(alarm)
+        reaches_end = video_ended and alarm.last == self._recent.frames - 1
+        to = self._recent.seconds(alarm.last + 1 if reaches_end else alarm.last)
         picture = self._folder.picture(self._name, sight.picture)
         self._note()
         clip = self._folder.clip(self._name, self._recorder.clip(alarm), self._recent.fps)
@@ -130,5 +144,5 @@ class AlarmLog:
         scores = {"score": round(alarm.score, 3), "threshold": round(self._recent.threshold, 3)}
         words = {"words": self._sight.told} if self._sight and self._sight.told else {}
         line = json.dumps(head | fields | words | scores)
-        print(line, flush=True)
+        print(line, file=self._stdout, flush=True)
         return line

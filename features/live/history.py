@@ -51,11 +51,14 @@ class StreamHistory:
 
     def __post_init__(self) -> None:
         self.frames = 0  # number of frames scored so far
+        self._start = 0.0  # the time of the context frame before them
         self._chunks: list[tuple[int, Chunk, ChunkScores]] = []  # each with the number of its first frame
         self._scores = np.empty(0)
 
     def add(self, piece: Chunk, judged: ChunkScores) -> None:
         """Append a chunk and its scores."""
+        if not self.frames:
+            self._start = round(float(piece.times[0]), 2)
         self._chunks.append((self.frames, piece, judged))
         self._scores = np.concatenate([self._scores, judged.frames])[-round(CURVE_SECONDS * self.fps) :]
         self.frames += len(judged.frames)

@@ -2,6 +2,7 @@
 
 import json
 from datetime import datetime
+from typing import TextIO
 
 from features.live.alarm_hook import AlarmCommand, HookCall
 from features.live.alarm_log import print_status
@@ -30,7 +31,8 @@ class StatusLog:
     A status line shares no field with an alarm's line that identifies or scores the alarm.
     """
 
-    def __init__(self, command: AlarmCommand, alarms_only: bool = False) -> None:
+    def __init__(self, command: AlarmCommand, alarms_only: bool = False, _stdout: TextIO | None = None) -> None:
+        self._stdout = _stdout
         self._command, self._alarms_only = command, alarms_only
         self._state, self._cause, self._since = "ok", "", 0.0
         self._durations: dict[str, float] = {}  # seconds in each state, up to `_since`
@@ -47,7 +49,7 @@ class StatusLog:
         if not self._alarms_only:
             fields = {"status": state, "watching": state == "ok", "since": round(seconds, 2)}
             line = json.dumps(fields | {"at": now.isoformat("T", "seconds"), "message": words})
-            print(line, flush=True)
+            print(line, file=self._stdout, flush=True)
             self._command.add(HookCall(0, line, None, state))
 
     def summary(self, seconds: float) -> str:

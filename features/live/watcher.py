@@ -3,6 +3,7 @@
 import time
 from collections.abc import Iterable
 from types import TracebackType
+from typing import TextIO
 
 import numpy as np
 
@@ -33,13 +34,14 @@ class Watcher:
         learned: str,
         alarms_only: bool = False,
         _source: SourceState | None = None,
+        _stdout: TextIO | None = None,
     ) -> None:
         self._source = _source or SourceState()
         self._offline = False
         self._scorer, self._seconds = scorer, 0.0  # the time of the latest frame
         self._scoring = False  # an interrupt in the middle of a chunk leaves the scorer in an unusable state
-        self._status = StatusLog(command, alarms_only)
-        self._alarms = AlarmLog(recent, folder, command, learned, lambda: self._status.summary(self._seconds))
+        self._status = StatusLog(command, alarms_only, _stdout)
+        self._alarms = AlarmLog(recent, folder, command, learned, lambda: self._status.summary(self._seconds), _stdout)
 
     def __enter__(self) -> "Watcher":
         return self
@@ -75,10 +77,11 @@ class Watcher:
             print_status(f"{event.at:%Y-%m-%d %H:%M:%S}: the source is back after {format_duration(event.seconds)}")
 
     def _finish(self) -> None:
-        """Report the frames that the scorer still holds, and any gap before the last frame."""
+        """Report the frames that the scorer still holds, any gap before the last frame, and the open alarm."""
         self._report(self._scorer.finish())
         while self._source.gaps and self._source.gaps[0].stop <= self._seconds:
             self._report_gap()
+        self._alarms._flush_alarms(video_ended=True)
 
     def _report(self, results: Iterable[Result]) -> None:
         self._scoring = True

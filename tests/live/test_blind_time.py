@@ -74,6 +74,14 @@ def test_a_gap_is_reported_and_separates_alarms(watch, resume, piece):
     assert "7.9 s scored" in last and f"(gap: {resume / 10 - 5:.1f} s, offline" in last
 
 
+@pytest.mark.parametrize("piece", [0.7, 30])
+@pytest.mark.parametrize(
+    ("numbers", "expected"), [(range(40, 113), [(0, 1.9), (6, 7.2)]), (range(37, 63), [(0.3, 2.2)])]
+)
+def test_an_alarm_includes_the_first_and_last_frame_if_it_reaches_them(watch, numbers, expected, piece):
+    assert watch(numbers, "--piece", piece)[0] == expected
+
+
 def test_dropped_video_is_reported(watch, monkeypatch):
     put = Backlog.put
 
@@ -92,5 +100,5 @@ def test_dropped_video_is_reported(watch, monkeypatch):
     numbers = iter(range(140))
     monkeypatch.setattr(Backlog, "put", late_put)
     alarms, statuses, last = watch(range(140))
-    assert alarms == [(4, 4.7), (10.1, 11.9)] and statuses[:2] == [("dropped", 4.8), ("ok", 10)]
+    assert alarms == [(4, 4.8), (10.1, 11.9)] and statuses[:2] == [("dropped", 4.8), ("ok", 10)]
     assert "(dropped: 5.2 s, offline" in last
