@@ -73,7 +73,9 @@ def training_footage(store: Store, stage: ModelStage) -> list[Footage]:
     with store.open("model", stage.learned) as model:
         keys = {key for kind in stage.reads for key in model.meta["inputs"].get(kind, ())}
     library = with_all_projects(Library(store))
-    manifests = _trainings(library.roots, stage) or _trainings(store.roots(), stage)  # its config may have run since
+    manifests = _trainings(library.roots, stage)
+    if not manifests:  # its config has run again since
+        manifests = _trainings(library._read_by_name(library._selected_names()).values(), stage)
     return sorted({footage for manifest in manifests for footage in _footage_with(manifest, keys)})
 
 
