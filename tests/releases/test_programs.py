@@ -110,7 +110,7 @@ def known(world: Path) -> dict[str, Any]:
     digest = library.source("plaza", "test/1")
     return {
         **{"features": package, "store": library, "library": library, "artifact": artifact, "digest": digest},
-        **{"model": torch.nn.Linear(1, 1), "seen": 1},
+        **{"model": torch.nn.Linear(1, 1), "seen": 1, "lightning": SimpleNamespace(LightningModule=torch.nn.Module)},
     }
 
 
@@ -125,11 +125,17 @@ def test_a_page_runs(page: Path, known: dict[str, Any], monkeypatch: pytest.Monk
     if page.stem == "guides-training":  # it imports its first block, and needs labelled training videos
         exec(text.partition("# %%")[0], vars(idea := ModuleType("idea")))
         monkeypatch.setitem(sys.modules, "idea", idea)
-        sample = install_sample(page.parents[2] / "labelled", tmp_path)
+        labelled = page.parents[2] / "labelled"  # later samples omit it
+        sample = install_sample(labelled if labelled.exists() else RELEASES / "d23289df/labelled", tmp_path)
         monkeypatch.chdir(sample)
         text = text.replace('"plaza", "train"', '"videos", "train", "arnet"').replace(
             '"plaza", "test"', '"videos", "test", "arnet"'
         )
+    if page.stem == "guides-wrap":  # its first block is the repository's `train.py`
+        exec(text.partition("# %%")[0], vars(repository := ModuleType("train")))
+        monkeypatch.setitem(sys.modules, "train", repository)
+        monkeypatch.setattr(sys, "path", list(sys.path))
+        known["__file__"] = str(page)
     for there, here in REPLACEMENTS.items():
         text = text.replace(there, here)
     for statement in ast.parse(text).body:
