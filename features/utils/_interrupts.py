@@ -26,6 +26,11 @@ class _RecordingHandler:
     handler: Callable[[int, Any], Any]
     is_callers: bool
 
+    @property
+    def __name__(self) -> str:
+        """That of the wrapped handler, as with `functools.wraps`."""
+        return self.handler.__name__
+
     def __call__(self, number: int, frame: Any) -> None:
         if not self.is_callers:
             _record(KeyboardInterrupt(REASONS[number]))
