@@ -118,6 +118,7 @@ def known(world: Path) -> dict[str, Any]:
 @pytest.mark.filterwarnings("ignore")  # warnings from other packages
 def test_a_page_runs(page: Path, known: dict[str, Any], monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     text = page.read_text(encoding="utf-8")
+    Path("last.pt").unlink(missing_ok=True)  # the page would resume from the checkpoint of another release's page
     if page.stem == "guides-own-code":
         Path("idea.py").write_text(text.partition("# %%")[0], encoding="utf-8")
         Path("idea.yaml").write_text(json.dumps(IDEA), encoding="utf-8")
