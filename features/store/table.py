@@ -1,5 +1,6 @@
 """Ragged tables with named columns and any number of rows per frame, used for boxes, poses and tracks."""
 
+import weakref
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar, Self
@@ -85,15 +86,21 @@ class Table:
             i: Frame index. Negative values count from the end.
 
         Returns:
-            The rows, (k, columns); k may be 0. Editing them changes this table, and no other. They are a view of
-            `values` once that has been used. Until then they are a copy, whose edits `values` takes over.
+            A view of `values` with shape (k, columns); k may be 0. If nothing else refers to the table, as in
+            `artifact.table(name).frame(i)`, the result does not keep the other rows in memory.
 
         Raises:
             IndexError: The frame index is out of range.
         """
         i = range(self.frames)[i]
         if borrowed := self._borrowed:
-            return borrowed.frame(i)
+            # A copy cannot be told from a view if this call has the last reference to the table.
+            reference = weakref.ref(self)
+            del self
+            table = reference()
+            if table is None:
+                return borrowed.copy_frame(i)
+            self = table
         return self.values[self.frame_offsets[i] : self.frame_offsets[i + 1]]
 
     def column(self, name: str) -> Array:

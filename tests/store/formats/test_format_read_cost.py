@@ -84,7 +84,6 @@ LOOPS = {
     "rows": lambda artifact: (artifact["rows"][row] for row in range(400)),
     "slices": lambda artifact: (artifact["rows"][row : row + 5] for row in range(0, 400, 5)),
     "frames": lambda artifact: (artifact.table("rows").frame(frame) for frame in range(200)),
-    "one table": lambda artifact: map(artifact.table("rows").frame, range(200)),
 }
 
 
@@ -125,10 +124,13 @@ def test_edits_of_a_table_stay_in_that_table(artifact):
     np.testing.assert_array_equal(artifact.table("rows").frame(1), ROWS[2:4])
 
 
-def test_a_loop_over_frames_does_not_double_the_table(artifact):
-    table = artifact.table("rows")
-    assert sum(len(table.frame(frame)) for frame in range(table.frames)) == len(table) == 400
-    assert len(table._borrowed._copies) <= 64
+def test_the_frames_of_a_table_in_a_variable_are_views(artifact, decoded):
+    for frame in range(200):
+        table = artifact.table("rows")
+        rows = table.frame(frame)
+        table.values[:] *= 2
+        np.testing.assert_array_equal(rows, 2 * ROWS[2 * frame : 2 * frame + 2])
+    assert decoded == EACH_ONCE
 
 
 @pytest.mark.parametrize("clone", [copy.copy, dataclasses.replace, lambda table: pickle.loads(pickle.dumps(table))])
