@@ -130,6 +130,19 @@ class TestOnLoopback:
         assert [(round(frame.seconds * 10), number(frame.picture)) for frame in frames] == [(n, n) for n in range(60)]
         assert "a.ts has not grown for 1" in state.ending
 
+    def test_a_stopped_playlist_ends_at_its_first_timeout(self, tmp_path, monkeypatch):
+        monkeypatch.setattr(stream, "WAIT_SECONDS", 1.5)
+        (tmp_path / "0.ts").write_bytes(numbered_stream(range(60)))
+        (tmp_path / "live.m3u8").write_text("#EXTM3U\n#EXT-X-TARGETDURATION:1\n#EXTINF:1,\n0.ts\n")
+        with serving(tmp_path) as web:
+            frames = stream.live_frames(f"{web.address}/live.m3u8", Sampling())
+            numbers = [number(frame.picture) for frame in islice(frames, 59)]  # only a timeout releases the last two
+            requests = len(web.asked)
+            with pytest.raises(Transient):
+                numbers.extend(number(frame.picture) for frame in frames)
+            assert len(web.asked) <= requests + 1  # one may have been under way
+        assert numbers == list(range(60))
+
     def test_a_playlist_delivers_each_frame_once(self, tmp_path, monkeypatch):
         def publish(first, stop, end=""):
             segments = "".join(f"#EXTINF:1,\n{n}.ts\n" for n in range(first, stop))

@@ -14,11 +14,16 @@ from features.video.rate import GAP_SECONDS
 REMEMBERED_PACKETS = 10_000  # minutes of video; FFmpeg joins a live playlist three segments from its end
 
 
-def read_packets(container: Any, stream: Any, wait: float, on_error: Callable[[Exception], None]) -> Iterator[Any]:
+def read_packets(
+    container: Any, stream: Any, wait: float, on_error: Callable[[Exception], None], is_live_playlist: bool
+) -> Iterator[Any]:
     """Yield a stream's packets until none arrives for `wait` seconds. `on_error` gets what ended it early."""
     latest = time.monotonic()
     try:
         for packet in container.demux():
+            if is_live_playlist and time.monotonic() - latest > wait:
+                _stop_reloading(container)
+                latest = time.monotonic()
             if packet.stream.index == stream.index and packet.size:
                 yield packet
                 latest = time.monotonic()
@@ -26,6 +31,12 @@ def read_packets(container: Any, stream: Any, wait: float, on_error: Callable[[E
                 raise TimeoutError
     except (av.FFmpegError, TimeoutError) as error:  # the stream disconnected, or the file stopped growing
         on_error(error)
+
+
+def _stop_reloading(container: Any) -> None:
+    """End a playlist. At a timeout, FFmpeg returns the packets that it holds, and would then wait as long again."""
+    for stream in container.streams:
+        stream.discard = av.stream.Discard.all
 
 
 def pace_packets(packets: Iterable[Any], interval: float) -> Iterator[Any]:
