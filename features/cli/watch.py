@@ -14,6 +14,7 @@ To keep a password off the command line, write ${NAME} in the URL, in single quo
 
 import argparse
 import re
+from collections.abc import Iterator
 from dataclasses import replace
 from datetime import datetime, timedelta
 from itertools import chain
@@ -29,10 +30,11 @@ from features.live.alarm_hook import AlarmCommand
 from features.live.alarm_log import print_status
 from features.live.chunks import Chunk, read_chunks
 from features.live.history import StreamHistory
+from features.live.status_log import STATUS_WORDS
 from features.utils.credentials import variable_names
 from features.video._live.state import SourceState
 from features.video.ignore_regions import ignored_pixels, outline_ignored, parse_region
-from features.video.stream import _IncompleteDownload
+from features.video.stream import ConnectionEvent, _IncompleteDownload
 
 if TYPE_CHECKING:
     from features.live.scorer import LiveScorer
@@ -139,21 +141,24 @@ def _watch(args: argparse.Namespace, stdout: TextIO) -> None:
     stages = load_trained_stages(library, model)
     scorer = LiveScorer(stages, store, configure_machine(args.device, args.cores))
     threshold = _own_threshold(scorer) if args.threshold is None else args.threshold
+
     can_wait = Path(args.source).is_file() or Path(args.source).is_fifo()
     args.out.mkdir(parents=True, exist_ok=True)
     source = SourceState()
     live = args.paced or not can_wait
     parts = read_chunks(args.source, stages.sampling, args.piece, live, args.paced, causes=True, _state=source)
     too_short = SourceError(f"{args.source}: the source ended before there were enough frames to score")
-    first = next((part for part in parts if isinstance(part, Chunk)), None)
+    early_events, first = _await_first_chunk(parts)
     if first is None:
         raise too_short
+
     ignored = ignored_pixels(regions, *first.size)
     recent = StreamHistory(scorer.label, first.fps, threshold)
     folder = AlarmFolder(args.out, args.keep, print_status)
     hook = AlarmCommand(args.run, print_status, hidden=variable_names(args.source))
     stored = tuple(to_stored_region(text, lambda: first.size) for text in args.ignore)
     stream = stream_scorer(scorer, threshold, stored, ignored)
+
     height, width = first.size
     rate = source.rate or first.fps
     connected = f"connected: {width} x {height} pixels at {rate:.3g} fps"
@@ -161,11 +166,12 @@ def _watch(args: argparse.Namespace, stdout: TextIO) -> None:
     footage = Footage(rate / stages.sampling.every, *first.pictures.shape[1:3])
     for caveat in footage_caveats(store, stages, stages.models[0], [footage], "this source"):
         print_status(f"{scorer.label}: {caveat}")
+
     alarms_only = _alarms_only(args, scorer)
     incomplete = None
     with hook as command, Watcher(stream, recent, folder, command, model, alarms_only, source, stdout) as watcher:
         try:
-            for part in chain([first], parts):
+            for part in chain(early_events, [first], parts):
                 if isinstance(part, Chunk):
                     dated = replace(part, began=source_start_time(args.source, part))
                     watcher.add(dated, outline_ignored(part.pictures, ignored))
@@ -175,6 +181,18 @@ def _watch(args: argparse.Namespace, stdout: TextIO) -> None:
             incomplete = error
     if incomplete or not recent.frames:
         raise incomplete or too_short
+
+
+def _await_first_chunk(parts: Iterator[Chunk | ConnectionEvent]) -> tuple[list[ConnectionEvent], Chunk | None]:
+    """Return the interruptions before the first chunk, and that chunk. The status log begins only with it."""
+    events: list[ConnectionEvent] = []
+    for part in parts:
+        if isinstance(part, Chunk):
+            return events, part
+        if not events:
+            print_status(STATUS_WORDS["offline"])
+        events.append(part)
+    return events, None
 
 
 def _name_model(library: "Library", model: str, label: str) -> str:

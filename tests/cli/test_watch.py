@@ -218,6 +218,16 @@ def test_a_download_that_breaks_off_is_an_error(lobby: Lab, features: Run, name:
     assert json.loads(output.splitlines()[-1])["over"]
 
 
+def test_an_outage_before_the_first_chunk_is_counted(lobby: Lab, features: Run, monkeypatch) -> None:
+    frames = [LiveFrame(number / 25, np.zeros((72, 96, 3), np.uint8), (72, 96)) for number in range(300)]
+    source = [frames[0], stream.ConnectionEvent(), stream.ConnectionEvent(8.0), *frames[200:]]
+    monkeypatch.setattr("features.live.chunks.reconnecting_frames", lambda *_: iter(source))
+    status, output, progress = features("watch", "camera", "--store", lobby.folder / "store", "--threshold", 9)
+    assert status == 0 and progress.startswith("the source was lost")
+    assert [json.loads(line)["status"] for line in output.splitlines()] == ["offline", "ok"]
+    assert "(offline: 8" in progress.splitlines()[-1]
+
+
 def test_dropped_video_counts_in_the_next_chunk() -> None:
     frames = [LiveFrame(number / 10, np.zeros((2, 2, 3), np.uint8), (2, 2)) for number in range(70)]
     parts = split_into_chunks([*frames[:10], stream._Drop(4.1), *frames[50:]], 10, 1)
