@@ -11,12 +11,13 @@ import numpy as np
 from pydantic import Field, field_validator
 
 from features.datasets.base import NORMAL, Annotation, Dataset, DatasetOptions, Size, Split, Video
-from features.errors import ConfigError
+from features.errors import ConfigError, DatasetError
 from features.plaza.actors import FPS, PlazaClip
 from features.plaza.camera import Camera, drone_camera
 from features.plaza.truth import Truth
-from features.plaza.writer import _write_in_parallel, write_clip
+from features.plaza.writer import _mask_cache, _write_in_parallel, write_clip
 from features.utils.atomic import atomic_folder, fsync_file
+from features.utils.safe_read import reading
 
 # Increment when the same options would render different frames.
 VERSION = 1
@@ -59,6 +60,14 @@ def _find_user_media(root: Path) -> Path | None:
     kinds = ("video/", "image/")
     videos = (path for path in islice(root.rglob("*"), 1000) if (guess_type(path)[0] or "").startswith(kinds))
     return next((path for path in videos if not path.relative_to(root).parts[0].startswith("plaza-v")), None)
+
+
+def _read_masks(cache: Path, frames: int, width: int, height: int) -> Iterator[np.ndarray]:
+    with reading(cache, "cache of masks", DatasetError, "delete it"), np.load(cache, allow_pickle=False) as pixels:
+        for frame in range(frames):
+            mask = np.zeros((height, width), bool)
+            mask.flat[pixels[f"arr_{frame}"]] = True
+            yield mask
 
 
 class Plaza(Dataset):
@@ -194,6 +203,9 @@ class Plaza(Dataset):
     def masks(self, video_id: str) -> Iterator[np.ndarray]:
         """Yield a bool (height, width) mask of the anomalous person for each frame."""
         truth = self.truth(video_id)
+        cache = _mask_cache(truth.clip, self.folder)
+        if cache.exists():  # folders of earlier releases lack it
+            return _read_masks(cache, truth.frames, *self.options.size)
         return (truth.mask(frame) for frame in range(truth.frames))
 
     def notes(self) -> list[str]:

@@ -14,7 +14,7 @@ import numpy as np
 
 from features.plaza.actors import FPS, PlazaClip
 from features.plaza.camera import Camera, CropWindow
-from features.plaza.render import add_sensor_noise, render_frame
+from features.plaza.render import add_sensor_noise, person_mask, render_frame
 from features.plaza.scene import render_scene
 from features.plaza.truth import ABSENT, HIDDEN, VISIBLE, Person, people_in_frame
 
@@ -39,6 +39,7 @@ def write_clip(clip: PlazaClip, folder: Path) -> None:
     split_folder = folder / clip.split
     poses: list[dict[str, Any]] = []
     labels = np.zeros(clip.frames, np.int64)
+    abnormal_pixels: list[np.ndarray] = []
 
     def render_frames() -> Iterator[np.ndarray]:
         for frame in range(clip.frames):
@@ -46,12 +47,20 @@ def write_clip(clip: PlazaClip, folder: Path) -> None:
             people = people_in_frame(rendered, frame)
             poses.extend(pose_record(person, frame) for person in people if person.visible >= MIN_VISIBLE_FRACTION)
             labels[frame] = any(person.abnormal and person.visible > 0 for person in people)
+            masks = [person_mask(rendered.identity, person.track) for person in people if person.abnormal]
+            abnormal_pixels.append(np.flatnonzero(np.any(masks, axis=0)))
             yield add_sensor_noise(rendered.image, clip, frame)
 
     write_video(split_folder / "videos" / f"{clip.number}.mp4", render_frames(), clip.window(0))
     (split_folder / "pose" / f"{clip.number}.json").write_text(json.dumps(poses), encoding="utf-8")
     if clip.split == "test":
         np.save(split_folder / "mask" / f"{clip.number}.npy", labels)
+        np.savez_compressed(_mask_cache(clip, folder), *abnormal_pixels)
+
+
+def _mask_cache(clip: PlazaClip, folder: Path) -> Path:
+    """Return the file with each frame's anomalous pixels. It is hidden, because the layout has no pixel masks."""
+    return folder / clip.split / f".pixels-{clip.number}.npz"
 
 
 def _write_in_parallel(clips: Sequence[PlazaClip], folder: Path, processes: int) -> list[PlazaClip]:

@@ -56,7 +56,7 @@ def test_videos_are_listed_before_they_are_rendered(tmp_path: Path) -> None:
 
 
 def test_the_layout_is_that_of_njust(small: Plaza) -> None:
-    files = sorted(path.relative_to(small.folder).as_posix() for path in small.folder.rglob("*") if path.is_file())
+    files = sorted(path.relative_to(small.folder).as_posix() for path in small.folder.rglob("[!.]*") if path.is_file())
     assert files == sorted(
         [
             f"{split}/{kind}"
@@ -158,6 +158,7 @@ def test_labels_are_the_frames_with_any_abnormal_pixel(small: Plaza, tmp_path: P
     masks = [mask.any() for mask in small.masks(video)]
     unrendered = Plaza(None, tmp_path, **SMALL)
     assert labels.tolist() == masks == unrendered.labels(video).tolist()
+    np.testing.assert_array_equal(list(small.masks(video)), list(unrendered.masks(video)))
     assert labels.dtype == np.int8 and 0 < labels.sum() < len(labels)
 
 
