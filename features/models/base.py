@@ -211,6 +211,11 @@ class ModelRecipe(Recipe):
         return False
 
     @property
+    def _uses_video_order(self) -> bool:
+        """Whether training depends on the order of the videos. Its key depends on that order only if it does."""
+        return False
+
+    @property
     def on_test(self) -> str:
         """The caveat shown with the results if the model was trained on the test videos."""
         labels = "with labels" if self.taught else "without labels"
@@ -472,7 +477,7 @@ class Model(ABC, Generic[ModelRecipeT]):
         """Train the model, or load pretrained weights, and write the parameters to `out`.
 
         Args:
-            videos: The training videos.
+            videos: The training videos. The key ignores their order, so sort them by `source` if it matters.
             out: Writer for the model artifact.
             resume: Directory for checkpoints, private to this training run.
             progress: Callback that logs one line of progress.

@@ -64,6 +64,11 @@ class CellsModelRecipe(ModelRecipe):
         """The frames of the largest neighbourhood."""
         return _ScoreContext(_MARGIN_FRAMES, _MARGIN_FRAMES)
 
+    @property
+    def _uses_video_order(self) -> bool:
+        """scikit-learn takes its bins from a sample of the concatenated cells."""
+        return True
+
     @classmethod
     def resolve(cls, choice: Mapping[str, Any], context: Context) -> Self:
         """Build the recipe from a config entry, where `by_place` defaults to False."""

@@ -105,6 +105,10 @@ class FoldsRecipe(ModelRecipe):
         return self.model.by_hour
 
     @property
+    def _uses_video_order(self) -> bool:
+        return self.model._uses_video_order
+
+    @property
     def trains_on(self) -> tuple[str, ...]:
         """The wrapped model's training splits, plus the test split for the other folds."""
         return tuple(dict.fromkeys((*self.model.trains_on, "test")))

@@ -280,6 +280,7 @@ class Run:
             *self.annotations_digest(stage, rows),
             *self.cameras_digest(stage, rows),
             *self.began_digest(stage, rows),
+            *self._order_digest(stage, rows),
             *validation,
         ]
         return artifact_key(stage.recipe._for_training().digest, inputs)
@@ -369,6 +370,12 @@ class Run:
         resampled = stage.recipe.taught == "frames" and self._resamples_frames
         domain = "resampled annotations" if resampled else "annotations"
         return [digest(domain, sorted(entries, key=str))]
+
+    def _order_digest(self, stage: ModelStage, rows: Sequence[int]) -> list[str]:
+        """Return [digest of the order of the training videos], or [] if the model does not depend on it."""
+        if not stage.recipe._uses_video_order:
+            return []
+        return [digest("order", [self.videos.digests[row] for row in rows])]
 
     def cameras(self, stage: ModelStage) -> dict[int, str]:
         """Return row -> camera ID, for models that use cameras.

@@ -6,6 +6,7 @@ import pytest
 from features.cli import main
 from features.errors import ConfigError
 from features.evaluate.evaluation import Evaluation
+from features.store.artifact import read_artifact
 from features.store.store import Store
 from tests.support.lab import Lab, computed, write_video
 
@@ -72,6 +73,28 @@ def test_mask_supervised_models_are_cross_validated_and_reported(lab: Lab, capsy
     assert not computed(lab.run(**CONFIG))
     write_masks(lab, 0, first=7)
     assert computed(lab.run(**CONFIG)).keys() == {"train", "score", "evaluate"}
+
+
+@pytest.mark.integration
+def test_renamed_videos_give_the_models_of_a_new_store(lab: Lab) -> None:
+    def rename(old, new):
+        for pattern in ("test/{}.mp4", "labels/test/{}.npy"):
+            (lab.videos / pattern.format(old)).rename(lab.videos / pattern.format(new))
+
+    def models(store):
+        files = (lab.folder / store / "objects").rglob("*.model.*")
+        return {file.name: read_artifact(file).meta["digest"] for file in files}
+
+    config = CONFIG | {"report": "table"}
+    lab.run(**config)
+    rename(3, 4)
+    assert "train" not in computed(lab.run(**config))
+
+    rename(0, 5)
+    lab.run(**config)
+    lab.run("new.yaml", **config, store="new", work="new-work")
+    assert len(models("new")) == 2 and models("new").items() < models("store").items()
+    assert main(["verify", "--store", "store"]) == 0
 
 
 def test_without_folds_there_is_no_labelled_training_video(lab: Lab) -> None:

@@ -45,6 +45,11 @@ class GruRecipe(ModelRecipe):
         """The state depends on all earlier frames, but is trained on short sequences."""
         return _ScoreContext(before=4 * self.frames, bounded=False)
 
+    @property
+    def _uses_video_order(self) -> bool:
+        """Sequences are sampled by their position in the concatenated videos."""
+        return True
+
     def estimated_training_seconds(self, workload: Workload) -> float:
         """Estimate the CPU seconds, which depend on the schedule alone."""
         return self.steps * self.batch * self.frames * self._seconds_per_frame

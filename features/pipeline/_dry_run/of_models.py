@@ -117,10 +117,13 @@ def _other_inputs(comparison: Comparison, stage: ModelStage, step: Step, stored:
     current |= {"cameras": run.cameras_digest(stage, rows), "began": run.began_digest(stage, rows)}
     if step == "train":
         current |= {"annotations": run.annotations_digest(stage, rows), "validation": run._validation_digest(stage)}
+        current["order"] = run._order_digest(stage, rows)
     changed = [role for role, keys in current.items() if sorted(keys) != sorted(stored["inputs"].get(role, ()))]
     words = {"began": "start times", "annotations": "labels", "validation": "validation videos"}
     revision = stored["recipe"]["parameters"].get("revision", 0)
-    if changed:
+    if changed == ["order"] and "order" not in stored["inputs"]:
+        yield "its key now includes the order of its videos"
+    elif changed:
         yield f"the {', '.join(words.get(role, role) for role in changed)} of its videos changed"
     elif step == "score" and revision != stage.scores.revision:
         yield f"the recipe version of its scoring changed from {revision} to {stage.scores.revision}"

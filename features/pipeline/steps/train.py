@@ -74,6 +74,8 @@ def train_model(job: Job) -> Receipt:
     other_inputs: dict[str, str | list[str]] = {}
     if is_supervised:
         other_inputs["annotations"] = run.annotations_digest(stage, training.used)
+    if order := run._order_digest(stage, training.used):
+        other_inputs["order"] = order
     other_inputs |= _metadata_inputs(run, stage, training)
 
     validation = run._validated_on(stage)
