@@ -80,6 +80,24 @@ def test_the_form_that_labels_count_in_is_kept(tmp_path, name, expected, kind, s
     assert read(tmp_path)[0] == {name: expected}
 
 
+def test_recordings_that_only_begin_alike_both_stay(tmp_path):
+    write(tmp_path, "videos/001.mp4")
+    write(tmp_path, "images/001/", seed=2, step=2)
+    write(tmp_path, ".start/")
+    shutil.copy(tmp_path / ".start/000000.jpg", tmp_path / "images/001")
+    assert read(tmp_path)[0].keys() == {"videos/001.mp4", "images/001"}
+
+
+def test_a_small_person_in_other_light_is_other_footage(tmp_path):
+    write(tmp_path, "videos/001.mp4")
+    write(tmp_path, "images/001/")
+    for file in (tmp_path / "images/001").iterdir():
+        image = cv2.add(cv2.imread(str(file)), (2, 2, 2, 0))
+        image[40:43, 40:44] += 70
+        cv2.imwrite(str(file), image)
+    assert read(tmp_path)[0].keys() == {"videos/001.mp4", "images/001"}
+
+
 def test_forms_that_both_have_labels_both_stay(tmp_path):
     write(tmp_path, "fall.mp4")
     write(tmp_path, "fall/", step=4)

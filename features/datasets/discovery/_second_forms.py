@@ -26,7 +26,10 @@ FORM_WORDS = re.compile(
 )
 MAX_INSPECTED = 10  # pairs; every listing decodes them
 SEARCHED_FRAMES = 60  # a tool that samples frames may not begin with the first
+SEARCHED_SECONDS = 1.0  # before and after the expected time of an image, besides the interval between images
+MAX_KEYFRAME_SECONDS = 10.0  # MPEG-TS and MPEG-PS have no index, so decoding resumes up to this long after a seek
 COMPARED_SIZE = (48, 48)  # small enough to hide any resizing and compression
+MAX_PIXEL_DIFFERENCE = 25  # in grey levels after blurring; resizing gives up to 18, and a distant person about 40
 MIN_SCENE_CORRELATION = 0.7  # between two frames of one camera
 
 
@@ -38,7 +41,7 @@ def _plain_name(video: str) -> str:
 
 
 def find_extracted_frames(paths: Mapping[str, Path]) -> dict[str, list[str]]:
-    """Return the ID of a video file -> those of the folders that have its name and begin with the same image."""
+    """Return the ID of a video file -> those of the folders that have its name and show the same footage."""
     pairs = _pair_by_name(paths)
     if not pairs:
         return {}
@@ -71,31 +74,72 @@ def _pair_by_name(paths: Mapping[str, Path]) -> list[tuple[str, str]]:
 
 
 def _shows_video(form: Path, video: Path) -> bool:
-    """Return whether the first frame of `form` is among the first of `video`. False if either is unreadable."""
+    """Return whether `form` shows the footage of `video`. False if either is unreadable."""
     try:
-        return read_in_subprocess(_starts_with_image, video, form)
+        return read_in_subprocess(_has_same_footage, video, form)
     except (FeaturesError, ValueError, OSError):  # both stay videos, so indexing reports it
         return False
 
 
-def _starts_with_image(video: Path, other: Path) -> bool:
-    return any(_are_same_image([first, frame]) for first in _read_start(other, 1) for frame in _read_start(video))
+def _has_same_footage(video: Path, other: Path) -> bool:
+    if not any(_are_same_moment(first, frame) for first in _read_start(other, 1) for frame in _read_start(video)):
+        return False
+    # Two recordings of a fixed camera may both begin with the empty scene.
+    return video.is_dir() or not other.is_dir() or _continues_alike(video, list_images(other))
+
+
+def _continues_alike(video: Path, images: Sequence[Path]) -> bool:
+    """Return whether a file has one frame per image, or the middle image in its middle. True without a duration."""
+    import av
+
+    from features.video.decoding import DecodingPass, open_video
+
+    with open_video(video) as (container, stream):
+        if stream.frames == len(images) or not container.duration:
+            return True
+        image = _shrink(read_image(images[len(images) // 2]))
+        middle = ((container.start_time or 0) + container.duration / 2) / av.time_base
+        margin = SEARCHED_SECONDS + container.duration / av.time_base / len(images)
+
+        lead = margin + (MAX_KEYFRAME_SECONDS if container.format.name.startswith("mpeg") else 0.0)
+        if lead < container.duration / av.time_base / 2:
+            container.seek(int((middle - lead) * av.time_base))
+        decoding = DecodingPass(video, container, stream)
+        for frame in decoding.frames():
+            offset = (frame.time or 0.0) - middle
+            if offset > margin:
+                break
+            if offset >= -margin and _are_same_moment(image, _shrink(decoding.screen.rgb(frame))):
+                return True
+    return False
+
+
+def _are_same_moment(image: np.ndarray, frame: np.ndarray) -> bool:
+    """Compare two shrunk frames. `_are_same_image` alone overlooks small people if the light differs slightly too."""
+    import cv2
+
+    difference = cv2.GaussianBlur(image.mean(axis=2) - frame.mean(axis=2), (3, 3), 0)
+    return bool(np.abs(difference).max() < MAX_PIXEL_DIFFERENCE) and _are_same_image([image, frame])
+
+
+def _shrink(image: np.ndarray) -> np.ndarray:
+    import cv2
+
+    return cv2.resize(image, COMPARED_SIZE, interpolation=cv2.INTER_AREA)
 
 
 def _read_start(video: Path, count: int = SEARCHED_FRAMES) -> Iterator[np.ndarray]:
     """Yield the first frames of a file or folder of images, as RGB of `COMPARED_SIZE`."""
-    import cv2
-
     from features.video.decoding import DecodingPass, open_video
 
     if video.is_dir():
         for image in list_images(video)[:count]:
-            yield cv2.resize(read_image(image), COMPARED_SIZE, interpolation=cv2.INTER_AREA)
+            yield _shrink(read_image(image))
         return
     with open_video(video) as (container, stream):
         decoding = DecodingPass(video, container, stream)
         for frame in islice(decoding.frames(), count):
-            yield cv2.resize(decoding.screen.rgb(frame), COMPARED_SIZE, interpolation=cv2.INTER_AREA)
+            yield _shrink(decoding.screen.rgb(frame))
 
 
 def _are_different_scenes(video: Path, other: Path) -> bool:
