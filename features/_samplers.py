@@ -43,7 +43,7 @@ class Shuffled(Sampler[int]):
     # For samplers that were pickled by releases without these attributes.
     rank, world_size = 0, 1
     _whole_length = False
-    # Whether training has begun: an iteration has ended, or `set_epoch` was called. Before that, an iteration may only
+    # Whether training has begun: a whole epoch has ended, or `set_epoch` was called. Before that, an iteration may only
     # be a look at a batch, so `_start` has the epoch and the position to return to.
     _is_training = False
     _start: tuple[int, int] | None = None
@@ -71,13 +71,14 @@ class Shuffled(Sampler[int]):
     def _consume(self, items: list[int]) -> Iterator[int]:
         """Yield an epoch. It begins with its first item, because a loader may create an iterator and drop it."""
         epoch = self.epoch
+        is_whole = not self._first
         self._start = self._start or (epoch, self._first)
         self._move_to(epoch, begun=True)
         for item in items:
             yield item
             if self._is_rewound:  # it was not abandoned: Lightning's workers prefetch before `set_epoch`
                 self._move_to(epoch, begun=True)
-        self._is_training = True
+        self._is_training |= is_whole  # prefetching for one batch may exhaust the rest of a resumed epoch
 
     def _move_to(self, epoch: int, first: int = 0, begun: bool = False) -> None:
         self.epoch = epoch
@@ -99,7 +100,8 @@ class Shuffled(Sampler[int]):
     def set_epoch(self, epoch: int) -> None:
         """Skip ahead to the start of an epoch. Training frameworks call this; a plain loop need not.
 
-        The first call also undoes any unfinished iterations before it, such as `next(iter(loader))`.
+        The first call also undoes any unfinished iterations before it, such as `next(iter(loader))`. An epoch that is
+        so short that workers prefetch all of it counts as finished.
 
         Args:
             epoch: Counted from 0. Unless it is later than the current one, nothing is skipped: Accelerate counts from

@@ -108,6 +108,15 @@ def test_a_look_at_a_batch_costs_no_items(make, looks, resumes):
 
 
 @each_sampler
+def test_a_look_that_prefetches_the_rest_of_a_resumed_epoch_costs_no_items(make):
+    sampler = make()
+    sampler.load_state_dict(sampler.state(BATCH))
+    prefetched = list(sampler)
+    sampler.set_epoch(0)
+    assert list(sampler) == prefetched == list(make())[BATCH:]
+
+
+@each_sampler
 def test_set_epoch_does_not_repeat_a_finished_epoch(make):
     sampler = make()
     first = list(sampler)
