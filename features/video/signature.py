@@ -64,8 +64,9 @@ def signature_of(path: Path, edition: SignatureFormat = "") -> Signature | None:
 
     `edition` selects a legacy signature format.
     """
-    name = os.path.join(os.getcwd(), path)  # noqa: PTH109, PTH118 - a million Paths would take a minute
-    fields = _signature(name if edition else os.path.realpath(name), edition)
+    # A decoder gets absolute paths, and may outlive its working folder. A million Paths would take a minute.
+    name = os.path.join(os.getcwd(), path) if edition else os.path.realpath(path)  # noqa: PTH109, PTH118
+    fields = _signature(name, edition)
     return Signature(*fields) if fields else None
 
 

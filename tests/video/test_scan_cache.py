@@ -387,3 +387,13 @@ def test_lookup_by_digest_tells_apart_digests_with_one_prefix_and_follows_a_refr
         cache.add(path, replace(INDEX, digest=digest, width=count), time.time_ns() + LATER)
         cache.lookup(paths)
         assert [cache.index_by_digest(each).width for each in digests[:count]] == [1, 2, 3][:count]
+
+
+def test_the_signature_of_an_absolute_path_needs_no_working_folder(tmp_path, monkeypatch):
+    (tmp_path / "a.mp4").write_bytes(b"video")
+    monkeypatch.chdir(tmp_path)
+    expected = signature_of(Path("a.mp4"))
+    (tmp_path / "gone").mkdir()
+    monkeypatch.chdir("gone")
+    (tmp_path / "gone").rmdir()
+    assert expected and signature_of(tmp_path / "a.mp4") == expected
