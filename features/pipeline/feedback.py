@@ -23,10 +23,12 @@ from features.models.unusual.marks import Mark
 from features.models.unusual.recipe import UnusualRecipe
 from features.pipeline.manifest import recipes_digest, replace_manifest
 from features.store._retention.kept import keep_copy, write_replaced
+from features.store._runs.names import name_of
 from features.store.artifact import Artifact
 from features.store.digest import artifact_key
 from features.store.library import Library
 from features.store.manifest import Manifest
+from features.store.naming import _is_name_of
 from features.store.remote import RemoteStore
 from features.store.store import Store
 
@@ -72,7 +74,9 @@ class FeedbackModel:
 
     @property
     def file(self) -> Path:
-        """The path of its config file."""
+        """The path of its config file: the one that `name` gives, even if the run used a generated copy."""
+        if self.root.origin_read != "no" and _is_name_of(self.name, self.root.origin, self.root):
+            return Path(self.root.path, name_of(self.root).file)
         return Path(self.root.path, str(self.root.config))
 
 

@@ -10,6 +10,7 @@ import pytest
 import features
 from features.config.schema import read_config
 from features.pipeline import launcher
+from features.pipeline.feedback import feedback_model
 from features.pipeline.planner import make_plan
 from features.report.runs import find_run, list_runs
 from features.store._runs.names import run_name
@@ -108,6 +109,32 @@ def test_snakemake_keeps_a_trial_apart_and_publishes_no_path(project, run):
     assert small not in manifest.read_text() and "data_digest" not in manifest.read_text()
 
 
+def test_reading_without_a_name_takes_snakemakes_latest_run(project, run):
+    def scores(config=None):
+        return features.open("store", config=config).named_key("v/distance", "scores")
+
+    own = scores()
+    small = project.subset()["root"]
+    snakemake(project, root=small)
+    trial = scores(f"config.yaml root={small}")
+    assert scores() == trial != own == scores("config.yaml")
+
+    snakemake(project)
+    assert scores() == own and scores(f"config.yaml root={small}") == trial
+    assert run("publish", "public", "v/clips", "--title", "T", "--licence", "CC-BY-4.0")[0] == 0
+    (published,) = features.open("public").roots
+    assert list(published.datasets["v"]) == features.open("store", config="config.yaml").videos("v")
+
+
+def test_running_the_file_again_ends_a_trial_in_a_copy_too(project):
+    own = features.open("store").named_key("v/distance", "scores")
+    project.trial(project.subset())
+    project.run()
+    shutil.copytree("store", "copied")
+    for store in ("store", "copied"):
+        assert features.open(store).named_key("v/distance", "scores") == own
+
+
 @pytest.mark.parametrize("command", ["run", "snakemake"])
 def test_file_that_always_gets_its_root_keeps_its_row(project, run, command):
     def run_with(**changes):
@@ -181,6 +208,9 @@ def test_every_command_takes_the_run_that_had_nothing_to_do(project, run):
     assert "using the models of strict.yaml" in run("plan", "--config", "learned=v")[1]
     status, out, notes = run("score", "v/test/ea.avi", "--model", "v", "--cores", 1, "--json")
     assert status == 0 and json.loads(out)["model"] == "strict" and "trained on v (strict.yaml)" in notes
+
+    assert run("run", "--config-file", "strict.yaml", "--config", "device=cpu", "--cores", 1)[0] == 0
+    assert feedback_model(features.open("store"), "strict.yaml").file == project.folder / "strict.yaml"
 
 
 def test_learned_names_its_training_and_what_it_ignores(project, run):

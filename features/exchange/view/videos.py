@@ -20,6 +20,7 @@ from features.pipeline.run_loader import open_dataset
 from features.pipeline.sources import cached_index
 from features.report.footage import Footage
 from features.report.predictions import VideoInfo, VideoPredictions, custom_classes
+from features.store._runs.trials import without_superseded
 from features.store.artifact import Artifact
 from features.store.layout import kind_of
 from features.store.library import Library
@@ -148,7 +149,8 @@ def select_scores(library: Library, dataset: str, video: str, model: str | None)
 
 def _score_names(library: Library, dataset: str) -> list[str]:
     """Return the names of a dataset's scores, newest config first, and in config order within each."""
-    names = dict.fromkeys(name for root in library.roots for name in root.named.get("scores", ()))
+    runs = without_superseded(library.roots)
+    names = dict.fromkeys(name for root in runs for name in root.named.get("scores", ()))
     return [name for name in names if name.startswith(f"{dataset}/")]
 
 

@@ -56,8 +56,9 @@ def record_unchanged_run(run: Run) -> None:
 
 
 def _is_overruled(manifest: Manifest, others: list[Manifest], dataset: str) -> bool:
-    """Return whether a manifest that was written later has other videos or labels, or is of the edited config."""
+    """Return whether a manifest that was written later has other videos or labels, is a trial, or follows an edit."""
     (listing,) = find_listings(dataset, [manifest], others)
     versions = (other for other in others if other.time > manifest.time and name_of(other) == name_of(manifest))
     is_replaced = any(other.named != manifest.named or other.features != manifest.features for other in versions)
-    return is_replaced or bool(listing.change or listing.omission)
+    has_later_trial = any(other.time > manifest.time and trials.is_trial(other, [manifest]) for other in others)
+    return is_replaced or has_later_trial or bool(listing.change or listing.omission)

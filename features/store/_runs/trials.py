@@ -17,7 +17,7 @@ from features.store._runs.data import (
     has_same_settings,
     read_the_same_data,
 )
-from features.store._runs.names import RunName, is_dataset_option, name_of
+from features.store._runs.names import RunName, is_dataset_option, name_of, parse_name
 from features.store.manifest import Manifest
 from features.utils._local_paths import relative_if_inside
 
@@ -30,6 +30,21 @@ def config_and_dataset(run: Manifest) -> tuple[str, ...]:
 def latest_per_config(runs: Iterable[Manifest]) -> list[Manifest]:
     """Keep the latest run of each config and dataset, even if it is a trial."""
     return _first_of_each(runs, config_and_dataset)
+
+
+def without_superseded(runs: Iterable[Manifest]) -> list[Manifest]:
+    """Drop the runs that a reader gets only by their name, because their config has since read other data.
+
+    These are past trials, and all but the latest of the runs that differ only in Snakemake's overrides of the data.
+    """
+    kept = []
+    later: dict[tuple[str, ...], list[Manifest]] = {}
+    for run in runs:
+        rivals = later.setdefault(config_and_dataset(run), [])
+        if not any(_supersedes(rival, run) for rival in rivals):
+            kept.append(run)
+        rivals.append(run)
+    return kept
 
 
 def latest_versions(manifests: Sequence[Manifest], data: frozenset[str] = frozenset()) -> list[Manifest]:
@@ -77,6 +92,12 @@ def shown_name(run: Manifest, others: Sequence[Manifest]) -> str:
     shared = name.data.intersection(*(name_of(rival).data for rival in rivals))
     shown = (override for override in name.data if is_dataset_option(override) or override not in shared)
     return str(RunName(name.config, frozenset(shown)))
+
+
+def _supersedes(later: Manifest, run: Manifest) -> bool:
+    first = parse_name(later.config or "")
+    second = parse_name(run.config or "")
+    return (first.config == second.config and first.data != second.data) or is_trial(run, [later])
 
 
 def _replaces(later: Manifest, run: Manifest) -> bool:
