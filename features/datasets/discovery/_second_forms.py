@@ -125,7 +125,7 @@ def _are_same_moment(image: np.ndarray, frame: np.ndarray) -> bool:
 def _shrink(image: np.ndarray) -> np.ndarray:
     import cv2
 
-    return cv2.resize(image, COMPARED_SIZE, interpolation=cv2.INTER_AREA)
+    return np.asarray(cv2.resize(image, COMPARED_SIZE, interpolation=cv2.INTER_AREA))
 
 
 def _read_start(video: Path, count: int = SEARCHED_FRAMES) -> Iterator[np.ndarray]:
