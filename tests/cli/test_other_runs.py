@@ -81,6 +81,16 @@ def test_past_trial_keeps_no_deleted_video_and_is_chosen_by_its_override(project
     assert overrides(run, *trial[2:]) == [trial[-1].replace('"', "")]
 
 
+def test_comparison_takes_and_names_a_trial_as_the_table_does(project, run):
+    labels = project.other_labels()["dataset.labels"]
+    project.trial({"dataset.labels": labels})
+    name = f"work/config.yaml dataset.labels={labels}"
+    assert name in run("runs")[1]
+    status, out, _ = run("runs", "--compare", "config.yaml", name, "--html", "compare.html")
+    assert status == 0 and "before  distance, config.yaml," in out and f"after   distance, {name}," in out
+    assert name in Path("compare.html").read_text()
+
+
 def test_snakemake_keeps_a_trial_apart_and_publishes_no_path(project, run):
     own = features.open("store").named_key("v", "evaluation")
     snakemake(project, root=str(Path("v").absolute()))
