@@ -58,7 +58,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help="trained model to use, by its dataset name or config file (required if there are several)",
     )
     parser.add_argument(
-        "--threshold", type=float, help="raise an alarm above this score (default: the model's threshold)"
+        "--threshold",
+        type=float,
+        help="raise an alarm while the scores' half-second median is above this (default: the model's threshold)",
     )
     parser.add_argument(
         "--piece",
