@@ -70,10 +70,12 @@ def test_overrides_are_merged_into_the_preset(context):
     assert view.flow.levels == "float"
 
 
-def test_other_backend_keeps_the_preset_preprocessing(context):
-    recipe = untrained({"preset": "rtfm", "backend": "tiny"}, context)
+@pytest.mark.parametrize("preset", ["rtfm", "deepmind"])
+def test_other_backend_keeps_the_preset_preprocessing(context, preset):
+    """The preset's network options, such as the layer of `deepmind`, do not apply to it."""
+    recipe = untrained({"preset": preset, "backend": "tiny"}, context)
     assert recipe.source.backend == "tiny"
-    assert recipe.source.view == untrained("rtfm", context).source.view
+    assert recipe.source.view == untrained(preset, context).source.view
 
 
 def test_frames_at_the_preset_rate_are_not_resampled():

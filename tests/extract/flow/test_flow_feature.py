@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from features.errors import ConfigError, SourceError, WeightsError
 from features.extract.feature import Machine
-from features.extract.flow.backend import flow_geometry, pair_indices
+from features.extract.flow.backend import flow_geometry, frame_flows, pair_indices
 from features.extract.flow.dis import DisBackend, DisRecipe
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import FramesRecipe
@@ -108,6 +108,17 @@ def test_single_frame_video(tmp_path, pairing, rows):
     recipe = FlowRecipe.resolve({"backend": "dis", "pairing": pairing}, context())
     with extract_flow(tmp_path, recipe, panned(1, 48, 48, (0, 0))) as artifact:
         assert artifact["flow"].shape == (rows, 2, 48, 48)
+
+
+@pytest.mark.parametrize(("rows", "expected"), [(4, [1, 0, 2, 3]), (3, [1, 0, 2, 2])])
+def test_a_frame_has_its_own_row_of_flow_or_the_last(rows, expected):
+    flow = np.random.default_rng(0).random((rows, 2, 5, 7), np.float32)
+    np.testing.assert_array_equal(list(frame_flows(flow, [1, 0, 2, 3])), flow[expected].transpose(0, 2, 3, 1))
+
+
+def test_a_frame_without_rows_has_zero_flow():
+    (flow,) = frame_flows(np.empty((0, 2, 5, 7), np.float32), [0])
+    np.testing.assert_array_equal(flow, np.zeros((5, 7, 2), np.float32), strict=True)
 
 
 @pytest.mark.parametrize("batch", [1, 2, 5])

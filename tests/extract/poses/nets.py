@@ -108,13 +108,15 @@ def constant_net(path: Path, outputs: dict, size: tuple = (64, 48), batch: int =
     return save_graph(path, nodes, constants, [batch, 3, *size], list(outputs))
 
 
-def save_graph(path: Path, nodes: list, constants: dict, shape: list, outputs: list) -> Path:
+def save_graph(
+    path: Path, nodes: list, constants: dict, shape: list, outputs: list, input_type: int = TensorProto.FLOAT
+) -> Path:
     """Save a graph with one image input and float32 outputs. Integer constants are shapes."""
     arrays = [
         numpy_helper.from_array(np.asarray(array, np.int64 if array.dtype.kind == "i" else np.float32), name)
         for name, array in constants.items()
     ]
-    input_info = helper.make_tensor_value_info("image", TensorProto.FLOAT, shape)
+    input_info = helper.make_tensor_value_info("image", input_type, shape)
     output_infos = [helper.make_tensor_value_info(name, TensorProto.FLOAT, None) for name in outputs]
     graph = helper.make_graph(nodes, "net", [input_info], output_infos, arrays)
     model = helper.make_model(graph, opset_imports=[helper.make_opsetid("", 12)], ir_version=8)

@@ -7,7 +7,7 @@ import pytest
 
 from features.errors import ConfigError, WeightsError
 from features.extract.feature import Machine
-from features.extract.poses.mmpose import MmposeRecipe
+from features.extract.poses.mmpose import MmposeOneStage, MmposeRecipe
 from features.extract.poses.table import COLUMNS, JOINTS
 from features.recipe import Context
 from tests.extract.boxes.boxes_conformance import ArrayVideo
@@ -86,6 +86,14 @@ def test_a_one_stage_network_needs_no_boxes(tmp_path):
     )
     assert len(small)
     np.testing.assert_allclose(large, small * [2, 2, 2, 2, 1, 1, *[2, 2, 1] * 17], rtol=1e-4, atol=1e-4)
+
+
+@pytest.mark.parametrize("field", ["bboxes", "bbox_scores"])
+def test_a_one_stage_network_must_output_boxes_and_their_scores(tmp_path, monkeypatch, field):
+    (tmp_path / "rtmo.py").write_text(RTMO)
+    monkeypatch.setattr(MmposeOneStage, "instances", lambda *_: [{field: np.ones((1, 4))}])
+    with pytest.raises(WeightsError, match=r"rtmo\.py outputs no person boxes"):
+        recipe("rtmo.py", boxes=None, folder=tmp_path).load(Machine())
 
 
 def test_top_down_network_reads_the_configured_boxes():

@@ -3,9 +3,11 @@
 from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Any
+from unittest.mock import Mock
 
 import numpy as np
 import pytest
+from onnx import TensorProto, helper
 
 from features.errors import ConfigError, WeightsError
 from features.extract.boxes.recipe import BoxesRecipe, DetectionFilter
@@ -16,7 +18,7 @@ from features.extract.poses.table import COLUMNS, JOINTS
 from features.extract.poses.top_down import select_person_boxes
 from features.recipe import Context
 from tests.extract.boxes.boxes_conformance import ArrayVideo
-from tests.extract.poses.nets import constant_net, heatmap_net, simcc_net
+from tests.extract.poses.nets import constant_net, heatmap_net, save_graph, simcc_net
 from tests.extract.poses.poses_conformance import (
     Boxes,
     PosesAccuracyConformance,
@@ -113,6 +115,19 @@ def test_batches_span_frames(tmp_path):
         np.testing.assert_allclose(person[0, :2], spot_position(number), atol=1.5)
 
 
+def test_a_gpu_gets_full_batches_and_the_same_joints(tmp_path, monkeypatch):
+    heatmap_net(tmp_path / "net.onnx")
+    backend = estimator(tmp_path)
+    boxes = [np.float32([spot_box(number)[:5]] * 3) for number in range(3)]
+    expected = backend.persons(spots(3), boxes)
+
+    joints = Mock(wraps=backend.joints)
+    monkeypatch.setattr(backend, "joints", joints)
+    monkeypatch.setattr(backend.network.session, "get_providers", lambda: ["CUDAExecutionProvider"])
+    np.testing.assert_array_equal(backend.persons(spots(3), boxes), expected)
+    assert [call.args[0].shape for call in joints.call_args_list] == [(8, 64, 48, 3)] * 2
+
+
 @pytest.mark.parametrize(("options", "left", "top", "cell"), [({}, 8, 14, 10), ({"padding": 1.5}, -4, -2, 12)])
 def test_every_column_of_a_box_that_is_larger_than_the_input(tmp_path, options, left, top, cell):
     """By default the padded box is 120 x 160 at (8, 14), so a cell of the 12 x 16 heatmaps has 10 pixels."""
@@ -139,6 +154,21 @@ def test_simcc_combines_the_scores_of_both_axes(tmp_path, simcc, score):
 def test_movenet_gives_y_and_x_as_fractions_of_the_input(tmp_path):
     constant_net(tmp_path / "net.onnx", {"joints": np.tile([0.25, 0.5, 0.75], (1, 1, 17, 1))})
     assert estimator(tmp_path).joints(np.zeros((1, 64, 48, 3), np.uint8)).tolist() == [[[24, 16, 0.75]] * 17]
+
+
+def test_movenet_gets_unnormalised_rgb_pixels(tmp_path):
+    """This network returns the largest red, green and blue value as each joint's y, x and score."""
+    nodes = [
+        helper.make_node("Cast", ["image"], ["pixels"], to=TensorProto.FLOAT),
+        helper.make_node("ReduceMax", ["pixels"], ["colour"], axes=[1, 2]),
+        helper.make_node("Mul", ["colour", "factors"], ["joints"]),
+    ]
+    constants = {"factors": np.full((1, 1, 17, 1), 1 / 256)}
+    save_graph(tmp_path / "net.onnx", nodes, constants, [1, 64, 48, 3], ["joints"], TensorProto.INT32)
+
+    crop = np.full((1, 64, 48, 3), (64, 128, 192), np.uint8)
+    joints = estimator(tmp_path, colour="bgr", mean=(90, 50, 30)).joints(crop)
+    assert joints.tolist() == [[[24, 16, 0.75]] * 17]
 
 
 def test_size_and_blur_reach_the_heatmap_decoder(tmp_path):

@@ -35,7 +35,7 @@ def resolve(folder, **entry):
     return LbrsprRecipe.resolve({"weights": "ped_model.npy", **entry}, context)
 
 
-def test_the_golden_network_gives_the_reference_errors(store, tmp_path):
+def test_the_golden_network_gives_the_reference_errors(store, tmp_path, caplog):
     state = closed_form.network(True).state_dict()
     save(tmp_path, model=[[[state]]], raw_training_scores=[[ERRORS]], of_training_scores=[[10 * ERRORS]])
     recipe = resolve(tmp_path)
@@ -46,6 +46,20 @@ def test_the_golden_network_gives_the_reference_errors(store, tmp_path):
         expected = ((GOLDEN[f"flow_eval_output_{name}"] - target.numpy()) ** 2).sum((1, 2, 3))
         np.testing.assert_allclose(errors, expected, rtol=1e-4)
     assert (block.raw.mean, block.raw.deviation, block.of.mean, block.of.deviation) == (3, 2, 30, 20)
+    assert not caplog.messages
+
+
+@pytest.mark.parametrize("has_flow", [True, False])
+def test_flow_that_is_predicted_but_not_scored_is_reported(store, tmp_path, caplog, has_flow):
+    with a_narrow_network():
+        state = AutoEncoders(has_flow).state_dict()
+        save(tmp_path, model=[[[state]]], raw_training_scores=[[ERRORS]])
+        recipe = resolve(tmp_path)
+        model = training.train(store, "a", recipe, [], tmp_path)
+
+    assert not recipe.use_flow
+    assert caplog.text.count("ped_model.npy also predicts flow") == has_flow
+    np.testing.assert_array_equal(model["block_0_0.raw_ae.7.conv.bias"][:].ravel(), state["raw_ae.7.conv.bias"])
 
 
 def test_a_recipe_without_its_training_scores_is_rejected(store, tmp_path):

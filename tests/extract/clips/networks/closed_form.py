@@ -31,7 +31,7 @@ def parameter(name: str, shape: tuple[int, ...]) -> Tensor:
         values = small * (0.5 + u)
     else:
         values = (u - 0.5) * 0.2
-    return torch.from_numpy(values.astype(np.float32))
+    return torch.from_numpy(np.asarray(values, np.float32))
 
 
 def parameters(network: nn.Module, names: Mapping[str, str] | None = None) -> dict[str, Tensor]:

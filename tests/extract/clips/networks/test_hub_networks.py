@@ -111,11 +111,11 @@ def test_frame_selection_can_be_overridden(tmp_path: Path) -> None:
     custom = {"shown": [0, 16, 32, 48]}
     views = [
         hub_recipe(tmp_path, "vjepa2", **options).source.view
-        for options in (custom, {"length": 8}, {"length": 8, "stride": 4})
+        for options in (custom, {"length": 32}, {"length": 8, "stride": 4})
     ]
     assert [(view.length, view.stride, view.shown) for view in views] == [
         (64, 64, (0, 16, 32, 48)),
-        (8, 8, None),
+        (32, 32, None),
         (8, 4, None),
     ]
     spread = hub_recipe(tmp_path, "videomae", length=64, shown=[*range(0, 64, 4)]).source.view

@@ -113,8 +113,9 @@ def blob_name(name: str) -> str:
     return f"res{layer}_{block}_branch{branch}{'_bn' if norm else ''}_{last}"
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize(("non_local", "wrapped"), [(True, True), (False, False)], ids=["non-local", "bare"])
+@pytest.mark.parametrize(
+    ("non_local", "wrapped"), with_slow([(True, True), (False, False)], (False, False)), ids=["non-local", "bare"]
+)
 def test_caffe2_file_is_loaded(tmp_path: Path, non_local: bool, wrapped: bool) -> None:
     model = ResNet3d(non_local)
     values = {name: value for name, value in model.state_dict().items() if not name.endswith("num_batches_tracked")}
