@@ -124,6 +124,7 @@ def test_jpeg_frames_are_read_from_the_store(context):
     [
         ("lbrsrp", "no preset or backend 'lbrsrp' (did you mean 'lbrspr'?)"),
         ({"preset": "lbrspr", "min_aera": 3}, "no parameter 'min_aera' (did you mean 'min_area'?)"),
+        ({"preset": "yolo", "per_clas": True}, "no parameter 'per_clas' (did you mean 'per_class'?)"),
         ({"preset": "vec", "motion": {"treshold": 3}}, "no parameter 'treshold' (did you mean 'threshold'?)"),
         ({"preset": "vec", "score": 3}, "boxes: score: expected less than or equal to 1; found 3"),
         ({"preset": "vec", "motion": "gradeint"}, "unknown boxes 'gradeint' (did you mean 'gradient'?)"),
