@@ -32,7 +32,7 @@ def smoothed(arrivals):
     return np.array([seconds for seconds, _ in ArrivalClock(0.04).smooth((each, None) for each in arrivals)])
 
 
-@pytest.mark.parametrize("fps", [0.5, 2, 5, 7.5, 10, 10.2, 30])
+@pytest.mark.parametrize("fps", [0.5, 2, 5, 7.5, 10, 10.2, pytest.param(30, marks=pytest.mark.integration)])
 @pytest.mark.parametrize("fault", ["none", "probing", "stall", "hole", "bunches"])
 def test_arrivals_give_the_times_of_capture(fps, fault):
     captured = np.arange(0, 30, 1 / fps)
