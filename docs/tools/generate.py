@@ -24,6 +24,7 @@ from features.cli import GROUPS
 from features.config.schema import Config
 from features.datasets._holdout import HoldOutOptions
 from features.registry import BUILTIN, find
+from features.store._omitted_defaults import TABLE_FILE as DEFAULTS_FILE
 from features.utils.formatting import format_size
 
 PROJECT = Path(__file__).parents[2]
@@ -76,7 +77,7 @@ def generate_files() -> dict[Path, str]:
             if GENERATED_BLOCK.search(path.read_text(encoding="utf-8"))
         },
         PROJECT / "config/schema.json": json.dumps(config_schema(), indent=2) + "\n",
-        PROJECT / "features/store/_omitted_defaults.json": defaults_table(),
+        DEFAULTS_FILE: defaults_table(),  # in the installed package, where the test of the wheel must find it
         PROJECT / "envs/core.yaml": conda_environment("The packages that every job needs.", "base"),
         PROJECT / "envs/torch.yaml": conda_environment(
             "The core packages plus torch (CPU), mmdet and mmpose.", "base", "torch-cpu", "openmmlab"
