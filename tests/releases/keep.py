@@ -18,6 +18,7 @@ the parts whose stored form is new in the release. The four files at the end are
     folded        a project with a workbook, an own and a built-in model with `folds`, and the pin of a reader
     trials        a project with a second config, a deleted video, and trials with another model option and other labels
     programs      the examples, the Python blocks of the documentation, and the config files
+    workflow      the Snakefile, the rules and the scripts, which users copy and edit
     surface.json  commands, options, config keys, names in configs, targets, documented imports
     names.json    every importable name without an underscore, with its signature
     answers.json  the fields that commands print with --json
@@ -397,6 +398,13 @@ def keep_programs(folder: Path) -> None:
             (folder / "docs" / name).write_text("\n# %%\n".join(blocks), encoding="utf-8")
 
 
+def keep_workflow(folder: Path) -> None:
+    """Record the files of the workflow."""
+    shutil.copy(PROJECT / "Snakefile", folder)
+    for name in ("rules", "scripts"):
+        shutil.copytree(PROJECT / name, folder / name, ignore=shutil.ignore_patterns("__pycache__"))
+
+
 def _is_program(block: str) -> bool:
     """Return whether a block compiles by itself, i.e. is not a fragment."""
     try:
@@ -519,6 +527,7 @@ PARTS: dict[str, Callable[[Path], None]] = {
     "folded": keep_folded,
     "trials": keep_trials,
     "programs": keep_programs,
+    "workflow": keep_workflow,
 }
 
 
