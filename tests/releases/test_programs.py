@@ -8,7 +8,7 @@ import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
-from contextlib import chdir, suppress
+from contextlib import chdir, redirect_stdout, suppress
 from pathlib import Path
 from types import ModuleType, SimpleNamespace
 from typing import Any
@@ -70,6 +70,7 @@ IDEA: dict[str, Any] = {
 # External URLs, folders and the demo's model -> their replacements here.
 REPLACEMENTS = {"https://example.org/store": "store", "/scratch/plain": "plain", "/my/videos": "lobby"}
 REPLACEMENTS |= {"plaza/unusual": "plaza/attributes"}
+REPLACEMENTS |= {'h5py.File(files["test/1"]["flow"]': 'h5py.File("<key>.flow.h5"'}  # the store here has Zarr files
 # Pages that list outputs which no single model has. Their lines may raise this error, but no other.
 LISTS = {"evaluation": NotStored, "reference-metrics": NotStored}
 
@@ -97,6 +98,8 @@ def world(tmp_path_factory: pytest.TempPathFactory, project: Path) -> Iterator[P
                     write_receipt(plan, do(plan, rule, batch.id))
         for kind in ("scores", "boxes", "tracks"):
             assert main(["export", kind, "plaza/test", "--out", kind]) == 0
+        with Path("files.json").open("w", encoding="utf-8") as listing, redirect_stdout(listing):
+            assert main(["ls", "plaza", "--json"]) == 0
         yield folder
 
 
