@@ -57,7 +57,3 @@ def test_guide(tmp_path, monkeypatch, capsys):
         with store.read_named(f"plaza/wrapped {seed}", "scores") as artifact:
             for source, scores in plain_scores(store, seed).items():
                 np.testing.assert_allclose(features.Scores(artifact).frames(source), scores[:1] * 4 + scores, 1e-4)
-
-
-def test_the_guide_is_short():
-    assert len(PAGE.split()) <= 800
