@@ -172,7 +172,8 @@ def _export_videos(args: argparse.Namespace, notes: list[str]) -> tuple[list[str
     videos = [(video.dataset, video.id) for video in selected]
     if args.what not in ("clips", "poses") or args.format in TABLE_SUFFIXES:
         optional = training_videos(library, selected) if args.what == "scores" else set()
-        return _export_artifacts(library, videos, args.what, args.out, args.format or "csv", args.replace, optional)
+        format_name = args.format or "csv"
+        return _export_artifacts(library, videos, args.what, args.out, format_name, args.replace, optional, config)
     if args.what == "clips":
         return export_clips(library, videos, args.out, args.format or "rtfm", args.crop, args.replace, args.modality)
     return export_poses(library, videos, args.out, args.format or "tracked-person", config, args.replace)

@@ -168,6 +168,7 @@ def test_config_chosen_by_name_gives_what_it_gave_after_its_run(seed, tmp_path, 
 
     shutil.copytree("store", "copied")
     assert run("pull", "store", "v", "--store", "pulled")[0] == 0
+    shutil.copytree("store/sources", "pulled/sources", dirs_exist_ok=True)  # `source_frame` needs the videos' indexes
     for options, results in expected.items():
         assert all(status == 0 and content for status, content in results.values())
         # `pull` copies current manifests, and the trials of a work folder share one.

@@ -107,12 +107,14 @@ def _block_array(array: LazyArray) -> BlockArray:
 
 
 def _track_contents(library: Library, artifact: Artifact) -> ArtifactContents:
-    """Return the tracked boxes with their track IDs; -1 means untracked."""
+    """Return the tracked boxes with their track IDs, where -1 means untracked, and their labels if they have any."""
     kind = str(artifact.meta["recipe"]["parameters"]["rows"]["kind"])
     with library.store.open(kind, artifact.meta["inputs"][kind]) as upstream:
         detections = read_detections(upstream)
+        labels = {"label": upstream.table(kind).column("label")} if kind == "boxes" else {}
     corners = dict(zip(("x1", "y1", "x2", "y2"), detections.boxes.T, strict=True))
-    return ArtifactContents({"frame": detections.frames, "id": artifact[IDS][:], **corners, "score": detections.scores})
+    table = {"frame": detections.frames, "id": artifact[IDS][:], **corners, "score": detections.scores}
+    return ArtifactContents(table | labels)
 
 
 def _frame_contents(_: Library, artifact: Artifact) -> ArtifactContents:

@@ -281,6 +281,26 @@ def test_tables_and_cube_trainers_get_the_same_frames_and_labels(project):
     assert [round(4 * boxes[0][0]) for boxes in np.load(data / "avenue_bboxes_test.npy", allow_pickle=True)] == shown
 
 
+@pytest.mark.parametrize(("kind", "column"), [("boxes", "x1"), ("scores", "number"), ("poses", "nose_x")])
+def test_tables_name_the_frame_that_each_row_shows(project, capsys, kind, column):
+    out, labels = export(f"{kind} yard/test --format npy", kind + "_tables"), export("labels", "late")
+    scale = 2 if "max_side" in project.frames else 1
+    for clip in project.tested:
+        table = np.load(out / f"{clip.name}_{kind}_table.npy")
+        numbers = (table[column] * {"boxes": 4, "scores": 1, "poses": scale}[kind]).round()
+        assert table.dtype.names[-1] == "source_frame"
+        assert len(table) > 24 and table["source_frame"].tolist() == numbers.tolist()
+        delays = 0.03 * numbers.clip(max=30) if clip.form == "variable rate" else 0
+        np.testing.assert_allclose(table["seconds"], numbers / 25 + delays, atol=1e-6)
+        if clip.shown[-1] == len(clip.shown) - 1:  # exported labels leave out missing frames
+            assert np.load(labels / f"{clip.name}.npy")[table["source_frame"]].tolist() == clip.labels(numbers)
+
+    printed = capsys.readouterr().out
+    assert printed.count("resized from 160 x 48 to 80 x 24") == printed.count("resized from") == scale - 1
+    has_gaps = any(clip.shown[-1] >= len(clip.shown) for clip in project.tested)
+    assert printed.count("source_frame also counts the missing frames") == has_gaps
+
+
 def test_alphapose_invents_no_names_for_images_that_are_gone(project, capsys):
     Path("yard").rename("gone")
     try:

@@ -1,5 +1,6 @@
 """Exporting a video's features and scores as files that pandas, MATLAB and NumPy can open."""
 
+import shutil
 import sys
 from collections.abc import Iterator, Mapping
 from pathlib import Path
@@ -11,8 +12,14 @@ import pytest
 
 from features.errors import PackageMissing
 from features.exchange.export import contents, tables
+from features.exchange.export._source_columns import columns_by_frame, select_rows
+from features.exchange.export.artifacts import score_table
 from features.exchange.export.tables import write_table
+from features.forensics.audit_files import read_values
 from features.store.library import Library
+from features.store.video_metadata import VideoMetadata
+from features.video.index import VideoIndex
+from features.video.sampling import Sampling
 from tests.exchange.export.compute import compute
 from tests.support.commands import Run, commands
 from tests.support.lab import Lab
@@ -52,13 +59,13 @@ def library(computed: Path) -> Library:
 @pytest.mark.parametrize(
     ("kind", "files"),
     [
-        ("frames", {"frames.csv": (14, 3), "frames.npy": (14, 72, 96, 3)}),
+        ("frames", {"frames.csv": (14, 4), "frames.npy": (14, 72, 96, 3)}),
         ("flow", {"flow.npy": (13, 72, 96, 2)}),
-        ("boxes", {"boxes.csv": (28, 8)}),
-        ("tracks", {"tracks.csv": (28, 7)}),
-        ("objects", {"objects.csv": (28, 16)}),
-        ("cubes", {"cubes.csv": (28, 8), "cubes.npy": (28, 5, 32, 32, 3), "flow_cubes.npy": (28, 5, 32, 32, 2)}),
-        ("scores", {"scores.csv": (14, 4)}),
+        ("boxes", {"boxes.csv": (28, 10)}),
+        ("tracks", {"tracks.csv": (28, 10)}),
+        ("objects", {"objects.csv": (28, 18)}),
+        ("cubes", {"cubes.csv": (28, 10), "cubes.npy": (28, 5, 32, 32, 3), "flow_cubes.npy": (28, 5, 32, 32, 2)}),
+        ("scores", {"scores.csv": (14, 5)}),
     ],
 )
 def test_every_feature_becomes_a_table_or_an_array_or_both(
@@ -108,16 +115,51 @@ def test_tracks_include_their_boxes(features: Run, library: Library, tmp_path: P
         table = boxes.table("boxes")
         np.testing.assert_allclose(loaded[["x1", "y1", "x2", "y2"]], table.values[:, :4])
         assert loaded["frame"].tolist() == table.frame_numbers().tolist()
+        assert loaded["label"].tolist() == table.column("label").tolist()
         assert loaded["id"].tolist() == ids["ids"][:].tolist()
 
 
 def test_scores_are_exported_with_times_and_labels(features: Run, computed: Path, tmp_path: Path) -> None:
     features("export", "scores", VIDEO, "--out", tmp_path)
     loaded = pd.read_csv(tmp_path / "läufer_scores.csv")
-    assert list(loaded) == ["frame", "seconds", "label", "attributes"]
+    assert list(loaded) == ["frame", "seconds", "label", "attributes", "source_frame"]
     np.testing.assert_allclose(loaded["seconds"], np.arange(14) / 25)
     assert (loaded["label"] == -1).all(), "nobody labelled this video"
     assert loaded["attributes"].notna().all() and loaded["attributes"].nunique() > 1
+
+
+def test_python_gets_the_same_table_of_scores(library: Library) -> None:
+    assert score_table(library, "videos", "test/läufer")["source_frame"].tolist() == list(range(14))
+
+
+def test_exported_scores_can_be_read_again(features: Run, tmp_path: Path) -> None:
+    for name, suffix in (("csv", ".csv"), ("npy", "_table.npy")):
+        features("export", "scores", VIDEO, "--format", name, "--out", tmp_path)
+        read = read_values(tmp_path / f"läufer_scores{suffix}")
+        np.testing.assert_allclose(read[""], pd.read_csv(tmp_path / "läufer_scores.csv")["attributes"], rtol=1e-6)
+
+
+def test_store_without_the_index_exports_times(features: Run, computed: Path, tmp_path: Path) -> None:
+    shutil.copytree(computed / "store", tmp_path / "store", ignore=shutil.ignore_patterns("sources"))
+    code, out, _ = features("export", "boxes", VIDEO, "--store", tmp_path / "store", "--out", tmp_path / "out")
+    loaded = pd.read_csv(tmp_path / "out/läufer_boxes.csv")
+    assert (code, list(loaded)[-2:]) == (0, ["origin", "seconds"])
+    np.testing.assert_allclose(loaded["seconds"], loaded["frame"] / 25)
+    assert "test/läufer: no source_frame, because the store has no index" in out
+
+
+def test_frames_with_one_timestamp_keep_their_own_numbers() -> None:
+    index = VideoIndex("", "pyav", 6, 8, 8, 0, (0, 0.1, 0.1, 0.3, 0.3, 0.5), (0,), missing=(3,))
+    columns = columns_by_frame(None, index, Sampling("every", 2))
+    assert (columns["source_frame"].tolist(), columns["seconds"].tolist()) == ([0, 2, 5], [0, 0.1, 0.3])
+
+
+def test_no_source_frame_is_guessed_for_other_frames() -> None:
+    index = VideoIndex("", "pyav", 4, 8, 8, 0, (0, 0.04, 0.08, 0.12), (0,))
+    recorded = VideoMetadata("a", "test", "", 2, 8, 8, (1, 25), [[0, 1, 2]])
+    assert list(columns_by_frame(recorded, index, Sampling("every", 2))) == ["seconds"]
+    for frames in ([0, 2], [-1], [0.5]):
+        assert select_rows({"seconds": recorded.seconds}, np.array(frames)) == {}
 
 
 def test_videos_without_the_feature_are_reported(features: Run, tmp_path: Path) -> None:
