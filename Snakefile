@@ -73,6 +73,7 @@ onerror:
     PIPELINE.end_after_failure()
 
 
+# The stages in order. features.smk includes frames.smk, flow.smk, boxes.smk, poses.smk, cubes.smk and clips.smk.
 include: "rules/index.smk"
 include: "rules/features.smk"
 include: "rules/train.smk"

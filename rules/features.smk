@@ -1,28 +1,37 @@
-# Feature extraction. Each feature has a target rule (`snakemake flow`) and a rule that processes one batch of videos.
-# The two have different names because a rule with wildcards cannot be a target.
-# If the config lists variants, `flow` builds all of them and `flow-raft` builds one.
+# Feature extraction. Each feature has a target rule (`snakemake flow`) and a rule that processes one batch of videos
+# (`flow_batch`). The two have different names because a rule with wildcards cannot be a target.
 #
-# What each feature reads. `PIPELINE.before` takes it from the recipe's `reads`, so it depends on the config:
+# A job writes its arrays into the feature store, one artifact per video. Its `output` is a receipt, a small JSON
+# file that records what it did. Its `input` is the receipts of the jobs whose results it reads.
+# `PIPELINE.before` takes those from the recipe's `reads`, so they depend on the config, and stored results need no job.
+# An `import` backend reads precomputed files instead.
+
+
+include: "frames.smk"
+include: "flow.smk"
+include: "boxes.smk"
+include: "poses.smk"
+include: "cubes.smk"
+include: "clips.smk"
+
+
+# The loop below gives the same two rules to plug-ins, to variants and to the remaining features. If the config lists
+# variants, `flow` builds all of them and `flow-raft` builds one. The remaining features read:
 #
-#   frames         the video
-#   flow, motion   frames
-#   maps           frames
-#   boxes          frames; flow, with the motion backend `flow`
-#   poses          frames; boxes, for a top-down network
-#   tracks         poses or boxes; frames, for BoT-SORT's camera motion
+#   motion, maps   frames
 #   person_labels  poses, and the dataset's masks
-#   cubes          frames, boxes; flow, for flow cubes
-#   clips          frames; flow, for a flow stream
 #   objects        those of boxes, flow, poses and tracks that are configured; frames, for appearance embeddings
 #   things         the video, at full size
 #   cells          frames, flow
 #   patches        motion
 #
-# A job waits for `frames` only if they are stored as JPEG; otherwise it can decode the video itself.
-# An `import` backend reads precomputed files instead.
+# Change a directive both here and in the files above; tests/pipeline/planning/test_rules.py keeps them equal.
+MAIN_FEATURES = ("frames", "flow", "boxes", "poses", "tracks", "cubes", "clips")
 
 
 for name, memory in PIPELINE.features.items():
+    if name in MAIN_FEATURES:
+        continue
 
     rule:
         name:

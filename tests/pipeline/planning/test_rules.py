@@ -3,13 +3,14 @@
 import re
 import subprocess
 import sys
+import textwrap
 from pathlib import Path
 
 import pytest
 
 from features.cluster.resources import Resources
 from features.pipeline.workflow import Workflow
-from features.registry import names
+from features.registry import find, names
 from tests.cluster.test_resources import plan_in
 from tests.support.paths import PROJECT
 
@@ -24,7 +25,8 @@ def test_every_feature_is_a_target_by_its_name(project: Path, tmp_path: Path) ->
     assert all(re.fullmatch(r"\w+ \(.{20,}\)", line) for line in result.stdout.splitlines()), "each has a description"
     descriptions = dict(line.split(" ", 1) for line in result.stdout.splitlines())
     assert len(set(descriptions.values())) == len(rules), "no two rules share a description"
-    assert descriptions["flow"] == "(Target: Dense optical flow between pairs of frames.)"
+    assert descriptions["flow"] == "(Target: the optical flow of every video.)"
+    assert descriptions["motion"] == f"(Target: {find('feature', 'motion').__doc__.splitlines()[0]})"
     assert {name for kind in names("feature") for name in (kind, f"{kind}_batch")} <= rules
 
 
@@ -34,6 +36,30 @@ def test_every_script_rule_declares_its_requirements(path: Path) -> None:
         if "script:" in rule:
             for word in ("log:", "benchmark:", "threads:", "mem_mb=", "gpu=", "runtime=", "message:", "conda:"):
                 assert word in rule, f"{path.name}: a rule lacks {word}"
+
+
+def rules_of_the_loop(name: str) -> str:
+    """Write out the two rules that the loop in `features.smk` would give a feature."""
+    loop = (PROJECT / "rules/features.smk").read_text(encoding="utf-8")
+    text = textwrap.dedent(loop[loop.index("    rule:") : loop.index("    # Snakemake takes only")])
+    text = text.replace("rule:\n    name:\n        name\n", f"rule {name}:\n")
+    text = text.replace('rule:\n    name:\n        f"{name}_batch"\n', f"rule {name}_batch:\n")
+    text = re.sub(r'f("\{name\}.*")', lambda string: string[1].format(name=name), text)
+    text = text.replace("(memory, ", "(PIPELINE.features[name], ")
+    return re.sub(r"\bname\b", f'"{name}"', text)
+
+
+def directives(rules: str) -> list[str]:
+    """Return the lines of rules, without docstrings, comments and blank lines, and with one kind of quote."""
+    lines = rules.replace("'", '"').splitlines()
+    return [line for line in lines if line.strip() and not line.lstrip().startswith(("#", '"""'))]
+
+
+@pytest.mark.parametrize("stage", ["frames", "flow", "boxes", "poses tracks", "cubes", "clips"])
+def test_literal_rules_equal_those_of_the_loop(stage: str) -> None:
+    features = stage.split()
+    literal = (PROJECT / f"rules/{features[0]}.smk").read_text(encoding="utf-8")
+    assert directives(literal) == directives("".join(map(rules_of_the_loop, features)))
 
 
 def test_scripts_hold_no_logic(project: Path) -> None:
