@@ -4,6 +4,7 @@ import json
 import random
 import re
 import shutil
+from collections import defaultdict
 from dataclasses import replace
 from pathlib import Path
 
@@ -173,12 +174,21 @@ def check_nothing_else_is_named(reasons, expected):
         assert reason.step != "train" or not any(each.startswith("test/") for each in named), reason
 
 
+def text_by_name(lines):
+    """Join all that the lines say about each name."""
+    text = defaultdict(str)
+    for names, said in (line.split(": ", 1) for line in lines):
+        for name in names.split(", "):
+            text[name] += f"{said}\n"
+    return text
+
+
 def check_announcement(edits):
     """Make these edits, and compare the dry run with the receipts of the run that follows."""
     expected = [edit() for edit in edits]
     state = planned()
     reasons = {reason.name: reason for reason in find_reasons(state)}
-    text = dict(line.split(": ", 1) for line in reason_lines([*reasons.values()]))
+    text = text_by_name(reason_lines([*reasons.values()]))
     to_do = {row["feature"]: row["to_do"] for row in plan_rows(state) if row["to_do"]}
     done = run()
     for name, phrase in expected:
@@ -245,11 +255,7 @@ def test_versions_frames_and_defaults_of_own_code(project, monkeypatch):
         upgrade.setattr(DisRecipe, "version", 2)
         assert lines()[0] == "flow: the recipe version of dis changed from 1 to 2"
     set_option("frames", every=2)
-    assert lines()[:3] == [
-        "flow: frames.every changed from 1 to 2",
-        "boxes: frames.every changed from 1 to 2",
-        "cubes: reads boxes, flow",
-    ]
+    assert lines()[:2] == ["flow, boxes, clips: frames.every changed from 1 to 2", "cubes: reads boxes, flow"]
     assert not any(line.startswith("evaluation") for line in lines())
 
 
@@ -286,7 +292,7 @@ def test_a_model_names_only_the_videos_and_labels_that_it_trains_on(project):
     ]
     assert not any("train/" in line for line in lines()[2:])
     edit_code("np.ones(1) * 1", "np.ones(1) * 2")
-    assert lines()[0] == "distance: idea.py changed; training again"
+    assert lines()[0] == "distance, taught: idea.py changed; training again"
 
 
 @pytest.mark.integration
@@ -320,9 +326,10 @@ def test_retried_failures(project):
     run()
     assert not lines()
     set_keys(retry="failed")
-    assert lines()[0].startswith("flow: retrying 2 failed videos (") and "test/bad" in lines()[0]
-    assert lines()[1] == "boxes: retrying 1 failed video (test/bad)"
-    assert all("retrying" in line for line in lines())
+    assert lines()[0].startswith("flow, cubes: retrying 2 failed videos (") and "test/bad" in lines()[0]
+    text = text_by_name(lines())
+    assert text["boxes"] == "retrying 1 failed video (test/bad)\n"
+    assert all("retrying" in said for said in text.values())
 
 
 @pytest.mark.integration
@@ -344,6 +351,22 @@ def test_a_colleague_learns_which_setting_differs(project, tmp_path, monkeypatch
     write_video(Path("others/test/x.mp4"), seed=50)
     set_keys(root="others")
     assert not lines()
+
+
+@pytest.mark.integration
+def test_a_copied_store_names_its_unindexed_videos_once(project, tmp_path, monkeypatch, capsys):
+    shutil.copytree(".", tmp_path / "theirs", ignore=shutil.ignore_patterns("work"))
+    monkeypatch.chdir(tmp_path / "theirs")
+    set_option("flow", quality="ultrafast")
+    assert main(["plan"]) == 0
+    shown = capsys.readouterr().out
+    unindexed = "up to 4 videos not indexed here"
+    assert shown.count(unindexed) == shown.count("but quality is") == 1
+    assert re.search(rf"^flow, boxes, clips: compared with config.yaml of .*{unindexed}", shown, re.MULTILINE)
+
+    assert main(["plan", "--json"]) == 0
+    reasons = json.loads(capsys.readouterr().out)["reasons"]
+    assert [each["name"] for each in reasons if unindexed in "".join(each["causes"])] == ["flow", "boxes", "clips"]
 
 
 @pytest.mark.integration
@@ -420,6 +443,26 @@ def test_the_models_of_a_grid_share_a_line():
     reasons = [replace(first, name=f"m {number}") for number in range(7)]
     expected = ["m 0, m 1, m 2, m 3, m 4 and 2 more: idea.py changed; training again"]
     assert reason_lines(reasons) == root_causes(reasons) == expected
+
+
+def test_a_shared_cause_has_one_line_with_every_feature():
+    features = ["frames", "flow", "motion", "boxes", "poses", "clips"]
+    reasons = [Reason(name, "compute", ["1 new video"]) for name in features]
+    reasons[1] = Reason("flow", "compute", ["size changed", "1 new video"])
+    reasons += [
+        Reason("cubes", "compute", [], ["flow"]),
+        Reason("a", "train", ["1 new video"]),
+        Reason("b", "score", ["idea.py changed"]),
+        Reason("c", "score", ["idea.py changed", "sign changed"], ["flow"]),
+    ]
+    assert reason_lines(reasons) == [
+        "frames, flow, motion, boxes, poses, clips, a: 1 new video",
+        "flow: size changed",
+        "cubes: reads flow",
+        "a: training again",
+        "b, c: idea.py changed; scoring again",
+        "c: reads flow; sign changed; scoring again",
+    ]
 
 
 def test_the_first_run_has_no_reasons(lab):

@@ -2,6 +2,8 @@
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property
 
 import numpy as np
 
@@ -38,17 +40,69 @@ def format_table_and_reasons(run: Run, rows: Sequence[Row], reasons: Sequence[Re
 
 
 def reason_lines(reasons: Sequence[Reason]) -> list[str]:
-    """Return one line for each reason."""
+    """Return the lines of the reasons. A cause that several share has one line, which names them all."""
+    shared = [group for group in _group_causes(reasons) if len(group.reasons) > 1]
+    own_parts = [(reason, _describe_own_part(reason, shared)) for reason in reasons]
     models: dict[str, list[str]] = defaultdict(list)
-    for reason in reasons:
+    for reason, text in own_parts:
         if reason.step in REPEATED_STEPS:
-            models[describe(reason)].append(reason.name)
+            models[text].append(reason.name)
+
     lines = []
-    for reason in reasons:
-        text = describe(reason)
-        is_shared = reason.step in REPEATED_STEPS and len(models[text]) > MAX_EQUAL_LINES
-        lines.append(f"{format_first_few(models[text]) if is_shared else reason.name}: {text}")
+    for reason, text in own_parts:
+        if text:
+            is_grid = reason.step in REPEATED_STEPS and len(models[text]) > MAX_EQUAL_LINES
+            lines.append(f"{format_first_few(models[text]) if is_grid else reason.name}: {text}")
+        lines += [f"{_format_names(group.reasons)}: {group.text}" for group in shared if group.reasons[0] is reason]
     return [*map(printable, dict.fromkeys(lines))]
+
+
+@dataclass(frozen=True)
+class _CauseGroup:
+    """The causes that exactly these reasons have."""
+
+    reasons: Sequence[Reason]
+    causes: Sequence[str]
+
+    @cached_property
+    def step(self) -> list[str]:
+        """What all of them repeat, such as the training; empty if they differ."""
+        first, *others = map(_repeated_step, self.reasons)
+        return first if all(other == first for other in others) else []
+
+    @property
+    def text(self) -> str:
+        return "; ".join([*self.causes, *self.step])
+
+
+def _group_causes(reasons: Sequence[Reason]) -> list[_CauseGroup]:
+    """Group the causes by the reasons that have them, in the order of their first mention."""
+    affected: dict[str, list[int]] = defaultdict(list)
+    for index, reason in enumerate(reasons):
+        for cause in dict.fromkeys(reason.causes):
+            affected[cause].append(index)
+
+    causes: dict[tuple[int, ...], list[str]] = defaultdict(list)
+    for cause, indices in affected.items():
+        causes[tuple(indices)].append(cause)
+    return [_CauseGroup([reasons[index] for index in indices], texts) for indices, texts in causes.items()]
+
+
+def _describe_own_part(reason: Reason, shared: Sequence[_CauseGroup]) -> str:
+    """Format what the shared lines leave unsaid about a reason; "" if they say it all."""
+    groups = [group for group in shared if group.causes[0] in reason.causes]
+    said = {cause for group in groups for cause in group.causes}
+    own = replace(reason, causes=[cause for cause in reason.causes if cause not in said])
+    if own.causes or own.reads:
+        return describe(own)
+    return "" if any(group.step for group in groups) else describe(own)
+
+
+def _format_names(reasons: Sequence[Reason]) -> str:
+    """Name every feature, but only the first few models, of which a grid may have hundreds."""
+    features = [reason.name for reason in reasons if reason.step == "compute"]
+    others = [reason.name for reason in reasons if reason.step != "compute"]
+    return ", ".join(filter(None, [*features, format_first_few(others)]))
 
 
 def describe(reason: Reason) -> str:
@@ -64,19 +118,8 @@ def _repeated_step(reason: Reason) -> list[str]:
 
 def root_causes(reasons: Sequence[Reason]) -> list[str]:
     """Return one line that names each cause once, without the work that merely follows from it; none if none."""
-    affected: dict[str, list[str]] = defaultdict(list)
-    for reason in reasons:
-        for cause in reason.causes:
-            affected[cause].append(reason.name)
-    causes_by_group: dict[tuple[str, ...], list[str]] = defaultdict(list)
-    for cause, names in affected.items():
-        causes_by_group[tuple(names)].append(cause)
-    steps = {reason.name: tuple(_repeated_step(reason)) for reason in reasons}
-    phrases = []
-    for group, causes in causes_by_group.items():
-        has_common_step = len({steps[name] for name in group}) == 1
-        step = steps[group[0]] if has_common_step else ()
-        phrases.append(f"{format_first_few(group)}: {'; '.join([*causes, *step])}")
+    groups = _group_causes(reasons)
+    phrases = [f"{format_first_few([reason.name for reason in group.reasons])}: {group.text}" for group in groups]
     line = ". ".join(phrases[:MAX_ROOT_CAUSES])
     if len(phrases) > MAX_ROOT_CAUSES:
         line += ". `features plan` shows the other reasons"
