@@ -35,6 +35,8 @@ HIDDEN_FIELDS = {
     "per_axis_scale",
     "per_source_frame",
 }
+# (class, option) that no table lists, because a section of the page describes it for all backends.
+DESCRIBED_IN_TEXT = {("boxes tiles", "only"), ("transformers", "only")}
 # Defaults that depend on the rest of the config, or that differ from the default of the recipe's field.
 DEFAULT_OVERRIDES = {
     ("lbrspr", "use_flow"): "",
@@ -95,6 +97,8 @@ def _collect_defaults(classes: Mapping[str, type[BaseModel]]) -> dict[tuple[str,
     defaults: dict[tuple[str, str], dict[str, str]] = {}
     for name, cls in classes.items():
         for option, description in describe_options(cls).items():
+            if (name, option) in DESCRIBED_IN_TEXT:
+                continue
             default = DEFAULT_OVERRIDES.get((name, option), _format_default(cls.model_fields[option], description))
             defaults.setdefault((option, _link_explanations(description)), {})[name] = default
     return defaults

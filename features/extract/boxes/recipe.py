@@ -5,11 +5,12 @@ from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
 
 import numpy as np
-from pydantic import Field
+from pydantic import Field, field_validator
 
 from features.errors import ConfigError, UserCodeError
 from features.extract._row_sizes import BOX_ROWS, RowArray, RowPerObject
 from features.extract._user_function import UserFunctionRecipe
+from features.extract.boxes._classes import ONLY, chosen_labels, keep_labels, require_classes, takes_only
 from features.extract.boxes._tiling.missed_people import (
     PROBE,
     PROBE_FRAMES,
@@ -50,7 +51,7 @@ LOGGER = logging.getLogger(__name__)
 
 OFF_VALUES = (None, False, "off", "none")
 _TILE_KEYS = ("tile", "tile_score")
-ENTRY_KEYS = ("preset", "backend", "detector", "motion", *DetectionFilter.model_fields, *_TILE_KEYS)
+ENTRY_KEYS = ("preset", "backend", "detector", "motion", ONLY, *DetectionFilter.model_fields, *_TILE_KEYS)
 
 
 class BoxExtractor(Extractor):
@@ -66,7 +67,8 @@ class BoxExtractor(Extractor):
         self.classes = next((classes for classes in detector_classes if [*classes.values()] != [*COCO80]), None)
         # The label to warn about. A detector with motion boxes is a reference preset, whose rule is deliberate.
         self._person = backends[0].person if len(backends) == 1 and keep and not keep.per_class else None
-        # Both are set by `BoxesRecipe.load`.
+        # These are set by `BoxesRecipe.load`.
+        self._labels: list[int] | None = None
         self._tiling: Tiling | None = None
         self._probe: PeopleProbe | None = None
 
@@ -112,6 +114,8 @@ class BoxExtractor(Extractor):
             tables = backend.boxes(block, boxes)
             if origin == DETECTOR and self._tiling is not None:
                 tables = [self._detect_on_tiles(self._tiling, block, *pair) for pair in enumerate(tables)]
+            if origin == DETECTOR:  # before `keep`, so that a class that is not wanted cannot cover one that is
+                tables = [keep_labels(rows, self._labels) for rows in tables]
             if origin == DETECTOR and self.keep is not None:
                 tables = [self._filter(self.keep, rows, height, width) for rows in tables]
             boxes = [
@@ -144,6 +148,7 @@ class BoxesRecipe(FrameBasedRecipe, RowPerObject):
 
     Imported boxes are not filtered, and `keep` is None for them.
 
+    only        class names to keep, e.g. `[person, bicycle]`; all by default
     tile        also detect on overlapping squares of this many pixels of the sampled frame, to find small people
     tile_score  a detection on a tile must score above this, as well as above `score`
     """
@@ -159,6 +164,13 @@ class BoxesRecipe(FrameBasedRecipe, RowPerObject):
     keep: DetectionFilter | None
     tile: int | None = Field(default=None, ge=MIN_TILE, exclude_if=lambda tile: tile is None)
     tile_score: float | None = Field(default=None, ge=0, le=1, exclude_if=lambda score: score is None)
+    only: tuple[str, ...] | None = Field(default=None, exclude_if=lambda names: names is None)
+
+    @field_validator(ONLY)
+    @classmethod
+    def _sort_classes(cls, names: tuple[str, ...] | None) -> tuple[str, ...] | None:
+        """Give the same classes the same key, in whatever order they are listed."""
+        return tuple(sorted(set(names))) if names else None
 
     @classmethod
     def _expand_name(cls, name: str) -> dict[str, Any]:
@@ -171,6 +183,7 @@ class BoxesRecipe(FrameBasedRecipe, RowPerObject):
         preset, precision = entry.pop("preset", None), entry.pop("precision", None)
         defaults = preset_backends(preset, context.dataset)
         require_known("boxes", entry, ENTRY_KEYS)
+        entry = _place_only(defaults, entry)
         detector = _resolve_backend("detector", defaults, entry, context)
         motion = _resolve_backend("motion", defaults, entry, context)
         if detector is None and motion is None:
@@ -178,7 +191,11 @@ class BoxesRecipe(FrameBasedRecipe, RowPerObject):
         keep = _resolve_keep(detector, preset_thresholds(preset, context.dataset), entry)
         parts = {"frames": input_frames_recipe(context), "detector": detector, "motion": motion, "keep": keep}
         parts |= _with_precision("boxes", {"detector": detector}, precision)
-        return validate_options(cls, "boxes", parts | _resolve_tiles(detector, entry))
+        parts |= _resolve_tiles(detector, entry)
+        recipe = validate_options(cls, "boxes", parts | {ONLY: entry.get(ONLY)})
+        if detector and recipe.only:
+            require_classes(detector, recipe.only)
+        return recipe
 
     @property
     def backends(self) -> tuple[BoxBackendRecipe, ...]:
@@ -210,7 +227,18 @@ class BoxesRecipe(FrameBasedRecipe, RowPerObject):
     def _probed_label(self) -> int | None:
         """The label of people if the detector can be checked for missing them, and otherwise None."""
         detector = self.detector
-        return detector.person if detector and supports_tiles(detector) and not detector.untrained else None
+        return self._kept_person if detector and supports_tiles(detector) and not detector.untrained else None
+
+    @property
+    def _labels(self) -> list[int] | None:
+        """The labels of the classes in `only`; None for all."""
+        return chosen_labels(self.detector, self.only) if self.detector and self.only else None
+
+    @property
+    def _kept_person(self) -> int | None:
+        """The label of people; None if the detector has no such class, or `only` leaves it out."""
+        person = self.detector.person if self.detector else None
+        return person if self._labels is None or person in self._labels else None
 
     @property
     def cheaper_choice(self) -> str:
@@ -230,6 +258,7 @@ class BoxesRecipe(FrameBasedRecipe, RowPerObject):
     def load(self, machine: Machine) -> BoxExtractor:
         """Load the detector and return the extractor."""
         extractor = BoxExtractor(self.backends, self.keep, machine)
+        extractor._labels = self._labels
         if self.keep and self.tile:
             extractor._tiling = Tiling(self.tile, max(self.keep.score, self.tile_score or 0))
         if self.keep and (person := self._probed_label) is not None:
@@ -296,6 +325,19 @@ def _nest_detector_parameters(entry: dict[str, Any]) -> dict[str, Any]:
     return {name: value for name, value in entry.items() if name in ENTRY_KEYS} | {"detector": parameters}
 
 
+def _place_only(defaults: Mapping[str, Mapping[str, Any]], entry: dict[str, Any]) -> dict[str, Any]:
+    """Move `only` to a detector that has this option, and otherwise beside it, so that all spellings have one key."""
+    parameters = _role_parameters("detector", defaults.get("detector"), entry)
+    if parameters is None or "backend" not in parameters or ONLY not in {*entry, *parameters}:
+        return entry
+    only = entry.get(ONLY, parameters.get(ONLY))
+    outer = {name: value for name, value in entry.items() if name != ONLY}
+    options = {name: value for name, value in parameters.items() if name != ONLY}
+    if takes_only(find("boxes", str(parameters["backend"])), options):
+        return outer | {"detector": options | {ONLY: only}}
+    return outer | {"detector": options, ONLY: only}
+
+
 def _resolve_backend(
     role: str, defaults: Mapping[str, Mapping[str, Any]], entry: Mapping[str, Any], context: Context
 ) -> BoxBackendRecipe | None:
@@ -344,9 +386,9 @@ def _resolve_keep(
     """Return the preset's detection thresholds, overridden by the config entry."""
     overrides = {field: entry[field] for field in DetectionFilter.model_fields if field in entry}
     if detector is None or detector.origin == IMPORTED:
-        if overrides:
+        if filters := [*overrides, *([ONLY] if entry.get(ONLY) else [])]:
             raise ConfigError(
-                f"boxes: {', '.join(map(repr, overrides))} can only filter a detector's boxes, but no detector is set"
+                f"boxes: {', '.join(map(repr, filters))} can only filter a detector's boxes, but no detector is set"
             )
         return None
     return validate_options(DetectionFilter, "boxes", defaults.model_dump() | overrides)

@@ -9,6 +9,7 @@ from pydantic import Field
 
 from features.errors import ConfigError
 from features.extract.adapters import huggingface
+from features.extract.boxes._classes import chosen_labels, keep_labels
 from features.extract.boxes.backend import DETECTOR, BoxBackend, BoxBackendRecipe, FrameBlock
 from features.extract.feature import Machine
 from features.extract.pretrained.weights import is_placeholder
@@ -63,8 +64,8 @@ class TransformersDetector(BoxBackend):
         self.network, self.precision = recipe.built().to(machine.device), recipe.precision
         self.reader = huggingface.load_image_processor(recipe.model)
         self.size = processor_size(self.reader.size, recipe.side)
-        labels = [label for label, name in recipe.classes.items() if name in recipe.only]
-        self.kept = labels if recipe.only else None
+        # The detector applies `only` itself, because `things` and the labels of events also load it.
+        self.kept = chosen_labels(recipe, recipe.only)
 
     def boxes(self, block: FrameBlock, found: Sequence[np.ndarray]) -> list[np.ndarray]:
         """Return one table per frame, sorted by descending score."""
@@ -85,7 +86,7 @@ class TransformersDetector(BoxBackend):
                 sizes = [frame.shape[:2] for frame in batch]
                 tables = self.reader.post_process_object_detection(results, threshold=self.floor, target_sizes=sizes)
             detections += map(_to_rows, tables)
-        return detections if self.kept is None else [rows[np.isin(rows[:, 5], self.kept)] for rows in detections]
+        return [keep_labels(rows, self.kept) for rows in detections]
 
 
 def require_valid_side(model: str, config: Mapping[str, Any], side: int | None) -> None:

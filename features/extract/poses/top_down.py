@@ -113,6 +113,8 @@ def require_origins(origins: Origins, boxes: BoxesRecipe, backend: str) -> None:
             f"poses backend {backend!r}: the box detector has no person class; use one that has, or name one of its "
             "classes 'person'"
         )
+    if "detector" in origins and boxes.only and boxes._kept_person is None:
+        raise ConfigError(f"poses backend {backend!r}: 'only' of boxes keeps no people; add person to it")
 
 
 def select_person_boxes(

@@ -102,6 +102,8 @@ class ThingsRecipe(FrameBasedRecipe):
                 "the option 'detector' of the feature 'things' must be an object detector; remove it, or use a "
                 "detector that 'boxes' supports"
             )
+        if boxes.only:
+            raise ConfigError("things: this detector takes 'only' under 'boxes' alone; remove it here")
         model = entry.pop("look", "siglip")
         look = resolve_appearance_network(
             SIGLIP if model == "siglip" else model, context, what="things", filter_="pil-bicubic"

@@ -96,6 +96,14 @@ def test_model_can_be_nested_under_detector_or_top_level(folder: Path) -> None:
     assert top_level == nested and isinstance(top_level.detector, TransformersDetectorRecipe) and top_level.uses_gpu
 
 
+def test_only_stays_in_the_key_of_the_detector(folder: Path) -> None:
+    context = Context("plaza", (folder,), {"frames": FramesRecipe()})
+    entry = {"backend": "transformers", "model": "tiny/detr"}
+    beside = BoxesRecipe.resolve({"detector": entry, "only": ["person"]}, context)
+    assert beside == BoxesRecipe.resolve(entry | {"only": ["person"]}, context)
+    assert (beside.only, beside.detector) == (None, recipe(folder, only=["person"]))
+
+
 def test_random_weights_depend_on_the_seed(folder: Path) -> None:
     recipes = [recipe(folder, weights="random", seed=seed, floor=0) for seed in (1, 1, 2)]
     assert all(one.untrained for one in recipes) and not recipe(folder).untrained
