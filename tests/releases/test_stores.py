@@ -101,6 +101,14 @@ def test_a_command_reads_it(lab: Lab, features: Run, command: str, said: str, wo
     assert said in out
 
 
+def test_exported_boxes_lead_back_to_the_video(lab: Lab, features: Run) -> None:
+    status, _, errors = features("export", "boxes", "folder/test/run", "--format", "npy", "--out", "tables")
+    assert status == 0, errors
+    table = np.load("tables/run_boxes_table.npy")
+    assert len(table) and table["source_frame"].tolist() == table["frame"].tolist()
+    np.testing.assert_allclose(table["seconds"], table["frame"] / 25)
+
+
 def test_people_and_the_scores_of_a_model_are_read(people: Path) -> None:
     library = package.open("store")
     assert [problem for artifact in Store("store").artifacts() for problem in verify_artifact(artifact.path)] == []
