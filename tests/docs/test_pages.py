@@ -303,6 +303,7 @@ def test_documented_weights_are_in_the_catalog() -> None:
 # Configs that cannot be planned here: substring -> reason.
 SKIPPED_CONFIGS = {
     "alphapose": "it needs AlphaPose",
+    "learned: train.yaml": "it needs a trained model; tests/docs/test_import_guide.py runs it",
     "scored: validation}": "it needs more videos to hold out; tests/pipeline/test_tuning.py has them",
     "idea.py:": "it needs the page's files; tests/docs/test_own_code_guide.py runs it",
     "streams.py:": "it needs the example's file; tests/models/test_two_streams_example.py runs it",

@@ -18,6 +18,7 @@ from features.models.stgnf.windows import SoundRule
 from features.recipe import recipe_digest
 from features.store.store import Store
 from features.store.verify import verify_artifact
+from features.video.scan import open_scan_cache
 from tests.releases.keep import VIDEOS_CONFIG
 from tests.releases.samples import RELEASES, install_sample, release_samples
 from tests.support.commands import Run
@@ -101,9 +102,14 @@ def test_a_command_reads_it(lab: Lab, features: Run, command: str, said: str, wo
     assert said in out
 
 
+@pytest.mark.integration
 def test_exported_boxes_lead_back_to_the_video(lab: Lab, features: Run) -> None:
-    status, _, errors = features("export", "boxes", "folder/test/run", "--format", "npy", "--out", "tables")
-    assert status == 0, errors
+    words = ("export", "boxes", "folder/test/run", "--format", "npy", "--replace", "--out", "tables")
+    status, out, _ = features(*words)
+    assert status == 0 and "source_frame, because the store has no index" in out  # the samples leave it out
+
+    open_scan_cache(Store("store")).make_index(next(Path("videos/test").glob("run.*")))
+    assert features(*words)[0] == 0
     table = np.load("tables/run_boxes_table.npy")
     assert len(table) and table["source_frame"].tolist() == table["frame"].tolist()
     np.testing.assert_allclose(table["seconds"], table["frame"] / 25)
