@@ -19,6 +19,7 @@ from features.report.charts import (
 from features.report.data import TrainingCurve
 
 MAX_CHARTS, MAX_LINES = 24, 24
+MAX_SINGLE_VALUES = 48
 
 
 def read_training_curves(label: str, method: str, statistics: Mapping[str, Any]) -> Iterator[TrainingCurve]:
@@ -65,10 +66,15 @@ def _averaged(values: np.ndarray) -> tuple[float, ...]:
 
 
 def training_context(curves: Sequence[TrainingCurve]) -> dict[str, Any]:
-    """Return the template variables of the section: its charts, and the number of curves that are left out."""
+    """Return the template variables of the section: its charts, its single values, and how many series are left out.
+
+    A series of one point, as from one epoch or a final metric, is shown as a number.
+    """
+    points = [curve for curve in curves if len(curve.x) == 1][:MAX_SINGLE_VALUES]
     groups: dict[tuple[str, str, str], list[TrainingCurve]] = {}
     for curve in curves:
-        groups.setdefault((curve.method, curve.quantity, curve.counter), []).append(curve)
+        if len(curve.x) > 1:
+            groups.setdefault((curve.method, curve.quantity, curve.counter), []).append(curve)
     shown = [group[:MAX_LINES] for group in groups.values()][:MAX_CHARTS]
     styles = assign_line_styles([curve.name for group in shown for curve in group], [])
     charts = [
@@ -80,7 +86,12 @@ def training_context(curves: Sequence[TrainingCurve]) -> dict[str, Any]:
         }
         for group in shown
     ]
-    return {"training": charts, "hidden_curves": len(curves) - sum(map(len, shown))}
+    return {
+        "has_training": bool(charts or points),
+        "training": charts,
+        "single_values": [(point.name, point.quantity, f"{point.last:.4g}") for point in points],
+        "hidden_curves": len(curves) - len(points) - sum(map(len, shown)),
+    }
 
 
 def _plot(curves: Sequence[TrainingCurve], styles: Mapping[str, LineStyle]) -> Markup:

@@ -75,6 +75,11 @@ class SampleFrame:
     problem: str = ""
     row: int | None = None
 
+    @property
+    def _needs_attention(self) -> bool:
+        """Whether the video is unusable, or one of its features has a warning."""
+        return bool(self.problem) or any(facts.warning for tile in self.tiles for facts in tile.artifacts)
+
 
 @dataclass(frozen=True)
 class FeatureSection:

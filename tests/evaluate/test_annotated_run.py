@@ -133,9 +133,8 @@ def test_model_on_untrained_features_is_flagged(lab: Lab, annotate: Annotate, mo
     lab.run(features={"clips": {"backend": "tiny", "weights": "random", **VIEW}}, models=models, protocols=["raw"])
     assert any("arnet reads clips from a network with random weights" in note for note in read_evaluation(lab).notes)
     page = (lab.folder / "work/report.html").read_text(encoding="utf-8")
-    assert (
-        '<span class="tag warn">untrained clips</span>' in page and "arnet on untrained clips has a micro AUC" in page
-    )
+    assert '<span class="tag warn">untrained clips</span>' in page
+    assert "<code>arnet</code> on untrained clips has a micro AUC" in page
 
 
 def test_models_without_snapshots_are_named_where_a_protocol_picks_one() -> None:

@@ -138,7 +138,7 @@ def check_classes(capsys, model, truth):
 def test_class_accuracy_and_confusion(capsys, model):
     check_classes(capsys, model, lambda name: name.split("_")[1] if "_y_" in name else "normal")
     assert f"{model}: windows by true class" in runs(capsys, "--confusion")
-    assert f"{model}: videos by true class" in Path("work/report.html").read_text(encoding="utf-8")
+    assert f"<code>{model}</code>: videos by true class" in Path("work/report.html").read_text(encoding="utf-8")
 
 
 def test_the_wide_table_has_a_column_per_dataset(capsys):

@@ -87,6 +87,7 @@ def test_without_a_model_the_page_shows_only_features(chain):
     assert shown == ["frames", "flow", "motion", "boxes", "poses and tracks", "cubes", "clips", "objects"]
     assert all(image["src"].startswith("data:image/jpeg") for image in page.all("img"))
     assert "17 × 2 × 120 × 160 float32" in page.text and "poses without a track" in page.text
+    assert page.text.index("Arrows point from") < page.text.index("Untrained: the values of clips")
 
 
 def test_graph_shows_the_origin_of_values(chain):
@@ -153,6 +154,8 @@ def test_variants_failures_odd_names_and_no_detections_in_hdf5(lab, monkeypatch)
     for expected in ("failed: too dark", "unusable", "no boxes in this video", "No preview", "A single frame has no"):
         assert expected in text
     assert "Drawing failed" not in text
+    leading = re.search(r'<details class="instant" open>\s*<summary><bdi>(.*?)</bdi>', page_of(lab))[1]
+    assert leading == "test/moving", "the videos before it lack features"
     lines = run_lines(page_of(lab))
     assert sum("<b>" in line for line in lines) == len(open_run(lab.config(features=features, models=[])).keys)
 

@@ -108,7 +108,7 @@ def test_all_models_use_the_same_label_for_a_location(lab):
     models = ["unusual", {"name": "unusual", "label": "other"}]
     lab.run(features={"motion": "dis"}, models=models, names={"backend": "red"})
     page = (lab.folder / "work" / "report.html").read_text("utf-8").partition('id="videos"')[0]
-    first, other = page.split("Most unusual events of <bdi>other</bdi>")
+    first, other = page.split("Most unusual events of <bdi><code>other</code></bdi>")
     assert 0 < other.count("<h3>a bicycle, ") == first.count("<h3>a bicycle, ")
 
 

@@ -86,4 +86,5 @@ def test_one_seed_above_the_baseline_does_not_beat_it():
 def test_seed_table_needs_several_seeds():
     assert "Mean over seeds" not in render_page(report(WIDTH, model("net", 0.7)))
     page = render_page(report(WIDTH, *trained(0.58, 0.66)))
-    assert "Mean over seeds" in page and "AR-Net, 2 seeds" in page and '62.00<span class="spread">± 5.66</span>' in page
+    assert "Mean over seeds" in page and "<code>AR-Net</code>, 2 seeds" in page
+    assert '62.00<span class="spread">± 5.66</span>' in page

@@ -34,13 +34,22 @@ def test_text_separates_curves_and_a_missing_value_leaves_a_gap():
     assert [curve.name for curve in drawn] == ["idea, phase a", "idea, phase b"] and np.isnan(drawn[1].y).all()
     (scattered,) = curves([{"note": f"batch {step}", "step": step, "loss": 1 / step} for step in range(1, 2001)])
     assert len(scattered.y) == 300 and scattered.last == 1 / 2000
-    assert len(training_context([*drawn, scattered])["training"]) == 2
+    assert len(training_context([*drawn, scattered])["training"]) == 1  # the others have one point each
 
 
 def test_names_are_escaped_and_left_out_curves_are_counted(monkeypatch):
     monkeypatch.setattr("features.report._training_curves.MAX_CHARTS", 1)
-    page = render_template("training.html", **training_context(curves([{"<b>": 1, "other": 2}], "<i>")))
-    assert "<b>" not in page and "<i>" not in page and "1 more curve" in page
+    page = render_template("training.html", **training_context(curves([{"<b>": 1, "other": 2}] * 2, "<i>")))
+    assert "<b>" not in page and "<i>" not in page and "1 more series" in page
+
+
+def test_a_series_of_one_point_is_a_number():
+    context = training_context(curves([{"epoch": 1, "loss": 3}, {"epoch": 2, "loss": 2, "<b>": 0.125}]))
+    assert [chart["quantity"] for chart in context["training"]] == ["loss"]
+    assert context["single_values"] == [("idea", "<b>", "0.125")] and not context["hidden_curves"]
+
+    page = render_template("training.html", **training_context(curves([{"<b>": 0.125}])))
+    assert ">0.125<" in page and "<svg" not in page and "<b>" not in page
 
 
 @pytest.mark.integration

@@ -4,6 +4,8 @@ import json
 from collections.abc import Sequence
 from pathlib import Path
 
+import numpy as np
+
 from features.config.stages import ModelStage
 from features.extract.frames.recipe import FramesRecipe
 from features.pipeline.backend_names import backend_label, own_backends, weight_files
@@ -25,8 +27,20 @@ def feature_section(run: Run, work: Sequence[WorkStats], receipts: Sequence[Rece
     models = [model_node(run, stage, stage.label in trained) for stage in run.stages.models]
     models += [FeatureNode(label, "model", "skipped", "see above", is_model=True) for label in run.stages.skipped]
     models += [FeatureNode(label, "model", "failed", "see above", is_model=True) for label in run.stages.failed]
-    instants = [build_tiles(run, row, features, folder) for row in range(min(len(run.videos), SHOWN_VIDEOS))]
+    instants = [build_tiles(run, row, features, folder) for row in _shown_rows(run)]
     return FeatureSection([*features.values(), *models], instants, setup_code(run), len(run.videos))
+
+
+def _shown_rows(run: Run) -> list[int]:
+    """Return the rows of the first videos. One with the most features leads, since its tiles stand for the run."""
+    rows = range(len(run.videos))
+    if not rows:
+        return []
+
+    stored = np.zeros(len(rows), int)
+    for name in run.stages.features:
+        stored += run.present[name]
+    return list(dict.fromkeys([int(stored.argmax()), *rows[:SHOWN_VIDEOS]]))[:SHOWN_VIDEOS]
 
 
 def _shown_features(run: Run) -> list[str]:
