@@ -1,6 +1,7 @@
 """A feature store for video anomaly detection: features are computed once and stored under content-based keys.
 
-This module, `features.torch`, `features.errors` and `features.plugin` are the public API.
+Start with this module, `features.torch`, `features.errors` and `features.plugin`. docs/reference/api.md lists the whole
+public API, including helpers such as `features.extract.poses.table.read_people`.
 """
 
 import os as _os

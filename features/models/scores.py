@@ -23,7 +23,7 @@ CELL_SCORES = "cell_scores"
 CELL_ATTENTION = "cell_attention"
 CELL_GRIDS = "cell_grids"
 OBJECT_COLUMNS = ("frame", "x1", "y1", "x2", "y2", "score")
-_EMPTY_FRAME_SCORE = "empty_frame_score"  # a statistic: the score that an own model's frames without objects were given
+_EMPTY_FRAME_SCORE = "empty_frame_score"  # a statistic: the score that a custom model's frames without objects got
 _NO_PERSON_SCORE = "score_of_frames_without_persons"  # the same for STG-NF
 # A statistic: video digest -> number of frames that were NaN. In an evaluation: model -> video ID -> that number.
 _UNSCORED_FRAMES = "unscored_frames"

@@ -1,4 +1,4 @@
-"""What an own model's `score` returns as `{FEATURE: values}`: one score per box, cube, object or pose."""
+"""What a custom model's `score` returns as `{FEATURE: values}`: one score per box, cube, object or pose."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
