@@ -10,10 +10,11 @@ from features.config.stages import Stages
 from features.errors import ConfigError, StoreError
 from features.pipeline.run import Run
 from features.store._retention.kept import keep_if_superseded
-from features.store._runs.names import parse_name
+from features.store._runs.names import name_of, parse_name
 from features.store.digest import digest
 from features.store.manifest import Manifest, _manifest_name, new_manifest
 from features.store.store import Store
+from features.utils._local_paths import relative_if_inside
 
 
 def write_manifest(run: Run, evaluation: str, facts: str | None = None) -> None:
@@ -58,6 +59,7 @@ def build_manifest(run: Run, evaluation: str) -> Manifest:
     has_recordings = any(video.recording for video in run.videos.listed)
     imported = vars(run.dataset._config_facts.clip_import) if has_recordings else None
     is_generated = run.origin and parse_name(run.origin).config != parse_name(run.named).config
+    folder = run.config._find_root()
     return replace(
         manifest,
         asked=run.config.asked,
@@ -67,6 +69,8 @@ def build_manifest(run: Run, evaluation: str) -> Manifest:
         # Every key counts: one that changes no result can at worst keep a manifest longer.
         config_digest=hashlib.sha256(ascii(run.config).encode()).hexdigest(),
         data_digest=data_digest(run.config, imported),
+        folder=relative_if_inside(Path.cwd(), folder) if folder else "",
+        replaces=run._replaces,
     )
 
 
@@ -94,7 +98,7 @@ def is_manifest_current(former: Manifest | None, now: Manifest) -> bool:
         former is not None
         and former.facts.keys() == former.datasets.keys()
         and (former.facts_digest, former.origin) == (now.facts_digest, now.origin)
-        and former.data_digest == now.data_digest
+        and (former.data_digest, former.replaces) == (now.data_digest, now.replaces)
         and former.origin_read in ("", now.origin_read)
         and former.frozen.keys() == now.frozen.keys()
         and (
@@ -107,9 +111,13 @@ def is_manifest_current(former: Manifest | None, now: Manifest) -> bool:
 def check_name_available(run: Run, former: Manifest | None) -> None:
     """Raise ConfigError if a video folder would take the dataset name of another, unless the config sets that name.
 
-    A previous folder that no longer exists is assumed to have been moved.
+    A previous folder that no longer exists is assumed to have been moved. Two runs that differ in their override of
+    `root` both keep their results.
     """
     if former is None or run.config.given_name or former.place == run.config.own_folder:
+        return
+    has_known_overrides = bool(former.data_digest) or not former.origin
+    if has_known_overrides and name_of(former).root != parse_name(run.origin or run.named).root:
         return
     if not former.place or Path(former.place).is_dir():
         raise ConfigError(

@@ -107,6 +107,8 @@ class Plan:
     _config_facts: Mapping[str, Any] | None = field(default=None, repr=False, kw_only=True)
     # Where planning looked for the user's modules. Plans of earlier releases have none.
     _import_path: Sequence[str] | None = field(default_factory=inherited_path, repr=False, kw_only=True)
+    # The runs whose folder is gone; see `Manifest.replaces`.
+    _replaces: Mapping[str, float] = field(default_factory=dict, repr=False, kw_only=True)
 
     def device(self, rule: str) -> str:
         """Return the device of a rule's jobs."""
@@ -284,6 +286,7 @@ def load_plan(folder: Path) -> Plan:
         _labeler=header.get("labeler"),
         _config_facts=header.get("config_facts"),
         _import_path=header.get("import_path"),
+        _replaces=header.get("replaces", {}),
     )
 
 
@@ -310,6 +313,7 @@ def _serialise_header(plan: Plan) -> dict[str, Any]:
         "labeler": plan._labeler,
         "config_facts": plan._config_facts,
         "import_path": plan._import_path,
+        "replaces": dict(plan._replaces),
     }
 
 

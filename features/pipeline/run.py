@@ -87,6 +87,8 @@ class Run:
     _validation_dataset: Dataset | None = field(default=None, repr=False, kw_only=True)
     # The detector of the config key `names`. A job gets it from the plan, since it may search other weights folders.
     _labeler: "BoxBackendRecipe | None" = field(default=None, repr=False, kw_only=True)
+    # `Manifest.replaces`, which only planning decides: a job may be on a machine that sees other folders.
+    _replaces: Mapping[str, float] = field(default_factory=dict, repr=False, kw_only=True)
     # Cache of (kind, label) -> key of a model or its scores. These keys hash all videos, and planning needs them often.
     _model_keys: dict[tuple[str, str], str] = field(default_factory=dict, init=False, repr=False)
     # Row -> final index. A step asks for each video's index many times, and parsing it costs more than using it.

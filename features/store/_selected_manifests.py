@@ -13,6 +13,7 @@ from features.store._retention.roles import Role, original_name, role_of
 from features.store._retention.trainings import has_stored_models, is_training, last_finished
 from features.store._run_times import latest_first, with_run_time
 from features.store._runs import trials
+from features.store._runs.moves import without_replaced
 from features.store._runs.names import name_of, parse_name
 from features.store.linked import StorePaths, open_stores
 from features.store.manifest import Manifest, is_pin, project_id, project_of
@@ -76,8 +77,27 @@ class SelectedManifests:
 
     @cached_property
     def _project_roots(self) -> list[Manifest]:
-        """The current manifests of all configs."""
+        """The current manifests of all configs. A renamed folder's old name stays valid, as for `learned`."""
+        return without_replaced(self._last_written, keep_renamed=True)
+
+    @cached_property
+    def _last_written(self) -> list[Manifest]:
         return naming.drop_replaced_datasets(self._read_manifests(earlier=False))
+
+    @cached_property
+    def _moved_roots(self) -> list[Manifest]:
+        """The manifests that a run on another folder has replaced, but not overwritten."""
+        current = set(map(id, self._project_roots))
+        return [root for root in self._last_written if id(root) not in current]
+
+    @cached_property
+    def _listed_runs(self) -> list[Manifest]:
+        """The runs that a table of results shows."""
+        if self._config:
+            return self._config_runs if self._generated_roots else self.roots
+        current = without_replaced(self._project_roots)
+        shown = {(root.name, root.time) for root in self._project_roots}
+        return [*current, *(run for run in trials.on_each_folder(self._all_runs) if (run.name, run.time) not in shown)]
 
     @cached_property
     def _config_runs(self) -> list[Manifest]:
@@ -90,13 +110,17 @@ class SelectedManifests:
     def _related_runs(self) -> list[Manifest]:
         """The runs beside which a selected one may be a trial."""
         needs_earlier = self._config or any(name_of(root).data for root in self._project_roots)
-        earlier = self._earlier_with_origin if needs_earlier else []
-        return trials.latest_versions(latest_first([*self._project_roots, *earlier]))
+        return self._all_runs if needs_earlier else trials.latest_versions(self._project_roots)
+
+    @cached_property
+    def _all_runs(self) -> list[Manifest]:
+        """The latest run of each config, and that of each of its trials."""
+        return trials.latest_versions(latest_first([*self._project_roots, *self._earlier_with_origin]))
 
     @cached_property
     def _earlier_with_origin(self) -> list[Manifest]:
         """Runs with different overrides share a manifest's name, so these include the last runs of some."""
-        return [root for root in self._read_manifests(earlier=True) if root.origin]
+        return [root for root in (*self._moved_roots, *self._read_manifests(earlier=True)) if root.origin]
 
     @cached_property
     def _named_roots(self) -> list[Manifest]:
@@ -130,7 +154,11 @@ class SelectedManifests:
             versions = []
             candidates = [root for root in self._generated_roots if (root.project, name_of(root).config) in origins]
         current = {(root.name, root.time) for root in self.roots}
-        return [*(root for root in candidates if (root.name, root.time) not in current), *versions]
+        moved = [root for root in self._moved_roots if self._is_of_selected_config(root)]
+        return [*(root for root in candidates if (root.name, root.time) not in current), *moved, *versions]
+
+    def _is_of_selected_config(self, root: Manifest) -> bool:
+        return self._config is None or _is_name_of(self._config.config, root.origin or root.config, root)
 
     def _read_manifests(self, earlier: bool) -> list[Manifest]:
         """Read the selected manifests: the superseded ones if `earlier`, otherwise the current ones."""

@@ -8,7 +8,7 @@ columnar with one row per video, which loads a million videos in a second:
      "datasets": {dataset: {"videos": [video ID, ...], "sources": "<digests>", "features": {kind: "<keys>"},
                             "facts": "<JSON: per-video metadata, see `features.store.video_metadata`>",
                             "facts_digest": ..., "origin": ..., "config_digest": ..., "pinned_by": ...,
-                            "partial": ..., "origin_read": ..., "data_digest": ...}},
+                            "partial": ..., "origin_read": ..., "data_digest": ..., "folder": ..., "replaces": ...}},
      "named": {kind: {name: key}}}
 
 Digests and keys have 64 hex digits each and are concatenated in video order. 64 zeros mark a missing entry.
@@ -46,7 +46,7 @@ _FIELD_TYPES = {
     "config": str | None,
 }
 # Stored in the entry of a config's only dataset, since earlier versions reject new fields at the top level.
-_ENTRY_FIELDS = ("facts_digest", "origin", "config_digest", "pinned_by", "origin_read", "data_digest")
+_ENTRY_FIELDS = ("facts_digest", "origin", "config_digest", "pinned_by", "origin_read", "data_digest", "folder")
 _FROZEN_FIELD_TYPES = {
     **dict.fromkeys(("features", "names"), list),
     **dict.fromkeys(
@@ -143,6 +143,8 @@ class Manifest:
     partial    whether it may leave out videos of its run, as a copy of a part of a dataset does
     origin_read  whether the run read the file that `origin` names: "yes", "no", or "" if unknown
     data_digest  digest of the dataset, its folder and its options; "" if published, or from an earlier version
+    folder     the dataset's folder, relative to the project if it is inside; "" if it has none, or like `data_digest`
+    replaces   ID of a run whose folder was gone -> the time of its last run; see `features.store._runs.moves`
     """
 
     project: str
@@ -165,6 +167,8 @@ class Manifest:
     partial: bool = field(default=False, compare=False)
     origin_read: str = field(default="", compare=False)
     data_digest: str = field(default="", compare=False)
+    folder: str = field(default="", compare=False)
+    replaces: Mapping[str, float] = field(default_factory=dict, compare=False)
     # When the config last ran with nothing to do. It is not in the file, see `features.store._run_times`.
     _idle_time: float = field(default=0.0, compare=False, repr=False, kw_only=True)
 
@@ -283,6 +287,7 @@ def serialise_manifest(root: Manifest) -> bytes:
         | ({"facts": root.facts[name]} if name in root.facts else {})
         | {field_name: text for field_name in _ENTRY_FIELDS if (text := getattr(root, field_name))}
         | ({"partial": True} if root.partial else {})
+        | ({"replaces": dict(root.replaces)} if root.replaces else {})
         for name, videos in root.datasets.items()
     }
     content = {**head, "datasets": datasets, "named": {kind: dict(names) for kind, names in root.named.items()}}
@@ -349,8 +354,10 @@ def _from_json(content: Mapping[str, Any]) -> Manifest:
     for kind, key in [*named, *((kind, _NO_DIGEST) for by_feature in features.values() for kind in by_feature)]:
         object_path(kind_of(kind), key, "")  # raises for an invalid kind or key
     partial = any(columns.get("partial") is True for columns in content["datasets"].values())
-    parsed = {"datasets": datasets, "features": features, "facts": facts, "partial": partial, "_idle_time": 0.0}
-    return from_record(Manifest, {**content, **texts, **parsed})
+    recorded = (columns.get("replaces", {}) for columns in content["datasets"].values())
+    replaces = {run: float(until) for of_dataset in recorded for run, until in of_dataset.items()}
+    parsed = {"datasets": datasets, "features": features, "facts": facts, "partial": partial, "replaces": replaces}
+    return from_record(Manifest, {**content, **texts, **parsed, "_idle_time": 0.0})
 
 
 def _require_strings(values: Any) -> list[str]:

@@ -69,6 +69,8 @@ def public_manifest(root: Manifest, wanted: Collection[tuple[str, str]], title: 
         origin="",
         origin_read="",
         data_digest="",
+        folder="",
+        replaces={},
         frozen={},
         config=None if root.config is None else _public_config_name(root.config),
         features=features,

@@ -12,6 +12,7 @@ from features.datasets.annotations.folder_annotations import format_first_few
 from features.pipeline._dry_run.comparison import Reason
 from features.pipeline._dry_run.reasons import find_reasons
 from features.pipeline._dry_run.table import Row, forecast_rows, format_rows, remaining_work
+from features.pipeline._planning.moved_folders import displacement_notices
 from features.pipeline._reporting.code_changes import code_notices
 from features.pipeline._training.validation_notes import without_unused_notes
 from features.pipeline.checks._label_lengths import label_warnings
@@ -185,6 +186,7 @@ def _untimed(steps: StepsEstimate) -> str:
 def run_warnings(run: Run, weights: bool = True) -> list[str]:
     """Return what every command and Snakemake say before a run. Without `weights`, missing ones are left out."""
     lines = [f"skipping model {label}: {reason}" for label, reason in run.stages.skipped.items()]
+    lines += map(printable, displacement_notices(run))
     lines += map(printable, learned_notices(run.config, run.dataset.name, run.stages))
     lines += map(printable, code_notices(run))
     lines += map(printable, without_unused_notes(run, run.dataset._checked_input_warnings()))

@@ -3,38 +3,60 @@
 import logging
 import time
 from dataclasses import replace
-from pathlib import Path
 
 from features.config._origin import origin_of
 from features.errors import StoreError
-from features.pipeline.manifest import build_manifest, check_name_available, stored_manifest
+from features.pipeline._planning.moved_folders import runs_on_lost_folders
+from features.pipeline.manifest import build_manifest, stored_manifest
 from features.pipeline.run import Run
 from features.store._listings import find_listings
 from features.store._retention.roles import Role, role_of
-from features.store._run_times import record_run_time
+from features.store._run_times import record_run_time, run_time, with_run_time
 from features.store._runs import trials
+from features.store._runs.data import has_same_settings
+from features.store._runs.moves import has_replaced, run_id
 from features.store._runs.names import RunName, name_of, parse_name
 from features.store.manifest import Manifest, _manifest_name, project_of, read_manifests
 
 
 def with_manifest_name(run: Run) -> Run:
-    """Set a run's `origin`. Snakemake's overrides of the data stay in its `named` only if it is a trial."""
+    """Set a run's `origin`, and which runs it replaces. Snakemake's overrides of the data stay in a trial's `named`."""
     typed = parse_name(run.named)
     run = replace(run, named=typed.config, origin=origin_of(typed.config, run.config.work))
-    if not typed.data:
-        return run
-    generated_from = parse_name(run.origin or run.named)
-    run = replace(run, origin=str(RunName(generated_from.config, generated_from.data | typed.data)))
+    if typed.data:
+        generated_from = parse_name(run.origin or run.named)
+        run = replace(run, origin=str(RunName(generated_from.config, generated_from.data | typed.data)))
+
+    replaced = runs_on_lost_folders(run)
+    if typed.data:
+        run = _beside_own_run(run, typed, replaced)
+        if former_trial := stored_manifest(replace(run, named=str(typed))):
+            replaced.append(with_run_time(former_trial, run.store.path))  # unless this run is that trial again
+    return replace(run, _replaces=_record_of(run, replaced))
+
+
+def _beside_own_run(run: Run, typed: RunName, replaced: list[Manifest]) -> Run:
+    """Give a run a manifest of its own, if it would otherwise overwrite that of a run with fewer overrides."""
     former = stored_manifest(run)
-    if former is None or not name_of(former).data < parse_name(run.origin).data:
+    if former is None or former in replaced or not name_of(former).data < parse_name(run.origin).data:
         return run
-    if former.place and not Path(former.place).exists():  # it has moved
-        return run
-    check_name_available(run, former)
-    if trials.is_trial(build_manifest(run, ""), [former]):
+    manifest = build_manifest(run, "")
+    if not former.data_digest and has_same_settings(manifest, former):
+        return run  # before 0.8.0, overrides were not recorded, so it may have had the same
+    if trials.is_trial(manifest, [former]):
         return replace(run, named=str(typed))
-    # The overrides change nothing. An earlier release did not record them, so it may have had them too.
-    return replace(run, origin=former.origin) if former.data_digest else run
+    return replace(run, origin=former.origin) if former.data_digest else run  # the overrides change nothing
+
+
+def _record_of(run: Run, replaced: list[Manifest]) -> dict[str, float]:
+    """Compute `Manifest.replaces`. It keeps the entries of the manifest that it overwrites."""
+    former = stored_manifest(run)
+    record = dict(former.replaces) if former else {}
+    for manifest in replaced:
+        name = run_id(manifest.name, manifest.origin)
+        record[name] = max(record.get(name, 0.0), run_time(manifest))
+    record.pop(run_id(_manifest_name(run.named, run.called), run.origin), None)  # its own earlier versions
+    return record
 
 
 def record_unchanged_run(run: Run) -> None:
@@ -61,4 +83,5 @@ def _is_overruled(manifest: Manifest, others: list[Manifest], dataset: str) -> b
     versions = (other for other in others if other.time > manifest.time and name_of(other) == name_of(manifest))
     is_replaced = any(other.named != manifest.named or other.features != manifest.features for other in versions)
     has_later_trial = any(other.time > manifest.time and trials.is_trial(other, [manifest]) for other in others)
-    return is_replaced or has_later_trial or bool(listing.change or listing.omission)
+    was_gone = any(has_replaced(other, manifest) for other in others)
+    return is_replaced or has_later_trial or was_gone or bool(listing.change or listing.omission)

@@ -15,7 +15,7 @@ from features.store.usage import _size
 Reason = Literal["config", "model", "earlier", "replaced", "pin"]
 _REASONS: dict[Role, Reason] = {
     Role.CURRENT: "config",
-    Role.SUPERSEDED: "earlier",
+    Role.SUPERSEDED: "config",  # the last run on its folder, unless it is among the earlier versions
     Role.REPLACED: "replaced",
     Role.PIN: "pin",
     Role.READER_PIN: "pin",
@@ -72,9 +72,13 @@ def _uses(references: References, release: Release) -> Iterator[_Use]:
         yield _Use("model", names.get(id(user), ""), user, references.keys(needed))
     trainings = set().union(*(needed for _, needed in release.users))
     for name in references.manifests.keys() - release.deleted - trainings:
-        yield _Use(_REASONS[role_of(name)], name, references.manifests[name], references.keys([name]))
+        yield _Use(_reason(references, name), name, references.manifests[name], references.keys([name]))
     for manifest in references.readers:
         yield _Use("config", "", manifest, keys_of(manifest))
+
+
+def _reason(references: References, name: str) -> Reason:
+    return "earlier" if name in references.earlier_versions else _REASONS[role_of(name)]
 
 
 def _describe(manifest: Manifest) -> str:

@@ -28,6 +28,15 @@ class RunName(NamedTuple):
         """The config without any overrides."""
         return re.split(_OVERRIDE_START, self.config, maxsplit=1)[0]
 
+    @property
+    def root(self) -> str:
+        """The folder that an override names, or ""."""
+        return next((word.removeprefix("root=") for word in self.data if word.startswith("root=")), "")
+
+    @property
+    def without_root(self) -> "RunName":
+        return RunName(self.config, self.data - {f"root={self.root}"})
+
 
 @lru_cache(maxsize=4096)
 def parse_name(name: str) -> RunName:

@@ -17,6 +17,7 @@ from features.store._runs.data import (
     has_same_settings,
     read_the_same_data,
 )
+from features.store._runs.moves import without_replaced
 from features.store._runs.names import RunName, is_dataset_option, name_of, parse_name
 from features.store.manifest import Manifest
 from features.utils._local_paths import relative_if_inside
@@ -52,6 +53,9 @@ def latest_versions(manifests: Sequence[Manifest], data: frozenset[str] = frozen
 
     `data` selects the runs with these overrides. If none has them, they only say where the videos are now.
     """
+    # A run that is chosen by its overrides opens even if its folder is gone.
+    standing = {id(run) for run in without_replaced(manifests)}
+    manifests = [run for run in manifests if id(run) in standing or (data and data <= name_of(run).data)]
     stored = _first_of_each(manifests, lambda run: (config_and_dataset(run), name_of(run), _has_unknown_overrides(run)))
     runs = [_with_effective_name(run, stored) for run in stored]
     if any(data <= name_of(run).data for run in runs):
@@ -74,6 +78,32 @@ def own_runs(runs: Sequence[Manifest]) -> list[Manifest]:
         return [other for other in runs if config_and_dataset(other) == config_and_dataset(run)]
 
     return latest_per_config(run for run in runs if not (name_of(run).data and is_trial(run, rivals(run))))
+
+
+def on_each_folder(runs: Sequence[Manifest]) -> list[Manifest]:
+    """Of `latest_versions`, keep those that differ from their file's own run in `root` at most.
+
+    Runs with overrides share a manifest's name, so some of these are superseded manifests. They are still in use.
+    """
+
+    def is_plain(run: Manifest) -> bool:
+        name = name_of(run)
+        if name.config != name.file:
+            return False
+        rivals = _with_fewer_overrides(run, runs) if name.without_root.data else []
+        return all(name_of(rival).without_root.data == name.without_root.data for rival in rivals)
+
+    return [run for run in runs if is_plain(run)]
+
+
+def is_displaced(run: Manifest, others: Sequence[Manifest]) -> bool:
+    """Return whether a file that always gets its `root` has since run on another folder, which its name now means."""
+    name = name_of(run)
+    if not name.root:
+        return False
+    rivals = (other for other in others if config_and_dataset(other) == config_and_dataset(run))
+    latest = next((other for other in rivals if name_of(other).without_root == name.without_root), run)
+    return name_of(latest).root not in ("", name.root) and not is_trial(latest, others)
 
 
 def is_trial(run: Manifest, others: Sequence[Manifest]) -> bool:
@@ -101,12 +131,12 @@ def _supersedes(later: Manifest, run: Manifest) -> bool:
 
 
 def _replaces(later: Manifest, run: Manifest) -> bool:
-    differing = name_of(later).data ^ name_of(run).data
-    if not differing or _has_unknown_overrides(run):
+    first, second = name_of(later), name_of(run)
+    if first.data == second.data or _has_unknown_overrides(run):
         return True
-    # Of two folders with the same content, one was moved, or copied to a node's disk.
-    differs_in_root = len(differing) == 2 and all(override.startswith("root=") for override in differing)
-    return differs_in_root and found_the_same(later, run)
+    # 0.8.0 recorded no moves. Of two folders with the same content, it kept the later one.
+    differs_in_root = bool(first.root and second.root) and first.without_root == second.without_root
+    return not later.folder and differs_in_root and found_the_same(later, run)
 
 
 def _with_effective_name(run: Manifest, others: Sequence[Manifest]) -> Manifest:
@@ -144,11 +174,7 @@ def _has_same_inputs(run: Manifest, other: Manifest) -> bool:
         return True
     if (run.data_digest and other.data_digest) or not has_same_settings(run, other):
         return False
-    # Otherwise an earlier release's row would outlive every later run of the same command.
-    is_unchanged = bool(run.config_digest) and run.config_digest == other.config_digest
-    return is_unchanged or (
-        found_the_same(run, other) if dataset_options(run.asked) else run.datasets == other.datasets
-    )
+    return found_the_same(run, other) if dataset_options(run.asked) else run.datasets == other.datasets
 
 
 def _has_unknown_overrides(run: Manifest) -> bool:
