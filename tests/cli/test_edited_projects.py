@@ -18,6 +18,8 @@ from features.torch import Bags
 from tests.support.commands import commands
 from tests.support.edited_project import CURATION, OTHER_EDITS, EditedProject
 from tests.support.in_process import in_this_process
+from tests.support.moved_project import TODAY, Habits, MovedProject, draw_sequence, observe
+from tests.support.releases import unpack_release
 from tests.support.seeds import slow_seeds
 from tests.support.tried_project import VARIATIONS, TriedProject
 
@@ -176,6 +178,47 @@ def test_config_chosen_by_name_gives_what_it_gave_after_its_run(seed, tmp_path, 
             assert read_by_name(run, options, store) == results, (options, store)
     for store in ("copied", "pulled"):
         assert features.open(store).videos("v") == features.open("store").videos("v")
+
+
+FIXED_MOVES = {
+    "move": (Habits("run", "folder", "file"), ["move", "limit", "subset"]),
+    "subset": (Habits("python", "ucsd", "override"), ["limit", "subset", "delete_others"]),
+}
+SLOW_MOVES = {
+    "upgrade": (Habits("snakemake", "ucsd", "override", "243e31c1"), ["edit", "limit"]),
+    "default-folder": (Habits("snakemake", "ucsd", "default", "5063933d"), ["move"]),
+    "node-disk": (Habits("snakemake", "folder", "file"), ["copy", "move"]),
+}
+
+
+@pytest.mark.parametrize(
+    "seed", [*FIXED_MOVES, *(pytest.param(name, marks=pytest.mark.slow) for name in SLOW_MOVES), *slow_seeds(3)]
+)
+def test_usual_command_replaces_its_own_row_and_no_other(seed, tmp_path, tmp_path_factory, monkeypatch, capsys):
+    habits, steps = (FIXED_MOVES | SLOW_MOVES).get(seed) or draw_sequence(seed)
+    monkeypatch.setattr(launcher, "run_workflow", in_this_process)
+    monkeypatch.chdir(tmp_path)
+    project, run = MovedProject(habits), commands(capsys)
+    if habits.release:
+        project.source = unpack_release(habits.release, tmp_path_factory.mktemp("release"))
+    assert project.usual()
+
+    project.source = TODAY
+    for step in steps:
+        assert getattr(project, step)(), (habits, step)
+        assert observe(project.name) == project.expected(), (habits, step)
+        if len(project.rows) == 1:
+            assert sorted(Path(each).name for each in features.open("store").videos(project.name)) == sorted(
+                project.own_row.videos
+            )
+
+    assert run("gc", "--changed", "--days", 0, "--delete")[0] == 0
+    for folder in project.rows:
+        library = features.open("store", config=f"idea.yaml root={folder}")
+        for video in library.videos(project.name):
+            library.read(project.name, video, "clips").close()
+        shutil.rmtree(folder)  # readers must not look for folders
+    assert observe(project.name) == project.expected(), habits
 
 
 def test_results_of_an_older_config_after_curation(tmp_path, monkeypatch, capsys):
