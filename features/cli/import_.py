@@ -112,7 +112,9 @@ def run(args: argparse.Namespace) -> int:
     if "store" not in configs.parse_overrides(args.config):
         warn_of_ignored_variable(config)
     # The name ignores the options, so that a repeated import replaces the previous one.
-    name = config_name([args.config_file], {"features": {args.what: "import"}})
+    overrides = configs.parse_overrides(args.config)
+    limit = {"limit": overrides["limit"]} if "limit" in overrides else {}
+    name = config_name([args.config_file], {**limit, "features": {args.what: "import"}})
     with RemarkCollector() as remarks:
         imported = import_all(config, kinds, name)
     result = {"imported": [asdict(each) for each in imported], "remarks": remarks.lines}

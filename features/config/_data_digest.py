@@ -18,7 +18,7 @@ def data_digest(config: Config, imported: Mapping[str, Any] | None) -> str:
 
     `imported` are the settings with which precomputed files are listed in place of videos; None if there are none.
     """
-    return _settings_digest(config) + _digest_of(imported or {})
+    return _settings_digest(config) + _digest_of({**(imported or {}), "limit": config.limit})
 
 
 def has_read_data_of(manifest: Manifest, config: Config) -> bool:

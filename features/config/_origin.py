@@ -1,6 +1,7 @@
 """The comment in a generated config that says what it was generated from."""
 
 import json
+from collections.abc import Container
 from pathlib import Path
 
 from features.store.naming import config_name
@@ -11,10 +12,24 @@ ORIGIN_PREFIX = "# Generated from: "
 FILE_READ_PREFIX = "# That file was read: "
 
 
+def generated_file(work: Path, overrides: Container[str] = ()) -> Path:
+    """Return the file that a command generates for these overrides.
+
+    One with `limit` has its own, and thus its own manifest: the full run may have needed a generated file too.
+    """
+    return work / ("config-limit.yaml" if "limit" in overrides else "config.yaml")
+
+
+def find_generated_file(named: str, work: Path) -> Path | None:
+    """Return the file of the config `named`, if it is a generated one in `work`. A copy is the user's own."""
+    files = (generated_file(work), generated_file(work, ["limit"]))
+    return next((file for file in files if named == config_name([file], {})), None)
+
+
 def origin_of(named: str, work: Path) -> str:
-    """Return the origin of the config `named`, if it is the generated one in `work`. A copy is the user's own."""
-    file = work / "config.yaml"
-    return read_origin(file) if named == config_name([file], {}) else ""
+    """Return the origin of the config `named`; "" if it is not a generated one in `work`."""
+    file = find_generated_file(named, work)
+    return read_origin(file) if file else ""
 
 
 def read_origin(file: Path) -> str:

@@ -5,7 +5,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from features.config._data_digest import data_digest
-from features.config._origin import was_origin_read
+from features.config._origin import find_generated_file, was_origin_read
 from features.config.stages import Stages
 from features.errors import ConfigError, StoreError
 from features.pipeline.run import Run
@@ -58,19 +58,21 @@ def build_manifest(run: Run, evaluation: str) -> Manifest:
     )
     has_recordings = any(video.recording for video in run.videos.listed)
     imported = vars(run.dataset._config_facts.clip_import) if has_recordings else None
-    is_generated = run.origin and parse_name(run.origin).config != parse_name(run.named).config
+    generated = find_generated_file(parse_name(run.named).config, run.config.work)
+    has_other_origin = run.origin and parse_name(run.origin).config != parse_name(run.named).config
     folder = run.config._find_root()
     return replace(
         manifest,
         asked=run.config.asked,
         facts_digest=run._metadata_digest,
         origin=run.origin,
-        origin_read=was_origin_read(run.config.work / "config.yaml") if is_generated else "",
+        origin_read=was_origin_read(generated) if generated and has_other_origin else "",
         # Every key counts: one that changes no result can at worst keep a manifest longer.
         config_digest=hashlib.sha256(ascii(run.config).encode()).hexdigest(),
         data_digest=data_digest(run.config, imported),
         folder=relative_if_inside(Path.cwd(), folder) if folder else "",
         replaces=run._replaces,
+        partial=bool(run._left_out.total),  # so that no release takes its list for the dataset's
     )
 
 

@@ -109,6 +109,8 @@ class Plan:
     _import_path: Sequence[str] | None = field(default_factory=inherited_path, repr=False, kw_only=True)
     # The runs whose folder is gone; see `Manifest.replaces`.
     _replaces: Mapping[str, float] = field(default_factory=dict, repr=False, kw_only=True)
+    # The serialised `LeftOut` of the config key `limit`.
+    _left_out: Mapping[str, Any] = field(default_factory=dict, repr=False, kw_only=True)
 
     def device(self, rule: str) -> str:
         """Return the device of a rule's jobs."""
@@ -287,6 +289,7 @@ def load_plan(folder: Path) -> Plan:
         _config_facts=header.get("config_facts"),
         _import_path=header.get("import_path"),
         _replaces=header.get("replaces", {}),
+        _left_out=header.get("left_out", {}),
     )
 
 
@@ -314,6 +317,7 @@ def _serialise_header(plan: Plan) -> dict[str, Any]:
         "config_facts": plan._config_facts,
         "import_path": plan._import_path,
         "replaces": dict(plan._replaces),
+        "left_out": plan._left_out,
     }
 
 

@@ -12,6 +12,7 @@ import numpy as np
 from features.config.schema import Config
 from features.config.stages import ModelStage, Stages
 from features.datasets._holdout import scored_split
+from features.datasets._limit import LeftOut
 from features.datasets._splits import VALIDATION
 from features.datasets.annotations.folder_annotations import abnormal_runs
 from features.datasets.base import Annotation, Dataset, Video
@@ -89,6 +90,8 @@ class Run:
     _labeler: "BoxBackendRecipe | None" = field(default=None, repr=False, kw_only=True)
     # `Manifest.replaces`, which only planning decides: a job may be on a machine that sees other folders.
     _replaces: Mapping[str, float] = field(default_factory=dict, repr=False, kw_only=True)
+    # The videos that the config key `limit` leaves out.
+    _left_out: LeftOut = field(default_factory=LeftOut, repr=False, kw_only=True)
     # Cache of (kind, label) -> key of a model or its scores. These keys hash all videos, and planning needs them often.
     _model_keys: dict[tuple[str, str], str] = field(default_factory=dict, init=False, repr=False)
     # Row -> final index. A step asks for each video's index many times, and parsing it costs more than using it.
@@ -98,6 +101,14 @@ class Run:
     def called(self) -> str:
         """The user's name for the dataset."""
         return self.config.called(self.dataset.name)
+
+    @property
+    def _limit_note(self) -> str:
+        """How many videos the config key `limit` leaves; "" if it leaves out none."""
+        whole = len(self.videos) + self._left_out.total
+        return (
+            f"limit={self.config.limit} runs {len(self.videos):,} of {whole:,} videos" if self._left_out.total else ""
+        )
 
     @cached_property
     def needed(self) -> dict[str, np.ndarray]:

@@ -61,7 +61,7 @@ class SelectedManifests:
             StoreError: `config` matches none of the configs in the store.
         """
         if self._config is None:
-            return self._project_roots
+            return trials.without_limited_trials(self._project_roots)
         runs = [run for run in self._config_runs if run.config is not None]
         runs = [*filter(self._has_exact_name, runs)] or runs
         # A file that has run as it is does not stand for the other datasets that it was pointed at.

@@ -140,7 +140,7 @@ class Manifest:
     config_digest  digest of the config's values, which tells an edit from a change of the data; "" in a manifest from
                an earlier version or another store
     pinned_by  in a pin, the folder in which it was made, if that is not the project's
-    partial    whether it may leave out videos of its run, as a copy of a part of a dataset does
+    partial    whether it may leave out videos, as a copy of a part of a dataset and a run with `limit` do
     origin_read  whether the run read the file that `origin` names: "yes", "no", or "" if unknown
     data_digest  digest of the dataset, its folder and its options; "" if published, or from an earlier version
     folder     the dataset's folder, relative to the project if it is inside; "" if it has none, or like `data_digest`

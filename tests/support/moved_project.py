@@ -154,7 +154,7 @@ class MovedProject:
             _write_video(self.folder / f"{name}.avi", PED2_FRAMES[name])
             (self.folder / "UCSDped2.m").write_text("TestVideoFile{end+1}.gt_frame = [5:12];\n" * 12)
             return
-        _write_video(self.folder / ("test" if "Test" in name else "train") / f"{name}.avi", 20)
+        _write_video(self.folder / ("test" if "Test" in name else "train") / f"{name}.avi", 40)
         Path("labels.csv").write_text("Video,Start frame,End frame\nTest001,4,11\n")
 
     def _root_override(self, folder):

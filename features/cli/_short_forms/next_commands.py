@@ -28,6 +28,8 @@ def closing_commands(config: Config) -> list[str]:
     lines = skipped_folder_commands(config)
     # After the run of a skipped folder, this one is no longer the latest, and their files may have the same names.
     selection = ["--config", f"root={_short_path(config.own_folder)}"] if lines else []
+    if config.limit:  # without it, an export takes the full run
+        selection = [*(selection or ["--config"]), f"limit={config.limit}"]
     suffix = "" if config.given_name in ("", Path(config.own_folder).name) else f"-{config.given_name}"
     for name, recipe in recipes.items():
         words = [name, *_store_option(config), *selection, *_format_option(name, recipe), "--out", name + suffix]

@@ -11,6 +11,7 @@ import cv2
 import numpy as np
 
 from features.config.schema import Config
+from features.datasets._limit import limited_videos
 from features.datasets.base import Split, Video
 from features.datasets.clip_formats.lists import write_objects
 from features.errors import ConfigError, NotStored
@@ -100,7 +101,7 @@ def export_for_cube_trainer(
     parts: list[tuple[Split, list[ExportVideo]]] = []
     missing: list[str] = []
     for split in _splits_to_export(kind, trainer):
-        videos = [video for video in dataset.videos() if video.split == split]
+        videos = [video for video in limited_videos(dataset, config.limit) if video.split == split]
         lacking = [] if kind == "labels" else _missing_artifacts(job, videos, "boxes" if kind == "frames" else kind)
         missing += lacking
         if videos and not lacking:

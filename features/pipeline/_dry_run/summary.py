@@ -186,6 +186,7 @@ def _untimed(steps: StepsEstimate) -> str:
 def run_warnings(run: Run, weights: bool = True) -> list[str]:
     """Return what every command and Snakemake say before a run. Without `weights`, missing ones are left out."""
     lines = [f"skipping model {label}: {reason}" for label, reason in run.stages.skipped.items()]
+    lines += filter(None, [run._limit_note])
     lines += map(printable, displacement_notices(run))
     lines += map(printable, learned_notices(run.config, run.dataset.name, run.stages))
     lines += map(printable, code_notices(run))

@@ -72,7 +72,7 @@ def dataset_notes(run: Run) -> list[str]:
     trains_one = any(stage.recipe.one_class and run.trained_splits(stage) for stage in run.stages.models)
     return [
         note
-        for note in without_unused_notes(run, run.dataset.notes())
+        for note in (*filter(None, [run._limit_note]), *without_unused_notes(run, run.dataset.notes()))
         if trains_one or not note.startswith(ONE_CLASS_NOTE)
     ] + _length_notes(run)
 
@@ -99,7 +99,8 @@ def _validation(run: Run) -> list[str]:
 
 def _expected_videos(run: Run, split: Split) -> int:
     """Return the size of a split: that of the published benchmark, unless more videos were found."""
-    return max(_listed_videos(run, split), run.dataset.official_videos().get(split, 0))
+    found = _listed_videos(run, split) + run._left_out.counts.get(split, 0)
+    return max(found, run.dataset.official_videos().get(split, 0))
 
 
 def _listed_videos(run: Run, split: Split) -> int:

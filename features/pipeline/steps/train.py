@@ -95,7 +95,14 @@ def train_model(job: Job) -> Receipt:
             out.note(**{VALIDATION_SOURCES: validation_sources(run, stage)})
 
     output = StepOutput("model", key, stage.recipe, videos=training, more=other_inputs, taught=is_supervised)
-    receipt = _compute_output(job, run, stage, output, train)
+    try:
+        receipt = _compute_output(job, run, stage, output, train)
+    except Exception:
+        if run._limit_note:
+            LOGGER.warning(
+                "%s could not be trained; %s, so if it needs more, raise 'limit'", stage.label, run._limit_note
+            )
+        raise
     if isinstance(stage.recipe._unwrapped, UserClassRecipe):
         checkpoints.end_training()
     else:

@@ -29,6 +29,10 @@ class RunName(NamedTuple):
         return re.split(_OVERRIDE_START, self.config, maxsplit=1)[0]
 
     @property
+    def overrides_limit(self) -> bool:
+        return self.config.startswith(f"{self.file} limit=")
+
+    @property
     def root(self) -> str:
         """The folder that an override names, or ""."""
         return next((word.removeprefix("root=") for word in self.data if word.startswith("root=")), "")

@@ -48,6 +48,26 @@ def without_superseded(runs: Iterable[Manifest]) -> list[Manifest]:
     return kept
 
 
+def is_limited(run: Manifest) -> bool:
+    """Return whether a run had the config key `limit`, from its file or as an override."""
+    return "limit" in run.asked
+
+
+def without_limited_trials(runs: Sequence[Manifest]) -> list[Manifest]:
+    """Drop the runs with an override of `limit` whose file has also run without it. A reader gets them by name."""
+
+    def file_and_dataset(run: Manifest) -> tuple[str, ...]:
+        # `run VIDEOS` reads no file. Its runs are told apart by their work folders.
+        generated = str(Path(run.config or "").parent / "config.yaml")
+        return run.project, generated if run.origin_read == "no" else name_of(run).file, *run.datasets
+
+    def is_limited_trial(run: Manifest) -> bool:
+        return is_limited(run) and name_of(run).overrides_limit
+
+    full = {file_and_dataset(run) for run in runs if not is_limited_trial(run)}
+    return [run for run in runs if not (is_limited_trial(run) and file_and_dataset(run) in full)]
+
+
 def latest_versions(manifests: Sequence[Manifest], data: frozenset[str] = frozenset()) -> list[Manifest]:
     """Drop the runs that a later one has replaced, as after an edit. A trial replaces only its own earlier runs.
 
