@@ -37,7 +37,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     truth = parser.add_mutually_exclusive_group(required=True)
     truth.add_argument("--dataset", metavar="NAME", help="use the test labels of this dataset, read from --root")
     truth.add_argument(
-        "--config-file", type=find_config_file, metavar="FILE", help="use the test labels of this config's dataset"
+        "--config-file",
+        action=arguments._LastConfigFile,
+        type=find_config_file,
+        metavar="FILE",
+        help="use the test labels of this config's dataset",
     )
     truth.add_argument(
         "--ground-truth",

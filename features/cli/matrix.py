@@ -1,13 +1,16 @@
 """Evaluate each model on its training dataset and on all others (cross-dataset evaluation).
 
 Runs every config, then scores each dataset with the models of the other configs. Only missing results are computed.
-Each config must set `root`, and all must write to the same store. The report for each pair is in `work/matrix`. The
-exit code is 1 if a video failed or a metric is undefined, e.g. because a dataset has no labels.
+Each config must set `root`, and all must write to the same store. The exit code is 1 if a video failed or a metric is
+undefined, e.g. because a dataset has no labels.
+
+The dataset `yard-by-hall` is yard, scored by the models trained on hall; its report is in `work/matrix/yard-by-hall`.
+A config's own report is in its `work` folder, so of the configs that share one, only the last keeps its report.
 """
 
 import argparse
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import permutations
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -55,13 +58,16 @@ def run(args: argparse.Namespace) -> int:
     warn_of_ignored_variable(load_config(args.configs[0]))
     failed = [_run(file, args.cores, f"{name}: training and scoring") for name, file in names.items()]
     cells = {(name, name): config_name([file], {}) for name, file in names.items()}
+    files = dict(names)
     for tested, trained in permutations(names, 2):
-        file = write_cross_config(names[tested], names[trained], f"{tested}-by-{trained}")
+        pair = f"{tested}-by-{trained}"
+        file = files[pair] = write_cross_config(names[tested], names[trained], pair)
         failed.append(_run(file, args.cores, f"{tested}: scoring with the models trained on {trained}"))
         cells[trained, tested] = config_name([file], {})
     library = Library(open_store(load_config(args.configs[0])))
     results = build_matrix(library, cells, metric)
     output.print_result(args, results.to_json(), lambda: _text(results))
+    print(*_report_lines(files), sep="\n", file=sys.stderr if args.json else sys.stdout)
     for name in results.unjudged:
         print(f"no {metric.title} on {name} for at least one model; see its report for the reason", file=sys.stderr)
     return int(any(failed) or bool(results.unjudged))
@@ -127,6 +133,16 @@ def _run(file: Path, cores: int, title: str) -> bool:
         folder = new_plan_folder(work)
         show_progress(run_workflow(file, folder, cores))
     return bool(failed_videos(folder))
+
+
+def _report_lines(files: Mapping[str, Path]) -> list[str]:
+    """Name the reports that remain of these runs (dataset -> config file). A work folder holds that of its last run."""
+    from features.config.schema import load_config
+    from features.pipeline._reporting.report_outputs import report_path
+
+    loaded = {name: load_config(file) for name, file in files.items()}
+    last_in_folder = {config.work.resolve(): name for name, config in loaded.items()}
+    return [printable(f"Report of {name}: {report_path(loaded[name])}") for name in last_in_folder.values()]
 
 
 def _text(results: "CrossDatasetMatrix") -> str:

@@ -8,7 +8,8 @@ unless you add models=NAME. `features export` then writes them as files. Frame s
 adjusts the default detector.
 
 With --config-file, that config's features and models are run on VIDEOS: `chain` and `chain-small` compute optical flow,
-boxes, poses, tracks, cubes and I3D clips, and train the published models. Without VIDEOS, the config runs as it is.
+boxes, poses, tracks, cubes and I3D clips, and train the published models. A paper's config expects its benchmark in
+VIDEOS; for your own videos, add --config dataset=folder. Without VIDEOS, the config runs as it is.
 
 For VIDEOS, the generated config.yaml in the work folder starts with the commands that repeat the run with Snakemake,
 locally or on a cluster.

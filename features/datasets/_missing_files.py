@@ -1,6 +1,7 @@
 """The error that lists the published files which a config lacks."""
 
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from features.datasets.sources import DataSource
@@ -10,6 +11,7 @@ from features.errors import ConfigError, DatasetError, FeaturesError
 INPUTS = ("videos", "poses", "clips")
 # The suffix of the hidden folder in which an archive is unpacked.
 UNPACKING = ".unpacking"
+OWN_VIDEOS_ADVICE = "If these are your own videos, add dataset=folder to --config."
 
 
 class MissingData(FeaturesError):
@@ -18,9 +20,15 @@ class MissingData(FeaturesError):
     sources: Sequence[DataSource] = ()
     automatic: Sequence[DataSource] = ()
     folder = Path()
+    has_other_files = False  # the folder may be the user's own dataset, or a copy in another layout
+
+    @property
+    def own_videos_advice(self) -> list[str]:
+        return [OWN_VIDEOS_ADVICE] if self.has_other_files else []
 
     def __str__(self) -> str:
-        lines = [super().__str__(), f"This config needs these files in {self.folder}, with archives unpacked:"]
+        lines = [super().__str__(), *self.own_videos_advice]
+        lines.append(f"This config needs these files in {self.folder}, with archives unpacked:")
         for source in self.sources:
             lines.append(f"- {source}")
             if source._is_in(self.folder):
@@ -54,3 +62,12 @@ def with_sources(
     useful = [each for each in wanted if set(lacks) & set(INPUTS) or not set(each.holds) & set(INPUTS)]
     extended.automatic = [source for source in useful if writable and source._can_be_added(folder)]
     return extended
+
+
+def has_other_files(root: Path, sources: Sequence[DataSource]) -> bool:
+    """Return whether `root` is a file, or holds anything but the published files and what they are unpacked to."""
+    published = {name for source in sources for name in (source.name, source.folder)}
+    with suppress(OSError):
+        entries = [root] if root.is_file() else root.iterdir()
+        return any(not entry.name.startswith(".") and entry.name not in published for entry in entries)
+    return False

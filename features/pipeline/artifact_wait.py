@@ -1,5 +1,6 @@
 """Waiting for artifacts that other jobs are computing, or that a network file system is slow to show."""
 
+import logging
 import time
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
@@ -16,6 +17,8 @@ from features.utils.formatting import format_count
 POLL_SECONDS = 5.0
 # The longest that a network file system may take to show a file written on another machine.
 MAX_LATENCY_SECONDS = 90.0
+# `features run` shows the warnings of this logger at once, and equal ones only once.
+_NOTICES = logging.getLogger(__name__)
 
 
 @contextmanager
@@ -29,6 +32,7 @@ def artifact_lock(store: Store, kind: str, key: str) -> Iterator[bool]:
                 return
         if not logged:
             LOGGER.info("%s %s is being computed by another job; waiting for it", kind, key[:12])
+            _NOTICES.warning("waiting for another run or job, which is computing the same results")
             logged = True
         sleep(POLL_SECONDS)
     yield False

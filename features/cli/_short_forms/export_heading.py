@@ -5,6 +5,7 @@ from pathlib import PurePath
 from typing import Any
 
 from features.cli.shared.arguments import DEFAULT_CONFIG
+from features.store._runs.names import shown_config
 from features.store.manifest import Manifest
 
 
@@ -25,7 +26,7 @@ def export_heading(what: str, datasets: Collection[str], roots: Sequence[Manifes
 def _as_typed(config: str) -> str:
     """Leave out the default file before overrides: `run VIDEOS --config clips=i3d` has not read it."""
     overrides = config.removeprefix(f"{DEFAULT_CONFIG} ")
-    return config if overrides == config else f"--config {overrides}"
+    return shown_config(config) if overrides == config else f"--config {overrides}"
 
 
 def _producers(root: Manifest, what: str) -> Iterator[str]:

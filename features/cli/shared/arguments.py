@@ -1,11 +1,25 @@
 """Command-line options and value parsers that several commands share."""
 
 import argparse
+import sys
 from pathlib import Path
+from typing import Any
 
 from features.installation import DEFAULT_CONFIG_FILE, find_config_file
+from features.utils.formatting import printable
 
 DEFAULT_CONFIG = DEFAULT_CONFIG_FILE
+
+
+class _LastConfigFile(argparse.Action):
+    """Stores the last --config-file, with a warning if that overrules another."""
+
+    def __call__(self, parser: argparse.ArgumentParser, args: argparse.Namespace, file: Any, *_: Any) -> None:
+        earlier = args.config_file
+        if earlier is not self.default and earlier != file:
+            problem = f"--config-file {earlier} is ignored, because only the last one counts: {file}"
+            print(f"warning: {printable(problem)}", file=sys.stderr)
+        args.config_file = file
 
 
 def add_store(parser: argparse.ArgumentParser) -> None:
@@ -25,7 +39,9 @@ def add_json(parser: argparse.ArgumentParser) -> None:
 def add_config(parser: argparse.ArgumentParser, use: str = "default: config.yaml") -> None:
     """Add the --config-file and --config options. `use` ends the help text of --config-file."""
     use = f"config file, or the name of a bundled config such as ucsdped2; {use}"
-    parser.add_argument("--config-file", type=find_config_file, default=DEFAULT_CONFIG, metavar="FILE", help=use)
+    parser.add_argument(
+        "--config-file", action=_LastConfigFile, type=find_config_file, default=DEFAULT_CONFIG, metavar="FILE", help=use
+    )
     parser.add_argument(
         "--config",
         nargs="*",

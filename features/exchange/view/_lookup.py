@@ -1,5 +1,6 @@
 """What the manifests say about a video: which one a path or a short name means, and its labels."""
 
+from collections.abc import Mapping
 from pathlib import Path, PurePath
 
 import numpy as np
@@ -23,7 +24,8 @@ def find_by_content(library: Library, path: Path) -> Name | None:
     content = open_scan_cache(library.store).digest(path) or source_digest(path)
     stored = (content, corrected_digest(content))
     digests = {*stored, *map(display_digest, stored)}
-    same = [name for name, source in _sources(library).items() if source in digests]
+    sources = _sources(library)
+    same = _without_matrix_copies([name for name, source in sources.items() if source in digests], sources)
     spellings = _spellings(path.absolute().as_posix())
 
     def rank(name: Name) -> list[bool]:
@@ -35,17 +37,29 @@ def find_by_content(library: Library, path: Path) -> Name | None:
 def find_by_name(library: Library, typed: str) -> Name | None:
     """Return the video whose ID ends in a name, which may start with its dataset. Raises NotStored for several."""
     spellings = _spellings(typed)
+    sources = _sources(library)
     matches = [
         (dataset, video)
-        for dataset, video in _sources(library)
+        for dataset, video in sources
         if any(
             f"/{video}".endswith(f"/{end}") for each in spellings for end in (each, each.removeprefix(f"{dataset}/"))
         )
     ]
+    matches = _without_matrix_copies(matches, sources)
     if len(matches) > 1:
         listed = ", ".join(map("/".join, matches[:MAX_LISTED])) + and_more(matches, MAX_LISTED)
         raise NotStored(f"{typed!r} matches {listed}; pass one of these names")
     return matches[0] if matches else None
+
+
+def _without_matrix_copies(names: list[Name], sources: Mapping[Name, str]) -> list[Name]:
+    """`features matrix` lists the videos of NAME again under NAME-by-OTHER. Keep the original of such a video."""
+
+    def is_copy(name: Name, original: Name) -> bool:
+        is_same_video = name[1] == original[1] and sources[name] == sources[original]
+        return is_same_video and name[0].startswith(f"{original[0]}-by-")
+
+    return [name for name in names if not any(is_copy(name, other) for other in names)]
 
 
 def _spellings(name: str) -> set[str]:

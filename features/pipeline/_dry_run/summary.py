@@ -11,8 +11,9 @@ from features.config._learned_notices import learned_notices
 from features.datasets.annotations.folder_annotations import format_first_few
 from features.pipeline._dry_run.comparison import Reason
 from features.pipeline._dry_run.reasons import find_reasons
-from features.pipeline._dry_run.table import Row, forecast_rows, format_rows, remaining_work
+from features.pipeline._dry_run.table import Row, forecast_rows, format_rows, format_total_size, remaining_work
 from features.pipeline._planning.moved_folders import displacement_notices
+from features.pipeline._planning.split_folder import split_folder_notices
 from features.pipeline._reporting.code_changes import code_notices
 from features.pipeline._training.validation_notes import without_unused_notes
 from features.pipeline.checks._label_lengths import label_warnings
@@ -36,8 +37,7 @@ def format_table_and_reasons(run: Run, rows: Sequence[Row], reasons: Sequence[Re
     lines = [f"dataset {run.called}, store {stores}", "", format_rows(rows), ""]
     if reasons:
         lines += [*reason_lines(reasons), ""]
-    needed = sum(row["bytes"] for row in rows)
-    return [*lines, f"{format_size(needed)} needed, {format_size(free)} free"]
+    return [*lines, f"{format_total_size(rows)} needed, {format_size(free)} free"]
 
 
 def reason_lines(reasons: Sequence[Reason]) -> list[str]:
@@ -137,6 +137,8 @@ def cost_notes(forecast: Forecast, rows: Sequence[Row]) -> Iterator[str]:
         yield f"{format_count(unknown, 'video is', 'videos are')} not indexed yet, which takes about {indexing}"
     if any(row["to_do"] and not row["measured"] for row in rows):
         yield "~ estimated from frame size and codec; this recipe has not been timed on this machine yet"
+    if any(row["bytes_assumed"] for row in rows):
+        yield "~ before a size: assumes a typical number of people and objects; a crowd needs several times as much"
     for row in rows:
         if row["cores"]:
             yield f"{row['feature']}: a GPU needs {format_count(row['cores'], 'core')} to stay busy"
@@ -165,7 +167,7 @@ def brief_summary(forecast: Forecast) -> str:
     seconds = sum(row["seconds"] for row in rows) + steps.seconds + remaining_work(forecast, "index")["seconds"]
     cost = f"about {format_rough_duration(seconds)} of work{_untimed(steps)}"
     if rows:
-        size = format_size(sum(row["bytes"] for row in rows))
+        size = format_total_size(rows)
         work = f"computing {', '.join(row['feature'] for row in rows)} ({cost}, {size})"
     else:
         work = f"no features to compute ({cost})" if steps.seconds else "no features to compute"
@@ -187,6 +189,7 @@ def run_warnings(run: Run, weights: bool = True) -> list[str]:
     """Return what every command and Snakemake say before a run. Without `weights`, missing ones are left out."""
     lines = [f"skipping model {label}: {reason}" for label, reason in run.stages.skipped.items()]
     lines += filter(None, [run._limit_note])
+    lines += map(printable, split_folder_notices(run.config))
     lines += map(printable, displacement_notices(run))
     lines += map(printable, learned_notices(run.config, run.dataset.name, run.stages))
     lines += map(printable, code_notices(run))

@@ -5,6 +5,7 @@ from typing import Any
 
 import numpy as np
 
+from features.pipeline.estimates._rows import assumes_typical_scene
 from features.pipeline.estimates.forecast import Forecast
 from features.utils._text import align_table
 from features.utils.formatting import format_duration, format_size
@@ -27,6 +28,7 @@ def forecast_rows(forecast: Forecast) -> Iterator[dict[str, Any]]:
             **remaining_work(forecast, name),
             "bytes": forecast.stored_bytes(name),
             "cores": forecast.rates.cores(recipe),
+            "bytes_assumed": assumes_typical_scene(run, name, forecast.wanted[name], forecast.frames(name)),
         }
 
 
@@ -43,8 +45,14 @@ def remaining_work(forecast: Forecast, rule: str) -> dict[str, Any]:
 
 def format_rows(rows: Sequence[Row]) -> str:
     """Format the counts, time and size of each row as a table."""
-    cells = [[*(str(row[name]) for name in COUNTS), _format_time(row), format_size(row["bytes"])] for row in rows]
+    cells = [[*(str(row[name]) for name in COUNTS), _format_time(row), format_total_size([row])] for row in rows]
     return align_table(HEAD, cells)
+
+
+def format_total_size(rows: Sequence[Row]) -> str:
+    """Format the size of these rows, prefixed with "~" if it depends on people who have not been counted yet."""
+    is_assumed = any(row["bytes_assumed"] and row["bytes"] for row in rows)
+    return ("~" if is_assumed else "") + format_size(sum(row["bytes"] for row in rows))
 
 
 def _format_time(row: Row) -> str:

@@ -22,9 +22,12 @@ def inspect_with_data(config: Config, agreed: bool) -> Run:
             if not missing.automatic or not (agreed or (sys.stdin.isatty() and sys.stderr.isatty())):
                 raise
             sources, folder = missing.automatic, missing.folder
+            advice = missing.own_videos_advice
         from features.pipeline._get_data.fetch import add_source  # imports requests
 
-        print(printable(f"{folder} lacks these files:"), *(f"- {each}" for each in sources), sep="\n", file=sys.stderr)
+        heading = [printable(f"{folder} has other files. {line}") for line in advice]
+        heading.append(printable(f"{folder} lacks these files:"))
+        print(*heading, *(f"- {each}" for each in sources), sep="\n", file=sys.stderr)
         if not agreed and not _confirm("Download and unpack them there? [y/N] "):
             raise DatasetError("nothing was downloaded; add --get-data, or set 'root' to your copy of the dataset")
         for source in sources:

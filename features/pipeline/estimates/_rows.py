@@ -67,6 +67,12 @@ def count_rows(run: Run, name: str, videos: np.ndarray, frames: np.ndarray) -> R
     return None if None in parts else sum(filter(None, parts), RowCount())
 
 
+def assumes_typical_scene(run: Run, name: str, videos: np.ndarray, frames: np.ndarray) -> bool:
+    """Return whether a feature's size in these videos depends on a number of objects that no stored table tells."""
+    has_row_per_object = isinstance(run.stages.feature(name), RowPerObject)
+    return has_row_per_object and bool(videos.any()) and count_rows(run, name, videos, frames) is None
+
+
 def _is_derived(recipe: FeatureRecipe) -> bool:
     return isinstance(recipe, RowPerObject) and recipe._row_source is not None
 

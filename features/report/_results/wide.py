@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from string import ascii_lowercase
 
-from features.evaluate._caveats import saw_test_labels
+from features.evaluate._caveats import is_trained_on_dataset, saw_test_labels
 from features.report._results.latex import escape, format_line, format_value, varied_features
 from features.report._results.networks import describe_differences
 from features.report._results.rows import (
@@ -16,6 +16,7 @@ from features.report._results.rows import (
     shown_spread,
 )
 from features.report.columns import MetricColumn
+from features.store._runs.names import shown_config
 
 Column = Group
 Cells = dict[Column, Row]
@@ -75,13 +76,14 @@ def _model_cells(rows: Sequence[Row]) -> dict[str, Cells]:
     # Two configs may share a model. Their baselines, and so its lead, may differ.
     shown = ("model", "recipe", "options", "feature_options", "seeds", "caveat", "videos", *FRAME_METRICS)
     models = (row for row in rows if row["role"] == "model")
-    for row in distinct_rows(models, lambda row: (group_of(row), *map(row.get, shown))):
-        by_label.setdefault(row["model"], {}).setdefault(group_of(row), []).append(row)
+    distinct = distinct_rows(models, lambda row: (group_of(row), *map(row.get, shown)))
+    for row in distinct:
+        by_label.setdefault(_label(row, distinct), {}).setdefault(group_of(row), []).append(row)
     table: dict[str, Cells] = {}
     for label, columns in by_label.items():
         lines = _align(columns)
         for cells in lines:
-            configs = ", ".join(dict.fromkeys(row["config"] for row in cells.values()))
+            configs = ", ".join(dict.fromkeys(shown_config(row["config"]) for row in cells.values()))
             name = stem = label + (f" ({configs})" if len(lines) > 1 else "")
             version = 1
             while name in table:  # versions of one config, or configs of several projects
@@ -89,6 +91,19 @@ def _model_cells(rows: Sequence[Row]) -> dict[str, Cells]:
                 name = f"{stem} #{version}"
             table[name] = cells
     return table
+
+
+def _label(row: Row, rows: Sequence[Row]) -> str:
+    """Return a model's label, followed by its training data if its column has it with other training data too."""
+    rivals = (other for other in rows if (other["model"], group_of(other)) == (row["model"], group_of(row)))
+    training = _training_data(row)
+    is_ambiguous = any(_training_data(other) != training for other in rivals)
+    return ", ".join([row["model"], *(training if is_ambiguous else ())])
+
+
+def _training_data(row: Row) -> list[str]:
+    """Return the caveat that names a `learned` model's dataset; none if it was trained on the evaluated one."""
+    return [caveat for caveat in row["caveat"].split("; ") if is_trained_on_dataset(caveat)]
 
 
 def _align(columns: Mapping[Column, Sequence[Row]]) -> list[Cells]:

@@ -6,6 +6,7 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from features.installation import workflow_folder
 from features.store.manifest import Manifest
 from features.store.naming import _DATA_KEYS, _OVERRIDE_START, _as_text, config_name
 from features.utils._local_paths import relative_if_inside
@@ -51,6 +52,17 @@ def parse_name(name: str) -> RunName:
 def name_of(manifest: Manifest) -> RunName:
     """Return the name of a manifest's run. A generated config counts as the one that it was generated from."""
     return parse_name(manifest.origin or manifest.config or "")
+
+
+def shown_config(name: str) -> str:
+    """Shorten the paths of bundled configs in a run's name to the names that select them, for a label.
+
+    >>> shown_config("/lab/ann/venv/lib/features/workflow/config/stgnf.yaml root=small")
+    'stgnf root=small'
+    """
+    # A colleague's installation is elsewhere, and a source checkout has no folder `workflow`.
+    folders = rf"(?:[^=,]*/features/workflow|{re.escape(str(workflow_folder()))})"
+    return re.sub(rf"(?:^|(?<=, )|(?<= learned=)){folders}/config/([\w-]+)\.yaml", r"\1", name)
 
 
 def run_name(files: Iterable[Path | str], changes: Mapping[str, Any]) -> str:
