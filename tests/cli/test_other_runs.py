@@ -248,3 +248,62 @@ def test_learned_names_its_training_and_what_it_ignores(project, run):
         for path in ("../config.yaml", project.folder / "config.yaml", f"../config.yaml root={small}"):
             assert run("plan", "--config", f"learned={path}")[0] == 0
         assert run("plan", "--config", "learned=config.yaml")[2].endswith("learned: ../config.yaml\n")
+
+
+def test_second_folder_is_announced_once_and_the_first_keeps_its_row(project, run):
+    shutil.rmtree("store/roots")
+    del project.config["root"]
+    Path("config.yaml").write_text(json.dumps(project.config))
+    small = project.subset()["root"]
+    notice = (
+        f"this config now means the videos in {small}; those in v keep their results, which --config root=v selects"
+    )
+    screens = [run("run", "--cores", 1, *FILE, "--config", f"root={root}")[2] for root in ("v", small, small)]
+    assert [screen.count("now means") for screen in screens] == [0, 1, 0] and notice in " ".join(screens[1].split())
+    assert run("gc", "--changed", "--days", 0, "--delete")[0] == 0
+    assert overrides(run) == overrides(run, *FILE) == [f"root={small}", "root=v"]
+    assert run("export", "clips", *FILE, "--config", "root=v", "--format", "plain", "--out", "out")[0] == 0
+    assert len([*Path("out").iterdir()]) == 5
+
+
+def test_move_reaches_an_earlier_copy_and_outlasts_a_pin(project, run):
+    def powers(*options):
+        return sorted(row["options"]["power"] for row in json.loads(run("runs", "--json", *options)[1]))
+
+    assert run("pin", "v")[0] == run("pull", "store", "v", "--store", "pulled")[0] == 0
+    Path("v").rename("moved")
+    project.model_option()
+    Path("config.yaml").write_text(json.dumps(project.config))
+    project.trial({"root": "moved"})
+    assert powers("--earlier") == [1, 2]
+    assert run("pull", "store", "v", "--store", "pulled")[0] == run("gc", "--changed", "--days", 0, "--delete")[0] == 0
+    assert powers() == powers(*FILE) == powers("--store", "pulled") == powers(*FILE, "--store", "pulled") == [1]
+
+
+def test_folder_that_comes_back_gets_its_row_again(project, run):
+    shutil.copytree("v", "copy")
+    Path("v").rename("unmounted")
+    project.trial({"root": "copy"})
+    assert overrides(run) == [""]
+    Path("unmounted").rename("v")
+    project.run()
+    shutil.copytree("store", "copied")
+    assert overrides(run) == overrides(run, "--store", "copied") == ["", "root=copy"]
+
+
+def test_renamed_folder_replaces_its_row_but_another_camera_does_not(project, run):
+    def datasets(*options):
+        return sorted(row["dataset"] for row in json.loads(run("runs", "--json", *options)[1]))
+
+    shutil.rmtree("store/roots")
+    project.config["dataset"] = "folder"
+    project.run()
+    Path("v").rename("monday")
+    project.trial({"root": "monday"})
+    assert datasets() == datasets(*FILE, "--config", "none") == ["monday"]
+    assert run("plan", "--config", "learned=v", "root=monday")[0] == 0
+
+    for seed, video in enumerate(Path("monday").rename("tuesday").glob("*/*.avi")):
+        write_video(video, 50 + seed)
+    project.trial({"root": "tuesday"})
+    assert {"monday", "tuesday"} <= set(datasets())

@@ -1,6 +1,7 @@
 """What jobs pass to the terminal of `features run`: warnings, and the progress of training."""
 
 import logging
+from contextlib import ExitStack
 
 import pytest
 import torch
@@ -8,10 +9,12 @@ import torch
 from features.cli.shared.progress import show_progress
 from features.models._progress import listening, training_part
 from features.models.training import CheckpointPaths, TrainingSchedule, train_steps
+from features.pipeline import artifact_wait
 from features.pipeline._reporting.job_warnings import WarningPrinter, forwarding_warnings
 from features.pipeline._training.training_progress import TrainingProgress, read_estimate
 from features.pipeline.job_logging import LOGGER
 from features.pipeline.launcher import RuleProgress
+from features.store.store import Store
 from tests.support.lab import write_video
 
 
@@ -58,3 +61,14 @@ def test_a_run_prints_the_warning_of_its_job(tmp_path, monkeypatch, capfd):
     clips = "features={clips: {preset: mobilenet, weights: random}}"
     assert main(["run", "videos", "--cores", "1", "--config", clips, "models=[]"]) == 0
     assert capfd.readouterr().err.count("warning: clips: the network has random weights") == 1
+
+
+def test_waiting_for_another_run_is_shown_at_once_and_once(tmp_path, monkeypatch, capsys):
+    store, printer = Store(tmp_path / "store", create=True), WarningPrinter(tmp_path)
+    for key in ("a" * 64, "b" * 64):
+        with ExitStack() as other_run, forwarding_warnings(tmp_path):
+            assert other_run.enter_context(store.lease("flow", key))
+            monkeypatch.setattr(artifact_wait, "sleep", lambda _, end=other_run.close: (printer.print_new(), end()))
+            with artifact_wait.artifact_lock(store, "flow", key) as must_compute:
+                assert must_compute
+    assert capsys.readouterr().err == "warning: waiting for another run or job, which is computing the same results\n"

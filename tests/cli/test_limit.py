@@ -1,0 +1,156 @@
+"""The config key `limit`. `test_edited_projects` has it among the steps of generated sequences."""
+
+import json
+import re
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+import features
+from features.store.store import Store
+from features.video.scan import open_scan_cache
+from tests.datasets.formats.box_files import frame_boxes, save_boxes
+from tests.support.typed_commands import read_files, write_videos
+from tests.support.typed_commands import typed as typed
+
+pytestmark = pytest.mark.integration
+
+FILE = "--config-file idea.yaml"
+RUN = f"run --cores 1 {FILE}"
+VIDEOS = [*(f"train/{name}" for name in "abc"), *(f"test/{name}" for name in "defgh")]
+FIRST = ["train/a", "test/d", "test/f"]  # d and e are abnormal
+MODEL = """import numpy as np
+
+
+class Mean:
+    reads = ("clips",)
+
+    def __init__(self, needs=1):
+        self.needs = needs
+
+    def fit(self, videos):
+        assert len(videos) >= self.needs
+        return {"mean": np.mean([video.open("clips")["features"][:].mean() for video in videos])}
+
+    def score(self, state, video):
+        return np.abs(video.open("clips")["features"][:] - state["mean"]).sum((1, 2))
+"""
+
+
+def configure(name="idea.yaml", **changes):
+    clips = {"backend": "idea.py:one", "length": 4}
+    config = {"root": "v", "report": "table", "features": {"clips": clips}, "models": ["model.py:Mean"]}
+    Path(name).write_text(json.dumps(config | changes))
+
+
+@pytest.fixture(autouse=True)
+def _project(typed):
+    write_videos(*(f"v/{video}" for video in VIDEOS))
+    Path("v/labels").mkdir()
+    for name in "defgh":
+        np.save(f"v/labels/{name}.npy", (np.arange(16) > 7) * int(name in "de"))
+    Path("model.py").write_text(MODEL)
+    configure()
+
+
+def test_first_videos_alone_are_read_and_the_full_run_reuses_them(typed):
+    (row,) = json.loads(typed(f"plan {FILE} --config limit=1 --json"))["features"]
+    assert (row["videos"], row["to_do"]) == (3, 3)
+    screen = typed(f"{RUN} --config limit=1")
+    assert "limit=1 runs 3 of 8 videos" in screen
+    assert features.open("store").videos("v") == FIRST
+    scans = open_scan_cache(Store("store"))
+    assert [video for video in VIDEOS if scans.digest(Path(f"v/{video}.mp4").absolute())] == FIRST
+
+    formats = ("", "--json", "--csv", "--latex", "--latex --wide")
+    for text in (screen, Path("work/summary.txt").read_text(), *(typed(f"runs {each}") for each in formats)):
+        assert "2 of 5 test videos" in text and "1 of 3 training videos" in text
+
+    keys = [features.open("store").key("v", video, "clips") for video in FIRST]
+    assert re.search(r"5 computed in .*, 3 reused", typed(RUN))
+    assert [features.open("store").key("v", video, "clips") for video in FIRST] == keys
+    assert sorted(bool(row["caveats"]) for row in json.loads(typed("runs --json"))) == [False, True]
+
+
+@pytest.mark.parametrize("usual", ["", "root=v"])
+def test_an_override_changes_nothing_that_the_config_gives(typed, usual):
+    def read():
+        library, folder = features.open("store"), f"out{len([*Path().glob('out*')])}"
+        typed(f"export scores --out {folder}/latest")
+        typed(f"export clips {FILE} --format plain --out {folder}/named")
+        return (
+            list(library.dataset("v")),
+            library.named_key("v/mean", "scores"),
+            features.open("store", config="idea.yaml").named_key("v/mean", "model"),
+            [read_files(f"{folder}/{each}") for each in ("latest", "named")],
+            typed(f"runs {FILE} --config none --latex"),
+            json.loads(typed("gc --changed --days 0 --json"))["kinds"],
+        )
+
+    configure(dataset="folder", root=None if usual else "v")
+    typed(f"{RUN} --config {usual}")
+    before = read()
+    result = features.run("idea.yaml", cores=1, limit=1, **({"root": "v"} if usual else {}))
+    assert {row["videos"] for row in result.rows} == {2}
+    typed("ls")  # takes what `features.run` has printed
+    assert read() == before
+
+    assert features.open("store", config="idea.yaml limit=1").videos("v") == FIRST
+    for number, words in enumerate(("scores", "labels")):
+        typed(f"export {words} {FILE} --config limit=1 {usual} --out few{number}")
+    assert sorted(read_files("few0")) == ["d_scores.csv", "f_scores.csv"]
+    assert sorted(file.stem for file in Path("few1").rglob("*.npy")) == ["d", "f"]
+    configure("cross.yaml", learned="idea.yaml", work="cross", features={}, models=[])
+    assert "training videos" not in typed("run --cores 1 --config-file cross.yaml")
+
+
+def test_limit_in_a_file_does_not_shorten_the_list_of_another_config(typed):
+    typed(RUN)
+    configure("few.yaml", limit=1, features={"boxes": "motion"}, models=[], work="few")
+    typed("run --cores 1 --config-file few.yaml")
+    library = features.open("store")
+    assert library.videos("v") == list(library.dataset("v")) == list(library.dataset("v", ["clips"])) == VIDEOS
+    assert list(library.dataset("v", ["boxes"])) == features.open("store", config="few.yaml").videos("v") == FIRST
+
+
+def test_the_default_detector_keeps_its_model_and_its_config(typed):
+    command = "run v/test --normal v/train --name lobby --cores 1 --config report=table"
+    typed(command)
+    config, model = (
+        Path("work/lobby/config.yaml").read_text(),
+        features.open("store").named_key("lobby/unusual", "model"),
+    )
+    assert "limit=1 runs 2 of 8 videos" in typed(f"{command} limit=1")
+    assert Path("work/lobby/config.yaml").read_text() == config
+    assert features.open("store").named_key("lobby/unusual", "model") == model
+
+
+def test_boxes_of_a_shared_file_keep_their_offsets(typed):
+    for split, frames in (("train", 48), ("test", 80)):
+        save_boxes(Path(f"vec/bboxes_{split}.npy"), [frame_boxes(1, moving=0, seed=seed) for seed in range(frames)])
+    configure(features={"boxes": "import"}, published={"boxes": "vec"}, models=[])
+    typed(f"{RUN} --config limit=1")
+    with features.open("store").read("v", "test/f", "boxes") as boxes:
+        expected = frame_boxes(1, moving=0, seed=32).astype(np.float32)
+        np.testing.assert_array_equal(boxes.table("boxes").frame(0)[:, :4], expected)
+    assert re.search(r"5 computed in .*, 3 reused", typed(RUN))
+
+
+def test_a_model_with_too_few_videos_names_the_limit(typed, caplog):
+    configure(
+        features={"maps": {"backend": "timm", "model": "resnet18", "weights": "random"}},
+        models=[{"name": "gru", "folds": 4}],
+    )
+    error = typed(f"{RUN} --config limit=1", status=2)
+    assert "folds is 4" in error and "limit=1 runs 3 of 8 videos; if that is too few, raise 'limit'" in error
+
+    configure(models=[{"name": "model.py:Mean", "needs": 2}])
+    with pytest.raises(features.errors.UserCodeError):
+        features.run("idea.yaml", cores=1, limit=1)
+    assert "mean could not be trained; limit=1 runs 3 of 8 videos, so if it needs more, raise 'limit'" in caplog.text
+
+
+@pytest.mark.parametrize("value", ["0", "-1", "1.5", "true", "few"])
+def test_an_invalid_limit_is_rejected(typed, value):
+    assert "config key 'limit'" in typed(f"plan {FILE} --config limit={value}", status=2)
