@@ -26,14 +26,18 @@ class ModelNames:
 
     def leading(self, text: str) -> Markup:
         """Escape a text that may start with a model's name, such as "stgnf, 3 seeds", and mark that name."""
-        is_baseline = text.removesuffix(" (baseline)") in self._baselines
-        text = printable(text)
-        name = self._pattern.match(text)
-        if is_baseline or not name:
-            return Markup.escape(text)
-        return CODE.format(name[0]) + text[name.end() :]
+        shown = printable(text)
+        name = self._pattern.match(shown)
+        if not name or self._is_baseline(text):
+            return Markup.escape(shown)
+        return CODE.format(name[0]) + shown[name.end() :]
 
     def anywhere(self, text: str) -> Markup:
-        """Escape a sentence about models, and mark each name in it."""
-        parts = self._pattern.split(printable(text, keep="\n"))
+        """Escape a text about models, and mark each name in it."""
+        shown = printable(text, keep="\n")
+        parts = [shown] if self._is_baseline(text) else self._pattern.split(shown)
         return Markup().join(CODE.format(part) if index % 2 else part for index, part in enumerate(parts))
+
+    def _is_baseline(self, text: str) -> bool:
+        """A baseline's name is prose, such as "mean flow", even if a model is named like one of its words."""
+        return text.removesuffix(" (baseline)") in self._baselines

@@ -122,7 +122,7 @@ def test_page_shows_all_person_results(run):
         "99 % of the scores of normal training data are below it",
         "window rule <bdi>sound</bdi>",
         "gaps end a track",
-        "alarm threshold of pace",
+        "alarm threshold of <code>pace</code>",
         "per-person score",
         "data:video/mp4;base64,",
         "1 test video",
