@@ -27,6 +27,7 @@ from features.models.scores import (
     SCORES,
     SNAPSHOT_SCORES,
     VIDEO_OFFSETS,
+    _frame_order,
 )
 from features.store.artifact import Artifact
 from features.utils.formatting import format_duration, format_rough_duration
@@ -198,13 +199,13 @@ class Scores:
             source: SHA-256 of the video.
 
         Returns:
-            float32 array (n, 6): frame, x1, y1, x2, y2, score; float64 if the model's own class needs that
-                precision. Empty if the model scores only frames.
+            float32 array (n, 6): frame, x1, y1, x2, y2, score, sorted by frame; float64 if the model's own class
+                needs that precision. Empty if the model scores only frames.
 
         Raises:
             NotStored: The video was not scored.
         """
-        return self._video_rows(OBJECT_SCORES, self._objects, source)
+        return self._object_rows(OBJECT_SCORES, source)
 
     @property
     def identified(self) -> bool:
@@ -225,7 +226,7 @@ class Scores:
         """
         if not self.identified:
             raise NotStored(f"scores {self._artifact.key[:12]} have no track IDs; only pose-based models write them")
-        return self._video_rows(OBJECT_IDS, self._objects, source)
+        return self._object_rows(OBJECT_IDS, source)
 
     @property
     def reasons(self) -> tuple[str, ...]:
@@ -247,7 +248,7 @@ class Scores:
         """
         if not self.reasons:
             raise NotStored(f"scores {self._artifact.key[:12]} have no reasons; use a model such as 'attributes'")
-        return self._video_rows(OBJECT_REASONS, self._objects, source)
+        return self._object_rows(OBJECT_REASONS, source)
 
     @property
     def measured(self) -> bool:
@@ -268,11 +269,11 @@ class Scores:
         """
         if not self.measured:
             return None
-        times = self._video_rows(OBJECT_TIMES, self._objects, source)
+        times = self._object_rows(OBJECT_TIMES, source)
         has_values = OBJECT_VALUES in self._artifact.names
-        values = self._video_rows(OBJECT_VALUES, self._objects, source) if has_values else None
+        values = self._object_rows(OBJECT_VALUES, source) if has_values else None
         phrases = self._statistic("phrases", dict)
-        stays = self._video_rows(OBJECT_STAYS, self._objects, source) if OBJECT_STAYS in self._artifact.names else None
+        stays = self._object_rows(OBJECT_STAYS, source) if OBJECT_STAYS in self._artifact.names else None
         return SpeedMeasures(times, self.normal_seconds(source), values, phrases, stays)
 
     def normal_seconds(self, source: str) -> float:
@@ -351,10 +352,16 @@ class Scores:
         Raises:
             NotStored: The video was not scored.
         """
+        return self._maps_of(source, slice(None))
+
+    def _maps_of(self, source: str, frames: slice) -> ScoreMaps:
+        """Read the per-cell scores of consecutive frames of one video."""
         row = self._video_index(source)
         grids = self._artifact[CELL_GRIDS][: row + 1]
-        cells = np.diff(self._frames[: row + 2]) * grids.prod(axis=1)
-        span = slice(int(cells[:-1].sum()), int(cells.sum()))
+        lengths, cells = np.diff(self._frames[: row + 2]), grids.prod(axis=1)
+        first = int((lengths * cells)[:-1].sum())
+        start, stop, _ = frames.indices(lengths[-1])
+        span = slice(first + start * int(cells[-1]), first + stop * int(cells[-1]))
         shape = (-1, *grids[-1].tolist())
         scores, attention = (
             np.asarray(self._artifact[name][span], np.float32).reshape(shape) if name in self._artifact.names else None
@@ -445,6 +452,11 @@ class Scores:
         """Return an optional statistic, or an empty one. A plug-in model may use the same name for something else."""
         value = self._artifact.meta["statistics"].get(name)
         return value if isinstance(value, kind) else kind()
+
+    def _object_rows(self, name: str, source: str) -> np.ndarray:
+        """Return one video's rows of an array of objects, by frame. Before 0.9.0, they were stored in any order."""
+        order = _frame_order(self._video_rows(OBJECT_SCORES, self._objects, source))
+        return self._video_rows(name, self._objects, source)[order]
 
     def _video_rows(self, name: str, offsets: np.ndarray, source: str) -> np.ndarray:
         """Return one video's slice of an array that concatenates all videos."""

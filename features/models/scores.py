@@ -29,13 +29,20 @@ _NO_PERSON_SCORE = "score_of_frames_without_persons"  # the same for STG-NF
 _UNSCORED_FRAMES = "unscored_frames"
 
 
+def _frame_order(objects: np.ndarray) -> np.ndarray | slice:
+    """Return the index that sorts objects (n, 6) by frame. Those of one frame keep their order."""
+    frames = np.asarray(objects)[:, 0] if np.ndim(objects) == 2 else np.empty(0)  # the writer rejects other shapes
+    return np.argsort(frames, kind="stable") if (np.diff(frames) < 0).any() else slice(None)
+
+
 class ScoresWriter:
     """Write a `scores` artifact one video at a time. Call `close` after the last video.
 
     The artifact has these arrays, with the rows of all videos concatenated:
 
     - `scores`: float32 (frames,).
-    - `object_scores`: float32 (objects, 6): frame within its video, x1, y1, x2, y2 in pixels, score.
+    - `object_scores`: float32 (objects, 6): frame within its video, x1, y1, x2, y2 in pixels, score. Each video's
+      rows are sorted by frame, and the other arrays of objects have the same order.
     - `video_offsets`, `object_offsets`: int64 (videos + 1,): the first row of each video in these two arrays.
     - `object_ids`: int64 (objects,), with `identified`.
     - `object_reasons`: float32 (objects, reasons), with `reasons`: each reason's contribution to the score.
@@ -121,7 +128,8 @@ class ScoresWriter:
         Args:
             source: SHA-256 of the video (`Features.source`).
             scores: Anomaly score of each frame, (frames,). Higher is more anomalous.
-            objects: Scored objects, (n, 6): frame, x1, y1, x2, y2, score.
+            objects: Scored objects, (n, 6): frame, x1, y1, x2, y2, score. They may have any order: they are stored by
+                frame, together with their `ids`, `reasons`, `times`, `values` and `stays`.
             ids: Track ID of each object, (n,).
             snapshots: Frame scores of each training snapshot, (frames, snapshots).
             reasons: Contribution of each reason to each object's score, (n, reasons).
@@ -132,8 +140,13 @@ class ScoresWriter:
                 from the start of this video, and may be in the recordings before or after it.
         """
         object_rows = np.zeros((0, 6), np.float32) if objects is None else objects
+        order = _frame_order(object_rows)
+        ids, reasons, times, values, stays = (
+            None if each is None else np.asarray(each)[order] for each in (ids, reasons, times, values, stays)
+        )
+
         self._out.append(SCORES, scores)
-        self._out.append(OBJECT_SCORES, object_rows)
+        self._out.append(OBJECT_SCORES, np.asarray(object_rows)[order])
         if self._identified:
             self._out.append(OBJECT_IDS, np.empty(0, np.int64) if ids is None else np.asarray(ids, np.int64))
         if self._reasons:

@@ -141,3 +141,17 @@ def test_persons_take_their_scores_by_frame_and_id() -> None:
     objects = np.array([[1, 0, 0, 1, 1, 5.0], [0, 0, 0, 1, 1, 3.0], [0, 0, 0, 1, 1, 4.0], [9, 0, 0, 1, 1, 8.0]])
     scored = person_scores(people, objects, np.array([7, 7, 7, 7]))
     np.testing.assert_array_equal(scored, [4.0, np.nan, 5.0, np.nan])
+
+
+def test_objects_are_stored_by_frame_with_all_their_arrays(tmp_path):
+    frames, rows = np.array([2, 0, 2, 1, 0]), np.arange(5.0)
+    objects = np.column_stack([frames, np.tile(rows[:, None], 5)])
+    store = Store(tmp_path, create=True)
+    with store.create("scores", KEY, recipe=FramesRecipe(), inputs={}) as out:
+        writer = ScoresWriter(out, identified=True, reasons=["fast"], times=True, values=True, stays=True)
+        others = {"reasons": rows[:, None], "times": rows, "values": rows, "stays": np.tile(rows[:, None], 3)}
+        writer.video("crowd", np.zeros(3), objects, ids=list(range(5)), **others)
+        writer.close()
+    with store.open("scores", KEY) as artifact:
+        for name in ("scores", "ids", "reasons", "times", "values", "stays"):
+            assert artifact[f"object_{name}"][:].reshape(5, -1)[:, -1].tolist() == [1, 4, 3, 0, 2], name

@@ -19,7 +19,7 @@ from features.recipe import recipe_digest
 from features.store.store import Store
 from features.store.verify import verify_artifact
 from features.video.scan import open_scan_cache
-from tests.releases.keep import VIDEOS_CONFIG
+from tests.releases.keep import PEOPLE_CONFIG, VIDEOS_CONFIG
 from tests.releases.samples import RELEASES, install_sample, release_samples
 from tests.support.commands import Run
 from tests.support.lab import Lab, computed
@@ -125,6 +125,26 @@ def test_people_and_the_scores_of_a_model_are_read(people: Path) -> None:
         scores = Scores(artifact)
         assert scores.threshold is not None and scores.threshold.value > 0
         assert len(scores.frames(str(library.source("plaza", "test/1")))) == 40
+
+
+def test_objects_that_were_stored_by_person_are_read_by_frame(people: Path) -> None:
+    with package.open("store").read_named("plaza/stgnf", "scores") as artifact:
+        scores = Scores(artifact)
+        stored = np.column_stack([artifact["object_scores"][:], artifact["object_ids"][:]])
+        read = np.column_stack([scores.objects(*scores.sources), scores.ids(*scores.sources)])
+    assert (np.diff(stored[:, 0]) < 0).any()
+    assert read.tolist() == sorted(stored.tolist(), key=lambda row: row[0])
+
+
+@pytest.mark.integration
+def test_stgnf_scores_again_without_training(tmp_path, monkeypatch) -> None:
+    monkeypatch.chdir(install_sample(RELEASES / "5063933d" / "people", tmp_path))
+    with package.open("store").read_named("plaza/stgnf", "scores") as artifact:
+        before = artifact["scores"][:]
+    assert set(computed(Lab(tmp_path).run(**PEOPLE_CONFIG))) - {"prepare", "index"} == {"score", "evaluate"}
+    with package.open("store").read_named("plaza/stgnf", "scores") as artifact:
+        np.testing.assert_allclose(artifact["scores"][:], before, rtol=1e-4)
+        assert (np.diff(artifact["object_scores"][:, 0]) >= 0).all()
 
 
 @pytest.mark.parametrize("release", ["d01efa90", "7da25143"])

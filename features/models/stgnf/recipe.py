@@ -81,6 +81,7 @@ class StgnfRecipe(ModelRecipe):
 
     backend: ClassVar[str] = "stgnf"
     worker: ClassVar[str] = "features.models.stgnf.model:Stgnf"
+    scoring_revision: ClassVar[int] = 1
     published_schedule: ClassVar[Mapping[str, str]] = {"epochs": "epochs"}
 
     windows: Literal["published", "sound"] = "sound"
