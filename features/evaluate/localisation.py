@@ -1,11 +1,12 @@
 """Spatial localisation metrics: the region- and track-based detection criteria (RBDC, TBDC) and pixel-level AUC."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 import numpy as np
 
 from features.errors import DatasetError
+from features.evaluate._object_regions import object_regions
 from features.evaluate.baselines import CONSTANT_BASELINE
 from features.evaluate.cells import (
     MIN_ABNORMAL_FRACTION,
@@ -26,6 +27,7 @@ BETA = 0.1
 ALPHA = 0.1
 # Mahadevan et al. (CVPR 2010): an anomaly is detected if this fraction of its pixels is flagged.
 MIN_PIXEL_FRACTION = 0.4
+_NO_OBJECT = -1
 LOCALISATION_NOTE = (
     "regions are the connected components of the masks, and object scores are not post-processed; the masks have no "
     "track IDs, so for TBDC a region continues the track of a region that it overlaps in the previous frame"
@@ -172,6 +174,8 @@ class MaskedVideo:
     height: int
     width: int
     known: np.ndarray | None = None
+    # Like `masks`, but bool (objects, h, w), if the dataset knows its objects. Each index is one track.
+    _objects: Callable[[], Iterator[np.ndarray]] | None = field(default=None, kw_only=True)
 
 
 class _Predictions:
@@ -258,17 +262,19 @@ def localisation_metrics(
     """
     predictions = [_Predictions(system) for system in systems]
     by_cells = any(system.maps for system in systems)
-    truth, abnormal = [np.empty((0, 6))], list[float]()
+    truth = [np.empty((0, 6))]
+    object_indices = [np.empty(0, np.int64)]
+    abnormal: list[float] = []
     cell_labels: dict[str, list[np.ndarray]] = {}
     for number, (name, video) in enumerate(videos.items()):
-        for frame, mask in enumerate(video.masks()):
+        for frame, (mask, boxes, indices) in enumerate(_frame_regions(video)):
             if frame == 0:
                 grid = evaluation_grid(*mask.shape) if by_cells else None
                 for each in predictions:
                     each.begin(name, number, video, mask.shape)
             if video.known is not None and not video.known[frame]:
                 continue
-            boxes = mask_regions(mask)
+            object_indices.append(indices)
             truth.append(np.column_stack([np.full((len(boxes), 2), (number, frame), np.float64), boxes]))
             abnormal.append(np.count_nonzero(mask) / mask.size)
             if grid:
@@ -276,7 +282,8 @@ def localisation_metrics(
             for each in predictions:
                 each.see(frame, mask, grid)
     regions, abnormal_fraction = np.concatenate(truth), np.array(abnormal)
-    tracks = link_regions(regions)
+    tracks = np.concatenate(object_indices)
+    tracks[tracks == _NO_OBJECT] = link_regions(regions[tracks == _NO_OBJECT])
     labels = {name: np.concatenate(rows).astype(np.int8) for name, rows in cell_labels.items()}
     results = [
         LocalisationResult(
@@ -285,6 +292,17 @@ def localisation_metrics(
         for each in predictions
     ]
     return (*results, _chance_level(abnormal_fraction, labels)) if by_cells else tuple(results)
+
+
+def _frame_regions(video: MaskedVideo) -> Iterator[tuple[np.ndarray, np.ndarray, np.ndarray]]:
+    """Yield each frame's mask, the boxes of its regions (k, 4), and the object of each region (k,), if it is known."""
+    if video._objects:
+        for objects in video._objects():
+            yield np.asarray(objects.any(axis=0)), *object_regions(objects)
+    else:
+        for mask in video.masks():
+            boxes = mask_regions(mask)
+            yield mask, boxes, np.full(len(boxes), _NO_OBJECT)
 
 
 def link_regions(regions: np.ndarray) -> np.ndarray:

@@ -37,22 +37,39 @@ def _of_decodable_frames(labels: np.ndarray, index: VideoIndex) -> np.ndarray:
 
 def frame_masks(run: Run, row: int) -> Callable[[], Iterator[np.ndarray]] | None:
     """Return a function that yields a bool (height, width) mask per frame. None if the video has no masks."""
+    return _sampled_masks(run, row, run._dataset_of(run.videos[row]).masks)
+
+
+def _object_masks(run: Run, row: int) -> Callable[[], Iterator[np.ndarray]] | None:
+    """Like `frame_masks`, but for each abnormal object, bool (objects, height, width). None if they are unknown."""
+    return _sampled_masks(run, row, run._dataset_of(run.videos[row])._object_masks)
+
+
+def _sampled_masks(
+    run: Run, row: int, read: Callable[[str], Iterator[np.ndarray] | None]
+) -> Callable[[], Iterator[np.ndarray]] | None:
+    """Return a function that yields what `read` gives for the sampled frames, upright; None if it gives nothing."""
     video, numbers = run.videos[row].id, run.frame_numbers(row)
-    dataset = run._dataset_of(run.videos[row])
-    labelled = dataset.label_frames(video)
+    labelled = run._dataset_of(run.videos[row]).label_frames(video)
     positions = None if labelled is None else run.index(row).places(labelled)
     numbers = numbers if positions is None else positions[numbers]
 
     def masks() -> Iterator[np.ndarray]:
         from features.evaluate.localisation import select_masks  # lazy: the survey does not need it
 
-        all_masks = dataset.masks(video)
+        all_masks = read(video)
         assert all_masks is not None
         index = run.index(row)
-        chosen = select_masks(all_masks, numbers, video)
-        return (transform_for_image(mask.shape[0], mask.shape[1], index).orient(mask) for mask in chosen)
+        return (_upright(mask, index) for mask in select_masks(all_masks, numbers, video))
 
-    return None if dataset.masks(video) is None else masks
+    return None if read(video) is None else masks
+
+
+def _upright(masks: np.ndarray, index: VideoIndex) -> np.ndarray:
+    """Turn masks (..., height, width) as the video's frames are turned."""
+    image = np.moveaxis(masks, (-2, -1), (0, 1))
+    upright = transform_for_image(image.shape[0], image.shape[1], index).orient(image)
+    return np.moveaxis(upright, (0, 1), (-2, -1))
 
 
 def load_ground_truth(run: Run, row: int) -> FrameTruth:

@@ -208,6 +208,10 @@ class Plaza(Dataset):
             return _read_masks(cache, truth.frames, *self.options.size)
         return (truth.mask(frame) for frame in range(truth.frames))
 
+    def _object_masks(self, video_id: str) -> Iterator[np.ndarray]:
+        """A clip has one anomalous person."""
+        return (mask[None] for mask in self.masks(video_id))
+
     def notes(self) -> list[str]:
         """Return a line with the number of clips and frames."""
         train, test = self._clip_count("train"), self._clip_count("test")

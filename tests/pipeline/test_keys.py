@@ -9,6 +9,7 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import cv2
 import numpy as np
@@ -71,7 +72,9 @@ def keys(config: Config) -> dict[str, Any]:
     by_name: dict[str, Any] = {kind: listed[0] for kind, listed in run.keys.items()}
     by_name |= {f"model {stage.label}": run.model_key(stage) for stage in stages.models}
     by_name |= {f"scores {stage.label}": run.scores_key(stage) for stage in stages.models}
-    return by_name | {"evaluation": evaluation_key(run)}
+    with mock.patch.object(dataset, "_object_masks", return_value=None):  # as for most datasets
+        by_name["evaluation"] = evaluation_key(run)
+    return by_name | {"evaluation with objects": evaluation_key(run)}
 
 
 def all_keys(folder: Path) -> Iterator[tuple[str, dict[str, Any]]]:

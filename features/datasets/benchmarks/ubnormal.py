@@ -12,7 +12,6 @@ from pydantic import Field
 from features.datasets.annotations.labels import FrameLabels, IntervalLabels, MaskFile
 from features.datasets.annotations.object_masks import (
     AbnormalObject,
-    abnormal_object_ids,
     is_frame_array,
     list_instance_masks,
     read_instances,
@@ -123,9 +122,18 @@ class TrackLabels(FrameLabels):
 
     def masks(self) -> Iterator[np.ndarray]:
         """Iterate over the masks, bool (height, width): True for the pixels of currently abnormal objects."""
+        return (np.asarray(masks.any(axis=0)) for masks in self._object_masks())
+
+    def _object_masks(self) -> Iterator[np.ndarray]:
+        """Iterate over the masks of each line of the list, bool (lines, height, width)."""
         objects = self.objects
         for frame, path in enumerate(list_instance_masks(self.folder)):
-            yield np.isin(read_instances(path), abnormal_object_ids(objects, frame))
+            instances = read_instances(path)
+            masks = np.zeros((len(objects), *instances.shape), bool)
+            for mask, listed in zip(masks, objects, strict=True):
+                if listed.first <= frame <= listed.last:
+                    np.equal(instances, listed.number, out=mask)
+            yield masks
 
     def mask_files(self) -> Sequence[Path]:
         """Return the instance masks and the list of abnormal objects."""
@@ -288,6 +296,10 @@ class UBnormal(PoseDataset):
             )
         labels, files = scenes.by_tracks(name), {"masks": masks, "tracks": tracks}
         return PoseClip("train", scenes.videos.get(name), scenes.poses.get(name), labels, files, Annotation(ABNORMAL))
+
+    def _object_masks(self, video_id: str) -> Iterator[np.ndarray] | None:
+        source = self.published_labels(video_id)
+        return source._object_masks() if isinstance(source, TrackLabels) else None
 
     def recorded_frames(self, clip: PoseClip) -> int:
         """Return a recording's length. An abnormal training clip has one frame per instance mask."""

@@ -7,11 +7,12 @@ from itertools import islice, repeat
 
 import numpy as np
 
+from features.evaluate import _object_regions
 from features.evaluate._caveats import part_with_masks
 from features.evaluate.evaluation import Evaluation, LocalisationResult
 from features.evaluate.localisation import LOCALISATION_NOTE, MaskedVideo
 from features.evaluate.metrics import UNKNOWN_LABEL
-from features.pipeline.ground_truth import frame_masks
+from features.pipeline.ground_truth import _object_masks, frame_masks
 from features.pipeline.run import Run
 
 
@@ -26,7 +27,7 @@ def masked_videos(run: Run, rows: Mapping[str, int], labels: Mapping[str, np.nda
         if known is not None and not known.any():
             continue
         if masks := frame_masks(run, row):
-            masked[video] = MaskedVideo(masks, *run.size(row), known)
+            masked[video] = MaskedVideo(masks, *run.size(row), known, _objects=_object_masks(run, row))
         elif known is not None and not labels[video][known].any():
             normal[video] = known
     if not masked or not normal:
@@ -49,8 +50,11 @@ def _mask_shapes(videos: Collection[MaskedVideo]) -> dict[tuple[int, int], tuple
     return dict(sorted(pairs))
 
 
-def with_localisation(evaluation: Evaluation, results: tuple[LocalisationResult, ...], videos: int) -> Evaluation:
-    """Add the results on so many videos. Their systems get a caveat if the other metrics count more."""
-    caveats = {result.system: part_with_masks(videos, len(evaluation.videos)) for result in results}
+def with_localisation(
+    evaluation: Evaluation, results: tuple[LocalisationResult, ...], videos: Collection[MaskedVideo]
+) -> Evaluation:
+    """Add the results on these videos. Their systems get a caveat if the other metrics count more."""
+    caveats = {result.system: part_with_masks(len(videos), len(evaluation.videos)) for result in results}
     rows = tuple(replace(row, caveats=(*row.caveats, *caveats.get(row.system, ()))) for row in evaluation.rows)
-    return replace(evaluation, rows=rows, places=results, places_note=LOCALISATION_NOTE if results else "")
+    note = _object_regions.NOTE if any(video._objects for video in videos) else LOCALISATION_NOTE
+    return replace(evaluation, rows=rows, places=results, places_note=note if results else "")
