@@ -6,7 +6,7 @@ dataset: folder
 
 features:
   frames: {codec: jpeg, max_side: 428}
-  flow: {preset: raft-small-torchvision, size: 128, iterations: 6}
+  flow: dis  # RAFT at a size that a laptop can afford misses walking people
   boxes: {preset: yolo-nano, per_class: true, best_class: true}
   poses: rtmpose
   tracks: {backend: bytetrack, track_activation_threshold: 0.5, high_conf_det_threshold: 0.4}

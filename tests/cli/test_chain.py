@@ -49,12 +49,12 @@ def test_a_chain_plans_every_stage_without_weights_and_skips_models_without_labe
 
 def test_all_missing_weights_are_one_table_with_one_command(features: Run) -> None:
     status, _, errors = features("run", "vids", "--config-file", "chain-small")
-    assert status == 2 and "4 files, " in errors and errors.count("features weights get ") == 1
+    assert status == 2 and "3 files, " in errors and errors.count("features weights get ") == 1
     assert ["yolox_nano.onnx", "3.7", "MB", "Apache-2.0", "Megvii"] in [line.split() for line in errors.splitlines()]
     assert [path.name for path in Path().iterdir()] == ["vids"]
 
 
-@pytest.mark.parametrize(("typed", "flags", "files"), [("y\n", (), 4), ("\n", (), 0), ("", ("--get-weights",), 4)])
+@pytest.mark.parametrize(("typed", "flags", "files"), [("y\n", (), 3), ("\n", (), 0), ("", ("--get-weights",), 3)])
 def test_weights_are_downloaded_after_one_prompt_or_with_the_flag(features: Run, monkeypatch, typed, flags, files):
     asked = []
 

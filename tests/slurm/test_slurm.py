@@ -563,7 +563,6 @@ def test_chain_small_runs_on_both_nodes(shared: Path) -> None:
         (run.folder / "videos" / "labels" / name).parent.mkdir(parents=True, exist_ok=True)
         np.save(run.folder / "videos" / "labels" / f"{name}.npy", np.arange(48) >= label)
     config = yaml.safe_load((ROOT / "config" / "chain-small.yaml").read_text(encoding="utf-8"))
-    config["features"]["flow"]["preset"] = "raft-small"
     config["features"] |= {
         "poses": "ultralight_simplepose_256x192.onnx",
         "clips": {"preset": "i3d", "weights": "random"},
