@@ -6,13 +6,13 @@ from typing import Any
 
 import numpy as np
 
-from features.datasets.people import NO_TRACK_ID
 from features.errors import DatasetError
 from features.evaluate._pixel_baseline import CLIP_FRAMES, FRAME_DIFFERENCE, PIXELS, clip_differences
 from features.extract.cubes.crop import crop_bounds
 from features.extract.flow.backend import frame_flows
 from features.extract.objects.motion import pose_velocities
-from features.extract.poses.table import person_boxes, read_people
+from features.extract.poses._reader import PoseReader
+from features.extract.poses.table import person_boxes
 from features.store.table import OFFSETS
 
 FLOW_CHUNK_FRAMES = 16
@@ -72,15 +72,15 @@ def body_speed(artifacts: Artifacts, frames: int) -> np.ndarray:
 
     The score is 0 if no person is tracked in both frames.
     """
-    people = read_people(artifacts["poses"], artifacts["tracks"])
-    centres = body_centres(people.keypoints)
-    valid = np.flatnonzero((people.ids != NO_TRACK_ID) & np.isfinite(centres[:, 0]))
-    rows = valid[np.lexsort((people.frames[valid], people.ids[valid]))]
-    frame_indices = people.frames[rows]
-    consecutive = (np.diff(people.ids[rows]) == 0) & (np.diff(frame_indices) == 1)
-    steps = np.hypot(*np.diff(centres[rows], axis=0).T)
     fastest = np.zeros(frames)
-    np.maximum.at(fastest, frame_indices[1:][consecutive], steps[consecutive])
+    for _, people in PoseReader(artifacts["poses"], artifacts["tracks"]).by_track():
+        centres = body_centres(people.keypoints)
+        valid = np.flatnonzero(np.isfinite(centres[:, 0]))
+        rows = valid[np.lexsort((people.frames[valid], people.ids[valid]))]
+        frame_indices = people.frames[rows]
+        consecutive = (np.diff(people.ids[rows]) == 0) & (np.diff(frame_indices) == 1)
+        steps = np.hypot(*np.diff(centres[rows], axis=0).T)
+        np.maximum.at(fastest, frame_indices[1:][consecutive], steps[consecutive])
     return fastest
 
 
@@ -90,12 +90,12 @@ def joint_speed(artifacts: Artifacts, frames: int) -> np.ndarray:
     The box is the imported one, or else the bounding box of the detected joints. The score is 0 if no person is tracked
     in two consecutive frames.
     """
-    people = read_people(artifacts["poses"], artifacts["tracks"])
-    boxes = person_boxes(people)
-    speeds = pose_velocities(people).sum(axis=1) / np.maximum(boxes[:, 3] - boxes[:, 1], 1)
-    valid = np.isfinite(speeds)
     fastest = np.zeros(frames)
-    np.maximum.at(fastest, people.frames[valid], speeds[valid])
+    for _, people in PoseReader(artifacts["poses"], artifacts["tracks"]).by_track():
+        boxes = person_boxes(people)
+        speeds = pose_velocities(people).sum(axis=1) / np.maximum(boxes[:, 3] - boxes[:, 1], 1)
+        valid = np.isfinite(speeds)
+        np.maximum.at(fastest, people.frames[valid], speeds[valid])
     return fastest
 
 
@@ -109,9 +109,11 @@ def body_centres(keypoints: np.ndarray) -> np.ndarray:
 
 def person_count(artifacts: Artifacts, frames: int) -> np.ndarray:
     """Score each frame by the number of people with at least one detected joint."""
-    people = read_people(artifacts["poses"])
-    detected = (people.keypoints[..., 2] > 0).any(axis=1)
-    return np.bincount(people.frames[detected], minlength=frames).astype(np.float64)
+    counts = np.zeros(frames)
+    for people in PoseReader(artifacts["poses"]).batches():
+        detected = (people.keypoints[..., 2] > 0).any(axis=1)
+        np.add.at(counts, people.frames[detected], 1)
+    return counts
 
 
 def mean_flow(artifacts: Artifacts, frames: int) -> np.ndarray:

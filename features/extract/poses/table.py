@@ -73,20 +73,27 @@ def read_people(poses: Artifact, tracks: Artifact | None = None) -> People:
     Raises:
         StoreError: The tracks were not computed from these poses, so their IDs refer to other rows.
     """
+    ids = _read_ids(poses, tracks)
+    table = poses.table(POSES)
+    return _as_people(table.frame_numbers(), ids, table.values.astype(np.float64))
+
+
+def _read_ids(poses: Artifact, tracks: Artifact | None) -> np.ndarray:
+    """Read the track ID of each pose, int64 (n,). Raises StoreError if the tracks belong to other rows."""
     if tracks is not None and not tracks_match_poses(poses, tracks):
         raise StoreError(
             f"tracks {tracks.key[:12]} do not belong to poses {poses.key[:12]}; set tracks: {{..., of: poses}}"
         )
-    table = poses.table(POSES)
-    values = table.values.astype(np.float64)
-    id_source = tracks if tracks is not None else poses if IDS in poses.names else None
-    ids = np.full(len(values), NO_TRACK_ID, np.int64) if id_source is None else np.asarray(id_source[IDS][:], np.int64)
+    if tracks is None and IDS not in poses.names:
+        return np.full(len(poses[POSES]), NO_TRACK_ID, np.int64)
+    return np.asarray((poses if tracks is None else tracks)[IDS][:], np.int64)
+
+
+def _as_people(frames: np.ndarray, ids: np.ndarray, rows: np.ndarray) -> People:
+    """Convert rows of the table, (n, 57), to people."""
+    values = np.asarray(rows, np.float64)
     return People(
-        table.frame_numbers(),
-        ids,
-        values[:, JOINTS].reshape(-1, len(COCO17), 3),
-        values[:, len(BOX)],
-        values[:, : len(BOX)],
+        frames, ids, values[:, JOINTS].reshape(-1, len(COCO17), 3), values[:, len(BOX)], values[:, : len(BOX)]
     )
 
 

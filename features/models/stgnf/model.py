@@ -1,7 +1,7 @@
 """Training and scoring of STG-NF, from `poses` and `tracks`."""
 
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -9,6 +9,7 @@ import numpy as np
 import torch
 
 from features.errors import DatasetError, SourceError
+from features.extract.feature import _regroup
 from features.extract.runtime.devices import deterministic_float32
 from features.models._history import loss_history
 from features.models.bags import sort_by_digest
@@ -19,10 +20,10 @@ from features.models.stgnf.network import NormalisingFlow, bits_per_dim
 from features.models.stgnf.recipe import StgnfRecipe
 from features.models.stgnf.samples import (
     PoseSamples,
+    _iter_pose_tracks,
     errors_for_video,
     load_samples,
     read_abnormal_joints,
-    read_pose_tracks,
     window_rule,
 )
 from features.models.stgnf.tracks import PoseTrack
@@ -73,29 +74,34 @@ def window_scores(
 
 
 def score_persons(
-    network: NormalisingFlow, found: Sequence[PoseTrack], height: int, recipe: StgnfRecipe
+    network: NormalisingFlow, found: Iterable[PoseTrack], height: int, recipe: StgnfRecipe
 ) -> PersonScores:
     """Score the people in one video, in the frames that the recipe's window rule covers.
 
     Raises SourceError if a score is not finite.
     """
-    if not found:
-        return PersonScores(objects=np.empty((0, 6)), ids=np.empty(0, np.int64))
-
     rule = window_rule(recipe)
-    cuts = [rule.cut(person, recipe.seg_len, stride=1) for person in found]
-    windows = np.concatenate([rule.normalised(cut.joints, height) for cut in cuts])
+    people: list[tuple[PoseTrack, np.ndarray]] = []  # each track without its joints, and its windows' first frames
 
-    scores = window_scores(network, windows, recipe.R, recipe.precision)
-    ends = np.cumsum([len(cut) for cut in cuts])
-    scores_by_person = np.split(scores, ends[:-1])
+    def windows_of(person: PoseTrack) -> Iterator[np.ndarray]:
+        starts = [np.empty(0, np.int64)]
+        for cut in rule._cut_in_batches(person, recipe.seg_len, stride=1, size=SCORING_BATCH_SIZE):
+            starts.append(cut.starts)
+            yield rule.normalised(cut.joints, height)
+        people.append((replace(person, joints=np.empty((0, 17, 3))), np.concatenate(starts)))
 
-    objects = []
-    ids = []
-    for person, cut, part in zip(found, cuts, scores_by_person, strict=True):
+    # A batch is filled across tracks, because the last bits of a score depend on its batch.
+    batches = _regroup(map(windows_of, found), SCORING_BATCH_SIZE)
+    scores = np.concatenate([[], *(window_scores(network, batch, recipe.R, recipe.precision) for batch in batches)])
+    ends = np.cumsum([len(starts) for _, starts in people])
+
+    objects = [np.empty((0, 6))]
+    ids = [np.empty(0, np.int64)]
+    for (person, starts), end in zip(people, ends, strict=True):
+        part = scores[end - len(starts) : end]
         if not np.isfinite(part).all():
             raise SourceError(f"scores of person {person.id} are not finite; check that person's keypoints")
-        frames, values = rule.on_frames(cut.starts, part, recipe.seg_len)
+        frames, values = rule.on_frames(starts, part, recipe.seg_len)
         objects.append(np.column_stack([frames, person.boxes_at(frames), values]))
         ids.append(np.full(len(frames), person.id, np.int64))
     return PersonScores(np.concatenate(objects), np.concatenate(ids))
@@ -204,7 +210,7 @@ def calibrate_threshold(network: NormalisingFlow, videos: Sequence[Features], re
 
 def _score_video(network: NormalisingFlow, video: Features, recipe: StgnfRecipe) -> PersonScores:
     with errors_for_video(video), np.errstate(over="ignore", invalid="ignore"):  # non-finite scores raise SourceError
-        return score_persons(network, read_pose_tracks(video), video.height, recipe)
+        return score_persons(network, _iter_pose_tracks(video), video.height, recipe)
 
 
 def _check_samples(samples: PoseSamples, videos: int, recipe: StgnfRecipe) -> None:

@@ -2,12 +2,13 @@
 
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import numpy as np
 
+from features.datasets.people import NO_TRACK_ID
 from features.errors import DatasetError, SourceError
-from features.extract.poses.table import read_people
+from features.extract.poses._reader import PoseReader
 from features.models.base import Features
 from features.models.stgnf.recipe import StgnfRecipe
 from features.models.stgnf.tracks import PoseTrack, split_into_tracks
@@ -54,12 +55,21 @@ def read_pose_tracks(video: Features) -> list[PoseTrack]:
 
     Raises SourceError if a pose is beyond the last frame, or if an ID occurs twice in one frame.
     """
+    return list(_iter_pose_tracks(video))
+
+
+def _iter_pose_tracks(video: Features) -> Iterator[PoseTrack]:
+    """Like `read_pose_tracks`, but only a few tracks are in memory at a time."""
     with video.open("poses") as poses, video.open("tracks") as tracks:
-        pose_tracks = split_into_tracks(read_people(poses, tracks))
-    last = max((int(person.frames[-1]) for person in pose_tracks), default=0)
-    if pose_tracks and last >= video.frames:
-        raise SourceError(f"poses reach frame {last}, but there are only {video.frames} frames; recompute the poses")
-    return pose_tracks
+        reader = PoseReader(poses, tracks)
+        last = reader.frames_of(np.flatnonzero(reader.ids != NO_TRACK_ID)[-1:]).max(initial=-1)
+        if last >= video.frames:
+            raise SourceError(
+                f"poses reach frame {last}, but there are only {video.frames} frames; recompute the poses"
+            )
+        for rows, people in reader.by_track():
+            for track in split_into_tracks(people):
+                yield replace(track, rows=rows[track.rows])
 
 
 def read_abnormal_joints(video: Features) -> np.ndarray:

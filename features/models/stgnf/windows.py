@@ -1,6 +1,8 @@
 """Pose windows, the input of STG-NF. A window rule cuts and normalises them, and maps their scores to frames."""
 
+import sys
 from abc import ABC, abstractmethod
+from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import ClassVar, Literal
 
@@ -73,6 +75,10 @@ class PoseWindowRule(ABC):
     def cut(self, person: PoseTrack, seg_len: int, stride: int) -> PoseWindows:
         """Cut one track into windows, in temporal order. Scoring uses a `stride` of 1."""
 
+    def _cut_in_batches(self, person: PoseTrack, seg_len: int, stride: int, size: int) -> Iterator[PoseWindows]:
+        """Yield the windows of `cut`, up to `size` at a time. Those of a whole track take 3.5 kB per frame."""
+        yield self.cut(person, seg_len, stride)
+
     @abstractmethod
     def augmented(self, joints: np.ndarray, transform: int) -> np.ndarray:
         """Apply augmentation `transform` to windows (n, 2, t, 18) in pixels: 0 is the identity, 1 a flip."""
@@ -118,21 +124,24 @@ class PublishedRule(PoseWindowRule):
 
     def cut(self, person: PoseTrack, seg_len: int, stride: int) -> PoseWindows:
         """Cut a window at every `stride`-th index except the last, keeping those with at most 2 missing frames."""
+        return next(self._cut_in_batches(person, seg_len, stride, sys.maxsize), empty_windows(seg_len))
+
+    def _cut_in_batches(self, person: PoseTrack, seg_len: int, stride: int, size: int) -> Iterator[PoseWindows]:
         if self.fill:
             person = fill_missing_joints(person, self.follow_body)
         firsts = np.arange(0, len(person) - seg_len, stride)
         if len(firsts) == 0:
-            return empty_windows(seg_len)
+            return
 
-        positions = firsts[:, None] + np.arange(seg_len)
-        starts = person.frames[firsts]
-        present = (person.frames[positions] < starts[:, None] + seg_len).sum(axis=1)
-        kept = present >= seg_len - MAX_MISSING_FRAMES
+        points = to_openpose18(self._joints_in_frame_order(person))[..., :2].astype(np.float32)
+        for batch in np.split(firsts, range(size, len(firsts), size)):
+            positions = batch[:, None] + np.arange(seg_len)
+            starts = person.frames[batch]
+            present = (person.frames[positions] < starts[:, None] + seg_len).sum(axis=1)
+            kept = present >= seg_len - MAX_MISSING_FRAMES
 
-        poses = to_openpose18(self._joints_in_frame_order(person))
-        points = poses[..., :2].astype(np.float32)
-        windows = points[positions[kept]]  # (n, t, 18, 2)
-        return PoseWindows(joints=windows.transpose(0, 3, 1, 2), starts=starts[kept], rows=person.rows[firsts][kept])
+            windows = points[positions[kept]]  # (n, t, 18, 2)
+            yield PoseWindows(joints=windows.transpose(0, 3, 1, 2), starts=starts[kept], rows=person.rows[batch][kept])
 
     def augmented(self, joints: np.ndarray, transform: int) -> np.ndarray:
         """Shear, and flip by negating x, without swapping left and right joints."""
@@ -201,9 +210,12 @@ class SoundRule(PoseWindowRule):
         Missing joints and frames are interpolated, so poses are one frame apart. A window must start and end with a
         detection, so long gaps are never interpolated.
         """
+        return next(self._cut_in_batches(person, seg_len, stride, sys.maxsize), empty_windows(seg_len))
+
+    def _cut_in_batches(self, person: PoseTrack, seg_len: int, stride: int, size: int) -> Iterator[PoseWindows]:
         person = fill_missing_joints(person, self.follow_body)
         if len(person) == 0 or person.frames[-1] - person.frames[0] + 1 < seg_len:
-            return empty_windows(seg_len)
+            return
 
         frames, joints, detected = interpolate_track(person)
         missing = sliding_window_view(~detected, seg_len).sum(axis=1)
@@ -212,10 +224,11 @@ class SoundRule(PoseWindowRule):
         firsts = np.flatnonzero(usable)[::stride]
 
         points = to_openpose18(joints).astype(np.float32)
-        windows = sliding_window_view(points, seg_len, axis=0)[firsts]  # (n, 18, 2, t)
-        starts = frames[firsts]
-        rows = person.rows[np.searchsorted(person.frames, starts)]
-        return PoseWindows(windows.transpose(0, 2, 3, 1), starts, rows)
+        for batch in np.split(firsts, range(size, len(firsts), size)):
+            windows = sliding_window_view(points, seg_len, axis=0)[batch]  # (n, 18, 2, t)
+            starts = frames[batch]
+            rows = person.rows[np.searchsorted(person.frames, starts)]
+            yield PoseWindows(windows.transpose(0, 2, 3, 1), starts, rows)
 
     def augmented(self, joints: np.ndarray, transform: int) -> np.ndarray:
         """Shear, and flip by mirroring the body and swapping left and right joints."""

@@ -13,7 +13,7 @@ from features.datasets.people import People
 from features.extract.motion.recipe import has_noise_gate, motion_grid
 from features.extract.motion.thumbnails import has_thumbnails, read_thumbnails
 from features.extract.patches.stored import read_patches
-from features.extract.poses.table import read_people
+from features.extract.poses._reader import PoseReader
 from features.models.base import Features
 from features.models.unusual.alignment import Alignment
 from features.models.unusual.speeds import gated_window_speeds, window_speeds
@@ -147,8 +147,8 @@ def read_blocks(
         return
     seconds, shape = video.seconds, (video.height, video.width)
     clock = seconds + seconds_since_midnight(video.began) if video.began else None
-    people = _read_people(video) if "poses" in kinds else None
     with ExitStack() as stack:
+        poses = _open_poses(video, stack) if "poses" in kinds else None
         motion = stack.enter_context(video.open("motion")) if "motion" in kinds else None
         patches = stack.enter_context(video.open("patches")) if "patches" in kinds else None
         view = None if motion is None else np.asarray(motion["view"][:])
@@ -165,7 +165,7 @@ def read_blocks(
                 clock=None if clock is None else clock[rows],
                 view=view,
                 motion=None if motion is None else np.asarray(motion["motion"][rows]),
-                people=None if people is None else _people_between(people, rows.start, rows.stop),
+                people=None if poses is None else _read_people(poses, rows),
                 samples=_read_samples(motion, patches, rows),
                 gated=motion is not None and has_noise_gate(motion),
             )
@@ -177,9 +177,13 @@ def seconds_since_midnight(began: str) -> float:
     return (time - time.replace(hour=0, minute=0, second=0, microsecond=0)).total_seconds()
 
 
-def _read_people(video: Features) -> People:
-    with video.open("poses") as poses, video.open("tracks") as tracks:
-        return read_people(poses, tracks)
+def _open_poses(video: Features, stack: ExitStack) -> PoseReader:
+    return PoseReader(stack.enter_context(video.open("poses")), stack.enter_context(video.open("tracks")))
+
+
+def _read_people(poses: PoseReader, rows: slice) -> People:
+    people = poses.between(rows.start, rows.stop)
+    return replace(people, frames=people.frames - rows.start)
 
 
 def _read_samples(motion: Artifact | None, patches: Artifact | None, rows: slice) -> dict[str, Samples]:

@@ -5,6 +5,7 @@ from dataclasses import dataclass, fields
 import numpy as np
 
 from features.datasets.people import NO_TRACK_ID, People
+from features.extract.poses._reader import track_batches
 from features.extract.poses.table import person_boxes
 
 # Joints with a lower confidence are guesses, for example outside the frame.
@@ -67,7 +68,7 @@ def measure_kinematics(people: People, seconds: np.ndarray) -> Kinematics:
     step = _velocity_interval(seconds)
     visible = people.keypoints[..., 2] >= MIN_JOINT_CONFIDENCE
     heights, sizes = np.empty(len(people), np.float32), np.empty((len(people), 4), np.float32)
-    for rows in _track_batches(people.ids):
+    for rows in track_batches(people.ids, BATCH_SIZE):
         joints = visible_joints(people.keypoints[rows])
         heights[rows], sizes[rows] = _measure(joints, TrackWindows(people.ids[rows], times[rows]), step)
     boxes = person_boxes(people).astype(np.float32)
@@ -105,13 +106,6 @@ def _velocity_interval(seconds: np.ndarray) -> float:
         return VELOCITY_SECONDS
     frame = float(np.median(intervals[intervals > 0]))
     return float(2 * frame * np.ceil(VELOCITY_SECONDS / 2 / frame - 0.01))
-
-
-def _track_batches(ids: np.ndarray) -> list[np.ndarray]:
-    """Split the row indices into batches without splitting a track, to bound memory use on long videos."""
-    order = np.argsort(ids, kind="stable")
-    ends = np.append(np.flatnonzero(np.diff(ids[order])) + 1, len(ids))
-    return np.split(order, np.unique(ends[np.searchsorted(ends, np.arange(BATCH_SIZE, len(ids), BATCH_SIZE))]))
 
 
 class TrackWindows:
