@@ -3,6 +3,7 @@
 Objects are rows (n, 6) of frame, x1, y1, x2, y2 and score, sorted by frame.
 """
 
+from bisect import bisect_left
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 
@@ -122,7 +123,13 @@ def track_box(objects: np.ndarray, frame: int, box: np.ndarray) -> dict[int, np.
 
 def _objects_at(objects: np.ndarray, number: int) -> np.ndarray:
     """Return the objects in one frame."""
-    return objects[slice(*np.searchsorted(objects[:, 0], (number, number + 1)).tolist())]
+    return objects[_rows_between(objects, number, number + 1)]
+
+
+def _rows_between(objects: np.ndarray, start: int, stop: int) -> slice:
+    """Return the rows of the objects in the frames `start` to `stop` - 1."""
+    frames = objects[:, 0]  # `np.searchsorted` would copy this column
+    return slice(bisect_left(frames, start), bisect_left(frames, stop))
 
 
 def _draw_box(image: np.ndarray, box: np.ndarray, colour: Colour) -> None:

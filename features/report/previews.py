@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, replace
 from fractions import Fraction
-from functools import cached_property
+from functools import cached_property, lru_cache
 from pathlib import Path
 from typing import Any
 
@@ -23,7 +23,7 @@ from features.evaluate.scores import Scores, person_scores
 from features.report.colours import score_range
 from features.report.data import PersonTimeline, Preview
 from features.report.footage import Footage
-from features.report.overlays import Overlay, skeletons_overlay
+from features.report.overlays import Overlay, _rows_between, skeletons_overlay
 from features.store.digest import digest
 from features.utils.atomic import ABANDONED_SECONDS, atomic_write
 from features.utils.safe_read import error_text
@@ -34,6 +34,9 @@ JPEG_QUALITY = 75
 MIN_KEYFRAME_INTERVAL = 5  # minimum number of frames between keyframes
 TICKS_PER_SECOND = 1000  # time base of a preview, in ticks per second
 MAX_EMBEDDED_BYTES = 30_000_000  # total size above which media files are linked instead of embedded
+_SKELETON_BLOCK_FRAMES = 500  # frames whose poses are read at a time
+
+_FrameWriter = Callable[[int, np.ndarray], None]
 
 
 @dataclass(frozen=True)
@@ -131,7 +134,7 @@ def _encode_previews(footage: Footage, specs: Sequence[PreviewSpec], folder: Pat
     numbers = sorted(set().union(*(spec.numbers for spec in specs)))
     try:
         with ExitStack() as stack:
-            writers = [stack.enter_context(_preview_writer(folder, spec, footage)) for spec in specs]
+            writers = [_preview_writer(folder, spec, footage, stack.enter_context(ExitStack())) for spec in specs]
             for number, frame in zip(numbers, footage.frames(numbers, PREVIEW_WIDTH), strict=True):
                 for writer in writers:
                     writer(number, frame)
@@ -139,8 +142,27 @@ def _encode_previews(footage: Footage, specs: Sequence[PreviewSpec], folder: Pat
         raise SourceError(f"{footage.path}: cannot create a preview ({error_text(error)})") from error
 
 
+def _preview_writer(folder: Path, spec: PreviewSpec, footage: Footage, stack: ExitStack) -> _FrameWriter:
+    """Return a function that receives every (number, frame). It holds an encoder only from its first to its last frame.
+
+    `stack` must be this preview's own. It discards the preview if it is closed by an error.
+    """
+    opened: list[_FrameWriter] = []
+
+    def add(number: int, frame: np.ndarray) -> None:
+        if number == spec.numbers[0]:
+            opened.append(stack.enter_context(_open_preview(folder, spec, footage)))
+        if opened:
+            opened[0](number, frame)
+        if number == spec.numbers[-1]:
+            opened.clear()
+            stack.close()
+
+    return add
+
+
 @contextmanager
-def _preview_writer(folder: Path, spec: PreviewSpec, footage: Footage) -> Iterator[Callable[[int, np.ndarray], None]]:
+def _open_preview(folder: Path, spec: PreviewSpec, footage: Footage) -> Iterator[_FrameWriter]:
     """Yield a function that receives every (number, frame), and draws and writes those that belong to one preview."""
     height, width = footage.size(PREVIEW_WIDTH)
     draw, shown, scale = spec.drawing(), set(spec.numbers), width / footage.size()[1]
@@ -242,6 +264,18 @@ class PersonTimelines:
         """Return an overlay of a video's skeletons, coloured by score."""
         values = person_scores(found, self.scores.objects(source), self.scores.ids(source))
         return skeletons_overlay(found, values, self.scale)
+
+    def _drawing_in_blocks(self, source: str, read: Callable[[int, int], People]) -> Overlay:
+        """Like `drawing`, but with few poses in memory. `read` returns the people from one frame up to another."""
+        objects, ids = self.scores.objects(source), self.scores.ids(source)
+
+        @lru_cache(maxsize=1)
+        def overlay_of(block: int) -> Overlay:
+            start, stop = block * _SKELETON_BLOCK_FRAMES, (block + 1) * _SKELETON_BLOCK_FRAMES
+            people, rows = read(start, stop), _rows_between(objects, start, stop)
+            return skeletons_overlay(people, person_scores(people, objects[rows], ids[rows]), self.scale)
+
+        return lambda image, number, scale: overlay_of(number // _SKELETON_BLOCK_FRAMES)(image, number, scale)
 
     def timelines(self, source: str) -> list[PersonTimeline]:
         """Return the score timeline of each tracked person in a video."""

@@ -84,7 +84,21 @@ def test_a_video_that_cannot_be_read_leaves_nothing_behind(footage, tmp_path):
             [preview_spec("a", [1, 2], 1)],
             tmp_path / "films",
         )
-    assert list((tmp_path / "films").iterdir()) == []
+    assert list(tmp_path.glob("films/*")) == []
+
+
+def test_an_error_discards_only_the_unfinished_previews(footage, tmp_path):
+    def draw(image, number, scale):
+        if number == 6:
+            raise SourceError("damaged")
+        return image
+
+    specs = [
+        PreviewSpec(name, numbers, numbers[0], lambda: draw) for name, numbers in (("a", [1, 2]), ("b", [1, 5, 6]))
+    ]
+    with pytest.raises(SourceError):
+        make_previews(footage, specs, tmp_path)
+    assert sorted(path.name for path in tmp_path.iterdir()) == ["a.jpg", "a.mp4"]
 
 
 @pytest.mark.parametrize("size", [(10, 20_000), (20_000, 10), (1, 1), (1, 3), (3, 1), (401, 1603)])

@@ -1,8 +1,7 @@
 """Preview videos for the report: an overview of each video, and a clip of each alarm and top event."""
 
-import hashlib
+import sys
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
 from pathlib import Path
@@ -13,12 +12,12 @@ from features.config.stages import ModelStage
 from features.datasets.people import People
 from features.errors import FeaturesError, SourceError
 from features.evaluate.events import DescribedEvent
-from features.extract.poses.table import read_people, tracks_match_poses
 from features.models.events import AnomalyEvent
 from features.pipeline.ground_truth import frame_masks
 from features.pipeline.job_logging import LOGGER
 from features.pipeline.progress import BatchProgress
 from features.pipeline.run import Run
+from features.pipeline.steps._model_output import ModelOutput, read_people_between
 from features.pipeline.steps.alarm_clips import ClipPart, plan_alarm_clips
 from features.pipeline.steps.scored_events import ModelScores
 from features.report import overlays
@@ -169,6 +168,14 @@ class PreviewBuilder:
     threads: int
 
     @cached_property
+    def _outputs(self) -> dict[str, ModelOutput]:
+        """Model -> what all previews of the video share."""
+        return {}
+
+    def _output(self, scorer: ModelScores) -> ModelOutput:
+        return self._outputs.setdefault(scorer.name, ModelOutput(self.run, self.row, scorer))
+
+    @cached_property
     def footage(self) -> Footage:
         """The frames of the video."""
         video, index = self.run.videos[self.row], self.run.index(self.row)
@@ -194,7 +201,10 @@ class PreviewBuilder:
             if scorer.scores.has_cells:
                 return self._overlay(scorer, numbers)
             background = self._overlay(scorer, numbers) if scorer.persons else None
-            return overlays.event_overlay(scorer.scores.objects(self._source_digest), found, background)
+            objects, reach = self._output(scorer).objects, overlays.MAX_GAP_FRAMES + 1
+            first, last = min(numbers[0], found.frame), max(numbers[-1], found.frame)
+            near = objects[overlays._rows_between(objects, first - reach, last + reach + 1)]
+            return overlays.event_overlay(near, found, background)
 
         poster = min(max(found.frame if found.box else found.moment.peak, numbers[0]), numbers[-1])
         return self._build_spec(f"moment {found.frame} {found.box}", scorer, np.array(numbers), poster, drawing)
@@ -243,17 +253,15 @@ class PreviewBuilder:
             return scorer.key + self.run.dataset.truth_digest(self.run.videos[self.row].id)
         if scorer.persons:
             return scorer.key
-        return hashlib.sha256(scorer.scores.objects(self._source_digest).tobytes()).hexdigest()
+        return self._output(scorer).digest
 
     def _overlay(self, scorer: ModelScores | None, numbers: Sequence[int]) -> overlays.Overlay:
         """Return the overlay of a model's output: anomaly maps, skeletons coloured by score, or scored boxes."""
         if scorer is None:
             return overlays.boxes_overlay(np.zeros((0, 6)))
         if scorer.scores.has_cells:
-            return overlays.anomaly_map_overlay(scorer.scores.maps(self._source_digest), self._masks(numbers))
-        if scorer.persons:
-            return scorer.persons.drawing(self._source_digest, read_model_people(self.run, self.row, scorer.stage))
-        return overlays.boxes_overlay(scorer.scores.objects(self._source_digest))
+            return self._output(scorer).maps_overlay(self._masks(numbers))
+        return self._output(scorer).overlay
 
     def _masks(self, numbers: Sequence[int]) -> dict[int, np.ndarray]:
         """Return the ground-truth masks of these frames; empty if the video has none."""
@@ -297,11 +305,4 @@ def event_frames(moment: AnomalyEvent, fps: float, count: int) -> range:
 
 def read_model_people(run: Run, row: int, stage: ModelStage) -> People:
     """Read the people of a video as a model sees them. They have IDs if the tracks were built from poses."""
-    keys = {kind: run.keys.get(stage.feature(kind)) for kind in ("poses", "tracks")}
-    assert keys["poses"] is not None
-    with ExitStack() as stack:
-        poses = stack.enter_context(run.store.open("poses", keys["poses"][row]))
-        if keys["tracks"] is None:
-            return read_people(poses)
-        tracks = stack.enter_context(run.store.open("tracks", keys["tracks"][row]))
-        return read_people(poses, tracks if tracks_match_poses(poses, tracks) else None)
+    return read_people_between(run, row, stage, 0, sys.maxsize)

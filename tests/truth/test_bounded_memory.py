@@ -1,0 +1,57 @@
+"""Scoring and previews hold few poses and one clip at a time. `bench.job_memory` measures the whole jobs."""
+
+from contextlib import contextmanager
+
+import numpy as np
+import pytest
+
+from bench._support.crowds import PEOPLE, write_skeletons
+from features.extract.poses import _reader, table
+from features.models.stgnf import model
+from features.report import previews
+from tests.support.lab import Lab
+
+pytestmark = pytest.mark.integration
+
+FRAMES = 1200
+CONFIG = {
+    "dataset": "trajectories",
+    "features": {"poses": "import", "tracks": "import"},
+    "models": [{"name": "stgnf", "epochs": 1, "K": 1, "num_transform": 1}, "unusual"],
+}
+
+
+def test_a_run_never_holds_all_poses_windows_or_clips(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    write_skeletons(tmp_path / "videos", FRAMES)
+    lab = Lab(tmp_path)
+    lab.run(**CONFIG | {"models": [], "report": "table"})
+
+    poses, windows, open_clips = [], [], [0]
+    as_people, window_scores, open_preview = _reader._as_people, model.window_scores, previews._open_preview
+
+    def count_poses(frames, *others):
+        poses.append(len(frames))
+        return as_people(frames, *others)
+
+    def count_windows(network, batch, *others):
+        windows.append(len(batch))
+        return window_scores(network, batch, *others)
+
+    @contextmanager
+    def count_clips(*arguments):
+        open_clips.append(open_clips[-1] + 1)
+        with open_preview(*arguments) as writer:
+            yield writer
+        open_clips.append(open_clips[-1] - 1)
+
+    monkeypatch.setattr(_reader, "BATCH_ROWS", 2000)
+    for module in (_reader, table):
+        monkeypatch.setattr(module, "_as_people", count_poses)
+    monkeypatch.setattr(model, "window_scores", count_windows)
+    monkeypatch.setattr(previews, "_open_preview", count_clips)
+    lab.run(**CONFIG)
+
+    assert 0 < max(poses) < PEOPLE * FRAMES / 2
+    assert max(windows) == model.SCORING_BATCH_SIZE
+    assert max(open_clips) < np.count_nonzero(np.diff(open_clips) > 0) / 2
