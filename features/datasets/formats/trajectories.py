@@ -98,8 +98,8 @@ def _read_track(file: Path) -> np.ndarray:
         raise SourceError(f"{file}: the first column has values that are not frame numbers; {_CONVERT_ADVICE}")
     if len(np.unique(frames)) < len(frames):
         raise SourceError(f"{file} lists a frame twice; keep one of them")
-    for row in rows:
-        check_magnitude(row[1:], f"{file}: {describe_row(_person_id(file), int(row[0]))}")
+    largest = rows[np.abs(rows[:, 1:]).max(axis=1).argmax()]
+    check_magnitude(largest[1:], f"{file}: {describe_row(_person_id(file), int(largest[0]))}")
     present = rows[:, 1:].any(axis=1)
     return np.asarray(rows[present])
 
