@@ -94,7 +94,8 @@ class LadRecipe(BagModelRecipe):
 
     def estimated_scoring_seconds(self, workload: Workload) -> float:
         """Estimate the CPU seconds of one forward pass over the clips for each snapshot."""
-        return max(1, self.snapshots) * (0.0005 * int(workload.clips.sum()) + 0.01 * len(workload.frames))
+        steps = self.max_seqlen * int(workload.clips.sum())  # a window starts at each clip
+        return max(1, self.snapshots) * (0.0006 * steps + 0.01 * len(workload.frames))
 
     def shorter_schedule(self, fraction: float) -> str:
         """Name fewer epochs and steps, since either may end the training."""
