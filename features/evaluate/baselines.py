@@ -324,6 +324,6 @@ def _check_frames(artifact: Any, kind: str, video: str, frames: int) -> None:
 def _frame_count(artifact: Any, kind: str) -> int:
     if kind in ("flow", "motion"):
         return int(artifact[kind].shape[0])
-    if kind == "tracks":
+    if kind in ("poses", "tracks"):
         return int(artifact[OFFSETS].shape[0]) - 1
     return int(artifact.table(kind).frames)

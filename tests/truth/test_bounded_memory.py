@@ -9,6 +9,7 @@ from bench._support.crowds import PEOPLE, write_skeletons
 from features.extract.poses import _reader, table
 from features.models.stgnf import model
 from features.report import previews
+from features.store.artifact import Artifact
 from tests.support.lab import Lab
 
 pytestmark = pytest.mark.integration
@@ -48,6 +49,7 @@ def test_a_run_never_holds_all_poses_windows_or_clips(tmp_path, monkeypatch):
     monkeypatch.setattr(_reader, "BATCH_ROWS", 2000)
     for module in (_reader, table):
         monkeypatch.setattr(module, "_as_people", count_poses)
+    monkeypatch.delattr(Artifact, "table")  # it reads a whole table
     monkeypatch.setattr(model, "window_scores", count_windows)
     monkeypatch.setattr(previews, "_open_preview", count_clips)
     lab.run(**CONFIG)

@@ -77,11 +77,13 @@ def likely_cause(corners: np.ndarray, height: int, width: int) -> str:
 def _read_corners(run: Run, name: str, row: int) -> list[np.ndarray]:
     """Return the imported boxes (n, 4) in the source's pixels; for poses, first those around the detected joints."""
     kind = run.stages.features[name].kind
-    with run.store.open(kind, run.keys[name][row]) as artifact:
-        table = artifact.table(kind)
     scale = np.tile(np.divide(run.index(row).unstretched_size, run.size(row))[::-1], 2)
-    if kind != POSES:
-        return [table.values[table.column("origin") == IMPORTED, :4] * scale]
-    sample = np.random.default_rng(0).permutation(len(table))[:SAMPLED_POSES]  # a stride could always hit one person
-    joints = table.values[sample, JOINTS].reshape(-1, 17, 3)
-    return [bounding_boxes(joints[..., :2], joints[..., 2] > 0) * scale, table.values[:, :4] * scale]
+    with run.store.open(kind, run.keys[name][row]) as artifact:
+        if kind != POSES:
+            table = artifact.table(kind)
+            return [table.values[table.column("origin") == IMPORTED, :4] * scale]
+
+        poses = artifact[POSES]  # too large to read whole
+        sample = np.random.default_rng(0).permutation(len(poses))[:SAMPLED_POSES]  # a stride may always hit one person
+        joints = poses[sample, JOINTS].reshape(-1, 17, 3)
+        return [bounding_boxes(joints[..., :2], joints[..., 2] > 0) * scale, poses[:, :4] * scale]

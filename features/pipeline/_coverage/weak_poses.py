@@ -8,7 +8,7 @@ import numpy as np
 from features.config.stages import Stages
 from features.datasets.people import NO_TRACK_ID
 from features.extract.poses.recipe import PosesRecipe
-from features.extract.poses.table import IDS, POSES
+from features.extract.poses.table import COLUMNS, IDS, POSES
 from features.pipeline.run import Run
 
 WEAK_SCORE = 0.25  # by default, no backend estimates the pose of a box below this
@@ -20,7 +20,8 @@ def untracked_weak_rows(run: Run, tracks: str, row: int) -> np.ndarray:
     if not (poses and keeps_weak_poses(run.stages, poses) and run.present[poses][row]):
         return np.zeros(0, np.int64)
     with run.store.open(POSES, run.keys[poses][row]) as table, run.store.open("tracks", run.keys[tracks][row]) as ids:
-        return np.flatnonzero((table.table(POSES).column("box_score") < WEAK_SCORE) & (ids[IDS][:] == NO_TRACK_ID))
+        box_scores = table[POSES][:, COLUMNS.index("box_score")]
+        return np.flatnonzero((box_scores < WEAK_SCORE) & (ids[IDS][:] == NO_TRACK_ID))
 
 
 def keeps_weak_poses(stages: Stages, name: str) -> bool:
