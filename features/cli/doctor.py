@@ -244,9 +244,16 @@ def _describe_missing_gpu(cuda: str | None) -> str:
         return f"no CUDA device ({facts}); everything runs on the CPU"
     has_default = any(each.default for each in with_gpus)
     needs_none = has_default or Sbatch().test({"gpu": 1, "runtime": 10}).verdict is Verdict.ACCEPTED
-    choice = "" if needs_none else f" --partition={quote_shell(with_gpus[0].name)}"
+    command = "srun --gpus=1 features doctor" if needs_none else _srun_in_one_of([each.name for each in with_gpus])
     first = "" if cuda else "install a CUDA build (make setup TORCH=cuda), then "
-    return f"no CUDA device here ({facts}); to check a GPU node, {first}run srun{choice} --gpus=1 features doctor"
+    return f"no CUDA device here ({facts}); to check a GPU node, {first}run {command}"
+
+
+def _srun_in_one_of(partitions: list[str]) -> str:
+    """Return the command that checks a GPU. The user chooses among several partitions: some may be another group's."""
+    if len(partitions) == 1:
+        return f"srun --partition={quote_shell(partitions[0])} --gpus=1 features doctor"
+    return f"srun --partition=NAME --gpus=1 features doctor, with one that you may use: {', '.join(partitions)}"
 
 
 def _visible_devices() -> list[str]:

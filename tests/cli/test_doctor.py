@@ -145,13 +145,14 @@ def test_a_gpu_is_described(monkeypatch: pytest.MonkeyPatch, tmp_path: Path, sou
         ((0, 0), "13.0", "everything runs on the CPU"),
         ((4, 4), "13.0", "GPU node, run srun --gpus=1 features doctor"),
         ((0, 4), "13.0", "GPU node, run srun --partition=other --gpus=1 features doctor"),
+        ((0, 4, 4), "13.0", "--partition=NAME --gpus=1 features doctor, with one that you may use: other, third"),
         ((4, 0), None, "TORCH=cuda), then run srun --gpus=1 features doctor"),
     ],
 )
 def test_a_login_node_points_to_a_gpu_node(monkeypatch: pytest.MonkeyPatch, gpus, cuda, ending) -> None:
     listed = [
         SimpleNamespace(name=name, default=name == "main", gpus=count)
-        for name, count in zip(("main", "other"), gpus, strict=True)
+        for name, count in zip(("main", "other", "third"), gpus, strict=False)
     ]
     monkeypatch.setattr("features.cluster.partitions.list_partitions", lambda: listed)
     monkeypatch.setattr(torch.cuda, "is_available", lambda: False)
