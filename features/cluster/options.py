@@ -1,5 +1,6 @@
 """Reading and completing Snakemake's cluster options."""
 
+import math
 import os
 import sys
 from collections.abc import Sequence
@@ -11,6 +12,7 @@ from typing import Any
 
 import yaml
 
+from features.cluster._site.partition_file import parse_partitions, read_partition_file
 from features.cluster._site.sbatch import Sbatch
 from features.cluster.partitions import Partition, list_partitions
 
@@ -69,29 +71,25 @@ def configure_slurm_executor(run: Any, folder: Path) -> None:
     file, patched = settings.partition_config or os.environ.get(PARTITION_FILE_VARIABLE), folder / "partitions.yaml"
     if file and Path(file) != patched:
         folder.mkdir(parents=True, exist_ok=True)
-        patched.write_text(add_gpu_limits(Path(file).read_text(encoding="utf-8"), list_partitions()), encoding="utf-8")
+        partitions = read_partition_file(Path(file), list_partitions())
+        patched.write_text(yaml.safe_dump({"partitions": partitions}), encoding="utf-8")
         settings.partition_config = patched
 
 
 def add_gpu_limits(text: str, known: Sequence[Partition]) -> str:
     """Add GPU counts to the output of `generate-slurm-partition-config`, which omits them without GPU accounting."""
-    config, gpus = yaml.safe_load(text), {each.name: each.gpus for each in known}
-    for name, limits in config["partitions"].items():
-        limits.setdefault("max_gpu", gpus.get(name, 0))
-    return yaml.safe_dump(config)
+    return yaml.safe_dump({"partitions": parse_partitions(text, known)})
 
 
 def configured_partitions(known: Sequence[Partition], file: Path) -> list[Partition]:
     """Return the partitions listed in a partition config file, capped by the file's limits."""
-    from snakemake_executor_plugin_slurm.partitions import read_partition_file  # type: ignore[import-untyped]
-
-    limits = {each.name: each.limits for each in read_partition_file(file)}
+    limits = read_partition_file(file, known)
     return [
         replace(
             each,
-            minutes=min(each.minutes, limits[each.name].max_runtime),
-            cores=int(min(each.cores, limits[each.name].max_threads)),
-            memory=int(min(each.memory, limits[each.name].max_mem_mb)),
+            minutes=min(each.minutes, limits[each.name].get("max_runtime", math.inf)),
+            cores=int(min(each.cores, limits[each.name].get("max_threads", math.inf))),
+            memory=int(min(each.memory, limits[each.name].get("max_mem_mb", math.inf))),
         )
         for each in known
         if each.name in limits

@@ -110,8 +110,9 @@ def _on_cluster(device: str, settings: Any, own: Any, known: Sequence[Partition]
     """Choose the device and per-job resources for a cluster run. `own` are the resource settings of one rule."""
     names = named_partitions(own if "slurm_partition" in own else settings.default_resources)
     uses_file = bool(sent.partitions and names == [])
-    if sent.partitions and uses_file:
-        expected = _largest_partition(configured_partitions(known, sent.partitions), device)
+    listed = configured_partitions(known, sent.partitions) if sent.partitions else []  # the plugin reads it in any case
+    if uses_file:
+        expected = _largest_partition(listed, device)
     else:
         expected = None if names is None else common_limits(known, names)
     smallest = expected or common_limits(known, [each.name for each in known])
