@@ -1,9 +1,11 @@
 """A subclass of Snakemake's SLURM executor that recovers where the plugin would hang or give up."""
 
 import asyncio
+import os
 import re
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
+from functools import partial
 from itertools import groupby
 from pathlib import Path
 from time import monotonic
@@ -11,12 +13,17 @@ from typing import Any
 
 import snakemake_executor_plugin_slurm as plugin  # type: ignore[import-untyped]
 from snakemake_executor_plugin_slurm import Executor
+from snakemake_executor_plugin_slurm.partitions import get_best_partition  # type: ignore[import-untyped]
 
-from features.cluster._queue import find_submitted_job, list_own_jobs
+from features.cluster._queue import find_submitted_job, list_own_jobs, output_lines
 from features.cluster._site.environment import delete_job_variables
-from features.cluster._site.placement import GPU_ONLY, destination, gpu_only_note
-from features.cluster._site.sbatch import TEMPORARY, account_option, gpu_options, requests_gpu, submission_error
-from features.cluster.slurm_jobs import SlurmStatus, query_statuses, user_has_jobs
+from features.cluster._site.fallback import Fallback
+from features.cluster._site.reasons import CHECK_ACCOUNT, SUBMIT_LIMIT, describe_rejection
+from features.cluster._site.sample_job import default_destination
+from features.cluster._site.sbatch import TEMPORARY, Sbatch, account_option, gpu_options, submission_error
+from features.cluster._site.stuck_jobs import StuckJobs
+from features.cluster.partitions import Partition, list_partitions
+from features.cluster.slurm_jobs import SlurmStatus, _user_has_jobs_besides, query_statuses
 
 # Maximum seconds between status checks. A longer interval would delay a user who cancels the run.
 MAX_POLL_SECONDS = 30
@@ -24,7 +31,7 @@ MAX_POLL_SECONDS = 30
 FORGOTTEN = 60
 # The plugin's message for each job of an array that `sbatch` rejects. Such jobs are resubmitted one by one.
 ARRAY_REJECTED = "Part of failed array sbatch submission"
-# Temporary `sbatch` errors: too many jobs, or a controller that is busy or restarting.
+# Temporary `sbatch` errors: too many jobs, a controller that is busy or restarting, or a closed partition.
 TEMPORARY_ERRORS = re.compile(f"{TEMPORARY}|{ARRAY_REJECTED}")
 # Seconds for which to retry rejected submissions while the user has no jobs in the queue. The user's own submission
 # limit cannot be the cause then, and a missing or wrong account gives the same message. Other errors may clear up when
@@ -48,7 +55,8 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
     - It recognizes `CANCELLED by 0` and jobs that the controller has purged.
     - It resubmits jobs that were preempted and cancelled, any number of times.
     - It retries rejected submissions until SLURM accepts them, unless the rejection is permanent.
-    - It logs an unusual reason for a pending job once.
+    - It logs an unusual reason for a pending job once, and cancels a job that can never start.
+    - It resubmits a job without a GPU with fewer settings, if SLURM takes only GPU jobs with its own.
     - It leaves the default partition, and the names of accounts and GPU types, to SLURM.
     """
 
@@ -60,8 +68,13 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
         self._refused_since: dict[str, float] = {}
         self._submitted: set[str] = set()
         self._unanswered: set[Any] = set()
-        self._moved: set[Any] = set()  # jobs that were submitted without their partition
         self._stopped = False
+        self._driver_job = os.environ.get("SLURM_JOB_ID", "")  # if Snakemake runs in a job; the plugin deletes it
+        self._fallback = Fallback(default_destination(workflow.resource_settings))
+        settings = workflow.executor_settings
+        self._stuck = StuckJobs(Sbatch(settings.qos, settings.reservation))
+        if settings.partition_config:
+            plugin.get_best_partition = partial(_choose_partition, list_partitions())
         plugin.validate_or_get_slurm_job_id = _read_job_id
         plugin.get_default_partition = lambda job, logger: ""
         plugin.set_gres_string = lambda job: gpu_options(job.resources)
@@ -76,15 +89,18 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
         ended = 0
         for job in active_jobs:
             status = by_job.get(job.external_jobid)
-            if status is None or status.word == "running" or _may_be_new(job, status):
-                if status is not None and status.state == "PENDING" and status.reason not in NORMAL_PENDING_REASONS:
-                    self._warn_once(f"SLURM is not starting job {job.external_jobid}: {status.reason}")
+            if status is None or _may_be_new(job, status):
                 yield job
-                continue
-            ended += 1
-            self._handle_finished_job(job, status)
+            elif status.word != "running":
+                ended += 1
+                self._handle_finished_job(job, status)
+            elif self._cancel_if_stuck(job, status):
+                ended += 1
+            else:
+                yield job
         first = self.workflow.executor_settings.init_seconds_before_status_checks
-        self._pause = first if ended or not active_jobs else min(self._pause + 10, max(first, MAX_POLL_SECONDS))
+        is_eventful = ended or not active_jobs or self._stuck.is_confirming
+        self._pause = first if is_eventful else min(self._pause + 10, max(first, MAX_POLL_SECONDS))
         await asyncio.to_thread(self._resubmit_deferred_jobs)
         self._watched = ()
 
@@ -93,6 +109,21 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
         end = monotonic() + self._pause
         while self.wait and monotonic() < end:
             await asyncio.sleep(0.5)
+
+    def _cancel_if_stuck(self, job: Any, status: SlurmStatus) -> bool:
+        """Cancel a job that can never start, and treat it as rejected. Returns whether it did."""
+        number, cluster = job.external_jobid, _cluster_name(job)
+        pending = status.reason if status.state == "PENDING" else ""
+        if pending and pending not in NORMAL_PENDING_REASONS:
+            self._warn_once(f"SLURM is not starting job {number}: {pending}")
+
+        reason = self._stuck.why_stuck(number, job.job, pending, cluster)
+        where = [f"--clusters={cluster}"] if cluster else []
+        if not reason or output_lines("scancel", *where, number) is None:
+            return False
+        self.logger.info(f"Cancelled SLURM job {number}, which could never start.")
+        self._handle_rejection(job, reason)
+        return True
 
     def _handle_finished_job(self, job: Any, status: SlurmStatus) -> None:
         """Report a job's success or failure to Snakemake, or queue it for resubmission if it was preempted."""
@@ -111,35 +142,48 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
     def report_job_error(self, job_info: Any, msg: str | None = None, **more: Any) -> None:
         """Report a failed job, or defer it if SLURM may accept it later."""
         refused = TEMPORARY_ERRORS.search(msg or "") if job_info.external_jobid is None else None
-        if refused is None:
-            if not self._retry_without_partition(job_info.job, submission_error(msg or "")):
-                super().report_job_error(job_info, msg=msg, **more)
-            return
-        if refused[0] != ARRAY_REJECTED and self._is_permanent(refused[0]):
-            advice = "check slurm_account in the profile's default-resources" if "SubmitJob" in refused[0] else ""
-            line = f"SLURM keeps rejecting jobs although you have none in the queue ({refused[0]})"
-            self._warn_once(f"{line}; {advice or 'check the cluster with sinfo'}")
+        rejection = submission_error(msg or "")
+        if refused and self._may_pass(refused[0]):
+            if refused[0] in _LOST_REPLIES:
+                self._unanswered.add(job_info.job)
+            self._deferred.append(job_info.job)
+        elif rejection and refused and not self._fallback.has_moved(job_info.job):
+            self._report_rejection(job_info, rejection)
+        elif rejection:
+            self._handle_rejection(job_info, rejection)
+        else:
             super().report_job_error(job_info, msg=msg, **more)
-            return
-        if refused[0] != ARRAY_REJECTED:
-            self._warn_once(f"SLURM is not accepting more jobs ({refused[0]}); the rest will be submitted later")
-        if refused[0] in _LOST_REPLIES:
-            self._unanswered.add(job_info.job)
-        self._deferred.append(job_info.job)
 
-    def _retry_without_partition(self, job: Any, rejection: str) -> bool:
-        """Defer a job without a GPU that a partition with GPUs has rejected, if planning got no answer about it."""
-        where = destination(job.resources)
-        if not rejection or where not in GPU_ONLY or job in self._moved or requests_gpu(job.resources):
+    def _handle_rejection(self, job_info: Any, reason: str) -> None:
+        """Report a rejected job, or defer it if it has no GPU and other settings to try."""
+        if note := self._fallback.advance(job_info.job, reason):
+            self._warn_once(note)
+            self._deferred.append(job_info.job)
+        else:
+            self._report_rejection(job_info, reason)
+
+    def _report_rejection(self, job_info: Any, reason: str) -> None:
+        job = job_info.job
+        message = describe_rejection(reason, job.name, vars(job.resources), self._fallback.has_moved(job))
+        super().report_job_error(job_info, msg=f"{message}. ")
+
+    def _may_pass(self, error: str) -> bool:
+        """Return whether to submit again after a temporary error of `sbatch`, and tell the user."""
+        if error == ARRAY_REJECTED:
+            return True
+        is_limit = SUBMIT_LIMIT.search(error)
+        if self._is_permanent(error):
+            besides = f" besides job {self._driver_job}, which runs Snakemake" if self._driver_job else ""
+            line = f"SLURM keeps rejecting jobs although you have none in the queue{besides} ({error})"
+            self._warn_once(f"{line}; {CHECK_ACCOUNT if is_limit else 'check the cluster with sinfo'}")
             return False
-        GPU_ONLY[where] = True
-        self._warn_once(gpu_only_note(job.resources.get("slurm_partition"), rejection))
-        self._deferred.append(job)
+        advice = f". If it accepts none, {CHECK_ACCOUNT}" if is_limit else ""
+        self._warn_once(f"SLURM is not accepting more jobs ({error}); the rest will be submitted later{advice}")
         return True
 
     def _is_permanent(self, reason: str) -> bool:
         """Return whether SLURM has rejected submissions for too long while the user had no jobs to wait for."""
-        if user_has_jobs():
+        if _user_has_jobs_besides(self._driver_job):
             self._refused_since.clear()
             return False
         waited = monotonic() - self._refused_since.setdefault(reason, monotonic())
@@ -160,6 +204,7 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
     def run_job(self, job: Any) -> None:
         """Submit a job, unless SLURM has accepted an earlier submission whose reply was lost."""
         if job not in self._unanswered:
+            self._fallback.apply(job)
             self._submit_or_stop(super().run_job, job)
         elif (queue := list_own_jobs(_cluster_name(plugin.SubmittedJobInfo(job)))) is None:
             self._deferred.append(job)
@@ -170,6 +215,8 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
 
     def run_array_jobs(self, jobs: Sequence[Any]) -> None:
         """Submit jobs as an array."""
+        for job in jobs:
+            self._fallback.apply(job)
         self._submit_or_stop(super().run_array_jobs, jobs)
 
     def _submit_or_stop(self, submit: Callable[[Any], None], jobs: Any) -> None:
@@ -210,10 +257,7 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
 
     def get_partition_arg(self, job: Any) -> str:
         """Return the option for the partition that the user or the partition file names, unless it needs a GPU."""
-        if GPU_ONLY.get(destination(job.resources)) and not requests_gpu(job.resources):
-            self._moved.add(job)
-            return ""
-        return str(super().get_partition_arg(job))
+        return "" if self._fallback.has_dropped_partition(job) else str(super().get_partition_arg(job))
 
     def cancel_jobs(self, active_jobs: Sequence[Any]) -> None:
         """Cancel the jobs of an interrupted run, including those in a status check."""
@@ -233,6 +277,14 @@ def _read_job_id(first_field: str, output: str) -> str:
     if job := find_submitted_job(output):
         return job.partition(";")[0]
     raise _UnknownJob(output)
+
+
+def _choose_partition(known: Sequence[Partition], listed: Sequence[Any], job: Any, logger: Any) -> Any:
+    """Let the plugin choose from a partition file, but first among those whose real time limit allows the job."""
+    too_short = {each.name for each in known if each.minutes < job.resources.get("runtime", 0)}
+    allowed = [each for each in listed if each.partition_cluster or each.name not in too_short]
+    has_fit = any(each.score_job_fit(job) is not None for each in allowed)
+    return get_best_partition(allowed if has_fit else listed, job, logger)
 
 
 def _query_statuses(jobs: Sequence[Any]) -> dict[str, SlurmStatus]:

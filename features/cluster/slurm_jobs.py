@@ -64,7 +64,13 @@ def query_statuses(jobs: Sequence[str], cluster: str = "") -> dict[str, SlurmSta
 
 def user_has_jobs() -> bool:
     """Return whether the user has any pending or running job. False if the controller does not answer."""
-    return bool(output_lines("squeue", f"--user={os.getuid()}", "--noheader", "--format=%i|%T|%r"))
+    return _user_has_jobs_besides("")
+
+
+def _user_has_jobs_besides(job: str) -> bool:
+    """Like `user_has_jobs`, but ignore one job, given as in SLURM_JOB_ID."""
+    queue = output_lines("squeue", f"--user={os.getuid()}", "--noheader", "--format=%A|%T|%r")
+    return any(number != job for number, *_ in queue or ())
 
 
 def _submit(command: Sequence[str]) -> str:

@@ -11,6 +11,7 @@ from features.config.schema import OFF
 from features.errors import ConfigError
 from features.extract._user_code import UserCodeRecipe, read_source
 from features.extract.feature import FeatureRecipe
+from features.pipeline._snakemake.retries import request_factor
 from features.pipeline.checks._packages import overwritten_gpu_build_note, package_problem
 from features.pipeline.checks.preflight import (
     MAX_GPU_MEMORY_MB,
@@ -45,22 +46,23 @@ class JobResources:
         self._by_rule = by_rule
 
     def minutes(self, rule: str, unknown: int = 10) -> Callable[..., int]:
-        """Return a resource function for the run time in minutes: 3 times the estimate, or `unknown`, per attempt.
+        """Return a resource function for the run time in minutes: 3 times the estimate, or `unknown`.
 
-        It is capped at the cluster's limit, since a job that requests more would never start. A job that times out
-        resumes where it stopped.
+        A retry gets more if that could help. It is capped at the cluster's limit, since a job that requests more would
+        never start. A job that times out resumes where it stopped.
         """
 
         def runtime(wildcards: Wildcards, attempt: int) -> int:
             batch = self.plan.batch(rule, wildcards.batch)
             shortest = _UNMEASURED_MINUTES if batch.unmeasured else 10
             requested = max(shortest, round(3 * batch.seconds / 60)) if batch.seconds or batch.unmeasured else unknown
-            return int(min(requested * attempt, self._limits(rule, wildcards).minutes))
+            factor = request_factor(self.plan.folder, wildcards.batch, "runtime", attempt)
+            return int(min(requested * factor, self._limits(rule, wildcards).minutes))
 
         return runtime
 
     def memory(self, megabytes: int, kind: str = "") -> Callable[..., int]:
-        """Return a resource function for the memory in MB, which grows with each attempt up to the node's limit.
+        """Return a resource function for the memory in MB. A retry gets more if that could help, up to a node's.
 
         A batch of the feature `kind` that feeds a GPU processes one video or segment per core at a time. A training
         adds its data to `megabytes`, and a function of the user's its weights.
@@ -76,7 +78,9 @@ class JobResources:
                 needed += self.plan.batch(kind, wildcards.batch).extra_memory
             elif kind == "train" and kind in self.plan.batches:
                 needed = self._training_memory(megabytes, self.plan.batch(kind, wildcards.batch))
-            return int(min(needed * attempt + resources.overhead, self._limits(kind, wildcards).memory))
+            job = vars(wildcards).get("batch", "report")  # the only rule without batches
+            factor = request_factor(self.plan.folder, job, "mem_mb", attempt)
+            return int(min(needed * factor + resources.overhead, self._limits(kind, wildcards).memory))
 
         return mem_mb
 
@@ -166,8 +170,8 @@ class JobResources:
         """Explain why the cluster would reject this plan's jobs; "" if it would not."""
         overrides = (self._settings().overwrite_resources or {}) if self._run else {}
         overridden = {rule.rpartition("_")[0] for rule, resources in overrides.items() if "gpu" in resources}
-        reasons = [self._resources(rule).refusal for rule in self._gpu_rules() if rule not in overridden]
-        reasons += [each.refusal for each in self._cluster_resources_without_gpu()]
+        reasons = [each.refusal for each in self._cluster_resources_without_gpu()]  # these quote GPU jobs too
+        reasons += [self._resources(rule).refusal for rule in self._gpu_rules() if rule not in overridden]
         return next(filter(None, reasons), "")
 
     def notes(self) -> list[str]:

@@ -34,6 +34,8 @@ def record_failures(plan: Plan, failed: Collection[JobId]) -> None:
     """Write a receipt with the error of each failed training or scoring job."""
     for rule, batch in _unfinished(plan, failed):
         log = plan._log(rule, batch.id)
+        if batch.job and not logged_errors(log):  # why a shared job was killed or rejected is in its own log
+            log = plan._log(rule, batch.job)
         errors = logged_errors(log) or ["its job was killed, for example for lack of memory or time"]
         write_receipt(plan, Receipt(rule, batch.id, errors={batch.name: f"{errors[-1]} (log: {log})"}))
 

@@ -5,16 +5,19 @@ from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 import yaml
 from snakemake.cli import parse_args
 from snakemake.settings.types import ResourceSettings
+from snakemake_executor_plugin_slurm.partitions import read_partition_file
 
 from features.cluster import resources
-from features.cluster.options import SubmissionOptions, add_gpu_limits
+from features.cluster.options import SubmissionOptions, add_gpu_limits, configure_slurm_executor
 from features.cluster.partitions import Partition, common_limits, list_partitions, named_partitions
 from features.cluster.resources import Resources, resources_of_job, resources_of_rules, resources_of_run
+from features.cluster.slurm_executor import _choose_partition
 from features.config.resolve import resolve
 from features.config.schema import read_config
 from features.errors import ConfigError
@@ -196,6 +199,48 @@ def test_partitions_may_be_chosen_from_a_file(cluster: Path, tmp_path: Path, mon
     ]  # fmt: skip
     written = yaml.safe_load(add_gpu_limits(file.read_text(), list_partitions()))["partitions"]
     assert {name: limits["max_gpu"] for name, limits in written.items()} == {"cpu": 0, "gpu": 8}
+
+
+@pytest.mark.parametrize("typed", ["1:00:00", "'1:00:00'", "0-01:00:00", "60", "1h"])
+def test_an_hour_in_a_partition_file_is_an_hour_for_the_plan_and_the_plugin(typed, cluster, tmp_path) -> None:
+    file = tmp_path / "partitions.yaml"
+    file.write_text(f"partitions:\n  cpu:\n    max_runtime: {typed}\n  north_gpu: {{cluster: north}}")
+    assert resources_of_run("cpu", ON_CLUSTER, SubmissionOptions("slurm", file)).minutes == 60
+    settings = SimpleNamespace(status_command="", logdir=None, partition_config=file)
+    configure_slurm_executor(SimpleNamespace(executor_settings=settings, executor_plugin=Mock()), tmp_path / "logs")
+    assert read_partition_file(settings.partition_config)[0].limits.max_runtime == 60
+
+
+@pytest.mark.parametrize(
+    ("text", "problem"),
+    [
+        ("partitions: {gpus: {max_threads: 2}}", "no partition 'gpus'.*available: cpu, gpu, long"),
+        ("partitions: {cpu: {max_mem_mb: 4G}}", "max_mem_mb is '4G'"),
+        ("partitions: {cpu: {max_threads: '8'}}", "max_threads is '8'"),
+        ("partitions: {cpu: {max_runtime: soon}}", "max_runtime is 'soon'"),
+        ("partitions: {cpu: {max_runtime: }}", "max_runtime is None"),
+        ("partitions: {cpu: }", "cpu has no limits"),
+        ("partitions: {cpu: {max_thread: 8}}", "did you mean 'max_threads'"),
+        ("partitions: [cpu]", "lists no 'partitions'"),
+        ("partitions: {cpu: [", "not a valid partition file"),
+        (None, "No such file"),
+    ],
+)
+def test_a_bad_partition_file_gets_one_line_that_names_it(text, problem, cluster, tmp_path) -> None:
+    file = tmp_path / "partitions.yaml"
+    if text:
+        file.write_text(text)
+    named = ResourceSettings(nodes=9, default_resources={"slurm_partition": "cpu"})
+    for settings in (ON_CLUSTER, named):
+        with pytest.raises(ConfigError, match=rf"\A{file}.*{problem}.*\Z"):
+            resources_of_run("cpu", settings, SubmissionOptions("slurm", file))
+
+
+def test_a_job_avoids_a_listed_partition_whose_real_limit_is_too_short(cluster, tmp_path) -> None:
+    (tmp_path / "file").write_text("partitions: {cpu: {max_threads: 2}, long: {max_threads: 16}}")
+    listed = read_partition_file(tmp_path / "file")
+    jobs = [SimpleNamespace(name="job", threads=1, resources={"runtime": minutes}) for minutes in (1440, 1441)]
+    assert [_choose_partition(list_partitions(), listed, job, Mock()) for job in jobs] == ["cpu", "long"]
 
 
 @pytest.mark.parametrize(

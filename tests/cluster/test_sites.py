@@ -1,5 +1,6 @@
 """SLURM's answers decide where jobs go. tests/slurm/test_slurm.py has such sites on the real scheduler."""
 
+import re
 import shlex
 from types import SimpleNamespace
 
@@ -49,7 +50,10 @@ def plan_at(tmp_path, monkeypatch):
     [
         ("", GPU, 1, [180, 180], ""),
         ("gpu_only", GPU, 1, [60, 180], "(QOSMinGRES), so those are submitted without a partition"),
-        ("gpu_only", {}, 0, [60, 60], "will run on CPUs; to use GPUs, set slurm_partition: gpu"),
+        ("gpu_only", {}, 0, [60, 60], "to one that you may use: gpu, long"),
+        ("gpu_qos", GPU | {"qos": "gpu"}, 1, [60, 180], "so those are submitted without a partition or a QOS"),
+        ("gpu_only", GPU | {"qos": "high"}, 1, [60, 180], "so those are submitted without a partition"),
+        ("gpu_only", GPU | {"constraint": "a100"}, 1, [60, 180], "submitted without a partition or a constraint"),
         ("routes", {}, 1, [60, 180], ""),
         ("routes no_default", {}, 1, [60, 180], ""),
         ("routes no_default by_time", {}, 1, [60, 2880], ""),
@@ -68,7 +72,7 @@ def test_each_kind_of_job_gets_the_limits_of_its_partition(plan_at, rules, defau
     planned = plan_at(rules, defaults)
     assert (planned.gpus, planned.minutes, planned.refusal) == (gpus, minutes, "")
     assert note in planned.notes and bool(note) == bool(planned.notes)
-    assert len(planned.calls) <= 3
+    assert len(planned.calls) <= 2 + max(1, len(defaults))
     assert defaults or not any(" -p " in call for call in planned.calls)
     submitted = [call for call in planned.calls if "--test-only" not in call]
     assert len(planned.cancelled) == gpus * len(submitted)
@@ -83,11 +87,33 @@ def test_each_kind_of_job_gets_the_limits_of_its_partition(plan_at, rules, defau
         ("", {}, "cuda", "Requested node configuration is not available"),
         ("no_default", {}, "auto", "No partition specified"),
         ("no_default gpu_only", GPU, "auto", "(QOSMinGRES), and without a partition (No partition specified"),
+        ("typed gpu_only", GPU, "auto", "with a GPU (name the type of GPU), and jobs without one (QOSMinGRES)"),
+        ("typed gpu_only", GPU, "cuda", "with a GPU (name the type of GPU), and jobs without one (QOSMinGRES)"),
+        ("", GPU | {"slurm_account": "lab-gpu"}, "auto", "those for GPU jobs in set-resources"),
         ("no_memory", GPU, "auto", "memory follows the cores"),
     ],
 )
 def test_a_dry_run_quotes_a_refusal(plan_at, rules, defaults, device, quoted):
     assert quoted in plan_at(rules, defaults, device, dry=True).refusal
+
+
+def test_a_dry_run_names_a_missing_account(plan_at):
+    assert re.search("AssocMaxSubmitJobLimit.*slurm_account", plan_at("closed", device="cpu", dry=True).notes)
+
+
+@pytest.mark.parametrize(
+    ("rules", "own", "minutes", "change"),
+    [
+        ("gpu_qos", {"qos": "gpu"}, 2880, "with slurm_partition long and without a QOS"),
+        ("", {"slurm_account": "lab-gpu"}, 2880, "with slurm_partition long, slurm_account lab"),
+        ("gpu_only", {}, 60, "without a partition"),
+    ],
+)
+def test_a_rules_job_without_a_gpu_takes_the_default_settings_last(plan_at, rules, own, minutes, change):
+    defaults = {"slurm_partition": "long", "slurm_account": "lab"}
+    planned = plan_at(rules, defaults, overwrite_resources={"tracks_batch": GPU | own})
+    assert (planned.minutes[0], planned.refusal) == (minutes, "")
+    assert planned.notes.endswith(f"so those are submitted {change}")
 
 
 def test_a_dry_run_submits_nothing(plan_at):

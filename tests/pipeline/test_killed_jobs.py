@@ -1,15 +1,24 @@
-"""A job that is killed, as for lack of memory, is explained."""
+"""A job that is killed or rejected is explained, and its retry requests more only if that could help."""
 
 import logging
 import re
+from dataclasses import replace
 from pathlib import Path
 from subprocess import CalledProcessError
+from types import SimpleNamespace
 
 import pytest
 
+from features.cluster._site.reasons import describe_rejection
+from features.cluster.resources import Resources
+from features.pipeline._processes.killed_jobs import describe_killed_jobs
 from features.pipeline._snakemake.job_errors import _explain
-from features.pipeline.job_logging import logged_errors
+from features.pipeline.job_logging import _append_error, logged_errors
+from features.pipeline.job_resources import JobResources
 from features.pipeline.launcher import _failure_message
+from features.pipeline.partial_report import record_failures
+from features.pipeline.receipts import failed_models
+from tests.support.plans import batch, plan_in
 from tests.support.workflow import snakemake
 
 
@@ -70,3 +79,67 @@ def test_the_last_error_is_quoted_and_only_a_resource_that_ran_out_is_advised(tm
     (tmp_path / "7.log").write_text(output)
     reason = explain(tmp_path, aux={"external_jobid": "7"}, rule_msg=f"SLURM job 7 ended with state {state}. ")
     assert output.rpartition(": ")[2] in reason and reason.endswith(advice)
+
+
+TOO_LONG = describe_rejection("QOSMaxWallDurationPerJobLimit", "train_model", {"runtime": 480})
+TYPO = ("FAILED", "NameError: name 'x' is not defined")
+
+
+def fail(plan, job: str, outcome) -> None:
+    """End an attempt of a training with a rejection, or with SLURM's state and the errors that the job has logged."""
+    log = plan._log("train", job)
+    record = {"event": "job_error", "log": [log], "rule_name": "train_model", "aux": {}, "rule_msg": outcome}
+    if not isinstance(outcome, str):
+        state, *errors = outcome
+        log.unlink(missing_ok=True)
+        for error in errors:
+            _append_error(log, error)
+        record |= {"aux": {"external_jobid": "7"}, "rule_msg": f"SLURM job 7 ended with state {state}. "}
+    _explain(plan.folder / "logs", logging.makeLogRecord(record))
+
+
+@pytest.mark.parametrize(
+    ("outcomes", "minutes", "megabytes"),
+    [
+        ([TYPO, TYPO], 240, 8000),
+        ([("FAILED",)], 480, 16000),
+        ([("FAILED", "terminated by SIGTERM: cancelled, timed out, or preempted")], 480, 16000),
+        ([("FAILED", "its process for a fold was killed by SIGKILL")], 480, 16000),
+        ([("TIMEOUT", "terminated by SIGTERM")] * 2, 720, 8000),
+        ([("OUT_OF_MEMORY",)], 240, 16000),
+        ([("FAILED", "a: out of memory; lower the model's batch size", "b: NameError")], 240, 16000),
+        ([("FAILED", "out of GPU memory; use a larger GPU")], 240, 8000),
+        ([("FAILED", "OutOfMemoryError: CUDA out of memory")], 240, 8000),
+        ([("OUT_OF_MEMORY",), TYPO], 240, 16000),
+        ([TOO_LONG, TOO_LONG], 240, 8000),
+        ([("NODE_FAIL",), TOO_LONG], 240, 16000),
+        ([TOO_LONG, ("NODE_FAIL",)], 480, 16000),
+    ],
+)
+def test_a_retry_requests_more_only_of_what_may_have_been_lacking(tmp_path, outcomes, minutes, megabytes):
+    plan = plan_in(tmp_path, batches={"train": [batch("new", seconds=0)]})
+    for outcome in outcomes:
+        fail(plan, "new", outcome)
+    jobs = JobResources(plan, Resources("cpu", 8, 4, 0), None, {})
+    retry = (SimpleNamespace(batch="new"), len(outcomes) + 1)
+    assert (jobs.minutes("train", 240)(*retry), jobs.memory(8000)(*retry, 1)) == (minutes, megabytes)
+
+
+@pytest.mark.parametrize("job", ["new", "shared"])
+@pytest.mark.parametrize(
+    ("outcomes", "expected"),
+    [
+        ([TOO_LONG] * 3, r"SLURM rejected its job \(QOSMaxWall.* 480 minutes.*runtime: MINUTES"),
+        ([TYPO, TOO_LONG, TOO_LONG], "NameError[^;]*; on a retry, SLURM rejected[^;]*;[^;]*$"),
+        (["Error submitting jobscript (exit code 1):\n"], r"its job could not be submitted .*exit code 1"),
+    ],
+)
+def test_a_rejected_model_is_not_called_killed(tmp_path, job, outcomes, expected):
+    model = replace(batch("new"), job="" if job == "new" else job)
+    plan = plan_in(tmp_path, batches={"train": [model]})
+    for outcome in outcomes:
+        fail(plan, job, outcome)
+    closing_line = describe_killed_jobs(plan)
+    record_failures(plan, [("train", job)])
+    assert re.match(expected, failed_models(plan.folder)[model.name])
+    assert TYPO in outcomes or re.search(expected, closing_line)

@@ -3,6 +3,7 @@
 import os
 import subprocess
 import sys
+from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
@@ -33,6 +34,7 @@ for last; do :; done
 case "$fate" in *COMPLETED*) sh -c "${last#--wrap=}" > job.log 2>&1 < /dev/null;; esac
 case "$fate" in
   "accounting: "*) echo "$number|${fate#accounting: }" >> ended;;
+  "PENDING: "*) echo "$number|PENDING|${fate#PENDING: }" >> queue;;
   *) echo "$number|$fate|None" >> queue;;
 esac
 echo $number
@@ -50,8 +52,10 @@ exec "$@"
 """
 SNAKEFILE = """
 from pathlib import Path
+from features.cluster._site import stuck_jobs
 from features.pipeline import cluster_options, slurm_executor
 
+stuck_jobs.CONFIRM_SECONDS = 0.5
 slurm_executor.FORGOTTEN = 0
 slurm_executor.MAX_POLL_SECONDS = 1
 
@@ -162,7 +166,23 @@ def test_permanent_submission_error_fails_the_run(programs: Path, tmp_path: Path
     assert "Memory specification" in result.stderr
 
 
-def run(programs: Path, folder: Path, *fates: str, accounting: bool = True) -> "subprocess.CompletedProcess[str]":
+@pytest.mark.integration
+def test_a_job_that_can_never_start_ends_the_run_unless_it_has_other_settings(programs, tmp_path, monkeypatch):
+    monkeypatch.setattr(sys.modules[__name__], "SQUEUE", "cat queue")
+    monkeypatch.setattr(sys.modules[__name__], "SBATCH", f'echo "$*" | sed s/--wrap.*// >> submitted{SBATCH}')
+    program(programs / "scancel", 'echo "$*" >> cancelled')
+    fates = ["PENDING: QOSMinGRES", "sbatch: error: Invalid qos specification", "PENDING: PartitionTimeLimit"]
+    result = run(programs, tmp_path, *fates, options=["qos=gpu", "--retries=0"])
+    assert result.returncode == 1
+    assert "rejected its job (PartitionTimeLimit), which requested 9 minutes" in result.stderr
+    assert (tmp_path / "cancelled").read_text().split() == ["1", "2"]
+    submitted = (tmp_path / "submitted").read_text().splitlines()
+    assert [(" -p " in call, "--qos" in call) for call in submitted] == [(True, True), (False, True), (False, False)]
+
+
+def run(
+    programs: Path, folder: Path, *fates: str, accounting: bool = True, options: Sequence[str] = ()
+) -> "subprocess.CompletedProcess[str]":
     """Run a workflow of one job, which may fail three times."""
     (folder / "fates").write_text("".join(f"{fate}\n" for fate in fates), encoding="utf-8")
     (folder / "Snakefile").write_text(SNAKEFILE, encoding="utf-8")
@@ -174,7 +194,7 @@ def run(programs: Path, folder: Path, *fates: str, accounting: bool = True) -> "
     if accounting:
         program(programs / "sacct", "cat ended")
     command = ["--executor", "slurm", "--jobs", "9", "--retries", "3", "--latency-wait", "1"]
-    command += ["--default-resources", "slurm_partition=main", "runtime=9", "mem_mb=99"]
+    command += ["--default-resources", "slurm_partition=main", "runtime=9", "mem_mb=99", *options]
     return subprocess.run(
         [sys.executable, "-m", "snakemake", *command, "--slurm-init-seconds-before-status-checks", "1"],
         cwd=folder, capture_output=True, text=True, check=False, timeout=120,
@@ -185,11 +205,12 @@ def run(programs: Path, folder: Path, *fates: str, accounting: bool = True) -> "
 @pytest.mark.integration
 @pytest.mark.slow
 def test_a_missing_account_ends_the_run_with_slurms_message(programs: Path, tmp_path: Path, monkeypatch) -> None:
-    monkeypatch.setattr(sys.modules[__name__], "SQUEUE", "true")  # the user has no job in the queue
+    monkeypatch.setattr(sys.modules[__name__], "SQUEUE", "echo '11|RUNNING|None'")
+    monkeypatch.setenv("SLURM_JOB_ID", "11")  # the user's only job runs Snakemake
     monkeypatch.setattr(sys.modules[__name__], "SNAKEFILE", SNAKEFILE.replace("FORGOTTEN", "OWN_LIMIT_TIMEOUT"))
     result = run(programs, tmp_path, *["sbatch: error: AssocMaxSubmitJobLimit"] * 99)
     assert result.returncode == 1
-    assert "you have none in the queue (AssocMaxSubmitJobLimit); check slurm_account" in result.stderr
+    assert "besides job 11, which runs Snakemake (AssocMaxSubmitJobLimit); check slurm_account" in result.stderr
 
 
 def test_the_users_filters_for_squeue_hide_no_job(programs: Path, monkeypatch: pytest.MonkeyPatch) -> None:

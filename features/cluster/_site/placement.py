@@ -5,23 +5,19 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
+from features.cluster._site.fallback import (
+    MAY_LEAVE,
+    REJECTING,
+    Destination,
+    describe_change,
+    describe_rejected,
+    fallback_note,
+    fallback_steps,
+)
+from features.cluster._site.reasons import CHECK_ACCOUNT, CHECK_PROFILE, NEEDS_GPU, SEPARATE_SETTINGS, SUBMIT_LIMIT
 from features.cluster._site.sample_job import SampleJob
 from features.cluster._site.sbatch import NOT_ASKED, Answer, Sbatch, Verdict, requests_gpu
 from features.cluster.partitions import Partition, _has_unavailable_gpus, common_limits
-
-CHECK_PROFILE = "check slurm_partition, slurm_account, qos and gpu_model in the profile"
-# What planning has learnt for the executor: `destination` -> whether it takes only GPU jobs; None without an answer.
-GPU_ONLY: dict[tuple[str, ...], bool | None] = {}
-
-
-def destination(resources: Mapping[str, Any]) -> tuple[str, ...]:
-    """Return a job's partition, account and QOS."""
-    return tuple(str(resources.get(name) or "") for name in ("slurm_partition", "slurm_account", "qos"))
-
-
-def gpu_only_note(partition: str, message: str) -> str:
-    """Say that jobs without a GPU do not go to the partition that the user has named."""
-    return f"partition {partition} rejects jobs without a GPU ({message}), so those are submitted without a partition"
 
 
 @dataclass(frozen=True)
@@ -56,39 +52,57 @@ class Site:
     sbatch: Sbatch
 
     def place_cpu_jobs(self) -> Placement:
-        """Place the jobs without a GPU. They leave a named partition only if it takes GPU jobs but not them."""
+        """Place the jobs without a GPU. They give up their settings only if SLURM takes GPU jobs with those."""
         if self.job is None:
             return Placement(self.expected)
         job = self.job.without_gpu
         answer = self.sbatch.test(job)
-        has_named_gpus = self.named and (self.expected is None or self.expected.gpus)
-        if has_named_gpus and answer.verdict in (Verdict.UNDECIDED, Verdict.NOT_ASKED):
-            GPU_ONLY.setdefault(destination(job), None)
-        if answer.verdict is not Verdict.REJECTED:
-            return Placement(self._limits(job, answer) or self.expected)
-        if has_named_gpus and self.sbatch.test(self.job.with_gpu).verdict is not Verdict.REJECTED:
-            return self._place_elsewhere(job, answer)
-        return Placement(self.expected, f"SLURM rejects the jobs ({answer.message})", CHECK_PROFILE)
-
-    def _place_elsewhere(self, job: Mapping[str, Any], rejection: Answer) -> Placement:
-        unnamed = {**job, "slurm_partition": ""}
-        answer = self.sbatch.test(unnamed)
         if answer.verdict is Verdict.REJECTED:
-            problem = (
-                f"SLURM rejects jobs without a GPU in partition {job['slurm_partition']} ({rejection.message}), "
-                f"and without a partition ({answer.message})"
-            )
-            return Placement(self.expected, problem, "list a partition of each kind in slurm-partition-config")
-        GPU_ONLY[destination(job)] = True
-        limits = self._limits(unnamed, answer) or common_limits(self.known)
-        return Placement(limits, note=gpu_only_note(job["slurm_partition"], rejection.message))
+            return self._place_rejected(self.job, answer)
+        if self.named and self._may_have_gpus and answer.verdict in (Verdict.UNDECIDED, Verdict.NOT_ASKED):
+            MAY_LEAVE.add(Destination.of(job).queue)
+        return Placement(self._limits(job, answer) or self.expected, note=_account_note(answer))
+
+    def _place_rejected(self, job: SampleJob, rejection: Answer) -> Placement:
+        gpu = self.sbatch.test(job.with_gpu) if self._with_gpus or not self.known else rejection
+        stated, *steps = fallback_steps(Destination.of(job.without_gpu), job.defaults)
+        is_for_gpus = self._may_have_gpus or gpu.verdict is Verdict.ACCEPTED or NEEDS_GPU.search(rejection.message)
+        if steps and is_for_gpus and gpu.verdict is not Verdict.REJECTED:
+            return self._fall_back(job.without_gpu, stated, steps, rejection)
+
+        problem = f"SLURM rejects the jobs ({rejection.message})"
+        if gpu.verdict is Verdict.REJECTED and gpu != rejection:
+            problem = f"SLURM rejects jobs with a GPU ({gpu.message}), and jobs without one ({rejection.message})"
+        return Placement(self.expected, problem, CHECK_PROFILE)
+
+    def _fall_back(
+        self, job: Mapping[str, Any], stated: Destination, steps: Sequence[Destination], rejection: Answer
+    ) -> Placement:
+        """Take the first step that SLURM does not reject. One that no node fits, as with a constraint, comes last."""
+        answers: dict[Destination, Answer] = {}
+        for step in steps:
+            answers[step] = self.sbatch.test({**job, **step._asdict()})
+            if answers[step].verdict not in (Verdict.REJECTED, Verdict.NO_NODE):
+                break
+        usable = [step for step, answer in answers.items() if answer.verdict is not Verdict.REJECTED]
+        if not usable:
+            last = f"{describe_change(stated, steps[-1])} ({answers[steps[-1]].message})"
+            problem = f"{describe_rejected(stated, rejection.message)}, and {last}"
+            return Placement(self.expected, problem, SEPARATE_SETTINGS)
+
+        chosen = min(usable, key=lambda step: answers[step].verdict is Verdict.NO_NODE)
+        REJECTING.update([stated, *steps[: steps.index(chosen)]])
+        MAY_LEAVE.add(stated.queue)
+        limits = self._limits({**job, **chosen._asdict()}, answers[chosen])
+        return Placement(limits or chosen.limits(self.known), note=fallback_note(stated, chosen, rejection.message))
 
     def check_listed_partition(self, job: SampleJob, partition: Partition) -> Placement:
         """Test one partition of a partition file. A rejection is only a note, since the plugin may choose others."""
+        MAY_LEAVE.add(job.defaults.queue)  # the partition that it chooses for jobs without a GPU is not tested
         resources = job.with_gpu if partition.gpus else job.without_gpu
         answer = self.sbatch.test({**resources, "slurm_partition": partition.name})
         note = f"SLURM rejects jobs in partition {partition.name} ({answer.message}); check the partition file"
-        return Placement(partition, note=note if answer.verdict is Verdict.REJECTED else "")
+        return Placement(partition, note=note if answer.verdict is Verdict.REJECTED else _account_note(answer))
 
     def place_gpu_jobs(self) -> Placement:
         """Place the jobs with a GPU. In doubt they request it, since a network on CPUs may take weeks."""
@@ -115,7 +129,12 @@ class Site:
     def _lacking_gpus(self, partition: Partition, answer: Answer) -> Placement:
         quoted = f" ({answer.message})" if answer.verdict is Verdict.NO_NODE else ""
         problem = f"partition {partition.name} has no GPUs{quoted}"
-        return Placement(partition, problem, f"set slurm_partition: {self._with_gpus[0].name} in the profile")
+        names = [each.name for each in self._with_gpus]
+        if len(names) == 1:
+            return Placement(partition, problem, f"set slurm_partition: {names[0]} in the profile")
+        # Any of them may be another group's, and `sbatch --test-only` would not tell.
+        remedy = f"set slurm_partition in the profile to one that you may use: {', '.join(names)}"
+        return Placement(partition, problem, remedy)
 
     def _may_route(self, job: Mapping[str, Any], answer: Answer) -> bool:
         """Return whether the site may move a job to a partition with GPUs, although its test has not shown that."""
@@ -124,6 +143,10 @@ class Site:
         if answer.verdict is Verdict.NO_NODE and not _has_unavailable_gpus():
             return False
         return self.sbatch.submit_and_cancel(job).verdict is not Verdict.NO_NODE
+
+    @property
+    def _may_have_gpus(self) -> bool:
+        return self.expected is None or bool(self.expected.gpus)
 
     @property
     def _with_gpus(self) -> list[Partition]:
@@ -147,3 +170,10 @@ class Site:
         # A site that chooses by run time has put the sample into its shortest partition.
         longer = self.sbatch.test({**job, "runtime": math.floor(chosen.minutes) + 1})
         return chosen if longer.partition in ("", chosen.name) else replace(chosen, minutes=longest)
+
+
+def _account_note(answer: Answer) -> str:
+    """Warn of a missing account. SLURM gives the same answer as when the user has too many jobs in the queue."""
+    if not SUBMIT_LIMIT.search(answer.message):
+        return ""
+    return f"SLURM accepts no job now ({answer.message}); unless you have too many queued, {CHECK_ACCOUNT}"

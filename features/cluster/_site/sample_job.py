@@ -4,14 +4,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from features.cluster._site.fallback import Destination
 from features.cluster._site.sbatch import requests_gpu
 from features.cluster.partitions import Partition, _evaluate_setting
 
 # The Snakemake resources that decide where a job may run.
-PLACEMENT = (
-    *("slurm_partition", "slurm_account", "slurm_extra", "qos", "constraint", "gres", "gpu", "gpu_model"),
-    *("cluster", "clusters", "slurm_cluster"),
-)
+PLACEMENT = (*Destination._fields, "gres", "gpu", "gpu_model")
 _SHAPE = ("nodes", "tasks", "tasks_per_gpu", "cpus_per_task", "cpus_per_gpu", "mem_mb_per_cpu")
 # The rules set these themselves, so `default-resources` does not affect them.
 _SIZE = {"runtime": 10, "mem_mb": 2000}
@@ -19,10 +17,11 @@ _SIZE = {"runtime": 10, "mem_mb": 2000}
 
 @dataclass(frozen=True)
 class SampleJob:
-    """The Snakemake resources of the job, in its two forms."""
+    """The Snakemake resources of the job, in its two forms, and where `default-resources` alone would send it."""
 
     without_gpu: Mapping[str, Any]
     with_gpu: Mapping[str, Any]
+    defaults: Destination
 
 
 def sample_job(settings: Any, own: Any, limits: Partition | None, gpu_cores: int) -> SampleJob | None:
@@ -35,9 +34,15 @@ def sample_job(settings: Any, own: Any, limits: Partition | None, gpu_cores: int
     for name, most in (_values(settings.resources, *_SIZE) or {}).items():
         job[name] = min(job[name], most)
     if "gpu" in stated or requests_gpu(job):
-        return SampleJob(job, job)
+        return SampleJob(job, job, Destination.of(defaults))
     cores = {} if "cpus_per_gpu" in job else {"cpus_per_task": min(gpu_cores, (limits and limits.cores) or 1)}
-    return SampleJob(job, cores | job | {"gpu": 1})
+    return SampleJob(job, cores | job | {"gpu": 1}, Destination.of(defaults))
+
+
+def default_destination(settings: Any) -> Destination | None:
+    """Return where Snakemake's `default-resources` send a job; None if that varies by job."""
+    defaults = _values(settings.default_resources, *Destination._fields)
+    return None if defaults is None else Destination.of(defaults)
 
 
 def _size_within(limits: Partition | None) -> dict[str, int]:

@@ -15,8 +15,11 @@ from features.utils.formatting import printable
 
 TIMEOUT_SECONDS = 20
 _JOB_NAME = "features-test"
-# Too many jobs, or a controller that is busy or restarting.
-TEMPORARY = r"\w*SubmitJob\w*|temporarily un\w+|Unable to contact slurm controller|timed out|Zero Bytes"
+# Too many jobs, a controller that is busy or restarting, or a partition that is closed for maintenance.
+TEMPORARY = (
+    r"\w*SubmitJob\w*|temporarily un\w+|Unable to contact slurm controller|timed out|Zero Bytes"
+    r"|Required partition not available"
+)
 _UNDECIDED = re.compile(rf"{TEMPORARY}|Communication \w+ failure|nodes are busy|Requ\w+ (node|partition).* not avail")
 _NO_NODE = "Requested node configuration is not available"
 # SLURM's programs without a cluster, or a site's wrapper that lacks the option.
@@ -74,18 +77,21 @@ class Sbatch:
             return NOT_ASKED
         options = f"--begin=now+600 {self._options(resources)}"
         if options not in self._answers:
-            done = _run(options)
-            self._answers[options] = _read_answer(done)
-            if done and not done.returncode and (job := find_submitted_job(done.stdout)):
-                number, _, cluster = job.partition(";")
-                output_lines("scancel", f"--name={_JOB_NAME}", *([f"--clusters={cluster}"] if cluster else []), number)
+            self._answers[options], job = _submit(options)
+            if job:
+                cancel_test_job(job)
         return self._answers[options]
+
+    def submit(self, resources: Mapping[str, Any]) -> tuple[Answer, str]:
+        """Queue an empty job, whose pending reason shows the limits that a test misses. The caller cancels it."""
+        return _submit(self._options(resources))
 
     def _options(self, resources: Mapping[str, Any]) -> str:
         """Let the plugin write the options, so that a site sees the same ones as for a real job."""
         from snakemake_executor_plugin_slurm.submit_string import get_submit_command  # type: ignore[import-untyped]
 
-        job = SimpleNamespace(resources=SimpleNamespace(**resources, get=resources.get), threads=1)
+        threads = resources.get("_cores", 1)
+        job = SimpleNamespace(resources=SimpleNamespace(**resources, get=resources.get), threads=threads)
         partition = resources.get("slurm_partition")
         parameters = {
             "run_uuid": _JOB_NAME,
@@ -98,6 +104,19 @@ class Sbatch:
         settings = SimpleNamespace(qos=self.qos, reservation=self.reservation, requeue=False, no_requeue=False)
         command: str = get_submit_command(job, parameters, settings)
         return command.removeprefix("sbatch ") + gpu_options(resources)
+
+
+def _submit(options: str) -> tuple[Answer, str]:
+    """Submit an empty job. Returns the answer, and `ID` or `ID;cluster` if it was accepted."""
+    done = _run(options)
+    job = find_submitted_job(done.stdout) if done and not done.returncode else ""
+    return _read_answer(done), job
+
+
+def cancel_test_job(job: str) -> None:
+    """Cancel an empty job. Its name protects the user's other jobs from a misread ID."""
+    number, _, cluster = job.partition(";")
+    output_lines("scancel", f"--name={_JOB_NAME}", *([f"--clusters={cluster}"] if cluster else []), number)
 
 
 def _run(options: str) -> subprocess.CompletedProcess[str] | None:

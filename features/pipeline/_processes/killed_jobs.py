@@ -1,8 +1,9 @@
-"""Explaining a job that was killed, and so could not log why. Whoever sees it end writes the reason to its log."""
+"""Explaining a job that was killed or rejected, and so could not log why. Whoever sees it end writes to its log."""
 
 import signal
 from pathlib import Path
 
+from features.cluster._site.reasons import REJECTED
 from features.pipeline.job_logging import logged_errors
 from features.pipeline.out_of_memory import memory_setting_advice
 from features.pipeline.plan import Plan
@@ -12,7 +13,7 @@ from features.utils.formatting import printable
 from features.utils.system import memory_advice
 
 # How such a reason starts. A job logs the last one itself, for SIGTERM.
-_REASONS = ("its process ", "its job ", "terminated")
+_REASONS = (REJECTED, "its process ", "its job ", "terminated")
 
 
 def describe_exit(status: int, rule: str) -> str:
@@ -29,7 +30,7 @@ def describe_exit(status: int, rule: str) -> str:
 
 
 def describe_killed_jobs(plan: Plan) -> str:
-    """Name the rule, the videos or model, the reason and the log of a run's first killed job; "" if there is none."""
+    """Name the rule, the videos or model, the reason and the log of the first killed or rejected job, if any."""
     logs = sorted(plan.folder.glob("logs/*/*.log"))
     unfinished = (log for log in logs if not plan.receipt(log.parent.name, log.stem).exists())
     reasons = {log: error for log in unfinished for error in logged_errors(log)[-1:] if error.startswith(_REASONS)}

@@ -1,4 +1,4 @@
-"""Finding out why Snakemake's jobs were killed. It tells no hook, so a filter reads its log records."""
+"""Finding out why Snakemake's jobs were killed or rejected. It tells no hook, so a filter reads its log records."""
 
 import logging
 import re
@@ -9,8 +9,10 @@ from pathlib import Path
 from subprocess import CalledProcessError
 from typing import Any
 
-from features.cluster._site.sbatch import submission_error
+from features.cluster._site.reasons import REJECTED
+from features.cluster._site.sbatch import as_one_line
 from features.pipeline._processes.killed_jobs import describe_exit
+from features.pipeline._snakemake.retries import record_failure
 from features.pipeline.job_logging import _append_error, logged_errors
 
 _SHELL_SIGNALS = 128  # a shell exits with this plus the signal that ended its command
@@ -24,22 +26,53 @@ _EXCEEDED = {
     "mem_mb=N": re.compile(r"out.of.memory|oom.kill|exceeded (\w+ )?memory limit", re.IGNORECASE),
 }
 _KILLED = "its job was killed or did not start"
+_NOT_SUBMITTED = "its job could not be submitted"
+# The messages of `cluster-generic`, and of the SLURM plugin if it could not call `sbatch`.
+_SUBMISSION_FAILURE = re.compile(r"Error submitting jobscript|submission failed with exception")
 
 
 def record_killed_jobs(folder: Path) -> None:
-    """Add the reason to the log of each killed job of the plan in `folder`, and to Snakemake's own message."""
+    """Add the reason to the log of each killed or rejected job of the plan in `folder`, and to Snakemake's message."""
     logging.getLogger("snakemake.logging").addFilter(partial(_explain, folder / "logs"))
 
 
 def _explain(folder: Path, record: logging.LogRecord) -> bool:
     facts = vars(record)
     logs = [Path(str(each)) for each in facts.get("log", ())] if facts.get("event") == "job_error" else []
-    if logs and logs[0].is_relative_to(folder):
-        is_remote = "external_jobid" in facts["aux"]
-        if reason := _remote_reason(facts, *logs) if is_remote else _local_reason(logs[0].parent.name):
-            _append_error(logs[0], reason)
-            facts["rule_msg"] = reason
+    if not logs or not logs[0].is_relative_to(folder):
+        return True
+
+    log = logs[0]
+    if rejection := _rejection(facts):
+        # No job has replaced the log, so it has the error of an earlier attempt. That stays the first thing to fix.
+        reason = "; on a retry, ".join([*_errors_of_last_run(log)[-1:], rejection])
+    elif "external_jobid" in facts["aux"]:
+        reason = _remote_reason(facts, *logs)
+    else:
+        reason = _local_reason(log.parent.name)
+    if reason:
+        _append_error(log, reason)
+        facts["rule_msg"] = reason
+    errors = [rejection] if rejection else _errors_of_last_run(log)
+    record_failure(folder.parent, log.stem, errors, is_rejected=bool(rejection))
     return True
+
+
+def _rejection(facts: dict[str, Any]) -> str:
+    """Return why the scheduler did not take a job; "" if it did."""
+    message = _executor_message(facts)
+    if _SUBMISSION_FAILURE.search(message):
+        return f"{_NOT_SUBMITTED} ({as_one_line(message).rstrip(':')}); check the profile and the submit command"
+    return message if message.startswith(REJECTED) else ""
+
+
+def _executor_message(facts: dict[str, Any]) -> str:
+    return str(facts.get("rule_msg") or "").partition("For further")[0].strip(". ")
+
+
+def _errors_of_last_run(log: Path) -> list[str]:
+    """Return the errors of the last attempt that the scheduler took."""
+    return [error for error in logged_errors(log) if REJECTED not in error and _NOT_SUBMITTED not in error]
 
 
 def _local_reason(rule: str) -> str:
@@ -54,14 +87,11 @@ def _local_reason(rule: str) -> str:
 
 def _remote_reason(facts: dict[str, Any], log: Path, *scheduler_logs: Path) -> str:
     """Quote the scheduler, unless the job has logged the cause. It kills the node's Snakemake too, without a word."""
-    message = facts["rule_msg"] or ""
-    if rejection := submission_error(message):
-        return f"SLURM rejected its job ({rejection}); adapt the profile, as in docs/guides/slurm.md"
     output = "".join(each.read_text("utf-8", "replace") for each in scheduler_logs if each.is_file())
-    state = message.partition("For further")[0].strip(". ")
+    state = _executor_message(facts)
     errors = list(dict.fromkeys(_SLURM_ERROR.findall(output)))
     exceeded = [setting for setting, sign in _EXCEEDED.items() if any(map(sign.search, [state, *errors]))]
-    logged = logged_errors(log)
+    logged = _errors_of_last_run(log)
     if logged and (not exceeded or _KILLED in logged[-1]):
         return ""
     causes = [error for error in errors if any(sign.search(error) for sign in _EXCEEDED.values())] or errors

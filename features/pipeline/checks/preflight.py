@@ -58,4 +58,7 @@ def gres_problem(resources: Any) -> str:
     if not gres.startswith("gpu:") or settings.get("gpu").raw is not None:
         return ""
     model = gres.split(":")[1] if gres.count(":") > 1 else "TYPE"
-    return f"gres: {gres} conflicts with the GPU that jobs already request; remove it, or set gpu_model: {model}"
+    return (
+        f"gres: {gres} conflicts with the GPU that jobs already request. If your site takes only --gres, give each GPU "
+        f"rule {{gpu: 0, gres: '{gres}'}} under set-resources; otherwise remove it, or set gpu_model: {model}"
+    )
