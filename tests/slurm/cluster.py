@@ -57,7 +57,8 @@ AccountingStorageType=accounting_storage/slurmdbd
 AccountingStorageHost=127.0.0.1
 AccountingStoragePort={accounting}
 AccountingStoragePass={folder}/munge.socket
-AccountingStorageEnforce=associations,limits
+AccountingStorageEnforce=associations,limits,qos
+AccountingStorageTRES=gres/gpu
 PreemptType=preempt/partition_prio
 PreemptMode=REQUEUE
 JobCompType=jobcomp/filetxt
@@ -135,6 +136,40 @@ def site(default: str, routes: bool = False) -> Iterator[None]:
             call("scontrol", "delete", "PartitionName=routed")
 
 
+@contextmanager
+def partition(name: str, *settings: str) -> Iterator[None]:
+    """Add a partition on the node with the GPU, for the duration of the block."""
+    call("scontrol", "create", f"PartitionName={name}", "Nodes=node2", "MaxTime=12:00:00", *settings)
+    try:
+        yield
+    finally:
+        _empty_queue()
+        call("scontrol", "delete", f"PartitionName={name}")
+
+
+@contextmanager
+def qos(name: str, *limits: str) -> Iterator[None]:
+    """Let the user's jobs name a QOS in the block."""
+    manage("add", "qos", name, *limits)
+    manage("modify", "user", "root", "set", f"qos+={name}")
+    try:
+        yield
+    finally:
+        _empty_queue()
+        manage("modify", "user", "root", "set", f"qos-={name}")
+        wait_for(lambda: not subprocess.run(["sacctmgr", "-i", "delete", "qos", name], check=False).returncode, 60)
+
+
+def manage(*words: str) -> None:
+    """Change the accounts or their limits."""
+    output_of("sacctmgr", "--immediate", *words)
+
+
+def _empty_queue() -> None:
+    output_of("scancel", "--user=root")
+    wait_for(lambda: not output_of("squeue", "-h"), 30)
+
+
 def _start(folder: Path, shared: Path, real: Path, password: str) -> None:
     key = folder / "munge.key"
     key.write_bytes(os.urandom(1024))
@@ -172,8 +207,7 @@ def _start_accounting(folder: Path, password: str) -> None:
 
 def _stop(folder: Path, shared: Path) -> None:
     with suppress(subprocess.SubprocessError):
-        output_of("scancel", "--user=root")
-        wait_for(lambda: not output_of("squeue", "-h"), 30)
+        _empty_queue()
     for name in ("node1", "node2", "slurmctld", "slurmdbd", "mariadb", "munge", "mount1", "mount2"):
         with suppress(FileNotFoundError, ProcessLookupError):
             process = int((folder / f"{name}.pid").read_text())

@@ -6,11 +6,13 @@ import shlex
 import signal
 import subprocess
 import sys
+import time
 from collections import Counter
 from collections.abc import Callable, Iterator
 from itertools import islice
 from pathlib import Path
 from shutil import copytree, which
+from typing import Any
 
 import av
 import numpy as np
@@ -23,11 +25,12 @@ from snakemake.settings.types import ResourceSettings
 import features
 from features.cluster import resources
 from features.cluster._site.sbatch import Sbatch
+from features.cluster._site.stuck_jobs import CONFIRM_SECONDS
 from features.cluster.options import SubmissionOptions
 from features.extract.flow.raft_network import Raft
 from features.pipeline.receipts import read_receipts
 from features.store.store import Store
-from tests.slurm.cluster import BANNER, PROGRAMS, cluster, output_of, site, wait_for
+from tests.slurm.cluster import BANNER, PROGRAMS, cluster, manage, output_of, partition, qos, site, wait_for
 from tests.support import top_k
 from tests.support.lab import write_video
 from tests.support.paths import SHARED
@@ -72,6 +75,27 @@ class Run:
         profile["slurm-init-seconds-before-status-checks"] = 2
         (self.folder / "profile").mkdir()
         (self.folder / "profile/config.yaml").write_text(yaml.safe_dump(profile), encoding="utf-8")
+
+    def configure(self, file: str, settings: dict[str, Any]) -> None:
+        """Replace top-level settings in a YAML file of the run."""
+        path = self.folder / file
+        path.write_text(yaml.safe_dump(yaml.safe_load(path.read_text()) | settings), encoding="utf-8")
+
+    def log(self) -> str:
+        """Return Snakemake's output."""
+        return (self.folder / "log.txt").read_text()
+
+    def fail(self, process: subprocess.Popen[bytes]) -> str:
+        """Wait for Snakemake to exit with status 1 and leave no job, and return the last message of the pipeline."""
+        assert process.wait(300) == 1, self.log()[-3000:]
+        assert not output_of("squeue", "-h", "-t", "pending")
+        return re.findall("^features: (.*)", self.log(), re.MULTILINE)[-1]
+
+    def accounted(self, fields: str) -> list[list[str]]:
+        """Return fields of `sacct` for the run's jobs, once all have ended."""
+        command = ["sacct", "-nXP", f"--name={self.number()}", "--starttime=now-1hour", "-o"]
+        wait_for(lambda: not {"PENDING", "RUNNING"} & set(output_of(*command, "State").split()), 60)
+        return [line.split("|") for line in output_of(*command, fields).splitlines()]
 
     def start(self, *options: str) -> subprocess.Popen[bytes]:
         """Start Snakemake, with its log in the run's folder."""
@@ -242,6 +266,183 @@ def test_a_dry_run_quotes_the_sites_refusal(shared):
     with site("plain", routes=True):
         assert run.submit("-n").wait(300) == 1
     assert "do not name this partition" in (run.folder / "log.txt").read_text().splitlines()[-1]
+
+
+def documented(start: str) -> str:
+    """Return the code block of the guide that has a line with this start, from that line on."""
+    manual = (ROOT / "docs/guides/slurm.md").read_text(encoding="utf-8")
+    found = re.search(f"^({re.escape(start)}.*?)^```", manual, re.MULTILINE | re.DOTALL)
+    assert found is not None
+    return found[1].replace("\\\n", " ")
+
+
+CPU_MODEL = """
+import numpy as np
+
+class Plain:
+    reads = ("frames",)
+
+    def fit(self, videos):
+        return {"mean": np.zeros(1)}
+
+    def score(self, state, video):
+        return np.arange(video.frames)
+
+class Typo(Plain):
+    def fit(self, videos):
+        return undefined_name
+"""
+
+
+def with_cpu_model(shared: Path, name: str, model: str = "Plain", **defaults: str) -> Run:
+    """Prepare a run that has two jobs without a GPU up to `train`: the survey and a training."""
+    run = Run(shared, name)
+    run.write_project(f"{CPU_MODEL}\nclass Net({model}):\n    pass\n")
+    run.end(run.start("--cores", "1", "frames"))
+    run.configure("profile/config.yaml", {"default-resources": defaults})
+    return run
+
+
+@pytest.mark.slow
+@needs_mock_cuda
+@pytest.mark.parametrize("per_rule", [False, True], ids=["default QOS, queued", "own account, DenyOnLimit"])
+def test_only_networks_use_a_qos_for_gpus(per_rule, shared):
+    run = Run(shared, f"gpu-qos-{per_rule}")
+    run.use_small_networks()
+    (run.folder / "plain.py").write_text(CPU_MODEL)
+    run.configure("config.yaml", {"models": ["idea.py:Net", "plain.py:Plain"]})
+    profile = yaml.safe_load(documented("executor: slurm"))
+    if per_rule:
+        manage("add", "account", "lab-gpu")
+        manage("add", "user", "root", "account=lab-gpu")
+        profile |= yaml.safe_load(documented("default-resources: {slurm_account: lab}"))
+    run.configure("profile/config.yaml", profile | {"retries": 0, "slurm-init-seconds-before-status-checks": 2})
+    with site("plain"), qos("gpu", "MinTRESPerJob=gres/gpu=1", *["Flags=DenyOnLimit"] * per_rule):
+        run.end(run.submit())
+        jobs = run.accounted("State,Partition,QOS,Account,ReqTRES")
+    assert "AUC" in run.log() and "Nothing failed" in run.log()
+    assert "so those are submitted" in run.log()
+    completed = Counter((*where, "gpu" in size) for state, *where, size in jobs if state == "COMPLETED")
+    # Flow, training and scoring; the index, the survey, the frames, the other model's two jobs and the evaluation.
+    account = "lab-gpu" if per_rule else "lab"
+    assert completed == {("gpu", "gpu", account, True): 3, ("plain", "normal", "lab", False): 6}
+
+
+@pytest.mark.slow
+def test_a_job_that_leaves_a_gpu_partition_fits_into_the_default_one(shared):
+    run = with_cpu_model(shared, "shrunk", slurm_partition="cards", slurm_account="lab")
+    small = partition("brief", "MaxTime=30", "MaxMemPerNode=3000", "MaxCPUsPerNode=1")
+    with qos("cards", "MinTRESPerJob=gres/gpu=1"), partition("cards", "QOS=cards"), small, site("brief"):
+        run.end(run.submit("train", "--retries", "0"))
+    jobs = run.accounted("Partition,TimelimitRaw,ReqMem,ReqCPUS")
+    assert jobs == [["cards", "30", "2300M", "1"], ["brief", "30", "2300M", "1"], ["brief", "30", "3000M", "1"]]
+
+
+@pytest.mark.slow
+@needs_mock_cuda
+def test_another_groups_partition_is_not_advised_and_ends_the_run(shared):
+    run = Run(shared, "condo", partition="")
+    run.use_small_networks()
+    with site("plain"), partition("chem", "AllowAccounts=chem"):
+        run.end(run.submit("-n"))
+        assert re.search("to one that you may use: main, .*gpu, .*chem", run.log())
+        message = run.fail(run.submit("--default-resources", "slurm_partition=chem", "slurm_account=lab"))
+    assert re.match(r"the index job .* SLURM rejected .*account not permitted.*slurm_partition and slurm_acc", message)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("named", "flags"), [("main", ""), ("main", "DenyOnLimit"), ("main,day", "")], ids=["queued", "denied", "several"]
+)
+def test_a_time_limit_is_named_with_a_setting_that_helps(named, flags, shared):
+    run = with_cpu_model(shared, f"limit-{len(named)}-{flags}", slurm_partition=named, qos="short")
+    with qos("short", "MaxWall=180", *[f"Flags={flags}"] * bool(flags)):
+        message = run.fail(run.submit())
+        for text in (message, (run.folder / "work/summary.txt").read_text()):
+            assert re.search("rejected .*QOSMaxWallDurationPerJobLimit.* 240 minutes.*{runtime: MINUTES}", text)
+            assert "killed" not in text
+        if flags:
+            run.configure("profile/config.yaml", {"resources": {"runtime": 180}})
+            run.end(run.submit("train"))
+
+
+@pytest.mark.slow
+def test_an_error_in_the_users_code_is_retried_with_the_same_request(shared):
+    run = with_cpu_model(shared, "typo", "Typo", qos="short")
+    with qos("short", "MaxWall=360"):
+        assert "NameError" in run.fail(run.submit("train"))
+    assert run.accounted("State,TimelimitRaw")[1:] == [["FAILED", "240"]] * 3
+
+
+def occupy_nodes(*options: str) -> Callable[[], object]:
+    job = output_of("sbatch", "--parsable", *options, "--mem=10", "--output=/dev/null", "--wrap=sleep 600")
+    wait_for(lambda: output_of("squeue", "-h", "-t", "running", "-j", job), 30)
+    return lambda: cancel(job)
+
+
+def close_partition() -> Callable[[], object]:
+    output_of("scontrol", "update", "PartitionName=main", "State=DOWN")
+    return lambda: output_of("scontrol", "update", "PartitionName=main", "State=UP")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("named", "block", "reason"),
+    [
+        pytest.param("main", lambda: occupy_nodes("--nodes=2", "--exclusive"), "Resources", id="full queue"),
+        pytest.param("main", close_partition, "PartitionDown", id="partition down"),
+        pytest.param("main", lambda: occupy_nodes("--qos=few", "-c2"), "QOSMaxCpuPerUserLimit", id="limit per user"),
+        # SLURM shows the reason of the other group's partition.
+        pytest.param("main,chem", lambda: occupy_nodes("--nodes=2", "--exclusive"), "not permitted", id="several"),
+    ],
+)
+def test_a_job_that_can_start_later_is_awaited(named, block, reason, shared, request):
+    run = with_cpu_model(shared, request.node.callspec.id.replace(" ", "-"), slurm_partition=named, qos="few")
+    with qos("few", "MaxTRESPerUser=cpu=2"), partition("chem", "AllowAccounts=chem"):
+        release = block()
+        try:
+            process = run.submit("train", "--retries", "0")
+            wait_for(lambda: reason in output_of("squeue", "-h", "-t", "pending", "-o", "%r"), 120)
+            time.sleep(CONFIRM_SECONDS + 15)
+        finally:
+            release()
+        run.end(process)
+        assert not output_of("squeue", "-h", "-t", "pending")
+    assert run.accounted("State") == [["COMPLETED"]] * 2
+
+
+def in_a_job(run: Run, words: list[str]) -> int:
+    """Run an `sbatch` command in the run's folder, and return the job's exit status."""
+    environment = {**os.environ, **run.variables, "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
+    command = [words[0], "--wait", "--open-mode=append", "--output=log.txt", *words[1:]]
+    return subprocess.run(command, cwd=run.folder, env=environment, timeout=600, check=False).returncode
+
+
+@pytest.mark.slow
+def test_a_missing_account_is_named_in_a_dry_run_and_inside_a_job(shared):
+    run = with_cpu_model(shared, "no-account", slurm_account="closed")
+    manage("add", "account", "closed")
+    manage("add", "user", "root", "account=closed", "MaxSubmitJobs=0")
+    run.end(run.submit("-n"))
+    assert re.search("AssocMaxSubmitJobLimit.*slurm_account", run.log())
+    driver = f"snakemake -s {run.snakefile} --configfile config.yaml --profile profile train"
+    assert in_a_job(run, ["sbatch", "--mem=3000", "--wrap", driver]) == 1
+    assert re.search("model net failed: SLURM rejected .*AssocMaxSubmitJobLimit.*slurm_account", run.log())
+
+
+@pytest.mark.slow
+@needs_mock_cuda
+def test_the_whole_run_fits_into_one_gpu_job(shared):
+    run = Run(shared, "one-job")
+    run.use_small_networks()
+    command = documented("sbatch ").replace("config/chain.yaml", f"config.yaml -s {run.snakefile}")
+    for there, here in {"/my/videos": "videos", "task=8": "task=2", "cores 8": "cores 2", "64G": "5G"}.items():
+        command = command.replace(there, here)
+    with qos("gpu", "MinTRESPerJob=gres/gpu=1"):
+        assert in_a_job(run, shlex.split(command)) == 0, run.log()[-3000:]
+    assert "AUC" in run.log() and "Nothing failed" in run.log()
+    (plan,) = (run.folder / "work/plans").iterdir()
+    assert {each.rule for each in read_receipts(plan) if each.device == "cuda:0"} == {"flow", "train", "score"}
 
 
 @pytest.mark.slow
@@ -600,10 +801,7 @@ def cut(source: Path, target: Path, first: int) -> None:
 def test_generic_executor_detects_a_killed_job(shared: Path, local: dict[str, np.ndarray]) -> None:
     run = Run(shared, "generic")
     run.print_banner()
-    manual = (ROOT / "docs/guides/slurm.md").read_text(encoding="utf-8")
-    documented = re.search(r"^snakemake (--executor cluster-generic .*?)^```", manual, re.MULTILINE | re.DOTALL)
-    assert documented is not None
-    args = shlex.split(documented[1].replace("\\\n", " ").replace("my.yaml", "config.yaml"))
+    _, *args = shlex.split(documented("snakemake --executor cluster-generic").replace("my.yaml", "config.yaml"))
     process = run.start(*args)
     cancel(run.job())
     run.end(process)
