@@ -1,8 +1,8 @@
 """Delete artifacts that are not in use. Without --delete, only list what would be deleted.
 
-In use is whatever a pin, a `learned` model or the last run of a config needs. A project that only reads this store
-must pin what it uses. Artifacts of earlier versions of a config are kept unless you pass --changed. The segments that
-an abandoned run left of a long video are deleted too.
+In use is whatever a pin, a `learned` model or the last run of a config on each of its folders needs. A project that
+only reads this store must pin what it uses. Artifacts of earlier versions of a config are kept unless you pass
+--changed. The segments that an abandoned run left of a long video are deleted too.
 
 With DATASET, release all of this project's features, models and results of that dataset, however new, and nothing else.
 Its videos are not touched, and what is in use elsewhere is kept.

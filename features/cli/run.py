@@ -44,6 +44,7 @@ features run /my/videos --name lobby --search
 features run /my/videos --name lobby --ignore '0%,0% 100%,0% 100%,20% 0%,20%' --json
 features run /my/videos --config-file chain --get-weights
 features run --config-file unusual --get-data
+features run --config-file ucsdped2 --config limit=2
 features run --config-file config/ucsdped2.yaml --config root=/data/ucsd
 """
 

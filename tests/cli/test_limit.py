@@ -11,6 +11,7 @@ import features
 from features.store.store import Store
 from features.video.scan import open_scan_cache
 from tests.datasets.formats.box_files import frame_boxes, save_boxes
+from tests.datasets.posed_layouts import frame_masks, tracked
 from tests.support.typed_commands import read_files, write_videos
 from tests.support.typed_commands import typed as typed
 
@@ -96,7 +97,7 @@ def test_an_override_changes_nothing_that_the_config_gives(typed, usual):
     typed("ls")  # takes what `features.run` has printed
     assert read() == before
 
-    assert features.open("store", config="idea.yaml limit=1").videos("v") == FIRST
+    assert features.open("store", config="idea.yaml root=v limit=1").videos("v") == FIRST
     for number, words in enumerate(("scores", "labels")):
         typed(f"export {words} {FILE} --config limit=1 {usual} --out few{number}")
     assert sorted(read_files("few0")) == ["d_scores.csv", "f_scores.csv"]
@@ -135,6 +136,16 @@ def test_boxes_of_a_shared_file_keep_their_offsets(typed):
         expected = frame_boxes(1, moving=0, seed=32).astype(np.float32)
         np.testing.assert_array_equal(boxes.table("boxes").frame(0)[:, :4], expected)
     assert re.search(r"5 computed in .*, 3 reused", typed(RUN))
+
+
+def test_a_benchmark_without_videos_is_limited_too(typed):
+    tracked(Path("campus/pose/train"), {f"01_00{number}": range(number, 30) for number in (1, 2, 3)})
+    tracked(Path("campus/pose/test"), {f"01_001{number}": range(number, 30) for number in (4, 5)})
+    frame_masks(Path("campus/gt/test_frame_mask"), {f"01_001{number}": [0] * 20 + [1] * 10 for number in (4, 5)})
+    configure(dataset="shanghaitech", root="campus", features={"poses": "import"}, models=[])
+    assert "1 of 107 test videos" in typed(f"{RUN} --config limit=1")
+    assert features.open("store").videos("shanghaitech") == ["training/01_001", "testing/01_0014"]
+    assert re.search(r"3 computed in .*, 2 reused", typed(RUN))
 
 
 def test_a_model_with_too_few_videos_names_the_limit(typed, caplog):

@@ -12,7 +12,7 @@ from features.store.naming import _DATA_KEYS, _OVERRIDE_START, _as_text, config_
 from features.utils._local_paths import relative_if_inside
 from features.utils.paths import expand_path
 
-_DATA_START = rf" (?=(?:{'|'.join(_DATA_KEYS)})(?:\.[^= ]*)?=)"
+_DATA_KEY = rf"(?:{'|'.join(_DATA_KEYS)})(?:\.[^= ]*)?="
 
 
 class RunName(NamedTuple):
@@ -45,8 +45,15 @@ class RunName(NamedTuple):
 
 @lru_cache(maxsize=4096)
 def parse_name(name: str) -> RunName:
-    config, *data = re.split(_DATA_START, name)
-    return RunName(config, frozenset(data))
+    """Split a run's name. A user may type its overrides in another order than that of a stored name.
+
+    >>> parse_name("idea.yaml root=small limit=2")
+    RunName(config='idea.yaml limit=2', data=frozenset({'root=small'}))
+    """
+    file, *overrides = re.split(_OVERRIDE_START, name)
+    data = {word for word in overrides if re.match(_DATA_KEY, word)}
+    others = sorted((word for word in overrides if word not in data), key=lambda word: not word.startswith("limit="))
+    return RunName(" ".join([file, *others]), frozenset(data))
 
 
 def name_of(manifest: Manifest) -> RunName:
