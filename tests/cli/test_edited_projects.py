@@ -181,7 +181,7 @@ def test_config_chosen_by_name_gives_what_it_gave_after_its_run(seed, tmp_path, 
 
 
 FIXED_MOVES = {
-    "move": (Habits("run", "folder", "file"), ["move", "limit", "subset"]),
+    "move": (Habits("run", "folder", "file"), ["limit", "move", "subset"]),
     "subset": (Habits("python", "ucsd", "override"), ["limit", "subset", "delete_others"]),
 }
 SLOW_MOVES = {

@@ -110,13 +110,26 @@ def on_each_folder(runs: Sequence[Manifest]) -> list[Manifest]:
         name = name_of(run)
         if name.config != name.file:
             return False
-        rivals = _with_fewer_overrides(run, runs) if name.without_root.data else []
+        rivals = _with_fewer_overrides(run, _of_same_config(run, runs)) if name.without_root.data else []
         return all(name_of(rival).without_root.data == name.without_root.data for rival in rivals)
 
     return [run for run in runs if is_plain(run)]
 
 
-def is_displaced(run: Manifest, others: Sequence[Manifest]) -> bool:
+def is_own_row(run: Manifest, others: Sequence[Manifest]) -> bool:
+    """Return whether a run stands for its file. Trials of other models do not count: their folder may be gone."""
+    name = name_of(run)
+    if name.config != name.file:
+        return False
+    rivals = _of_same_config(run, others) if name.data else []
+    return not is_trial(run, rivals) and not _is_displaced(run, rivals)
+
+
+def _of_same_config(run: Manifest, others: Sequence[Manifest]) -> list[Manifest]:
+    return [other for other in others if name_of(other).config == name_of(run).config]
+
+
+def _is_displaced(run: Manifest, others: Sequence[Manifest]) -> bool:
     """Return whether a file that always gets its `root` has since run on another folder, which its name now means."""
     name = name_of(run)
     if not name.root:
