@@ -97,7 +97,10 @@ class SelectedManifests:
             return self._config_runs if self._generated_roots else self.roots
         current = without_replaced(self._project_roots)
         shown = {(root.name, root.time) for root in self._project_roots}
-        return [*current, *(run for run in trials.on_each_folder(self._all_runs) if (run.name, run.time) not in shown)]
+        others = [run for run in trials.on_each_folder(self._all_runs) if (run.name, run.time) not in shown]
+        # Releases before 0.9.0 did not check whether the folders of earlier runs still existed.
+        checked = {trials.config_and_dataset(run) for run in self._all_runs if run.folder}
+        return [*current, *(run for run in others if trials.config_and_dataset(run) in checked)]
 
     @cached_property
     def _config_runs(self) -> list[Manifest]:

@@ -223,13 +223,21 @@ def _is_direct_run(other: Manifest, run: Manifest) -> bool:
 def _recovered_overrides(run: Manifest, others: Sequence[Manifest]) -> frozenset[str]:
     """Describe how an earlier release's run differs from that of its file as it is."""
     own = next((other for other in others if _is_direct_run(other, run)), None)
-    if own is None or _has_same_inputs(run, own):
+    if own is None or _has_same_inputs(run, own) or _has_moved(run, own):
         return frozenset()
     options = dataset_options(run.asked).items() - dataset_options(own.asked).items()
     overrides = {f"dataset.{name}={run.asked['dataset'][name]}" for name, _ in options}
     if run.place != own.place:
         overrides.add(f"root={relative_if_inside(Path(run.path), run.place)}")
     return frozenset(overrides or {"dataset=(other videos or labels)"})
+
+
+def _has_moved(run: Manifest, own: Manifest) -> bool:
+    """Return whether an earlier release found the same videos elsewhere. Its latest run then counted."""
+    if run.datasets != own.datasets or dataset_options(run.asked) != dataset_options(own.asked):
+        return False
+    # A benchmark's folder is unknown. With equal recipes, only other labels explain why the runs differ.
+    return run.place != own.place if run.place else run.recipes != own.recipes
 
 
 def _first_of_each(runs: Iterable[Manifest], identity: Callable[[Manifest], Hashable]) -> list[Manifest]:
