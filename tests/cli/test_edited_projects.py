@@ -221,6 +221,23 @@ def test_usual_command_replaces_its_own_row_and_no_other(seed, tmp_path, tmp_pat
     assert observe(project.name) == project.expected(), habits
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "habits", [Habits("run", "folder", "file", "243e31c1"), Habits("run", "ucsd", "override", "5063933d")]
+)
+def test_move_under_an_earlier_release_brings_no_row_back(habits, tmp_path, tmp_path_factory, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    project = MovedProject(habits)
+    project.source = unpack_release(habits.release, tmp_path_factory.mktemp("release"))
+    assert project.usual() and project.move()
+    observed, expected = observe(project.name), project.expected()
+    if habits.release == "243e31c1":  # it listed both without a config, too
+        del observed["all rows"], expected["all rows"]
+    else:  # it kept both if the frames differ
+        observed, expected = ({key: each[key] for key in ("all rows", "own row")} for each in (observed, expected))
+    assert observed == expected
+
+
 def test_results_of_an_older_config_after_curation(tmp_path, monkeypatch, capsys):
     project, run = EditedProject(tmp_path / "edited"), commands(capsys)
     monkeypatch.setattr(launcher, "run_workflow", in_this_process)
