@@ -392,13 +392,13 @@ def close_partition() -> Callable[[], object]:
         pytest.param("main", lambda: occupy_nodes("--nodes=2", "--exclusive"), "Resources", id="full queue"),
         pytest.param("main", close_partition, "PartitionDown", id="partition down"),
         pytest.param("main", lambda: occupy_nodes("--qos=few", "-c2"), "QOSMaxCpuPerUserLimit", id="limit per user"),
-        # SLURM shows the reason of the other group's partition.
-        pytest.param("main,chem", lambda: occupy_nodes("--nodes=2", "--exclusive"), "not permitted", id="several"),
+        # SLURM shows the reason of the partition that does not allow the QOS.
+        pytest.param("main,other", lambda: occupy_nodes("--nodes=2", "--exclusive"), "not permitted", id="several"),
     ],
 )
 def test_a_job_that_can_start_later_is_awaited(named, block, reason, shared, request):
     run = with_cpu_model(shared, request.node.callspec.id.replace(" ", "-"), slurm_partition=named, qos="few")
-    with qos("few", "MaxTRESPerUser=cpu=2"), partition("chem", "AllowAccounts=chem"):
+    with qos("few", "MaxTRESPerUser=cpu=2"), partition("other", "AllowQos=normal"):
         release = block()
         try:
             process = run.submit("train", "--retries", "0")
@@ -427,7 +427,7 @@ def test_a_missing_account_is_named_in_a_dry_run_and_inside_a_job(shared):
     assert re.search("AssocMaxSubmitJobLimit.*slurm_account", run.log())
     driver = f"snakemake -s {run.snakefile} --configfile config.yaml --profile profile train"
     assert in_a_job(run, ["sbatch", "--mem=3000", "--wrap", driver]) == 1
-    assert re.search("model net failed: SLURM rejected .*AssocMaxSubmitJobLimit.*slurm_account", run.log())
+    assert re.search("the survey job .* SLURM rejected .*AssocMaxSubmitJobLimit.*slurm_account", run.log())
 
 
 @pytest.mark.slow
