@@ -620,7 +620,7 @@ def cancel(job: str) -> None:
 
 
 def time_out(job: str) -> None:
-    output_of("scontrol", "update", f"jobid={job}", "EndTime=now")
+    output_of("scontrol", "update", f"jobid={job}", "EndTime=now+2")  # `now` may have passed when it arrives
 
 
 def drain_its_node(job: str) -> None:
