@@ -185,7 +185,8 @@ def predict_cells(
         logits = np.full(len(samples), start)
         for root in roots:
             logits += value[_leaves(samples, int(root), leaf.astype(bool), *splits)]
-        scores[first : first + len(foreground)][foreground] = 1 / (1 + np.exp(-logits))
+        with np.errstate(over="ignore"):  # the probability is then 0
+            scores[first : first + len(foreground)][foreground] = 1 / (1 + np.exp(-logits))
     return scores
 
 
