@@ -74,7 +74,7 @@ NORMAL_PROMPTS = (
 # Provenances of the precomputed features that were extracted with CLIP ViT-B/16.
 VIT_B16_PROVENANCES = {str(KNOWN_RELEASES[name]["provenance"]) for name in ("vadclip", "lagovad", "anomalyclip")}
 DIRECTIONS = "directions"
-_BATCH_CLIPS = 4096
+_BATCH_CLIPS = 256  # ten crops of these take 10 MB in float64
 
 
 class SentencesRecipe(ModelRecipe):
