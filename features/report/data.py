@@ -151,6 +151,8 @@ class ReportVideo:
     defect: str = ""
     stills: Mapping[int, Preview] = field(default_factory=dict)
     delay: float = 0.0
+    # Like `scale`, for each of x1, y1, x2, y2. The shorter side of a frame is rounded, so the axes differ a little.
+    _box_scale: tuple[float, ...] = field(default=(), kw_only=True)
 
     def preview_seconds(self, frame: int) -> float:
         """Return the time of a sampled frame in the video's preview; 0 if it has none."""

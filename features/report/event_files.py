@@ -76,12 +76,17 @@ def _event_record(listed: ListedEvent) -> dict[str, Any]:
         "reason": reason or None,
         "description": event.told or event.reason or None,
         "object": event.name or None,
-        "box": [round(side * video.scale, 1) for side in event.box] if event.box else None,
+        "box": _source_box(video, event.box) if event.box else None,
         "box_file": video.file if event.box else None,
         "box_frame": video.source_frame(event.frame) if event.box else None,
         "clip": listed.clip or None,
     }
     return {column: record[column] for column in EVENT_COLUMNS}
+
+
+def _source_box(video: ReportVideo, box: Sequence[float]) -> list[float]:
+    scales = video._box_scale or [video.scale] * 4
+    return [round(side * scale, 1) for side, scale in zip(box, scales, strict=True)]
 
 
 def _outage_record(outage: ListedOutage) -> dict[str, Any]:

@@ -13,15 +13,15 @@ from features.cli import main
 from features.evaluate.evaluation import Evaluation
 from features.pipeline import launcher
 from features.plaza import Plaza
-from features.utils.iou import box_iou
 from tests.support.in_process import in_this_process
 from tests.support.lab import a_narrow_network
 
 pytestmark = pytest.mark.integration
 
-SCENE = {"clips": 1, "frames": 60, "size": [320, 200]}
+SCENE = {"clips": 1, "frames": 59, "size": [320, 202]}
 TRUTH = Plaza(None, Path("unused"), **SCENE).truth("test/1")
-EVERY, SCALE, FPS = 2, 1.25, 25
+EVERY, FPS = 2, 25
+SCALE = np.tile([320 / 256, 202 / 162], 2)  # the shorter side is rounded
 CONFIG = {
     "dataset": {"name": "plaza", **SCENE},
     "features": {
@@ -104,7 +104,8 @@ def test_true_scores_give_the_true_time_and_box_of_the_event(perfect_events, abn
     (event,) = perfect_events
     assert (event["start_frame"], event["end_frame"]) == (abnormal_frames[0], abnormal_frames[-1])
     assert event["start"] == pytest.approx(abnormal_frames[0] / FPS)
-    assert box_iou(np.array([event["box"]]), abnormal_person(event["box_frame"]).box[None]) > 0.9
+    assert event["box"] == pytest.approx(abnormal_person(event["box_frame"]).box, abs=0.1)
+    assert "30 frames at 12.5 fps" in Path("work/report.html").read_text()
 
 
 def test_an_exported_row_leads_back_to_the_video(perfect_events, tmp_path):
@@ -121,7 +122,7 @@ def test_an_exported_row_leads_back_to_the_video(perfect_events, tmp_path):
         frame = int(row["source_frame"])
         (person,) = (each for each in TRUTH.people(frame) if each.track == int(row["id"]))
         assert float(row["seconds"]) == pytest.approx(frame / FPS)
-        assert [SCALE * float(row[side]) for side in ("x1", "y1", "x2", "y2")] == pytest.approx(person.box, abs=0.5)
+        assert SCALE * [float(row[side]) for side in ("x1", "y1", "x2", "y2")] == pytest.approx(person.box, abs=0.01)
     assert str(event["box_frame"]) in {row["source_frame"] for row in tables["tracks"]}
 
 

@@ -172,7 +172,9 @@ class TileSource:
 
 
 def _preview_frames(sample: TileSource, name: str) -> FeaturePreview:
-    health = f"{format_count(sample.footage.count, 'frame')} at {sample.footage.fps:.3g} fps"
+    footage = sample.footage
+    span = footage.played[-1] - footage.played[0]  # `footage.fps` also counts the time after the last sample
+    health = f"{format_count(footage.count, 'frame')} at {(footage.count - 1) / span if span else footage.fps:.3g} fps"
     code = f'{{}}["frames"][{sample.frame}]' if name in sample.opened else ""
     if sample.footage.index.reader == "none":
         return FeaturePreview(code, health, note="This dataset has no video frames.")
