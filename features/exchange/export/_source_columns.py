@@ -51,7 +51,7 @@ class SourceColumns:
         run = self._stored_run(dataset, video, kind)
         sampling = find_sampling(recipe) or run.sampling
         index = self._index(dataset, video)
-        if index and sampling:
+        if index and sampling and kind != "scores":  # those have no pixels
             self._note_resizing(video, index, sampling)
         if "frame" not in table:
             return table

@@ -296,7 +296,8 @@ def test_tables_name_the_frame_that_each_row_shows(project, capsys, kind, column
             assert np.load(labels / f"{clip.name}.npy")[table["source_frame"]].tolist() == clip.labels(numbers)
 
     printed = capsys.readouterr().out
-    assert printed.count("resized from 160 x 48 to 80 x 24") == printed.count("resized from") == scale - 1
+    has_resized_pixels = scale > 1 and kind != "scores"
+    assert printed.count("resized from 160 x 48 to 80 x 24") == printed.count("resized from") == has_resized_pixels
     has_gaps = any(clip.shown[-1] >= len(clip.shown) for clip in project.tested)
     assert printed.count("source_frame also counts the missing frames") == has_gaps
 
