@@ -161,7 +161,7 @@ def run_features(work: Path, features: Mapping[str, Any]) -> tuple[Library, dict
     videos = {"dataset": {"name": "folder", "as": DATASET}, "root": str(shared("data", DATASET, "videos"))}
     pipeline = {"features": features, "models": ["unusual"]}
     write_config(work / "config.yaml", {**videos, **pipeline, "store": str(store), "work": str(work)})
-    run(work / "config.yaml", cores=1, target="score")
+    run(work / "config.yaml", 1, "score")
     return Library(store, project=work), cpu_seconds(work)
 
 

@@ -104,7 +104,7 @@ def extract(folder: Path) -> dict[str, Features]:
         write_clips(folder / "clips")
         paths = {name: str(folder / name) for name in ("store", "work")} | {"root": str(folder / "clips")}
         write_config(config, {"dataset": "folder", **paths, "features": default_features([]), "models": []})
-    run(config, cores=1, target="motion")
+    run(config, 1, "motion")
     library = Library(folder / "store")
     (dataset,) = library.datasets()
     return {

@@ -211,9 +211,9 @@ def prepare_videos(folder: Path, videos: str, seconds: float) -> Mapping[str, An
     return keys
 
 
-def run(config: Path, cores: int, target: str = "all") -> None:
-    """Run a config in its folder. Exit with Snakemake's error output if it fails."""
-    command = [sys.executable, "-m", "snakemake", target, "--cores", str(cores), "--configfile", str(config)]
+def run(config: Path, cores: int, *targets: str) -> None:
+    """Run a config's targets, or all, in its folder. Exit with Snakemake's error output if it fails."""
+    command = [sys.executable, "-m", "snakemake", *targets, "--cores", str(cores), "--configfile", str(config)]
     paths = ["--snakefile", str(PROJECT / "Snakefile"), "--directory", str(config.parent)]
     process = subprocess.run([*command, *paths], capture_output=True, text=True)
     if process.returncode:

@@ -93,11 +93,11 @@ def _masks(labels: np.ndarray, corners: np.ndarray) -> np.ndarray:
     return masks
 
 
-def write_clips(root: Path, frames: int) -> None:
+def write_clips(root: Path, frames: int, channels: int) -> None:
     """Write tiny videos, and beside their folder `clips`, with random features of ten crops per 16 frames."""
     write_videos(root, frames, scale=4)
     (root.parent / "clips").mkdir()
     for seed, (name, labels) in enumerate(_labels_by_video(frames).items()):
-        values = np.random.default_rng(seed).random((len(labels) // 16, 10, 1024), np.float32)
+        values = np.random.default_rng(seed).random((len(labels) // 16, 10, channels), np.float32)
         values[labels[: 16 * len(values) : 16]] *= 2
         np.save(root.parent / "clips" / f"{Path(name).name}.npy", values)
