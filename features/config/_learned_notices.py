@@ -5,7 +5,7 @@ from contextlib import suppress
 from typing import Any
 
 from features._user_code.references import default_label
-from features.config._trained_lookup import chosen_config
+from features.config._trained_lookup import chosen_config, config_from_here
 from features.config.resolve import _model_stages, _variants, resolve
 from features.config.schema import Config, open_store
 from features.config.stages import ModelStage, Stages
@@ -14,6 +14,7 @@ from features.errors import FeaturesError
 from features.extract.pretrained.weights import allow_missing_weights
 from features.recipe import Context
 from features.registry import find
+from features.store._runs.names import name_of, parse_name
 from features.store.library import Library
 
 
@@ -23,7 +24,12 @@ def learned_notices(config: Config, dataset: str, trained: Stages) -> Iterator[s
         return
     library = Library(open_store(config))
     training = find_training_manifest(library, config.learned)
-    if chosen := chosen_config(library, config.learned, training):
+    if name_of(training).overrides_limit and not parse_name(config.learned).overrides_limit:
+        yield (
+            f"using the models of {config_from_here(training)}; "
+            f"to train them on all videos, run {config.learned} without 'limit'"
+        )
+    elif chosen := chosen_config(library, config.learned, training):
         yield f"using the models of {chosen}; to take others, name their config file in place of {config.learned!r}"
     with allow_missing_weights():
         ignored = _differing_entries(config, dataset, trained)

@@ -94,7 +94,13 @@ class SelectedManifests:
     def _listed_runs(self) -> list[Manifest]:
         """The runs that a table of results shows."""
         if self._config:
-            return self._config_runs if self._generated_roots else self.roots
+            # Plain Snakemake generates no file: the overrides are part of its run's name.
+            direct = [run for run in self._project_roots if not run.origin and self._is_of_selected_config(run)]
+            named = set(map(id, self._named_roots))
+            further = [*self._generated_roots, *(run for run in direct if id(run) not in named)]
+            if not further:
+                return self.roots
+            return trials.latest_versions(latest_first([*self._named_roots, *further]), self._config.data)
         current = without_replaced(self._project_roots)
         shown = {(root.name, root.time) for root in self._project_roots}
         others = [run for run in trials.on_each_folder(self._all_runs) if (run.name, run.time) not in shown]

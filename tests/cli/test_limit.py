@@ -8,10 +8,14 @@ import numpy as np
 import pytest
 
 import features
+from features.config.schema import read_config
+from features.pipeline.planner import make_plan
+from features.store._runs.names import run_name
 from features.store.store import Store
 from features.video.scan import open_scan_cache
 from tests.datasets.formats.box_files import frame_boxes, save_boxes
 from tests.datasets.posed_layouts import frame_masks, tracked
+from tests.support.lab import do_all
 from tests.support.typed_commands import read_files, write_videos
 from tests.support.typed_commands import typed as typed
 
@@ -106,6 +110,40 @@ def test_an_override_changes_nothing_that_the_config_gives(typed, usual):
     assert "training videos" not in typed("run --cores 1 --config-file cross.yaml")
 
 
+@pytest.mark.parametrize("command", ["features", "snakemake"])
+def test_a_trial_is_listed_last_with_baselines_of_its_own(typed, command):
+    def wide_cells():
+        lines = typed(f"runs {FILE} --latex --wide").splitlines()
+        return [re.sub(r"\\textsuperscript{.*?}| \\\\", "", line).split(" & ") for line in lines if "ex}" in line[:20]]
+
+    typed(RUN)
+    (own,), cells, table = json.loads(typed(f"runs {FILE} --json")), wide_cells(), typed(f"runs {FILE} --csv")
+    if command == "features":
+        typed(f"{RUN} --config limit=1")
+    else:
+        config = read_config(json.loads(Path("idea.yaml").read_text()) | {"limit": 1})
+        do_all(make_plan(config, 1, run_name(["idea.yaml"], {"limit": 1})))
+
+    first, trial = json.loads(typed(f"runs {FILE} --json"))
+    assert first == own and json.loads(typed(f"runs {FILE} --config none --json")) == [own]
+    assert trial["overrides"] == "limit=1" and "labels with 8 abnormal frames (limit=1)" in trial["caveats"]
+    assert len(cells) == 2 and [line[:-1] for line in wide_cells()] == cells
+    assert all(map(str.startswith, typed(f"runs {FILE} --csv").splitlines(), table.splitlines()))
+
+
+def test_advice_after_a_trial_leads_to_the_full_run(typed):
+    configure("cross.yaml", learned="idea.yaml", work="cross", features={}, models=[])
+    typed(f"{RUN} --config limit=1")
+    assert "to train them on all videos, run idea.yaml without 'limit'" in typed("plan --config-file cross.yaml")
+    typed(RUN)
+    assert "limit" not in typed("plan --config-file cross.yaml")
+
+    typed(f"{RUN} --config limit=2")
+    configure("other.yaml", work="other", models=[{"name": "model.py:Mean", "needs": 2}])
+    plan = typed("plan --config-file other.yaml")
+    assert "stored for idea.yaml, but" in plan and "limit" not in plan
+
+
 def test_limit_in_a_file_does_not_shorten_the_list_of_another_config(typed):
     typed(RUN)
     configure("few.yaml", limit=1, features={"boxes": "motion"}, models=[], work="few")
@@ -155,6 +193,10 @@ def test_a_model_with_too_few_videos_names_the_limit(typed, caplog):
     )
     error = typed(f"{RUN} --config limit=1", status=2)
     assert "folds is 4" in error and "limit=1 runs 3 of 8 videos; if that is too few, raise 'limit'" in error
+
+    configure(models=["arnet"])
+    error = typed(f"{RUN} --config limit=1", status=2)
+    assert "model 'arnet' needs" in error and "limit" not in error
 
     configure(models=[{"name": "model.py:Mean", "needs": 2}])
     with pytest.raises(features.errors.UserCodeError):

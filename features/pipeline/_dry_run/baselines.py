@@ -14,6 +14,7 @@ from features.pipeline.manifest import stored_manifest
 from features.pipeline.run import Run
 from features.store._omitted_defaults import is_recipe
 from features.store._runs.names import name_of, parse_name
+from features.store._runs.trials import is_limited
 from features.store.layout import kind_of
 from features.store.manifest import Manifest, project_id
 from features.store.naming import config_name
@@ -140,10 +141,13 @@ class Baselines:
 
     @cached_property
     def _others(self) -> list[EarlierRun]:
-        """The runs in all stores that share videos with this one, newest first. Superseded ones count too."""
+        """The runs in all stores that share videos with this one, newest first. Superseded ones count too.
+
+        Those with `limit` come last, since most videos would be new to them.
+        """
         store = self._run.store
         manifests = [manifest for each in (store, *store.others) for manifest in each.roots()]
-        manifests.sort(key=lambda manifest: -manifest.time)
+        manifests.sort(key=lambda manifest: (is_limited(manifest), -manifest.time))
         runs = (EarlierRun(self._run, each, dataset, is_own=False) for each in manifests for dataset in each.datasets)
         return [earlier for earlier in runs if earlier.videos.has_common_videos()]
 

@@ -60,17 +60,27 @@ class GroundTruth:
 
 
 def with_label_sets(library: Library, runs: Sequence[StoredRun], masks: bool = False) -> list[StoredRun]:
-    """Name the labels of each run whose dataset has others among `runs`. With `masks`, the mask files count too."""
-    groups: dict[tuple[str, str], dict[str, StoredRun]] = {}
+    """Name the labels of each run whose dataset has others among `runs`. With `masks`, the mask files count too.
+
+    The runs with one `limit` are named apart from the rest, so they never change the row of a run on all videos.
+    """
+    groups: dict[tuple[str, str], dict[str, dict[str, StoredRun]]] = {}
     for run in runs:
-        groups.setdefault((run.dataset, run.validation), {})[run.evaluation] = run
-    names: dict[tuple[str, str], str] = {}
-    for (dataset, _), evaluations in groups.items():
-        if len(evaluations) > 1:
-            truths = {key: _read_ground_truth(library, run) for key, run in evaluations.items()}
-            named = _name_sets(_partition(list(truths.values()), masks))
-            names |= {(dataset, key): named.get(truth.content, "") for key, truth in truths.items()}
-    return [with_caveat(run, name) if (name := names.get((run.dataset, run.evaluation))) else run for run in runs]
+        groups.setdefault((run.dataset, run.validation), {}).setdefault(_limit_of(run), {})[run.evaluation] = run
+    names: dict[tuple[str, str, str], str] = {}
+    for (dataset, _), by_limit in groups.items():
+        for limit, evaluations in by_limit.items():
+            suffix = f" (limit={limit})" if limit and len(by_limit) > 1 else ""
+            if suffix or len(evaluations) > 1:
+                truths = {key: _read_ground_truth(library, run) for key, run in evaluations.items()}
+                named = _name_sets(_partition(list(truths.values()), masks), suffix)
+                names |= {(dataset, limit, key): named.get(truth.content, "") for key, truth in truths.items()}
+    chosen = (names.get((run.dataset, _limit_of(run), run.evaluation)) for run in runs)
+    return [with_caveat(run, name) if name else run for run, name in zip(runs, chosen, strict=True)]
+
+
+def _limit_of(run: StoredRun) -> str:
+    return str(run.root.asked.get("limit", ""))
 
 
 def _read_ground_truth(library: Library, run: StoredRun) -> GroundTruth:
@@ -134,15 +144,15 @@ def _agree_on_shared_frames(first: LabelledVideo, second: LabelledVideo) -> bool
     return np.array_equal(first.labels[ours], second.labels[theirs])
 
 
-def _name_sets(sets: Sequence[Sequence[GroundTruth]]) -> dict[str, str]:
-    """Return content -> the name of its set; nothing for a single set. Sets with equal counts get a digest."""
+def _name_sets(sets: Sequence[Sequence[GroundTruth]], suffix: str) -> dict[str, str]:
+    """Return content -> the name of its set. A single set without `suffix` has none. Equal names get a digest."""
     with_videos = len({len(members[0].videos) for members in sets}) > 1
-    names = [_describe(members[0].videos, with_videos) for members in sets]
+    names = [_describe(members[0].videos, with_videos) + suffix for members in sets]
     return {
         truth.content: f"{name} ({members[0].content[:KEY_DIGITS]})" if names.count(name) > 1 else name
         for name, members in zip(names, sets, strict=True)
         for truth in members
-        if len(sets) > 1
+        if suffix or len(sets) > 1
     }
 
 
