@@ -67,7 +67,11 @@ def _one_kind(kind: str) -> str:
 
 def run(args: argparse.Namespace) -> int:
     """Write the clip or image and print its path."""
+    from features.exchange.view._lookup import with_latest_scores
+
     library, dataset, video = _find_video(args)
+    if args.kind in (None, ALARMS, "scores"):
+        library._take_results_from(with_latest_scores(library.roots))
     kind = args.kind or _default_kind(library, dataset, video, args.model)
     suffix = ".png" if kind in IMAGE_KINDS else ".mp4"
     out = args.out or Path(f"{dataset}-{video.replace('/', '-')}-{kind}{suffix}")
@@ -95,8 +99,8 @@ def run(args: argparse.Namespace) -> int:
 
         drawing = OverlayRequest(library, dataset, video, kind, args.frames, args.joints, args.model)
         drawing.write(out, lambda: _source_video(args, library, dataset, video))
-        if kind in (ALARMS, "scores") and not args.model:
-            _name_default_model(library, dataset, video)
+        if kind in (ALARMS, "scores"):
+            _name_drawn_model(library, dataset, video, args.model)
     print(out)
     return 0
 
@@ -158,14 +162,14 @@ def _source_video(args: argparse.Namespace, library: "Library", dataset: str, vi
     return stores.find_source_video(args, dataset, video)
 
 
-def _name_default_model(library: "Library", dataset: str, video: str) -> None:
+def _name_drawn_model(library: "Library", dataset: str, video: str, model: str | None) -> None:
     """Say whose scores were drawn, if several models or configs have scored the video."""
     from features.exchange.view.videos import scoring_models
 
-    models = scoring_models(library, dataset, video)
-    runs = [root for name in models for root in library.roots if name in root.named.get("scores", ())]
-    if len(runs) > 1:
-        run = runs[0]
+    models = [f"{dataset}/{model}"] if model else scoring_models(library, dataset, video)
+    choices = [root for name in models for root in library._listing_runs if name in root.named.get("scores", ())]
+    if len(choices) > 1:
+        run = next(root for root in library.roots if models[0] in root.named.get("scores", ()))
         label = models[0].removeprefix(f"{dataset}/")
         config = run.origin or run.config or run.path
         note = f"showing the model {label} of {config}; choose with --model or --config-file"

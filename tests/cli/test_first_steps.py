@@ -135,6 +135,8 @@ def test_cross_dataset_work_leaves_one_row_and_unambiguous_names(typed):
     assert list(reports) == ["yard", "hall-by-yard", "yard-by-hall"]
     assert all(Path(path).read_text().startswith(f"dataset {name}\n") for name, path in reports.items())
     assert row_names() == ["mean"]
+    typed("run --cores 1 --config-file hall.yaml --config limit=1")
+    assert row_names() == ["mean"]
 
     for name, out in (("yard1", "short.png"), ("yard/test/yard1", "full.png")):
         typed(f"view {name} --out {out}")
@@ -144,6 +146,11 @@ def test_cross_dataset_work_leaves_one_row_and_unambiguous_names(typed):
 
     typed("run --cores 1 --config-file yard.yaml --config learned=hall.yaml")
     assert sorted(row_names()) == ["mean", "mean, trained on the dataset hall"]
+
+    for options in ("", "--model mean"):
+        assert "the model mean of yard.yaml learned=hall.yaml;" in typed(f"view yard1 {options} --out latest.png")
+    typed("view yard1 --config-file yard.yaml --config learned=hall.yaml --out learned.png")
+    assert Path("latest.png").read_bytes() == Path("learned.png").read_bytes() != Path("full.png").read_bytes()
 
 
 def test_no_label_has_the_path_of_a_bundled_config(typed):

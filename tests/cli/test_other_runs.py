@@ -9,6 +9,7 @@ import pytest
 
 import features
 from features.config.schema import read_config
+from features.exchange.view._lookup import find_by_name
 from features.pipeline import launcher
 from features.pipeline.feedback import feedback_model
 from features.pipeline.planner import make_plan
@@ -302,6 +303,8 @@ def test_renamed_folder_replaces_its_row_but_another_camera_does_not(project, ru
     project.trial({"root": "monday"})
     assert datasets() == datasets(*FILE, "--config", "none") == ["monday"]
     assert run("plan", "--config", "learned=v", "root=monday")[0] == 0
+    for name, dataset in (("ea", "monday"), ("v/ea", "v")):
+        assert find_by_name(features.open("store"), name) == (dataset, "test/ea")
 
     for seed, video in enumerate(Path("monday").rename("tuesday").glob("*/*.avi")):
         write_video(video, 50 + seed)

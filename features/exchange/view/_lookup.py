@@ -1,6 +1,7 @@
 """What the manifests say about a video: which one a path or a short name means, and its labels."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path, PurePath
 
 import numpy as np
@@ -8,7 +9,10 @@ import numpy as np
 from features.datasets.discovery.file_types import is_video_name
 from features.datasets.discovery.videos import normalize_nfc
 from features.errors import NotStored
+from features.store._runs.moves import without_replaced
+from features.store._runs.trials import is_limited, without_superseded
 from features.store.library import Library
+from features.store.manifest import Manifest
 from features.store.video_metadata import DatasetMetadata
 from features.utils._text import and_more
 from features.video.index import corrected_digest, display_digest
@@ -45,11 +49,17 @@ def find_by_name(library: Library, typed: str) -> Name | None:
             f"/{video}".endswith(f"/{end}") for each in spellings for end in (each, each.removeprefix(f"{dataset}/"))
         )
     ]
-    matches = _without_matrix_copies(matches, sources)
+    matches = _without_matrix_copies(_without_former_names(library, matches), sources)
     if len(matches) > 1:
         listed = ", ".join(map("/".join, matches[:MAX_LISTED])) + and_more(matches, MAX_LISTED)
         raise NotStored(f"{typed!r} matches {listed}; pass one of these names")
     return matches[0] if matches else None
+
+
+def _without_former_names(library: Library, names: list[Name]) -> list[Name]:
+    """A renamed folder's videos stay in its old dataset. Keep those of the run that replaced it, if there are any."""
+    current = {dataset for run in without_replaced(library.roots) for dataset in run.datasets}
+    return [name for name in names if name[0] in current] or names
 
 
 def _without_matrix_copies(names: list[Name], sources: Mapping[Name, str]) -> list[Name]:
@@ -75,6 +85,20 @@ def _sources(library: Library) -> dict[Name, str]:
             for video, source in listing.manifest.datasets[dataset].items():
                 sources.setdefault((dataset, video), source)
     return sources
+
+
+def with_latest_scores(runs: Sequence[Manifest]) -> list[Manifest]:
+    """Leave each name of scores to the latest of a project's runs that has it. Runs with `limit` come last."""
+    owners: dict[tuple[str, str], Manifest] = {}
+    for run in sorted(without_superseded(runs), key=is_limited):
+        for name in run.named.get("scores", ()):
+            owners.setdefault((run.project, name), run)
+
+    def own_scores(run: Manifest) -> dict[str, str]:
+        scores = run.named.get("scores", {})
+        return {name: key for name, key in scores.items() if owners.get((run.project, name)) is run}
+
+    return [replace(run, named={**run.named, "scores": own_scores(run)}) for run in runs]
 
 
 def stored_labels(library: Library, dataset: str, video: str, frames: int) -> np.ndarray | None:
