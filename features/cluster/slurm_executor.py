@@ -18,7 +18,7 @@ from snakemake_executor_plugin_slurm.partitions import get_best_partition  # typ
 from features.cluster._queue import find_submitted_job, list_own_jobs, output_lines
 from features.cluster._site.environment import delete_job_variables
 from features.cluster._site.fallback import Fallback
-from features.cluster._site.reasons import CHECK_ACCOUNT, SUBMIT_LIMIT, describe_rejection
+from features.cluster._site.reasons import CHECK_ACCOUNT, PERMANENT, SUBMIT_LIMIT, describe_rejection
 from features.cluster._site.sample_job import default_destination
 from features.cluster._site.sbatch import TEMPORARY, Sbatch, account_option, gpu_options, submission_error
 from features.cluster._site.stuck_jobs import StuckJobs
@@ -115,7 +115,8 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
         number, cluster = job.external_jobid, _cluster_name(job)
         pending = status.reason if status.state == "PENDING" else ""
         if pending and pending not in NORMAL_PENDING_REASONS:
-            self._warn_once(f"SLURM is not starting job {number}: {pending}")
+            waiting = "" if PERMANENT.search(pending) else "; the run keeps waiting for it"
+            self._warn_once(f"SLURM is not starting job {number}: {pending}{waiting}")
 
         reason = self._stuck.why_stuck(number, job.job, pending, cluster)
         where = [f"--clusters={cluster}"] if cluster else []

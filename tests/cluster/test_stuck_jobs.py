@@ -52,7 +52,7 @@ def watch(tmp_path, monkeypatch):
         ("PartitionTimeLimit", "runtime"),
         ("QOSMaxMemoryPerNode", "{train_model: {mem_mb: N}}"),
         ("MaxMemPerLimit", "mem_mb"),
-        ("AssocMaxCpuPerJobLimit", "set-threads: {train_model: N}"),
+        ("AssocMaxCpuPerJobLimit", "set-threads: {train_model: N} to the profile, and the same for score_model"),
         ("PartitionConfig", "set-threads"),
         ("QOSMaxGRESPerJob", "qos"),
         ("QOSMinCpuNotSatisfied", "change qos"),
@@ -65,6 +65,11 @@ def watch(tmp_path, monkeypatch):
 def test_a_permanent_reason_counts_once_it_has_lasted(watch, reason, setting):
     assert [watch(0, reason), watch(CONFIRM_SECONDS, reason)] == ["", reason]
     assert setting in describe_rejection(reason, "train_model", {})
+
+
+def test_a_job_that_no_node_fits_is_told_to_check_its_partition():
+    advice = describe_rejection("Requested node configuration is not available", "flow_batch", {})
+    assert "no node of its partition has the GPU" in advice and "check slurm_partition" in advice
 
 
 @pytest.mark.parametrize(

@@ -27,8 +27,8 @@ _TOO_LARGE = {
     r"MaxWall|MinutesPerJob|PartitionTimeLimit|time limit is invalid": (
         "to request less time, set resources: {runtime: MINUTES} in the profile"
     ),
-    r"MaxMem|Memory specification": "to request less memory, set set-resources: {RULE: {mem_mb: N}} in the profile",
-    r"MaxCpu|More processors|CPU count": "to request fewer cores, set set-threads: {RULE: N} in the profile",
+    r"MaxMem|Memory specification": "to request less memory, add set-resources: {RULE: {mem_mb: N}} to the profile",
+    r"MaxCpu|More processors|CPU count": "to request fewer cores, add set-threads: {RULE: N} to the profile",
     r"MaxBilling|PartitionConfig": "lower the rule's set-threads or mem_mb in the profile, or change slurm_partition",
 }
 _MISPLACED = {
@@ -40,6 +40,10 @@ _MISPLACED = {
         "set slurm_partition and qos in the profile to a pair that you may use"
     ),
     r"QOSMin": "it requests too little for its QOS, so change qos in the profile",
+    r"node configuration is not available": (
+        "no node of its partition has the GPU, memory or cores that it requests, so check slurm_partition, gpu_model "
+        "and constraint in the profile"
+    ),
     r"BadConstraints|Invalid feature": "check constraint in the profile",
     r"Unable to contact|partition not available": "check the cluster with sinfo",
     r"Dependency": "check slurm_extra in the profile",
@@ -55,6 +59,8 @@ def describe_rejection(reason: str, rule: str, resources: Mapping[str, Any], has
     """Quote SLURM's reason, and name the setting to change. The job `has_moved` if it gave up settings for GPUs."""
     matching = (advice for pattern, advice in (_TOO_LARGE | _MISPLACED).items() if re.search(pattern, reason))
     advice = next(matching, CHECK_PROFILE).replace("RULE", rule)
+    if rule.endswith("train_model") and rule in advice:  # or the next run would stop one step later
+        advice += f", and the same for {rule.removesuffix('train_model')}score_model"
     if is_too_large(reason):
         return f"{REJECTED} ({reason}), which requested {_describe_size(resources)}; {advice}"
     return f"{REJECTED} ({reason}); {advice}" + (f"; {SEPARATE_SETTINGS}" if has_moved else "")
