@@ -58,6 +58,7 @@ def test_mask_supervised_models_are_cross_validated_and_reported(lab: Lab, capsy
     assert (
         "the same videos that it is evaluated on: the results do not predict" in evaluation.row("cells", "raw").notes[0]
     )
+    assert "for TBDC a region continues the track of a region that it overlaps" in evaluation.places_note
     localization = {place.system: place.metrics for place in evaluation.places}
     assert localization.keys() >= {"gru", "cells", "everything abnormal"}
     assert localization["cells"]["cell_ap"].value > 0.5 > localization["everything abnormal"]["cell_ap"].value

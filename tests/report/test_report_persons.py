@@ -91,7 +91,7 @@ def test_object_scorers_get_localisation_metrics(run):
         ("widest box", "baseline"),
     ]
     assert all(0 <= place.metrics["rbdc"].value <= 1 for place in run.result.places)
-    assert "for TBDC a region continues the track of a region that it overlaps" in run.result.places_note
+    assert "each abnormal object is one region" in run.result.places_note
 
 
 def test_every_person_has_a_timeline(run):
