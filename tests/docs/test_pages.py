@@ -76,6 +76,10 @@ SKIPPED_COMMANDS = {
     "features export objects plaza/test --format parquet ": "it needs pyarrow",
     "snakemake --cores 4 speed": "it needs the examples as a package; tests/pipeline/test_extending.py has one",
     "features matrix ": "it runs each config on each data set; tests/cli/test_matrix.py does",
+    "features run --config-file avenue.yaml ": "it needs both configs; tests/cli/test_first_steps.py has such a pair",
+    "features run /my/videos --config-file stgnf ": "it needs training videos; tests/cli/test_first_steps.py has them",
+    "features export scores --out scores": "it needs a run and its trial; tests/cli/test_other_runs.py has them",
+    "sbatch ": "it needs a cluster; tests/slurm runs it",
     "python examples/discard_artifacts.py ": "it needs a wrong artifact; tests/store/test_discard_example.py has one",
     "features verify --recompute 100% --json > ": "it needs a shell",
     "python examples/zero_shot/write_captions.py ": "it needs SmolVLM; tests/user_code has a tiny one",
@@ -303,6 +307,7 @@ def test_documented_weights_are_in_the_catalog() -> None:
 # Configs that cannot be planned here: substring -> reason.
 SKIPPED_CONFIGS = {
     "alphapose": "it needs AlphaPose",
+    "default-resources:": "it is a profile; tests/slurm runs it",
     "learned: train.yaml": "it needs a trained model; tests/docs/test_import_guide.py runs it",
     "scored: validation}": "it needs more videos to hold out; tests/pipeline/test_tuning.py has them",
     "idea.py:": "it needs the page's files; tests/docs/test_own_code_guide.py runs it",
