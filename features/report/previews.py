@@ -271,8 +271,10 @@ class PersonTimelines:
 
         @lru_cache(maxsize=1)
         def overlay_of(block: int) -> Overlay:
-            start, stop = block * _SKELETON_BLOCK_FRAMES, (block + 1) * _SKELETON_BLOCK_FRAMES
-            people, rows = read(start, stop), _rows_between(objects, start, stop)
+            start = block * _SKELETON_BLOCK_FRAMES
+            stop = start + _SKELETON_BLOCK_FRAMES
+            people = read(start, stop)
+            rows = _rows_between(objects, start, stop)
             return skeletons_overlay(people, person_scores(people, objects[rows], ids[rows]), self.scale)
 
         return lambda image, number, scale: overlay_of(number // _SKELETON_BLOCK_FRAMES)(image, number, scale)

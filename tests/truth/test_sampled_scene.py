@@ -27,7 +27,7 @@ CONFIG = {
     "features": {
         "frames": {"every": EVERY, "max_side": 256},
         **{"poses": "import", "tracks": "import", "flow": "dis", "motion": "dis", "boxes": "motion"},
-        **{"cubes": "lbrspr", "objects": {"look": "off"}, "cells": "grid"},
+        **{"cubes": "lbrspr", "objects": {"look": "off"}, "cells": "grid", "maps": {"weights": "random"}},
     },
     "protocols": ["raw"],
 }
@@ -51,6 +51,7 @@ MODELS = {
     "attributes": {},
     "unusual": {},
     "cells": {"trees": 5, "smallest": 5, "folds": "same-videos"},
+    "gru": {"steps": 10, "frames": 4, "hidden": 8, "folds": "same-videos"},
 }
 
 

@@ -201,8 +201,10 @@ class PreviewBuilder:
             if scorer.scores.has_cells:
                 return self._overlay(scorer, numbers)
             background = self._overlay(scorer, numbers) if scorer.persons else None
-            objects, reach = self._output(scorer).objects, overlays.MAX_GAP_FRAMES + 1
-            first, last = min(numbers[0], found.frame), max(numbers[-1], found.frame)
+            objects = self._output(scorer).objects
+            reach = overlays.MAX_GAP_FRAMES + 1  # a box beyond the clip can fill a gap at its end
+            first = min(numbers[0], found.frame)
+            last = max(numbers[-1], found.frame)
             near = objects[overlays._rows_between(objects, first - reach, last + reach + 1)]
             return overlays.event_overlay(near, found, background)
 
