@@ -27,8 +27,8 @@ import features
 from bench._support.machine import save, shared
 from features.config.schema import load_config
 from features.evaluate._pixel_baseline import FRAME_DIFFERENCE
-from features.pipeline.part_store import PartStore
-from features.pipeline.run_loader import open_run
+from features.pipeline._jobs.part_store import PartStore
+from features.pipeline._planning.run_loader import open_run
 from features.pipeline.steps.baseline_systems import BaselineSystems
 from features.pipeline.steps.extract_video import Extraction
 from features.store.store import Store

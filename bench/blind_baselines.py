@@ -22,7 +22,7 @@ from features.config.schema import read_config
 from features.evaluate.baselines import available_baselines
 from features.evaluate.evaluation import System, evaluate
 from features.evaluate.protocols import find_protocols
-from features.pipeline.run_loader import open_dataset
+from features.pipeline._planning.run_loader import open_dataset
 
 STREET_FPS = 24.97  # of our copies of the three ShanghaiTech clips
 RAW = ("raw",)

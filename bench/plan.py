@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any
 
 from bench._support.machine import save
-from features.pipeline.plan import load_plan
+from features.pipeline._state.plan import load_plan
 from features.report import charts
 from features.store.digest import digest
 from features.store.store import Store
@@ -39,7 +39,7 @@ TRIVIAL = "rule all:\n    output: touch('done')\n"
 SAVE_PLAN = """
 from pathlib import Path
 from features.config.schema import load_config
-from features.pipeline.planner import make_plan
+from features.pipeline._planning.planner import make_plan
 make_plan(load_config(Path("config.yaml")), cores=1)
 """
 

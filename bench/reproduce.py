@@ -19,12 +19,12 @@ from features.config.yaml_loader import parse_key_values
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, Dataset, Split, Video
 from features.extract.pretrained.weights import allow_missing_weights
 from features.installation import find_config_file
+from features.pipeline._planning.run_loader import build_run, open_dataset
+from features.pipeline._state.sources import lookup_videos, scan_cache_for
 from features.pipeline.estimates.forecast import Forecast
 from features.pipeline.estimates.measurements import measured_rates
 from features.pipeline.estimates.sizes import _scratch_bytes
 from features.pipeline.estimates.steps import estimate_steps
-from features.pipeline.run_loader import build_run, open_dataset
-from features.pipeline.sources import lookup_videos, scan_cache_for
 from features.utils.formatting import format_size
 
 

@@ -130,7 +130,7 @@ def compute(
 
     require_opencv()  # before the modules that import it
 
-    from features.pipeline.compute import compute_features
+    from features.pipeline._commands.compute import compute_features
 
     return compute_features(video, options, None if config is None else fspath(config), threads, keep)
 

@@ -3,7 +3,8 @@
 from features.utils.startup import program_imports
 
 with program_imports():
-    from features.pipeline import job, run_loader
+    from features.pipeline._jobs import job
+    from features.pipeline._planning import run_loader
     from features.pipeline.steps.train import score_model
 
 if __name__ == "__main__":  # a spawned worker process imports this file too

@@ -16,8 +16,8 @@ import time
 from pathlib import Path
 from typing import Any
 
-from features.pipeline.plan import PLAN_VARIABLE, load_plan
-from features.pipeline.segment_jobs import SEGMENT_FRAMES
+from features.pipeline._planning.segment_jobs import SEGMENT_FRAMES
+from features.pipeline._state.plan import PLAN_VARIABLE, load_plan
 from features.store.artifact import read_artifact
 
 PROJECT = Path(__file__).resolve().parents[2]

@@ -30,8 +30,8 @@ from features.extract.clips.streams import FlowStream
 from features.extract.clips.view import View
 from features.extract.feature import Machine
 from features.extract.frames.stored import StoredFrames
-from features.pipeline.job import Job
-from features.pipeline.planner import make_plan
+from features.pipeline._jobs.job import Job
+from features.pipeline._planning.planner import make_plan
 from features.pipeline.steps import extract_video
 from features.pipeline.steps.extract import ExtractionJob
 from features.pipeline.steps.index import index_batch

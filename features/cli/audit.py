@@ -116,7 +116,7 @@ def _run_audit(args: argparse.Namespace) -> "Audit":
     if args.ground_truth:
         dataset, called = _dataset_of_labels(args.ground_truth), args.ground_truth.name
     else:
-        from features.pipeline.run_loader import open_dataset
+        from features.pipeline._planning.run_loader import open_dataset
 
         config = _load_dataset_config(args)
         dataset = open_dataset(config)
@@ -151,7 +151,7 @@ def _dataset_of_labels(path: Path) -> "Dataset | None":
     from features.config.schema import read_config
     from features.datasets.discovery.videos import find_videos
     from features.datasets.folder import Folder
-    from features.pipeline.run_loader import open_dataset
+    from features.pipeline._planning.run_loader import open_dataset
 
     if not find_videos(folder.parent):
         return None

@@ -15,7 +15,7 @@ from features.utils.formatting import printable
 
 if TYPE_CHECKING:
     from features.exchange.search import SearchMatch, SearchResult
-    from features.pipeline.source_frames import SourceFrames
+    from features.pipeline._commands.source_frames import SourceFrames
 
     Sources = dict[tuple[str, str], SourceFrames]
 
@@ -56,7 +56,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     """Print the best matches."""
     from features.exchange.search import search
-    from features.pipeline.source_frames import SourceFrames
+    from features.pipeline._commands.source_frames import SourceFrames
 
     library = stores.open_library(args)
     videos = [pair for name in args.names for pair in stores.select_videos(library, name)]

@@ -107,7 +107,7 @@ def _run_on_set(args: argparse.Namespace) -> int:
 def _own_recipes(args: argparse.Namespace) -> tuple[Mapping[str, Any], str]:
     """Return (kind -> recipe of the user's config, error). There are no recipes without a valid config."""
     from features.config.resolve import resolve
-    from features.pipeline.run_loader import open_dataset
+    from features.pipeline._planning.run_loader import open_dataset
 
     if args.config_file is arguments.DEFAULT_CONFIG and not args.config_file.exists():
         return {}, ""

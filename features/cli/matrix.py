@@ -79,7 +79,7 @@ def dataset_names(files: Sequence[Path]) -> Iterator[str]:
     Raises ConfigError if a config trains no model, writes to a different store, or repeats a dataset name.
     """
     from features.config.schema import load_config
-    from features.pipeline.run_loader import open_dataset
+    from features.pipeline._planning.run_loader import open_dataset
 
     seen: dict[str, Path] = {}
     store = load_config(files[0]).store[0].absolute()
@@ -106,7 +106,7 @@ def write_cross_config(file: Path, learned: Path, name: str) -> Path:
     from features.config.resolve import resolve
     from features.config.schema import expand_paths, load_config
     from features.config.writer import write_config
-    from features.pipeline.run_loader import open_dataset
+    from features.pipeline._planning.run_loader import open_dataset
 
     config = load_config(learned)
     roles = resolve(config, open_dataset(config).name).roles
@@ -123,9 +123,9 @@ def write_cross_config(file: Path, learned: Path, name: str) -> Path:
 def _run(file: Path, cores: int, title: str) -> bool:
     """Run a config and return whether a video failed."""
     from features.config.schema import load_config
-    from features.pipeline.launcher import run_workflow
-    from features.pipeline.plan import new_plan_folder
-    from features.pipeline.receipts import failed_videos
+    from features.pipeline._commands.launcher import run_workflow
+    from features.pipeline._state.plan import new_plan_folder
+    from features.pipeline._state.receipts import failed_videos
 
     print(title, file=sys.stderr, flush=True)
     work = load_config(file).work
@@ -138,7 +138,7 @@ def _run(file: Path, cores: int, title: str) -> bool:
 def _report_lines(files: Mapping[str, Path]) -> list[str]:
     """Name the reports that remain of these runs (dataset -> config file). A work folder holds that of its last run."""
     from features.config.schema import load_config
-    from features.pipeline._reporting.report_outputs import report_path
+    from features.pipeline._state.report_outputs import report_path
 
     loaded = {name: load_config(file) for name, file in files.items()}
     last_in_folder = {config.work.resolve(): name for name, config in loaded.items()}

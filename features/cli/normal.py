@@ -20,7 +20,7 @@ from features.utils.formatting import printable
 
 if TYPE_CHECKING:
     from features.models.unusual.marks import Mark
-    from features.pipeline.feedback import FeedbackModel
+    from features.pipeline._commands.feedback import FeedbackModel
 
 EXAMPLE = """
 features normal Test003 0:14
@@ -67,7 +67,7 @@ def run(args: argparse.Namespace) -> int:
 
 def _add_mark(args: argparse.Namespace, library: Library) -> None:
     from features.models.unusual.marks import summarise_mark
-    from features.pipeline.feedback_marks import describe_mark, mark_from_alarm, mark_from_video
+    from features.pipeline._commands.feedback_marks import describe_mark, mark_from_alarm, mark_from_video
 
     file = _alarm_file(args.moment)
     learned, mark = (
@@ -82,8 +82,8 @@ def _add_mark(args: argparse.Namespace, library: Library) -> None:
 
 def _undo(args: argparse.Namespace, library: Library) -> None:
     """Remove the mark at the given moment, or else the latest one."""
-    from features.pipeline.feedback import feedback_models
-    from features.pipeline.feedback_marks import describe_mark
+    from features.pipeline._commands.feedback import feedback_models
+    from features.pipeline._commands.feedback_marks import describe_mark
 
     marks = [(learned, mark) for learned in feedback_models(library, args.model) for mark in learned.recipe.normal]
     if file := _alarm_file(args.moment):
@@ -104,8 +104,8 @@ def _undo(args: argparse.Namespace, library: Library) -> None:
 
 def _list_marks(args: argparse.Namespace, library: Library) -> None:
     from features.models.unusual.marks import summarise_mark
-    from features.pipeline.feedback import feedback_models
-    from features.pipeline.feedback_marks import describe_mark
+    from features.pipeline._commands.feedback import feedback_models
+    from features.pipeline._commands.feedback_marks import describe_mark
 
     rows = [
         (learned.name, describe_mark(library, learned, mark), summarise_mark(mark))
@@ -118,7 +118,7 @@ def _list_marks(args: argparse.Namespace, library: Library) -> None:
 
 def _save_marks(args: argparse.Namespace, learned: "FeedbackModel", marks: Sequence["Mark"]) -> None:
     from features.config.writer import is_generated_config
-    from features.pipeline.feedback import apply_marks
+    from features.pipeline._commands.feedback import apply_marks
 
     if not apply_marks(stores.open_stores(args), learned, marks):
         normal = json.dumps([mark.data() for mark in marks])
@@ -135,7 +135,7 @@ def _alarm_file(moment: Sequence[str]) -> Path | None:
 
 def _video_and_seconds(args: argparse.Namespace, library: Library) -> tuple[str, float]:
     """Return the video name and a timestamp in seconds, given a time in a player or a source frame number."""
-    from features.pipeline.scored_videos import find_scored_video, load_source_frames
+    from features.pipeline._commands.scored_videos import find_scored_video, load_source_frames
 
     match = _FRAME_PATTERN.fullmatch(" ".join(args.moment))
     if not match:

@@ -160,7 +160,7 @@ def verify_store(
 
 def _recompute(args: argparse.Namespace) -> int:
     """Recompute a sample and print the differences. Always returns 0, since no tolerance suits all features."""
-    from features.pipeline.recompute import recompute
+    from features.pipeline._commands.recompute import recompute
 
     fraction = parse_fraction(args.recompute, "--recompute")
     located = args.store or os.environ.get("FEATURES_STORE")

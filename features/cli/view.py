@@ -107,7 +107,7 @@ def run(args: argparse.Namespace) -> int:
 
 def _find_video(args: argparse.Namespace) -> tuple["Library", str, str]:
     """Return the library, dataset and video for a name, a path, or the unique end of a name."""
-    from features.pipeline.compute_manifest import find_computed
+    from features.pipeline._commands.compute_manifest import find_computed
 
     library = stores.open_library(args)
     with suppress(NotStored):
@@ -141,7 +141,7 @@ def _source_numbers(library: "Library", dataset: str, video: str) -> list[int] |
     """Return the source frame number of each sampled frame, or None if the video was never indexed."""
     import numpy as np
 
-    from features.pipeline.source_frames import SourceFrames
+    from features.pipeline._commands.source_frames import SourceFrames
 
     index = SourceFrames.from_store(library, video, library.source(dataset, video)).index
     if index is None:
@@ -154,7 +154,7 @@ def _source_numbers(library: "Library", dataset: str, video: str) -> list[int] |
 def _source_video(args: argparse.Namespace, library: "Library", dataset: str, video: str) -> "Video":
     """Find the video's file. `features.compute` has no config to ask, but names a video by its path."""
     from features.datasets.base import Video
-    from features.pipeline.compute_manifest import PROJECT
+    from features.pipeline._commands.compute_manifest import PROJECT
 
     path = Path("/", video)
     if not args.source and library.roots_of(dataset)[0].project == PROJECT and path.exists():

@@ -150,7 +150,7 @@ def download_for_config(config: "Config", folder: Path | None = None) -> list[Pa
     from features.config.resolve import resolve
     from features.extract.pretrained.missing import download_all, missing_weights, weights_table
     from features.extract.pretrained.weights import allow_missing_weights
-    from features.pipeline.run_loader import open_dataset
+    from features.pipeline._planning.run_loader import open_dataset
 
     with allow_missing_weights():
         stages = resolve(config, open_dataset(config).name)

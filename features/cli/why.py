@@ -19,7 +19,7 @@ from features.store.recipe_diff import RecipeComparison, compare_with_nearest
 from features.utils.formatting import printable
 
 if TYPE_CHECKING:
-    from features.pipeline.run import Run
+    from features.pipeline._state.run import Run
 
 EXAMPLE = """
 features why plaza/test/1/flow
@@ -82,7 +82,7 @@ def _config_file(args: argparse.Namespace, manifest: Manifest) -> Path | None:
 
 def _inspect_config(args: argparse.Namespace, file: Path) -> "Run":
     from features.config._origin import origin_of
-    from features.pipeline.inspection import inspect_run
+    from features.pipeline._planning.inspection import inspect_run
 
     selected = argparse.Namespace(**{**vars(args), "config_file": file})
     config = configs.load_config_from_args(selected, store=[str(path) for path in stores.store_paths(args)])

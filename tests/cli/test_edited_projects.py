@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 import features
-from features.pipeline import launcher
+from features.pipeline._commands import launcher
 from features.torch import Bags
 from tests.support.commands import commands
 from tests.support.edited_project import CURATION, OTHER_EDITS, EditedProject

@@ -12,7 +12,7 @@ from features.config import defaults
 from features.config.trained import load_trained_stages
 from features.errors import MissingWeights
 from features.exchange.search import search
-from features.pipeline import launcher
+from features.pipeline._commands import launcher
 from tests.support.commands import Run, commands
 from tests.support.hub_folders import saved
 from tests.support.in_process import in_this_process

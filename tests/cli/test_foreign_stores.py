@@ -20,9 +20,9 @@ from features.errors import ConfigError, StoreError
 from features.exchange import search
 from features.extract.adapters import openmmlab
 from features.extract.pretrained.weights import allow_missing_weights
-from features.pipeline import launcher, source_windows
-from features.pipeline.feedback import apply_marks, feedback_model
-from features.pipeline.source_windows import open_source_windows
+from features.pipeline._commands import launcher, source_windows
+from features.pipeline._commands.feedback import apply_marks, feedback_model
+from features.pipeline._commands.source_windows import open_source_windows
 from features.recipe import Recipe
 from features.store.library import Library
 from features.store.manifest import project_id

@@ -20,7 +20,7 @@ import requests
 from features.datasets.benchmarks import avenue, shanghaitech, ubnormal, ucf_crime, ucsd
 from features.datasets.sources import DataSource
 from features.errors import DatasetError, NoSpace
-from features.pipeline._get_data.fetch import add_source
+from features.pipeline._commands.get_data.fetch import add_source
 from features.registry import BUILTIN
 from features.store import retry
 from tests.datasets import layouts, posed_layouts
@@ -175,7 +175,7 @@ def test_a_killed_unpacking_leaves_no_subset(plan, archive, web):
     program = f"""
 import os, pathlib
 from features.datasets.sources import DataSource
-from features.pipeline._get_data import archives, fetch
+from features.pipeline._commands.get_data import archives, fetch
 archives.inherit_permissions = lambda path: path.match("UCSDped2/Train/*/002.tif") and os.kill(os.getpid(), 9)
 fetch.add_source({ucsd._ARCHIVE!r}, pathlib.Path("{ROOT}"))
 """

@@ -12,8 +12,8 @@ from features.config.schema import load_config
 from features.datasets.formats import pose_format
 from features.datasets.people import People, make_people
 from features.exchange import importer
-from features.pipeline.planner import make_plan
-from features.pipeline.run_loader import open_run
+from features.pipeline._planning.planner import make_plan
+from features.pipeline._planning.run_loader import open_run
 from tests.datasets.formats.box_files import frame_boxes, save_boxes
 from tests.datasets.formats.crowds import crowd, same
 from tests.support.commands import Run, commands

@@ -9,7 +9,7 @@ import pytest
 
 import features
 from features.config.schema import read_config
-from features.pipeline.planner import make_plan
+from features.pipeline._planning.planner import make_plan
 from features.store._runs.names import run_name
 from features.store.store import Store
 from features.video.scan import open_scan_cache

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 import yaml
 
-from features.pipeline import launcher
+from features.pipeline._commands import launcher
 from tests.support.commands import Run, commands
 from tests.support.in_process import in_this_process
 from tests.support.lab import write_video

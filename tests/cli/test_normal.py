@@ -12,7 +12,7 @@ import pytest
 from features.cli import main
 from features.cli.normal import parse_video_and_time
 from features.config.defaults import read_marks, with_marks
-from features.pipeline import feedback, launcher
+from features.pipeline._commands import feedback, launcher
 from tests.support.commands import Run, commands
 from tests.support.in_process import in_this_process
 

@@ -10,9 +10,9 @@ import pytest
 import features
 from features.config.schema import read_config
 from features.exchange.view._lookup import find_by_name
-from features.pipeline import launcher
-from features.pipeline.feedback import feedback_model
-from features.pipeline.planner import make_plan
+from features.pipeline._commands import launcher
+from features.pipeline._commands.feedback import feedback_model
+from features.pipeline._planning.planner import make_plan
 from features.report.runs import find_run, list_runs
 from features.store._runs.names import run_name
 from tests.support.commands import commands

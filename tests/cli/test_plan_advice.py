@@ -11,8 +11,8 @@ from features.config.schema import read_config
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.models.base import ModelRecipe, Workload
-from features.pipeline.estimates import calibration
-from features.pipeline.inspection import inspect_run
+from features.pipeline._commands import calibration
+from features.pipeline._planning.inspection import inspect_run
 from features.recipe import Context
 from features.registry import find, names
 from tests.support.lab import Lab, write_video

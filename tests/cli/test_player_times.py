@@ -15,7 +15,7 @@ from features.datasets.base import Video
 from features.datasets.folder import Folder
 from features.exchange.view.overlays import _as_frames
 from features.exchange.view.videos import open_video
-from features.pipeline import launcher
+from features.pipeline._commands import launcher
 from features.report.data import ReportVideo
 from features.report.event_table import Span, Stretch
 from features.report.framecharts import time_ticks

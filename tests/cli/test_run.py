@@ -19,9 +19,9 @@ from features.config.defaults import (
     read_regions,
 )
 from features.config.schema import load_config
-from features.pipeline import launcher
-from features.pipeline.planner import make_plan
-from features.pipeline.receipts import Receipt, write_receipt
+from features.pipeline._commands import launcher
+from features.pipeline._planning.planner import make_plan
+from features.pipeline._state.receipts import Receipt, write_receipt
 from tests.support.commands import Run, commands
 from tests.support.in_process import in_this_process
 from tests.support.lab import Lab, write_video

@@ -7,7 +7,7 @@ import cv2
 import numpy as np
 import pytest
 
-from features.pipeline import launcher
+from features.pipeline._commands import launcher
 from features.report.data import ReportVideo
 from features.report.framecharts import time_ticks
 from tests.support.commands import commands

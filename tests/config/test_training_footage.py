@@ -10,7 +10,7 @@ import pytest
 from features.config import _training_footage
 from features.config._training_footage import Footage, footage_caveats
 from features.config.resolve import resolve
-from features.pipeline import launcher
+from features.pipeline._commands import launcher
 from tests.support.commands import commands
 from tests.support.in_process import in_this_process
 from tests.support.lab import Lab

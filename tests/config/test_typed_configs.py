@@ -17,8 +17,8 @@ from features.config.resolve import resolve
 from features.config.schema import load_config, read_config
 from features.config.writer import write_config
 from features.errors import ConfigError
-from features.pipeline.run_loader import open_dataset
-from features.pipeline.snakemake_config import reparse_config
+from features.pipeline._planning.run_loader import open_dataset
+from features.pipeline._snakemake.snakemake_config import reparse_config
 from features.pipeline.workflow import (
     HUGE_PAGES_ENV,
     PIP_NO_DEPS_ENV,
@@ -166,7 +166,7 @@ class TestPaths:
         self, words: list[str], root: str, work: str, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
     ) -> None:
         monkeypatch.setenv("SCRATCH", str(tmp_path / "scratch"))
-        monkeypatch.setattr("features.pipeline.launcher.run_workflow", lambda file, folder, cores: iter(()))
+        monkeypatch.setattr("features.pipeline._commands.launcher.run_workflow", lambda file, folder, cores: iter(()))
         write_video(Path("my $HOME videos/test/a.mp4"))
         Path("utf16.yaml").write_text("root: my $HOME videos\nfeatures: {flow: dis}\n", encoding="utf-16")
         main(["run", *words, "--cores", "1"])  # the workflow is mocked, so there is no summary

@@ -18,7 +18,7 @@ from features.datasets._file_facts import FileFacts
 from features.datasets.clip_formats import clip_format
 from features.datasets.clip_formats.base import of_array
 from features.errors import SourceError
-from features.pipeline.run_loader import open_run
+from features.pipeline._planning.run_loader import open_run
 from features.registry import names
 from tests.datasets import posed_layouts
 from tests.datasets.weak_layouts import lines

@@ -10,7 +10,7 @@ from features import registry
 from features.config.schema import read_config
 from features.datasets.base import Dataset, Video
 from features.forensics.audit_files import ground_truth_from_dataset
-from features.pipeline.run_loader import open_dataset
+from features.pipeline._planning.run_loader import open_dataset
 from features.plugin import IntervalLabels
 from tests.support.lab import write_video
 from tests.support.plugin_backends import install

@@ -25,8 +25,8 @@ from features.config.schema import read_config
 from features.errors import FeaturesError
 from features.evaluate.scores import Scores
 from features.extract.pretrained.catalog import load_catalog
-from features.pipeline import launcher
-from features.pipeline.run_loader import open_run
+from features.pipeline._commands import launcher
+from features.pipeline._planning.run_loader import open_run
 from tests.docs.documented import PROJECT, Example, commands, fenced
 from tests.docs.sample_project import make_project
 from tests.support.in_process import in_this_process

@@ -12,7 +12,7 @@ from sklearn.metrics import roc_auc_score
 import features
 from features.cli import main
 from features.extract.poses.table import read_people
-from features.pipeline import launcher
+from features.pipeline._commands import launcher
 from tests.docs.documented import FENCE
 from tests.support.in_process import in_this_process
 from tests.support.paths import PROJECT

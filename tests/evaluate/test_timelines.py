@@ -8,7 +8,7 @@ from features.evaluate.events import file_events, top_events
 from features.evaluate.scores import Outage
 from features.evaluate.timelines import ScoredFile, Timeline, group_timelines
 from features.models.events import median_smooth
-from features.pipeline import scored_videos
+from features.pipeline._commands import scored_videos
 from features.store.manifest import new_manifest
 from tests.support.stored_scores import FPS, THRESHOLD, curve, stored_scores
 

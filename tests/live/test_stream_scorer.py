@@ -16,7 +16,7 @@ from features.extract.feature import Machine
 from features.live.chunks import read_chunks
 from features.live.scorer import LiveScorer
 from features.live.stream_scorer import ViewStatus, stream_scorer
-from features.pipeline import launcher
+from features.pipeline._commands import launcher
 from features.store.library import Library
 from features.video import stream
 from tests.support.commands import commands

@@ -9,7 +9,7 @@ import numpy as np
 from features.config.schema import load_config
 from features.config.yaml_loader import parse_key_values
 from features.installation import find_config_file
-from features.pipeline.run_loader import open_dataset
+from features.pipeline._planning.run_loader import open_dataset
 from tests.datasets import posed_layouts
 from tests.datasets.weak_layouts import features, lines
 from tests.papers import trees

@@ -9,10 +9,10 @@ import pytest
 from features.extract.feature import Machine
 from features.extract.poses.alphapose import CFG, CHECKPOINT, PROGRAM
 from features.extract.runtime import devices
-from features.pipeline import launcher
-from features.pipeline.job import Job
-from features.pipeline.planner import make_plan
-from features.pipeline.receipts import write_receipt
+from features.pipeline._commands import launcher
+from features.pipeline._jobs.job import Job
+from features.pipeline._planning.planner import make_plan
+from features.pipeline._state.receipts import write_receipt
 from features.pipeline.steps import extract_video
 from features.pipeline.steps.extract import ExtractionJob
 from tests.datasets.weak_layouts import lines

@@ -8,11 +8,11 @@ import pytest
 from features.cli.plan import format_plan
 from features.datasets.base import ABNORMAL, NORMAL, Annotation
 from features.errors import DatasetError
+from features.pipeline._planning.inspection import inspect_run
+from features.pipeline._planning.planner import make_plan
+from features.pipeline._planning.run_loader import open_dataset, open_run
+from features.pipeline._state.sources import index_video, scan_cache_for
 from features.pipeline.checks import _label_lengths
-from features.pipeline.inspection import inspect_run
-from features.pipeline.planner import make_plan
-from features.pipeline.run_loader import open_dataset, open_run
-from features.pipeline.sources import index_video, scan_cache_for
 from features.video.header import VideoHeader
 from tests.datasets.benchmarks.test_lad2000 import feature_file
 from tests.datasets.layouts import intervals

@@ -9,7 +9,7 @@ import pytest
 from features.config.schema import load_config
 from features.evaluate._caveats import is_fair
 from features.installation import find_config_file
-from features.pipeline.planner import make_plan
+from features.pipeline._planning.planner import make_plan
 from features.report._results.earlier_caveats import with_folds
 from features.report._results.networks import Component, describe_differences
 from tests.report.sample import sample

@@ -11,7 +11,7 @@ from features.errors import FeaturesError, SourceError, StoreError, Transient
 from features.extract import feature
 from features.extract.feature import VideoInput
 from features.extract.flow.dis import DisBackend
-from features.pipeline.receipts import Receipt, write_receipt
+from features.pipeline._state.receipts import Receipt, write_receipt
 from features.pipeline.steps import evaluate
 from features.store.verify import verify_artifact
 from features.video import scan
@@ -82,7 +82,7 @@ def test_index_results_reach_later_jobs_without_the_scan_cache(lab: Lab) -> None
 
 
 def test_lost_artifact_stops_the_step_and_names_the_video(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("features.pipeline.artifact_wait.MAX_LATENCY_SECONDS", 0)
+    monkeypatch.setattr("features.pipeline._jobs.artifact_wait.MAX_LATENCY_SECONDS", 0)
     with pytest.raises(StoreError, match=r"(walk|läufer|fußgänger).* has no cubes.*run snakemake again"):
         run_jobs(lab, {"train": lambda: [path.unlink() for path in stored_paths(lab, "cubes")]})
 
@@ -94,7 +94,7 @@ def test_artifact_delayed_by_a_network_file_system_is_awaited(lab: Lab, monkeypa
         path = stored_paths(lab, "cubes")[0]
         path.rename(hidden)
         monkeypatch.setattr(
-            "features.pipeline.artifact_wait.sleep", lambda seconds: hidden.exists() and hidden.rename(path)
+            "features.pipeline._jobs.artifact_wait.sleep", lambda seconds: hidden.exists() and hidden.rename(path)
         )
 
     done = run_jobs(lab, {"train": hide})

@@ -7,9 +7,9 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from features.pipeline.estimates.calibration import CLIP_IMAGES, copy_first_seconds, measure_speeds
+from features.pipeline._commands.calibration import CLIP_IMAGES, copy_first_seconds, measure_speeds
+from features.pipeline._planning.run_loader import open_run
 from features.pipeline.estimates.measurements import measured_rates
-from features.pipeline.run_loader import open_run
 from tests.support.lab import Lab, write_video
 
 pytestmark = pytest.mark.integration

@@ -9,7 +9,7 @@ import pytest
 
 import features
 from features.errors import ConfigError, SourceError, WeightsUnavailable
-from features.pipeline.run_loader import open_run
+from features.pipeline._planning.run_loader import open_run
 from features.pipeline.steps.extract_video import Extraction
 from features.store.gc import find_unused
 from features.store.store import Store

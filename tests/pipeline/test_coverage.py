@@ -11,8 +11,8 @@ from features.config.resolve import resolve
 from features.config.schema import read_config
 from features.models.folds import FoldsRecipe
 from features.models.stgnf.recipe import StgnfRecipe
-from features.pipeline._coverage.advice import WINDOW, describe_remedy
-from features.pipeline._coverage.coordinates import likely_cause
+from features.pipeline._notices.coordinates import likely_cause
+from features.pipeline._notices.unscored_advice import WINDOW, describe_remedy
 from tests.support.lab import Lab, computed, write_video
 from tests.support.skeletons import skeletons
 

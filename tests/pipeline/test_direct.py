@@ -18,11 +18,11 @@ import yaml
 
 import features
 from features.cli import main
-from features.pipeline._direct import conditions
-from features.pipeline._direct.conditions import can_run_directly
-from features.pipeline._direct.loop import run_in_order
-from features.pipeline.inspection import inspect_run
-from features.pipeline.receipts import failed_models, read_receipts
+from features.pipeline._commands.direct import conditions
+from features.pipeline._commands.direct.conditions import can_run_directly
+from features.pipeline._commands.direct.loop import run_in_order
+from features.pipeline._planning.inspection import inspect_run
+from features.pipeline._state.receipts import failed_models, read_receipts
 from tests.support.lab import write_video
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="other systems always use Snakemake")

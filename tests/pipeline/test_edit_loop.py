@@ -11,10 +11,10 @@ import yaml
 import features
 from features.cli import main
 from features.evaluate import evaluation
-from features.pipeline import launcher
-from features.pipeline.job import PROGRESS_FOLDER, Job
-from features.pipeline.launcher import run_workflow
-from features.pipeline.receipts import write_receipt
+from features.pipeline._commands import launcher
+from features.pipeline._commands.launcher import run_workflow
+from features.pipeline._jobs.job import PROGRESS_FOLDER, Job
+from features.pipeline._state.receipts import write_receipt
 from features.pipeline.steps import previews, report
 from features.report import previews as encoding
 from tests.support.in_process import in_this_process

@@ -7,10 +7,10 @@ import pytest
 
 from features.cli import main
 from features.errors import DatasetError, NoSpace
-from features.pipeline.plan import Plan
-from features.pipeline.planner import make_plan
-from features.pipeline.receipts import read_receipts
-from features.pipeline.run_loader import open_run
+from features.pipeline._planning.planner import make_plan
+from features.pipeline._planning.run_loader import open_run
+from features.pipeline._state.plan import Plan
+from features.pipeline._state.receipts import read_receipts
 from tests.support.lab import Lab, a_narrow_network, computed, planned, write_video
 
 pytestmark = pytest.mark.integration

@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from features.pipeline.run_loader import open_run
+from features.pipeline._planning.run_loader import open_run
 from features.store.verify import verify_artifact
 from tests.support.lab import Lab, computed, planned, write_video
 

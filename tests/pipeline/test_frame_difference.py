@@ -9,8 +9,8 @@ import features
 from features.evaluate.curves import read_curves
 from features.extract.feature import VideoInput
 from features.extract.frames.stored import StoredFrames
-from features.pipeline._evaluation import frame_differences
-from features.pipeline.receipts import write_receipt
+from features.pipeline._state.receipts import write_receipt
+from features.pipeline.steps import _frame_differences as frame_differences
 from tests.support.lab import Lab, do, order, write_video
 
 NAME = "frame difference"

@@ -7,7 +7,7 @@ import cv2
 import numpy as np
 import pytest
 
-from features.pipeline.run_loader import open_run
+from features.pipeline._planning.run_loader import open_run
 from tests.support.lab import Lab
 
 CONFIG: dict[str, Any] = {"features": {"boxes": "motion", "tracks": {"of": "boxes"}}, "models": []}

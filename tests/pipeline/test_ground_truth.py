@@ -10,8 +10,8 @@ import pytest
 
 from features.datasets.base import Annotation, Recording, Video
 from features.errors import StoreError
-from features.pipeline.ground_truth import frame_labels, frame_masks, load_ground_truth, video_metadata_json
-from features.pipeline.run import Run
+from features.pipeline._state.ground_truth import frame_labels, frame_masks, load_ground_truth, video_metadata_json
+from features.pipeline._state.run import Run
 from features.utils.run_lengths import decode_runs
 from features.video.index import VideoIndex
 from features.video.sampling import Sampling, sampled_frames

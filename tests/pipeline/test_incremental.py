@@ -13,14 +13,14 @@ import pytest
 from features.evaluate.recipe import BaselineRecipe
 from features.models.base import Features, VideoScores
 from features.models.unusual import video_scores
+from features.pipeline._jobs.part_store import Part, PartStore
+from features.pipeline._jobs.score_cache import StoredScoreCache
+from features.pipeline._planning.inspection import inspect_run
+from features.pipeline._state.model_inputs import open_features
+from features.pipeline._state.receipts import Receipt
 from features.pipeline.estimates import steps
 from features.pipeline.estimates.forecast import Forecast
 from features.pipeline.estimates.measurements import MeasuredRates
-from features.pipeline.inspection import inspect_run
-from features.pipeline.model_inputs import open_features
-from features.pipeline.part_store import Part, PartStore
-from features.pipeline.receipts import Receipt
-from features.pipeline.score_cache import StoredScoreCache
 from features.pipeline.steps.previews import render_previews
 from features.pipeline.steps.report import video_entry
 from features.pipeline.steps.scored_events import open_scorers, with_events

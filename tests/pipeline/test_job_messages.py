@@ -9,11 +9,11 @@ import torch
 from features.cli.shared.progress import show_progress
 from features.models._progress import listening, training_part
 from features.models.training import CheckpointPaths, TrainingSchedule, train_steps
-from features.pipeline import artifact_wait
-from features.pipeline._reporting.job_warnings import WarningPrinter, forwarding_warnings
-from features.pipeline._training.training_progress import TrainingProgress, read_estimate
-from features.pipeline.job_logging import LOGGER
-from features.pipeline.launcher import RuleProgress
+from features.pipeline._commands.launcher import RuleProgress
+from features.pipeline._jobs import artifact_wait
+from features.pipeline._jobs.job_logging import LOGGER
+from features.pipeline._jobs.job_warnings import WarningPrinter, forwarding_warnings
+from features.pipeline._jobs.training_progress import TrainingProgress, read_estimate
 from features.store.store import Store
 from tests.support.lab import write_video
 

@@ -11,13 +11,13 @@ import pytest
 
 from features.cluster._site.reasons import describe_rejection
 from features.cluster.resources import Resources
-from features.pipeline._processes.killed_jobs import describe_killed_jobs
+from features.pipeline._commands.launcher import _failure_message
+from features.pipeline._jobs.job_logging import _append_error, logged_errors
+from features.pipeline._jobs.killed_jobs import describe_killed_jobs
 from features.pipeline._snakemake.job_errors import _explain
-from features.pipeline.job_logging import _append_error, logged_errors
-from features.pipeline.job_resources import JobResources
-from features.pipeline.launcher import _failure_message
-from features.pipeline.partial_report import record_failures
-from features.pipeline.receipts import failed_models
+from features.pipeline._snakemake.job_resources import JobResources
+from features.pipeline._state.receipts import failed_models
+from features.pipeline.steps._partial_report import record_failures
 from tests.support.plans import batch, plan_in
 from tests.support.workflow import snakemake
 

@@ -9,8 +9,8 @@ import pytest
 
 import features
 from features.errors import ConfigError, StoreError
-from features.pipeline.job import Job
-from features.pipeline.run_loader import open_run
+from features.pipeline._jobs.job import Job
+from features.pipeline._planning.run_loader import open_run
 from features.pipeline.steps.report import write_report
 from tests.support.commands import commands
 from tests.support.lab import Lab, write_video

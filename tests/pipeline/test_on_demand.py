@@ -4,8 +4,8 @@ import pytest
 
 import features
 from features.errors import ConfigError, NoSpace, NotStored
+from features.pipeline._planning.inspection import inspect_run
 from features.pipeline.estimates import sizes
-from features.pipeline.inspection import inspect_run
 from tests.support.lab import Lab, computed, lab, narrow_network, planned  # noqa: F401
 
 TEST_VIDEOS = ["test/fußgänger", "test/läufer"]

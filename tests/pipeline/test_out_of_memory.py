@@ -7,8 +7,8 @@ import torch
 
 from features.errors import FeaturesError
 from features.extract.flow.backend import FlowBackend
-from features.pipeline.job import Job
-from features.pipeline.out_of_memory import _may_be_out_of_gpu_memory, is_out_of_memory, out_of_memory_message
+from features.pipeline._jobs.job import Job
+from features.pipeline._jobs.out_of_memory import _may_be_out_of_gpu_memory, is_out_of_memory, out_of_memory_message
 from features.pipeline.steps.extract import ExtractionJob
 from features.pipeline.steps.worker_pool import process_videos
 from tests.support.lab import Lab, do, order, write_receipt

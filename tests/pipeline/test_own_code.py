@@ -20,10 +20,10 @@ from features.evaluate.scores import Scores
 from features.extract.clips.segments import average_segments
 from features.pipeline._dry_run.reasons import find_reasons
 from features.pipeline._dry_run.summary import root_causes
-from features.pipeline._reporting.code_changes import code_notices
-from features.pipeline.inspection import inspect_run
-from features.pipeline.receipts import write_receipt
-from features.pipeline.snakemake_config import reparse_config
+from features.pipeline._notices.code_changes import code_notices
+from features.pipeline._planning.inspection import inspect_run
+from features.pipeline._snakemake.snakemake_config import reparse_config
+from features.pipeline._state.receipts import write_receipt
 from features.plugin import Machine
 from features.torch import Bags, Windows
 from tests.support.lab import computed, do, order

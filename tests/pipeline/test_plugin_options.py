@@ -22,7 +22,7 @@ from features.datasets._holdout import HoldOutOptions
 from features.datasets.base import DatasetOptions
 from features.errors import ConfigError
 from features.extract.clips.view import View
-from features.pipeline import launcher
+from features.pipeline._commands import launcher
 from features.plugin import BoxBackend, Context, FrameBlock, Machine, unscored_rows
 from features.recipe import Recipe, Weights
 from tests.support import plugin_backends

@@ -22,8 +22,8 @@ from features.pipeline._dry_run.comparison import Reason
 from features.pipeline._dry_run.reasons import find_reasons
 from features.pipeline._dry_run.settings import feature_differences, model_differences
 from features.pipeline._dry_run.summary import reason_lines, root_causes
-from features.pipeline.inspection import inspect_run
-from features.pipeline.planner import make_plan
+from features.pipeline._planning.inspection import inspect_run
+from features.pipeline._planning.planner import make_plan
 from tests.support.finished_project import edit_code, set_keys, write_labels, write_project
 from tests.support.lab import computed, do_all, write_video
 from tests.support.paths import PROJECT

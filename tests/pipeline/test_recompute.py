@@ -10,9 +10,9 @@ import yaml
 
 from features.cli import main
 from features.errors import NotStored
-from features.pipeline.recompute import RecomputeDifference, recompute
-from features.pipeline.run import Run
-from features.pipeline.run_loader import open_run
+from features.pipeline._commands.recompute import RecomputeDifference, recompute
+from features.pipeline._planning.run_loader import open_run
+from features.pipeline._state.run import Run
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact
 from features.store.lazy import max_abs_difference

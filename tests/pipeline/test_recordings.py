@@ -9,11 +9,11 @@ import pytest
 import features
 from features.config.schema import read_config
 from features.datasets.base import Recording
+from features.pipeline._planning.inspection import inspect_run
+from features.pipeline._planning.planner import make_plan
+from features.pipeline._state.sources import recording_index
 from features.pipeline.estimates.forecast import Forecast
 from features.pipeline.estimates.measurements import MeasuredRates
-from features.pipeline.inspection import inspect_run
-from features.pipeline.planner import make_plan
-from features.pipeline.sources import recording_index
 from features.utils.run_lengths import decode_runs, encode_runs
 from features.video.index import VideoIndex
 from tests.support.lab import do_all, planned

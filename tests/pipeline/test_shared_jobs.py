@@ -15,8 +15,8 @@ from snakemake.settings.types import ResourceSettings
 
 import features
 from features.cluster.resources import Resources
-from features.pipeline.planner import draft_plan
-from features.pipeline.receipts import failed_models
+from features.pipeline._planning.planner import draft_plan
+from features.pipeline._state.receipts import failed_models
 from features.pipeline.workflow import Workflow
 from tests.support.workflow import command_line, snakemake
 

@@ -6,9 +6,9 @@ import pytest
 from features.errors import ConfigError
 from features.exchange.export.labels import export_labels
 from features.forensics.audit_files import ground_truth_from_dataset
-from features.pipeline.ground_truth import load_ground_truth
-from features.pipeline.inspection import inspect_run
-from features.pipeline.run_loader import open_dataset, open_run
+from features.pipeline._planning.inspection import inspect_run
+from features.pipeline._planning.run_loader import open_dataset, open_run
+from features.pipeline._state.ground_truth import load_ground_truth
 from tests.datasets.benchmarks.test_ubnormal import ABNORMAL_TRAIN, TRAIN, archive  # noqa: F401
 from tests.support.lab import Lab, write_video
 

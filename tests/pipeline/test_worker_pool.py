@@ -9,7 +9,7 @@ from threading import Barrier
 import pytest
 
 from features.errors import NoSpace, SourceError, Transient
-from features.pipeline.job import _handle_sigterm, raise_if_cancelled, sleep
+from features.pipeline._jobs.job import _handle_sigterm, raise_if_cancelled, sleep
 from features.pipeline.steps.worker_pool import WorkerPool, process_videos
 
 VIDEOS = [f"video {number}" for number in range(8)]

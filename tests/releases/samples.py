@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from features.pipeline.receipts import read_receipts
+from features.pipeline._state.receipts import read_receipts
 from features.store.manifest import project_id
 from tests.releases.archives import unpack
 

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 import features as package
-from features.pipeline import launcher
+from features.pipeline._commands import launcher
 from features.store.store import Store
 from features.store.verify import verify_artifact
 from tests.releases.samples import computed, install_sample, release_samples

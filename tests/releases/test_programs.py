@@ -25,8 +25,8 @@ from features.config.schema import load_config
 from features.datasets.benchmarks.shanghaitech_weak import ShanghaiTechWeak
 from features.datasets.benchmarks.trajectories import TrajectoryDataset
 from features.errors import MissingWeights, NotStored
-from features.pipeline import launcher
-from features.pipeline.receipts import write_receipt
+from features.pipeline._commands import launcher
+from features.pipeline._state.receipts import write_receipt
 from tests.datasets.weak_layouts import TEST, TRAIN
 from tests.releases.samples import RELEASES, distinct_programs, install_sample, release_samples
 from tests.support.hub_folders import saved

@@ -15,7 +15,7 @@ from features.extract.flow.dis import DisRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.poses.recipe import PosesRecipe
 from features.extract.poses.table import PosesWriter, people_to_rows
-from features.pipeline.sources import recording_index
+from features.pipeline._state.sources import recording_index
 from features.recipe import Context
 from features.report.colours import ID_COLOURS, score_range
 from features.report.footage import BLANK_COLOUR

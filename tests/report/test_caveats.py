@@ -9,8 +9,8 @@ import pytest
 from features.config.resolve import resolve
 from features.config.schema import read_config
 from features.datasets.folder import Folder
-from features.pipeline.job import Job
-from features.pipeline.receipts import Receipt, write_receipt
+from features.pipeline._jobs.job import Job
+from features.pipeline._state.receipts import Receipt, write_receipt
 from features.pipeline.steps import caveats
 from features.pipeline.steps.report import write_report
 from features.pipeline.workflow import read_report_digest

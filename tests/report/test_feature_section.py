@@ -15,8 +15,8 @@ from features.config.schema import read_config
 from features.errors import SourceError
 from features.exchange.view.videos import scoring_models
 from features.extract.flow.dis import DisBackend
-from features.pipeline.job import Job
-from features.pipeline.run_loader import open_run
+from features.pipeline._jobs.job import Job
+from features.pipeline._planning.run_loader import open_run
 from features.pipeline.steps import feature_section, feature_tiles
 from features.pipeline.steps.feature_tiles import representative_frame
 from features.pipeline.steps.report import write_report

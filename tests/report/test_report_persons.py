@@ -14,8 +14,8 @@ from PIL import Image
 from features import registry
 from features.cli import main
 from features.evaluate.evaluation import Evaluation
-from features.pipeline.job import Job
-from features.pipeline.run_loader import open_job_run
+from features.pipeline._jobs.job import Job
+from features.pipeline._planning.run_loader import open_job_run
 from features.pipeline.steps.report import evaluation_key, report_data
 from features.plaza.dataset import Plaza
 from features.report.data import ReportData

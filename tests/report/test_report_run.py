@@ -15,7 +15,7 @@ from features.evaluate.events import DescribedEvent
 from features.evaluate.scores import AlarmThreshold
 from features.extract.flow.dis import DisBackend
 from features.models.events import AnomalyEvent
-from features.pipeline.job import Job
+from features.pipeline._jobs.job import Job
 from features.pipeline.steps import previews, scored_events
 from features.pipeline.steps.previews import MAX_OVERVIEW_FRAMES, OVERVIEW_FPS, event_frames, overview_frames
 from features.pipeline.steps.report import write_report

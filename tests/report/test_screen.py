@@ -8,7 +8,7 @@ import pytest
 from features.cli import main
 from features.evaluate.evaluation import LocalisationResult
 from features.evaluate.metrics import MetricValue
-from features.pipeline import launcher
+from features.pipeline._commands import launcher
 from features.report._screen.content import build_screen
 from features.report._screen.layout import wrap
 from features.report._screen.table import table_lines

@@ -28,7 +28,7 @@ from features.cluster._site.sbatch import Sbatch
 from features.cluster._site.stuck_jobs import CONFIRM_SECONDS
 from features.cluster.options import SubmissionOptions
 from features.extract.flow.raft_network import Raft
-from features.pipeline.receipts import read_receipts
+from features.pipeline._state.receipts import read_receipts
 from features.store.store import Store
 from tests.slurm.cluster import BANNER, PROGRAMS, cluster, manage, output_of, partition, qos, site, wait_for
 from tests.support import top_k

@@ -14,11 +14,11 @@ import pytest
 
 from features.config.schema import Config, read_config
 from features.models.lbrspr import network
-from features.pipeline._direct.loop import run_in_order
-from features.pipeline.job import Job
-from features.pipeline.plan import Plan
-from features.pipeline.planner import make_plan
-from features.pipeline.receipts import Receipt, read_receipts, write_receipt
+from features.pipeline._commands.direct.loop import run_in_order
+from features.pipeline._jobs.job import Job
+from features.pipeline._planning.planner import make_plan
+from features.pipeline._state.plan import Plan
+from features.pipeline._state.receipts import Receipt, read_receipts, write_receipt
 from features.pipeline.steps.evaluate import evaluate_scores
 from features.pipeline.steps.extract import extract_batch
 from features.pipeline.steps.index import index_batch

@@ -20,8 +20,8 @@ import features
 from features.cli import main
 from features.config.schema import load_config
 from features.errors import FeaturesError
-from features.pipeline.planner import draft_plan, make_plan
-from features.pipeline.receipts import write_receipt
+from features.pipeline._planning.planner import draft_plan, make_plan
+from features.pipeline._state.receipts import write_receipt
 from features.store.library import Library
 from features.store.manifest import project_id
 from features.store.store import Store

@@ -5,7 +5,7 @@ from pathlib import Path
 from features.cluster.resources import Resources
 from features.config.schema import Config, read_config
 from features.config.stages import Stages
-from features.pipeline.plan import Batch, Plan
+from features.pipeline._state.plan import Batch, Plan
 
 NOTHING = Stages({}, ()).frozen()
 ROOM = Resources("cpu", cores=2, feeding=1, gpus=0)

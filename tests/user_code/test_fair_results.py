@@ -71,7 +71,7 @@ def test_another_release_writes_the_summary_again(lab, monkeypatch):
     write("class Model(Base): pass")
     lab.run(**CONFIG, report="table")
     before = lab.plan(**CONFIG, report="table").report
-    monkeypatch.setattr("features.pipeline._reporting.report_outputs.__version__", "99", raising=False)
+    monkeypatch.setattr("features.pipeline._state.report_outputs.__version__", "99", raising=False)
     plan = lab.plan(**CONFIG, report="table")
     assert plan.report != before and not plan.batches
 

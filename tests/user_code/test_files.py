@@ -10,8 +10,8 @@ from features.config.resolve import resolve
 from features.config.schema import read_config
 from features.config.stages import unfreeze_recipe
 from features.errors import ConfigError, UserCodeError
-from features.pipeline.launcher import rule_progress
-from features.pipeline.partial_report import record_failures, write_partial_report
+from features.pipeline._commands.launcher import rule_progress
+from features.pipeline.steps._partial_report import record_failures, write_partial_report
 from tests.pipeline.test_own_code import VIDEO, notices, run, steps
 from tests.user_code.corpus import write
 from tests.user_code.test_fit_effects import CONFIG, HEAD

@@ -13,8 +13,8 @@ import torch
 from features._user_code.graph_patch import Patch
 from features.evaluate.scores import Scores
 from features.models.bags import sort_by_digest
-from features.pipeline.inspection import inspect_run
-from features.pipeline.model_inputs import open_features
+from features.pipeline._planning.inspection import inspect_run
+from features.pipeline._state.model_inputs import open_features
 from tests.pipeline.test_own_code import run, stored
 
 HEAD = """

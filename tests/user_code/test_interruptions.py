@@ -8,8 +8,8 @@ import pytest
 
 import features
 from features.models.folds import FoldsRecipe
-from features.pipeline.job import run_job
-from features.pipeline.receipts import write_receipt
+from features.pipeline._jobs.job import run_job
+from features.pipeline._state.receipts import write_receipt
 from features.store.store import Store
 from features.utils._interrupts import raise_if_interrupted, remembering_interrupts
 from tests.models.training import train

@@ -22,9 +22,9 @@ from features.live.scorer import LiveScorer
 from features.models._progress import listening
 from features.models.base import Features, FrameTruth
 from features.models.folds import FoldsRecipe
-from features.pipeline._training.lazy_inputs import portable
-from features.pipeline.inspection import inspect_run
-from features.pipeline.recompute import recompute
+from features.pipeline._commands.recompute import recompute
+from features.pipeline._planning.inspection import inspect_run
+from features.pipeline._state.lazy_inputs import portable
 from features.store.store import Store
 from tests.models.training import score, train
 from tests.pipeline.test_own_code import run, steps

@@ -16,7 +16,7 @@ from features.models._user_model.object_scores import ScoredObjects
 from features.models._user_model.scores import read_result, write_scores
 from features.models.base import Features
 from features.models.scores import ConcatScoresWriter
-from features.pipeline.inspection import inspect_run
+from features.pipeline._planning.inspection import inspect_run
 from features.recipe import Recipe
 from features.store.store import Store
 from tests.support.lab import Lab

@@ -5,7 +5,7 @@ import sys
 from pathlib import Path
 
 import features
-from features.pipeline.job_logging import logged_errors, logging_to
+from features.pipeline._jobs.job_logging import logged_errors, logging_to
 from tests.pipeline.test_own_code import edit, idea, run  # noqa: F401
 
 # pytest replaces the streams and adds log handlers, so only another process behaves like a job.
@@ -13,7 +13,7 @@ JOBS = """
 import logging, os, pdb, subprocess, sys, warnings
 from pathlib import Path
 from features._user_code.output import job_streams
-from features.pipeline.job_logging import LOGGER, logging_to
+from features.pipeline._jobs.job_logging import LOGGER, logging_to
 
 with logging_to(Path("first.log"), "train"):
     with job_streams():

@@ -6,7 +6,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from features.pipeline.receipts import write_receipt
+from features.pipeline._state.receipts import write_receipt
 from tests.pipeline.test_own_code import edit, notices, run, steps, stored
 from tests.support.lab import do, order
 from tests.user_code.test_fit_effects import CONFIG, TORCH

@@ -17,7 +17,7 @@ from features.config.resolve import resolve
 from features.config.schema import read_config
 from features.errors import Newer, UserCodeError
 from features.models._history import TrainingLog
-from features.pipeline.receipts import write_receipt
+from features.pipeline._state.receipts import write_receipt
 from tests.pipeline.test_own_code import edit, notices, run, steps, stored
 from tests.support.lab import Lab, do
 from tests.user_code.corpus import write as write_files

@@ -13,8 +13,8 @@ from features.cluster.resources import Resources
 from features.errors import UserCodeError
 from features.extract._user_function import UserFunction
 from features.extract.clips import _function
-from features.pipeline.job_resources import JobResources
-from features.pipeline.receipts import write_receipt
+from features.pipeline._snakemake.job_resources import JobResources
+from features.pipeline._state.receipts import write_receipt
 from features.store.store import Store
 from tests.support.lab import Lab, do, write_video
 from tests.support.segments import contents

@@ -17,7 +17,7 @@ from features.config.schema import read_config
 from features.evaluate.scores import Scores
 from features.models._history import MAX_ENTRIES, TrainingLog, read_histories
 from features.models._progress import listening
-from features.pipeline._training.training_progress import TrainingProgress, read_estimate
+from features.pipeline._jobs.training_progress import TrainingProgress, read_estimate
 from features.store.digest import artifact_key
 from tests.pipeline.test_own_code import edit, run, steps, stored
 from tests.user_code.test_fit_effects import CONFIG, HEAD, STOPPING, TORCH, inputs

@@ -32,7 +32,7 @@ OTHERS = {
     "utils/atomic.py",
     "store/leases.py",
     "extract/pretrained/downloads.py",
-    "pipeline/_get_data/fetch.py",
+    "pipeline/_commands/get_data/fetch.py",
     "exchange/export/output.py",
 }
 

@@ -14,7 +14,7 @@ from features.utils._watchdog import supervised
 SCHEDULER = "trap '' TERM; sleep 600 & echo $$ $!; wait"
 LAUNCHER = f"""
 import pathlib, subprocess, sys
-from features.pipeline import launcher
+from features.pipeline._commands import launcher
 
 start = subprocess.Popen
 def start_mock(command, **options):

@@ -4,9 +4,9 @@ from collections.abc import Iterator
 from typing import Any
 
 from features.cli.plan import _rows_with_jobs
+from features.pipeline._state.run import Run
 from features.pipeline.estimates.forecast import Forecast
 from features.pipeline.estimates.measurements import measured_rates
-from features.pipeline.run import Run
 
 
 def plan_rows(run: Run) -> Iterator[dict[str, Any]]:

@@ -12,7 +12,7 @@ from features.errors import ConfigError
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.feature import FeatureRecipe
 from features.extract.pretrained.weights import allow_missing_weights
-from features.pipeline.run_loader import open_dataset
+from features.pipeline._planning.run_loader import open_dataset
 from features.utils.formatting import format_count
 from features.utils.quoting import quote_shell
 

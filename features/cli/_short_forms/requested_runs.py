@@ -15,7 +15,7 @@ from features.config._data_digest import has_read_data_of
 from features.config._own_configs import own_config, own_project
 from features.config.schema import Config
 from features.errors import ConfigError, FeaturesError
-from features.pipeline.run_loader import open_dataset
+from features.pipeline._planning.run_loader import open_dataset
 from features.store._run_times import latest_first
 from features.store._runs import trials
 from features.store._runs.data import dataset_options

@@ -46,8 +46,8 @@ def convert_regions(texts: Sequence[str], values: Mapping[str, Any]) -> list[str
 
 def _first_frame_size(values: Mapping[str, Any]) -> tuple[int, int]:
     """Return the height and width of the first readable video to score, with a notice."""
+    from features.pipeline._planning.inspection import inspect_run
     from features.pipeline.checks.config_errors import check_config
-    from features.pipeline.inspection import inspect_run
 
     for video in inspect_run(check_config(values, typed=False)).videos:
         if video.split == "test" and (size := _frame_size(video)):

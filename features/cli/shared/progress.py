@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from features.pipeline.launcher import RuleProgress
+    from features.pipeline._commands.launcher import RuleProgress
 
 
 RULE_TITLES = {

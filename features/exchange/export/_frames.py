@@ -13,8 +13,8 @@ import numpy as np
 
 from features.datasets.base import Dataset, Video
 from features.errors import SourceError, Transient
-from features.pipeline.ground_truth import _of_decodable_frames
-from features.pipeline.sources import cached_index, recording_index
+from features.pipeline._state.ground_truth import _of_decodable_frames
+from features.pipeline._state.sources import cached_index, recording_index
 from features.store.artifact import Artifact
 from features.video.index import VideoIndex
 from features.video.reading import make_index

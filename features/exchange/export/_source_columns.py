@@ -15,7 +15,7 @@ from features.datasets.base import Video
 from features.errors import FeaturesError
 from features.exchange.export.tables import Columns
 from features.exchange.view.videos import _listed_videos
-from features.pipeline.sources import cached_index
+from features.pipeline._state.sources import cached_index
 from features.store.library import Library
 from features.store.video_metadata import VideoMetadata
 from features.utils._text import and_more

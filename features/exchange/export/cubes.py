@@ -23,7 +23,7 @@ from features.exchange.view.videos import open_footage
 from features.extract.cubes.crop import is_nonempty
 from features.extract.flow.backend import frame_flows
 from features.extract.flow.recipe import working_scale
-from features.pipeline.run_loader import open_dataset
+from features.pipeline._planning.run_loader import open_dataset
 from features.registry import nearest
 from features.store.artifact import Artifact
 from features.store.library import Library

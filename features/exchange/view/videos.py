@@ -15,9 +15,9 @@ from features.evaluate.scores import Scores
 from features.exchange.export._frames import _load_index
 from features.extract.poses.table import IDS, read_people
 from features.models.events import median_smooth
-from features.pipeline._training.validation_videos import listed_with_validation
-from features.pipeline.run_loader import open_dataset
-from features.pipeline.sources import cached_index
+from features.pipeline._planning.run_loader import open_dataset
+from features.pipeline._state.sources import cached_index
+from features.pipeline._state.validation_videos import listed_with_validation
 from features.report.footage import Footage
 from features.report.predictions import VideoInfo, VideoPredictions, custom_classes
 from features.store._runs.trials import without_superseded

@@ -2,7 +2,7 @@
 
 - Cost: `table`.
 - Reasons: `reasons`, made by `of_features`, `of_models` and `of_evaluation` from a `comparison`.
-- What is compared with: `baselines`. What differs: `settings`, `videos`.
+- What is compared with: `earlier_runs`. What differs: `settings`, `videos`.
 - Text: `summary` for the commands, `after_jobs` for Snakemake, `outdated` for `features why`.
 
 Everything is derived from manifests and metadata. Nothing is written.

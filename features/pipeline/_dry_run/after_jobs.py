@@ -11,9 +11,9 @@ from features.pipeline._dry_run.comparison import Reason
 from features.pipeline._dry_run.reasons import find_reasons
 from features.pipeline._dry_run.summary import cost_notes, format_table_and_reasons
 from features.pipeline._dry_run.table import Row, forecast_rows
+from features.pipeline._planning.planner import PlanDraft, gc_disabled
+from features.pipeline._state.plan import Plan
 from features.pipeline.estimates.sizes import free_bytes
-from features.pipeline.plan import Plan
-from features.pipeline.planner import PlanDraft, gc_disabled
 
 # Rule -> the IDs of its batches that have a job.
 Scheduled = dict[str, set[str]]

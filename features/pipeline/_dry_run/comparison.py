@@ -7,11 +7,11 @@ from typing import Literal
 
 import numpy as np
 
-from features.pipeline._dry_run.baselines import Baseline, Baselines, EarlierRun
+from features.pipeline._dry_run.earlier_runs import Baseline, Baselines, EarlierRun
 from features.pipeline._dry_run.settings import Difference
 from features.pipeline._dry_run.videos import VideoChange, describe_videos
-from features.pipeline.planner import _has_scores
-from features.pipeline.run import Run
+from features.pipeline._planning.planner import _has_scores
+from features.pipeline._state.run import Run
 
 ADDED = "added to the config"
 MISSING = "deleted or never finished"

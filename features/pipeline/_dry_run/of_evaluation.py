@@ -3,10 +3,10 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from features.pipeline._dry_run.baselines import EarlierRun
 from features.pipeline._dry_run.comparison import MISSING, Comparison
+from features.pipeline._dry_run.earlier_runs import EarlierRun
 from features.pipeline._dry_run.videos import describe_videos
-from features.pipeline.evaluation_key import EVALUATED_SPLITS, resolve_evaluation
+from features.pipeline._state.evaluation_key import EVALUATED_SPLITS, resolve_evaluation
 from features.store.provenance import _metadata_if_stored
 
 EVALUATION = "evaluation"

@@ -2,13 +2,13 @@
 
 from collections.abc import Iterator, Mapping
 
-from features.pipeline._dry_run.baselines import Baseline
 from features.pipeline._dry_run.comparison import (
     Comparison,
     Reason,
     describe_settings,
     describe_video_changes,
 )
+from features.pipeline._dry_run.earlier_runs import Baseline
 from features.pipeline._dry_run.videos import VideoChange, as_dict
 
 

@@ -5,7 +5,6 @@ from typing import Any
 
 from features.config.stages import ModelStage
 from features.datasets._splits import VALIDATION
-from features.pipeline._dry_run.baselines import EarlierRun
 from features.pipeline._dry_run.comparison import (
     MISSING,
     Comparison,
@@ -14,9 +13,10 @@ from features.pipeline._dry_run.comparison import (
     describe_settings,
     describe_video_changes,
 )
+from features.pipeline._dry_run.earlier_runs import EarlierRun
 from features.pipeline._dry_run.videos import VideoChange
-from features.pipeline._training.validation_videos import wants_validation
-from features.pipeline.run import Run
+from features.pipeline._state.run import Run
+from features.pipeline._state.validation_videos import wants_validation
 from features.store.provenance import _metadata_if_stored
 
 RESULT_KINDS = {"train": "model", "score": "scores"}

@@ -3,8 +3,8 @@
 from features.config.stages import ModelStage
 from features.pipeline._dry_run.reasons import find_reasons
 from features.pipeline._dry_run.summary import describe
-from features.pipeline.evaluation_key import evaluation_key
-from features.pipeline.run import Run
+from features.pipeline._state.evaluation_key import evaluation_key
+from features.pipeline._state.run import Run
 from features.store.layout import kind_of
 from features.store.manifest import Manifest
 

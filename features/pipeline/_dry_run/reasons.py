@@ -9,9 +9,9 @@ from features.pipeline._dry_run.comparison import (
 from features.pipeline._dry_run.of_evaluation import EVALUATION, evaluation_causes
 from features.pipeline._dry_run.of_features import feature_reason
 from features.pipeline._dry_run.of_models import model_reason
-from features.pipeline.evaluation_key import _stored_evaluation
-from features.pipeline.planner import _has_model, gc_disabled
-from features.pipeline.run import Run
+from features.pipeline._planning.planner import _has_model, gc_disabled
+from features.pipeline._state.evaluation_key import _stored_evaluation
+from features.pipeline._state.run import Run
 
 
 @gc_disabled()

@@ -13,7 +13,7 @@ from features.extract._user_code import UserCodeRecipe, read_source
 from features.extract.feature import FeatureRecipe
 from features.extract.pretrained.weights import is_placeholder
 from features.models.folds import FoldsRecipe
-from features.pipeline.backend_names import own_backends
+from features.pipeline._state.backend_names import own_backends
 from features.recipe import _SOURCE, Recipe, Weights
 from features.registry import names
 from features.store._omitted_defaults import installed_defaults, is_recipe, restore_defaults

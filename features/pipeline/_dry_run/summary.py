@@ -12,17 +12,17 @@ from features.datasets.annotations.folder_annotations import format_first_few
 from features.pipeline._dry_run.comparison import Reason
 from features.pipeline._dry_run.reasons import find_reasons
 from features.pipeline._dry_run.table import Row, forecast_rows, format_rows, format_total_size, remaining_work
+from features.pipeline._notices.code_changes import code_notices
 from features.pipeline._planning.moved_folders import displacement_notices
 from features.pipeline._planning.split_folder import split_folder_notices
-from features.pipeline._reporting.code_changes import code_notices
-from features.pipeline._training.validation_notes import without_unused_notes
+from features.pipeline._state.run import Run
+from features.pipeline._state.validation_notes import without_unused_notes
 from features.pipeline.checks._label_lengths import label_warnings
 from features.pipeline.checks.required_weights import describe_missing_weights, required_weights
 from features.pipeline.estimates._advice import cheaper_choices, feature_notes, is_long_run, unread_work
 from features.pipeline.estimates.forecast import Forecast
 from features.pipeline.estimates.sizes import _scratch_bytes, free_bytes
 from features.pipeline.estimates.steps import StepsEstimate, estimate_steps
-from features.pipeline.run import Run
 from features.utils.formatting import format_count, format_duration, format_rough_duration, format_size, printable
 
 # More models than this with one reason, as in a grid, share a line.

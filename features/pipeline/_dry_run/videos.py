@@ -11,8 +11,8 @@ import numpy as np
 
 from features.datasets.base import Video
 from features.errors import FeaturesError
-from features.pipeline.ground_truth import frame_labels
-from features.pipeline.run import Run
+from features.pipeline._state.ground_truth import frame_labels
+from features.pipeline._state.run import Run
 from features.store.manifest import DigestColumn, Manifest
 from features.utils._text import and_more
 from features.utils.formatting import format_count

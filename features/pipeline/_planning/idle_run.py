@@ -1,9 +1,9 @@
 """Recognition of a run that has nothing to do, so that a command need not start Snakemake to find that out."""
 
-from features.pipeline._reporting.report_outputs import is_report_current, outputs_digest
+from features.pipeline._planning.planner import step_batches
+from features.pipeline._state.report_outputs import is_report_current, outputs_digest
+from features.pipeline._state.run import Run
 from features.pipeline.estimates.measurements import MeasuredRates
-from features.pipeline.planner import step_batches
-from features.pipeline.run import Run
 
 
 def has_all_features(run: Run) -> bool:

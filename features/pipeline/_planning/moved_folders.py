@@ -6,7 +6,7 @@ from pathlib import Path
 from features.config._data_digest import has_read_data_of
 from features.config.schema import expand_paths, read_config_keys
 from features.errors import ConfigError
-from features.pipeline.run import Run
+from features.pipeline._state.run import Run
 from features.store._retention.roles import Role, role_of
 from features.store._run_times import latest_first, with_run_time
 from features.store._runs import trials

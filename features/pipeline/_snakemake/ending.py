@@ -5,10 +5,10 @@ from pathlib import Path
 from typing import Any
 
 from features.errors import FeaturesError
-from features.pipeline._processes.killed_jobs import describe_killed_jobs
-from features.pipeline.partial_report import only_models_failed, record_failures, write_partial_report
-from features.pipeline.plan import Plan
-from features.pipeline.receipts import failed_models, failed_videos
+from features.pipeline._jobs.killed_jobs import describe_killed_jobs
+from features.pipeline._state.plan import Plan
+from features.pipeline._state.receipts import failed_models, failed_videos
+from features.pipeline.steps._partial_report import only_models_failed, record_failures, write_partial_report
 from features.utils.formatting import format_count
 
 

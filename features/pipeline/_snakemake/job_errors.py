@@ -11,9 +11,9 @@ from typing import Any
 
 from features.cluster._site.reasons import REJECTED
 from features.cluster._site.sbatch import as_one_line
-from features.pipeline._processes.killed_jobs import describe_exit
+from features.pipeline._jobs.job_logging import _append_error, logged_errors
+from features.pipeline._jobs.killed_jobs import describe_exit
 from features.pipeline._snakemake.retries import record_failure
-from features.pipeline.job_logging import _append_error, logged_errors
 
 _SHELL_SIGNALS = 128  # a shell exits with this plus the signal that ended its command
 _SLURM_ERROR = re.compile(r"(?:slurmstepd\S*|srun|\]):? (?:error|fatal): [* ]*(.*?)[* ]*$", re.MULTILINE)

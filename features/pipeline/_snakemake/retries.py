@@ -5,7 +5,7 @@ from collections import defaultdict
 from collections.abc import Sequence
 from pathlib import Path
 
-from features.pipeline.out_of_memory import _GPU_LIBRARY
+from features.pipeline._jobs.out_of_memory import _GPU_LIBRARY
 from features.utils.system import reports_out_of_memory
 
 # Resource -> how it appears in the advice for a job that the scheduler has killed or rejected because of it.

@@ -5,10 +5,10 @@ from dataclasses import replace
 from functools import cache, partial
 from typing import Any
 
-from features.pipeline.dependencies import Dependencies, JobId
-from features.pipeline.plan import Batch, Plan, _dataset_wide_batch, batch_id
-from features.pipeline.planner import _generates_videos
-from features.pipeline.run import Run
+from features.pipeline._planning.job_dependencies import Dependencies, JobId
+from features.pipeline._planning.planner import _generates_videos
+from features.pipeline._state.plan import Batch, Plan, _dataset_wide_batch, batch_id
+from features.pipeline._state.run import Run
 
 STORED_GROUP = -1  # the videos for which nothing is missing
 

@@ -6,8 +6,8 @@ from contextlib import suppress
 from features.datasets._splits import VALIDATION
 from features.datasets.base import Video
 from features.errors import DatasetError, SourceError
-from features.pipeline.run import Run
-from features.pipeline.sources import cached_index, index_video, scan_cache_for
+from features.pipeline._state.run import Run
+from features.pipeline._state.sources import cached_index, index_video, scan_cache_for
 from features.store.store import Store
 from features.utils.formatting import format_count
 from features.video.reading import read_header

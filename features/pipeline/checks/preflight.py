@@ -4,9 +4,9 @@ import math
 from typing import Any
 
 from features.extract.runtime.gpus import torch_has_cuda
+from features.pipeline._jobs.out_of_memory import memory_setting_advice
+from features.pipeline._state.plan import Plan
 from features.pipeline.checks._packages import package_problem, uses_onnx
-from features.pipeline.out_of_memory import memory_setting_advice
-from features.pipeline.plan import Plan
 from features.utils._packages import onnxruntime_has_cuda, onnxruntime_remedy
 from features.utils.formatting import format_size
 from features.utils.system import inherited_memory_limit

@@ -16,7 +16,7 @@ from features.extract.pretrained.missing import (
     offline_instructions,
     weights_table,
 )
-from features.pipeline.run import Run
+from features.pipeline._state.run import Run
 from features.recipe import Weights
 
 

@@ -10,11 +10,11 @@ from features.extract.feature import FeatureRecipe
 from features.extract.runtime._precision import cpu_has_bfloat16
 from features.extract.runtime.gpus import resolves_to_gpu
 from features.models.arnet.recipe import ArNetRecipe
+from features.pipeline._state.run import Run
 from features.pipeline.estimates._cheaper_features import cheaper_setting, faster_variant, flow_alternatives
 from features.pipeline.estimates.forecast import Forecast
 from features.pipeline.estimates.sizes import _run_feature_bytes, sampled_sizes
 from features.pipeline.estimates.steps import StepsEstimate
-from features.pipeline.run import Run
 from features.recipe import Recipe
 from features.utils.formatting import format_rough_duration, format_size
 

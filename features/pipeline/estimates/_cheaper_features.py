@@ -13,7 +13,7 @@ from features.extract.clips.network import NetworkRecipe
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.flow.tvl1 import Tvl1Recipe
 from features.extract.pretrained.weights import allow_missing_weights
-from features.pipeline.run import Run
+from features.pipeline._state.run import Run
 
 
 def cheaper_setting(run: Run, name: str) -> str:

@@ -13,7 +13,7 @@ from features.errors import FeaturesError
 from features.extract.cubes.crop import crop_cubes, is_nonempty, window_indices
 from features.extract.cubes.recipe import CHUNK_ROWS, CubesRecipe
 from features.extract.feature import VideoInput
-from features.pipeline.run import Run
+from features.pipeline._state.run import Run
 from features.store.arrays import ArraySpec
 from features.store.codecs import codecs_for, make_encoder
 from features.store.table import OFFSETS

@@ -7,10 +7,10 @@ import numpy as np
 from features.config.stages import ModelStage
 from features.extract.clips.recipe import ClipsRecipe
 from features.models.base import ModelRecipe, Workload
+from features.pipeline._state.run import Run
 from features.pipeline.estimates._rows import count_rows
 from features.pipeline.estimates.costs import GPU_SPEEDUP
 from features.pipeline.estimates.sizes import expected_frames
-from features.pipeline.run import Run
 
 
 def declared_seconds(

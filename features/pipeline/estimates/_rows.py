@@ -13,7 +13,7 @@ import numpy as np
 from features.errors import FeaturesError
 from features.extract._row_sizes import RowPerObject
 from features.extract.feature import FeatureRecipe
-from features.pipeline.run import Run
+from features.pipeline._state.run import Run
 from features.store.arrays import CHUNK_BYTES
 from features.store.artifact import Artifact
 

@@ -7,12 +7,12 @@ from functools import cached_property
 import numpy as np
 
 from features.extract.runtime.gpus import resolves_to_gpu
+from features.pipeline._state.run import Run
 from features.pipeline.estimates import costs
 from features.pipeline.estimates._imports import FileSizes, measure_files
 from features.pipeline.estimates.footage import FootageEstimate, estimate_footage
 from features.pipeline.estimates.measurements import MeasuredRates
 from features.pipeline.estimates.sizes import _run_feature_bytes, expected_frames, sampled_sizes
-from features.pipeline.run import Run
 
 
 @dataclass(frozen=True, eq=False)

@@ -12,9 +12,9 @@ import numpy as np
 
 from features.config.stages import Stages
 from features.extract.feature import FeatureRecipe
+from features.pipeline._state.receipts import Receipt, read_receipts, receipt_files
+from features.pipeline._state.videos import RunVideos
 from features.pipeline.estimates.sizes import expected_frames
-from features.pipeline.receipts import Receipt, read_receipts, receipt_files
-from features.pipeline.videos import RunVideos
 from features.utils.atomic import write_text
 
 # Default frames per second of a network on one core. Only the order of magnitude is right.

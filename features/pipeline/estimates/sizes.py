@@ -7,11 +7,11 @@ import numpy as np
 
 from features.errors import NoSpace
 from features.extract.feature import FeatureRecipe
+from features.pipeline._state.run import Run
+from features.pipeline._state.videos import RunVideos
 from features.pipeline.estimates._imports import measure_files
 from features.pipeline.estimates._rows import counted_bytes
 from features.pipeline.estimates.footage import estimate_footage
-from features.pipeline.run import Run
-from features.pipeline.videos import RunVideos
 from features.video.sampling import Sampling
 
 # Default length (ten seconds at 25 fps) and size of a video that was never scanned.

@@ -10,9 +10,9 @@ from features.config.stages import ModelStage
 from features.errors import StoreError
 from features.extract.runtime.gpus import resolves_to_gpu
 from features.models.folds import FoldsRecipe
+from features.pipeline._state.run import Run
 from features.pipeline.estimates._models import declared_seconds
 from features.pipeline.estimates.forecast import Forecast
-from features.pipeline.run import Run
 from features.store.parts import PARTS
 from features.video.rate import DEFAULT_FPS
 

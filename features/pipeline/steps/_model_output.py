@@ -12,7 +12,7 @@ from features.config.stages import ModelStage
 from features.datasets.people import People
 from features.extract.poses._reader import PoseReader
 from features.extract.poses.table import tracks_match_poses
-from features.pipeline.run import Run
+from features.pipeline._state.run import Run
 from features.pipeline.steps.scored_events import ModelScores
 from features.report import overlays
 

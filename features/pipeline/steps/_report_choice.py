@@ -1,7 +1,7 @@
 """The `report` rule's choice between the page and the table alone, which needs none of the page's imports."""
 
-from features.pipeline.job import Job
-from features.pipeline.receipts import Receipt
+from features.pipeline._jobs.job import Job
+from features.pipeline._state.receipts import Receipt
 from features.pipeline.steps._summary import write_table
 from features.utils.startup import _rare_collections
 

@@ -14,13 +14,13 @@ from features.evaluate.evaluation import System
 from features.evaluate.recipe import BaselineRecipe
 from features.extract.feature import VideoInput
 from features.extract.frames.recipe import FramesRecipe
-from features.pipeline._evaluation.evaluated import smoothing_name
-from features.pipeline._evaluation.frame_differences import DifferencedVideo
-from features.pipeline._evaluation.result_caveats import input_caveats
-from features.pipeline.baseline_footage import training_footage
-from features.pipeline.model_inputs import open_features
-from features.pipeline.part_store import Part, PartStore
-from features.pipeline.run import Run
+from features.pipeline._jobs.part_store import Part, PartStore
+from features.pipeline._state.baseline_footage import training_footage
+from features.pipeline._state.evaluation_scope import smoothing_name
+from features.pipeline._state.model_inputs import open_features
+from features.pipeline._state.result_caveats import input_caveats
+from features.pipeline._state.run import Run
+from features.pipeline.steps._frame_differences import DifferencedVideo
 from features.store.artifact import Artifact
 from features.store.digest import digest
 from features.utils.formatting import format_count

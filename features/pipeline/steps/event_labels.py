@@ -19,8 +19,8 @@ from features.evaluate.object_names import MIN_CONFIDENCE, NAMED_CLASSES, NamedD
 from features.extract.boxes.backend import BoxBackendRecipe
 from features.extract.runtime.devices import configure_machine
 from features.models.unusual.speed_cue import iter_speeds
-from features.pipeline.job_logging import LOGGER
-from features.pipeline.run import Run
+from features.pipeline._jobs.job_logging import LOGGER
+from features.pipeline._state.run import Run
 from features.pipeline.steps.previews import MAX_PREVIEW_SECONDS
 from features.pipeline.steps.scored_events import ModelScores
 from features.report.cards import MAX_EVENTS_PER_CARD, highlighted_events, videos_with_cards

@@ -19,11 +19,11 @@ from features.extract.runtime._fallbacks import collect_fallbacks
 from features.extract.runtime._gpu_order import device_of_run
 from features.extract.runtime._own_code import plugins_on
 from features.extract.runtime.devices import configure_machine
-from features.pipeline._evaluation.frame_differences import DifferencedVideo
-from features.pipeline.job import raise_if_cancelled
-from features.pipeline.job_logging import LOGGER
-from features.pipeline.provisional_index import confirm_and_cache
-from features.pipeline.sources import file_digests, has_digest, scan_cache_for
+from features.pipeline._jobs.job import raise_if_cancelled
+from features.pipeline._jobs.job_logging import LOGGER
+from features.pipeline._jobs.provisional_index import confirm_and_cache
+from features.pipeline._state.sources import file_digests, has_digest, scan_cache_for
+from features.pipeline.steps._frame_differences import DifferencedVideo
 from features.store.artifact import ArtifactWriter
 from features.store.digest import artifact_key
 from features.store.store import Store

@@ -8,9 +8,9 @@ import numpy as np
 
 from features.config.stages import ModelStage
 from features.extract.frames.recipe import FramesRecipe
-from features.pipeline.backend_names import backend_label, own_backends, weight_files
-from features.pipeline.receipts import Receipt
-from features.pipeline.run import Run
+from features.pipeline._state.backend_names import backend_label, own_backends, weight_files
+from features.pipeline._state.receipts import Receipt
+from features.pipeline._state.run import Run
 from features.pipeline.steps.caveats import is_ground_truth, untrained_features
 from features.pipeline.steps.feature_tiles import build_tiles
 from features.report.data import WorkStats

@@ -21,9 +21,9 @@ from features.extract.clips.table import FEATURES, START
 from features.extract.frames.stored import StoredFrames
 from features.extract.poses.table import IDS, JOINTS, POSES
 from features.extract.tracks.recipe import TracksRecipe
-from features.pipeline._coverage.weak_poses import untracked_weak_rows
-from features.pipeline.job_logging import LOGGER
-from features.pipeline.run import Run
+from features.pipeline._jobs.job_logging import LOGGER
+from features.pipeline._notices.weak_poses import untracked_weak_rows
+from features.pipeline._state.run import Run
 from features.pipeline.steps.caveats import MAX_UNTRACKED_FRACTION
 from features.report import feature_images
 from features.report.feature_data import ArtifactFacts, FeatureNode, FeatureTile, SampleFrame

@@ -5,14 +5,14 @@ import time
 from features.config.schema import open_store
 from features.datasets.base import Video
 from features.errors import SourceError
-from features.pipeline.job import Job
-from features.pipeline.job_logging import LOGGER
-from features.pipeline.progress import BatchProgress
-from features.pipeline.provisional_index import try_provisional_index
-from features.pipeline.receipts import Receipt
-from features.pipeline.sources import cached_index, file_digests, index_video, scan_cache_for
+from features.pipeline._jobs.job import Job
+from features.pipeline._jobs.job_logging import LOGGER
+from features.pipeline._jobs.progress import BatchProgress
+from features.pipeline._jobs.provisional_index import try_provisional_index
+from features.pipeline._state.receipts import Receipt
+from features.pipeline._state.sources import cached_index, file_digests, index_video, scan_cache_for
+from features.pipeline._state.videos import IndexResult, write_index_results
 from features.pipeline.steps.worker_pool import process_videos
-from features.pipeline.videos import IndexResult, write_index_results
 from features.video.index import describe_defects, describe_gaps
 
 

@@ -4,22 +4,22 @@ from features.datasets._holdout import whole_dataset
 from features.datasets._splits import VALIDATION
 from features.datasets.precomputed.boxes import check_boxes
 from features.errors import SourceError
-from features.pipeline._embedding.targets import record_targets
-from features.pipeline._evaluation.frame_differences import write_differenced_videos
-from features.pipeline._evaluation.result_caveats import dataset_notes
-from features.pipeline._planning.configured_dataset import open_planned_dataset
-from features.pipeline._planning.timed_labels import with_exact_labels
+from features.pipeline._jobs.job import Job
+from features.pipeline._jobs.job_logging import LOGGER
+from features.pipeline._planning.run_loader import open_job_run
+from features.pipeline._planning.target_receipts import record_targets
+from features.pipeline._state.configured_dataset import open_planned_dataset
+from features.pipeline._state.evaluation_key import _stored_evaluation
+from features.pipeline._state.ground_truth import video_metadata_json
+from features.pipeline._state.manifest import write_manifest
+from features.pipeline._state.receipts import Receipt
+from features.pipeline._state.result_caveats import dataset_notes
+from features.pipeline._state.run import Run
+from features.pipeline._state.timed_labels import with_exact_labels
+from features.pipeline._state.videos import RunVideos, merge_index_results
 from features.pipeline.checks.required_weights import require_weights
 from features.pipeline.estimates.sizes import check_disk_space
-from features.pipeline.evaluation_key import _stored_evaluation
-from features.pipeline.ground_truth import video_metadata_json
-from features.pipeline.job import Job
-from features.pipeline.job_logging import LOGGER
-from features.pipeline.manifest import write_manifest
-from features.pipeline.receipts import Receipt
-from features.pipeline.run import Run
-from features.pipeline.run_loader import open_job_run
-from features.pipeline.videos import RunVideos, merge_index_results
+from features.pipeline.steps._frame_differences import write_differenced_videos
 from features.store.commit import DAY
 from features.store.store import Store
 from features.utils.formatting import format_count

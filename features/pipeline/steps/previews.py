@@ -13,10 +13,10 @@ from features.datasets.people import People
 from features.errors import FeaturesError, SourceError
 from features.evaluate.events import DescribedEvent
 from features.models.events import AnomalyEvent
-from features.pipeline.ground_truth import frame_masks
-from features.pipeline.job_logging import LOGGER
-from features.pipeline.progress import BatchProgress
-from features.pipeline.run import Run
+from features.pipeline._jobs.job_logging import LOGGER
+from features.pipeline._jobs.progress import BatchProgress
+from features.pipeline._state.ground_truth import frame_masks
+from features.pipeline._state.run import Run
 from features.pipeline.steps._model_output import ModelOutput, read_people_between
 from features.pipeline.steps.alarm_clips import ClipPart, plan_alarm_clips
 from features.pipeline.steps.scored_events import ModelScores

@@ -5,12 +5,12 @@ from functools import partial, wraps
 from typing import TypeVar
 
 from features.errors import Damaged, StoreError
-from features.pipeline.artifact_wait import artifact_lock
-from features.pipeline.job import Job
-from features.pipeline.job_logging import LOGGER
-from features.pipeline.receipts import Receipt
-from features.pipeline.run import Run
-from features.pipeline.run_loader import open_job_run
+from features.pipeline._jobs.artifact_wait import artifact_lock
+from features.pipeline._jobs.job import Job
+from features.pipeline._jobs.job_logging import LOGGER
+from features.pipeline._planning.run_loader import open_job_run
+from features.pipeline._state.receipts import Receipt
+from features.pipeline._state.run import Run
 from features.store._damage import discard_damaged
 from features.store.layout import kind_of
 

@@ -12,7 +12,7 @@ from features.evaluate.events import DescribedEvent, file_events
 from features.evaluate.scores import Scores
 from features.evaluate.timelines import ScoredFile, Timeline, group_timelines
 from features.models.events import median_smooth
-from features.pipeline.run import Run
+from features.pipeline._state.run import Run
 from features.report.data import ReportVideo
 from features.report.previews import PersonTimelines
 

@@ -21,21 +21,21 @@ from features.models._user_model.checkpoints import Checkpoints
 from features.models._user_model.recipe import UserClassRecipe
 from features.models.base import Features, Model
 from features.models.scores import SCORES
-from features.pipeline._coverage.missed_people import warn_of_missed_people
-from features.pipeline._training.lazy_inputs import portable
-from features.pipeline._training.validation_notes import validation_sources, withheld_warning
-from features.pipeline._training.validation_videos import VALIDATION_SOURCES, as_validation_video
-from features.pipeline.artifact_wait import artifact_lock, require_artifacts
+from features.pipeline._jobs.artifact_wait import artifact_lock, require_artifacts
+from features.pipeline._jobs.job import Job
+from features.pipeline._jobs.job_logging import LOGGER
+from features.pipeline._jobs.part_store import PartStore
+from features.pipeline._jobs.score_cache import StoredScoreCache
+from features.pipeline._notices.missed_people import warn_of_missed_people
+from features.pipeline._planning.run_loader import open_job_run
+from features.pipeline._state.ground_truth import load_ground_truth
+from features.pipeline._state.lazy_inputs import portable
+from features.pipeline._state.model_inputs import open_features
+from features.pipeline._state.receipts import Receipt, read_batch_receipts
+from features.pipeline._state.run import Run, VideoSelection
+from features.pipeline._state.validation_notes import validation_sources, withheld_warning
+from features.pipeline._state.validation_videos import VALIDATION_SOURCES, as_validation_video
 from features.pipeline.estimates._models import declared_seconds
-from features.pipeline.ground_truth import load_ground_truth
-from features.pipeline.job import Job
-from features.pipeline.job_logging import LOGGER
-from features.pipeline.model_inputs import open_features
-from features.pipeline.part_store import PartStore
-from features.pipeline.receipts import Receipt, read_batch_receipts
-from features.pipeline.run import Run, VideoSelection
-from features.pipeline.run_loader import open_job_run
-from features.pipeline.score_cache import StoredScoreCache
 from features.pipeline.steps.repair import repairs_damaged
 from features.recipe import Recipe
 from features.store.artifact import ArtifactWriter

@@ -9,7 +9,7 @@ import features as api
 from features.datasets.clip_formats.trainers import TRAINERS
 from features.extract.clips.i3d import I3dRecipe
 from features.extract.clips.imported import ImportedClips
-from features.pipeline import launcher
+from features.pipeline._commands import launcher
 from features.registry import names
 from tests.support.commands import commands
 from tests.support.in_process import in_this_process

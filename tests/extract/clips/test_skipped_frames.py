@@ -14,7 +14,7 @@ from features.extract.clips.view import View
 from features.extract.cuts import Segment
 from features.extract.feature import VideoInput
 from features.extract.frames.recipe import FramesRecipe
-from features.pipeline._evaluation.frame_differences import DifferencedVideo
+from features.pipeline.steps._frame_differences import DifferencedVideo
 from features.store import _jpeg_frames
 from features.video import confirmation, reading
 from features.video.sampling import Sampling

@@ -16,8 +16,7 @@ from features.extract.clips._function import FunctionRecipe
 from features.extract.pretrained.hub_downloads import download_from_hub
 from features.extract.pretrained.missing import download_all, missing_weights, offline_instructions
 from features.extract.pretrained.weights import allow_missing_weights, find_weights
-from features.pipeline import launcher
-from features.pipeline.checks import weights_prompt
+from features.pipeline._commands import launcher, weights_prompt
 from features.recipe import Context
 from tests.support.commands import commands
 from tests.support.in_process import in_this_process

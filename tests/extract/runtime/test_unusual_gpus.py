@@ -22,8 +22,8 @@ from features.extract.runtime import gpus
 from features.extract.runtime.devices import deterministic_float32
 from features.extract.runtime.onnx_session import open_session, run_padded
 from features.models.training import deterministic_mode
+from features.pipeline._state.receipts import Receipt
 from features.pipeline.estimates.measurements import MeasuredRates
-from features.pipeline.receipts import Receipt
 from tests.extract.poses.nets import heatmap_net
 from tests.support.mock_gpu import Gpu, gpu
 

@@ -13,12 +13,12 @@ from features.cluster import resources
 from features.cluster.options import SubmissionOptions, read_submission_options
 from features.cluster.resources import Resources, resources_of_run
 from features.config.schema import read_config
+from features.pipeline._planning.job_dependencies import Dependencies
+from features.pipeline._planning.planner import PlanDraft, draft_plan
+from features.pipeline._state.receipts import Receipt
 from features.pipeline.checks import preflight
-from features.pipeline.dependencies import Dependencies
 from features.pipeline.estimates import footage
 from features.pipeline.estimates.measurements import MeasuredRates
-from features.pipeline.planner import PlanDraft, draft_plan
-from features.pipeline.receipts import Receipt
 from features.pipeline.workflow import Workflow
 from features.video.header import VideoHeader
 from tests.cluster.test_resources import ON_CLUSTER, cluster  # noqa: F401

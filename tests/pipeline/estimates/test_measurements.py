@@ -11,6 +11,10 @@ from features.config.schema import read_config
 from features.config.stages import Stages
 from features.datasets.base import Video
 from features.errors import NoSpace, SourceError
+from features.pipeline._state.plan import Plan, new_plan_folder
+from features.pipeline._state.receipts import Receipt, read_receipts, write_receipt
+from features.pipeline._state.run import Run
+from features.pipeline._state.videos import RunVideos
 from features.pipeline.estimates import footage, measurements
 from features.pipeline.estimates.measurements import (
     DEFAULT_RATE,
@@ -26,10 +30,6 @@ from features.pipeline.estimates.sizes import (
     feature_bytes,
     with_header_estimates,
 )
-from features.pipeline.plan import Plan, new_plan_folder
-from features.pipeline.receipts import Receipt, read_receipts, write_receipt
-from features.pipeline.run import Run
-from features.pipeline.videos import RunVideos
 from features.store.store import Store
 from features.video.header import VideoHeader
 from features.video.sampling import Sampling

@@ -6,7 +6,7 @@ from typing import Any
 from features.datasets.base import Annotation, Video
 from features.extract.feature import Machine
 from features.models.base import Model, ModelRecipe, Supervision
-from features.pipeline.run import Run
+from features.pipeline._state.run import Run
 from tests.pipeline.planning.runs import run_of, videos_of
 
 

@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 from features.cluster.resources import Resources
-from features.pipeline import planner
+from features.pipeline._planning import planner
 
 
 @dataclass

@@ -6,7 +6,14 @@ from pathlib import Path
 import pytest
 
 from features.datasets.base import Recording, Video
-from features.pipeline.sources import NO_FILE_DIGEST, cached_index, file_digests, index_video, keep_roles, lookup_videos
+from features.pipeline._state.sources import (
+    NO_FILE_DIGEST,
+    cached_index,
+    file_digests,
+    index_video,
+    keep_roles,
+    lookup_videos,
+)
 from features.video.scan import ScanCache
 
 RECORDED = Recording(frames=40, height=480, width=856, fps=24.0)

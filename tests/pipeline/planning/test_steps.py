@@ -10,12 +10,12 @@ import pytest
 
 from features.datasets.discovery.videos import NO_MEDIA
 from features.datasets.folder import Folder
-from features.pipeline import planner
+from features.pipeline._planning import planner
+from features.pipeline._planning.inspection import inspect_run
+from features.pipeline._state.manifest import stored_manifest
+from features.pipeline._state.receipts import Receipt
 from features.pipeline.estimates.costs import GPU_SPEEDUP
 from features.pipeline.estimates.measurements import MeasuredRates
-from features.pipeline.inspection import inspect_run
-from features.pipeline.manifest import stored_manifest
-from features.pipeline.receipts import Receipt
 from features.store._run_times import run_time, with_run_time
 from features.store.store import Store
 

@@ -8,8 +8,8 @@ import pytest
 from features.cluster.resources import Resources
 from features.models.base import Workload
 from features.models.stgnf.recipe import StgnfRecipe
-from features.pipeline.job_resources import JobResources
-from features.pipeline.planner import draft_plan
+from features.pipeline._planning.planner import draft_plan
+from features.pipeline._snakemake.job_resources import JobResources
 from features.store.library import Library
 from tests.cli.test_plan_advice import ucf_crime
 from tests.support.lab import Lab, do_all

@@ -17,11 +17,11 @@ from features.config.resolve import resolve
 from features.errors import SourceError
 from features.extract.flow.dis import DisBackend
 from features.extract.frames.recipe import FramesRecipe
-from features.pipeline import segment_jobs
-from features.pipeline.launcher import rule_progress
-from features.pipeline.plan import Plan
-from features.pipeline.receipts import read_receipts, write_receipt
-from features.pipeline.run import Run
+from features.pipeline._commands.launcher import rule_progress
+from features.pipeline._planning import segment_jobs
+from features.pipeline._state.plan import Plan
+from features.pipeline._state.receipts import read_receipts, write_receipt
+from features.pipeline._state.run import Run
 from features.pipeline.steps import extract_segments
 from features.store.gc import find_unused
 from features.store.layout import unknown_files

@@ -19,7 +19,7 @@ from features.extract.boxes.backend import BoxBackend, plain_rows
 from features.extract.boxes.motion import GradientRecipe
 from features.extract.flow.dis import DisBackend, DisRecipe
 from features.extract.frames.recipe import FramesRecipe
-from features.pipeline.receipts import failed_videos, write_receipt
+from features.pipeline._state.receipts import failed_videos, write_receipt
 from features.pipeline.steps import extract_segments
 from features.pipeline.steps.extract_segments import SegmentedExtraction
 from features.store.store import Store

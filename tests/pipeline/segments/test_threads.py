@@ -18,8 +18,8 @@ from features.extract.boxes.recipe import BoxExtractor
 from features.extract.checked_writer import CheckedWriter
 from features.extract.feature import Machine
 from features.extract.flow.backend import FlowGeometry, GrayBackend
-from features.pipeline.job import Job, _handle_sigterm, cancel_event
-from features.pipeline.receipts import write_receipt
+from features.pipeline._jobs.job import Job, _handle_sigterm, cancel_event
+from features.pipeline._state.receipts import write_receipt
 from features.pipeline.steps import extract_video
 from features.pipeline.steps.extract import ExtractionJob
 from features.pipeline.steps.extract_segments import SegmentedExtraction

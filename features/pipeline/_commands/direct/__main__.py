@@ -1,0 +1,17 @@
+"""`python -m features.pipeline._commands.direct CONFIG CORES`."""
+
+import sys
+from pathlib import Path
+
+from features.errors import FeaturesError
+from features.utils.startup import program_imports
+
+if __name__ == "__main__":
+    try:
+        with program_imports():
+            from features.pipeline._commands.direct.program import main
+        sys.exit(main(Path(sys.argv[1]), int(sys.argv[2])))
+    except (FeaturesError, OSError) as error:
+        sys.exit(f"features: {error}")
+    except KeyboardInterrupt:
+        sys.exit(130)

@@ -1,0 +1,195 @@
+"""The videos that a model's `fit` or `score` gets, rebuilt from a store for a notebook or a debugger."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+from typing import Any, get_args
+
+import numpy as np
+
+from features._user_code.references import is_reference
+from features.config._own_configs import configs_of_manifest, for_listing_videos
+from features.config.stages import ModelStage, Stages, unfreeze_recipe
+from features.datasets._splits import VALIDATION
+from features.datasets.base import Annotation, Video
+from features.errors import ConfigError, FeaturesError, NotStored, StoreError
+from features.models._user_model.model import open_listed
+from features.models._user_model.recipe import UserClassRecipe
+from features.models.bags import sort_by_digest
+from features.models.base import Features, FrameTruth, Supervision
+from features.pipeline._planning.run_loader import build_run, open_dataset
+from features.pipeline._state.lazy_inputs import open_stored_feature, with_absolute_paths
+from features.pipeline._state.model_inputs import open_features
+from features.pipeline._state.run import Run, _is_training_example, _suits_supervision
+from features.pipeline._state.sources import lookup_videos, scan_cache_for
+from features.pipeline._state.validation_videos import as_validation_video
+from features.store.layout import kind_of
+from features.store.library import Library
+from features.store.manifest import Manifest
+from features.store.store import Store
+from features.store.video_metadata import VideoMetadata
+from features.validation import require_known
+
+
+@dataclass(frozen=True)
+class _Reader:
+    """What a model may see. `reads` maps a kind to its variant; it is None if there is no model to say."""
+
+    manifest: Manifest
+    supervision: Supervision
+    reads: Mapping[str, str] | None
+
+
+def stored_inputs(
+    library: Library, dataset: str, split: str, model: str | None, supervision: str | None
+) -> list[Features]:
+    """See `Library.inputs`."""
+    require_known("inputs", [split], ("train", VALIDATION, "test"), "split")
+    require_known("inputs", filter(None, [supervision]), filter(None, get_args(Supervision)), "supervision")
+    dataset = library.called(dataset)
+    reader = _reader(library, dataset, model, supervision, labelled=split == "train")
+    manifest = reader.manifest
+    listing = next(each for each in library._listings(dataset) if each.manifest is manifest)
+    metadata = listing.metadata()
+    library._warn_of_omission(listing)
+    videos = _training_videos(metadata.videos, reader) if split == "train" else metadata.split("test")
+    if split == VALIDATION:
+        videos = _validation_videos(metadata.split(VALIDATION), videos, manifest, dataset, model)
+    names = reader.reads or {name: name for name in manifest.features[dataset] if name == kind_of(name)}
+    store = with_absolute_paths(library.store, Path.cwd()) if isinstance(library.store, Store) else library.store
+    inputs = []
+    for video in videos:
+        keys = {kind: key for kind, name in names.items() if (key := manifest.key(dataset, video.id, name))}
+        if not any(_has_failed(library, dataset, video, reader, name) for name in names.values()):
+            opener = partial(open_listed, partial(open_stored_feature, store, keys), tuple(names))  # type: ignore[arg-type]
+            source, size = manifest.datasets[dataset][video.id], (video.frames, video.height, video.width)
+            inputs.append(Features(source, *size, split, opener, id=video.id, clock=partial(np.array, video.seconds)))
+    if split == "train" and reader.supervision == "videos":
+        inputs = [replace(video, annotation=_annotation(metadata[video.id])) for video in inputs]
+    elif split == "train" and reader.supervision:
+        inputs = _with_frame_labels(inputs, reader, library)
+    elif split == VALIDATION:
+        inputs = [_with_stored_labels(video, metadata[video.id]) for video in inputs]
+    return sort_by_digest(inputs)
+
+
+def _validation_videos(
+    added: list[VideoMetadata], scored: list[VideoMetadata], manifest: Manifest, dataset: str, model: str | None
+) -> list[VideoMetadata]:
+    """Select the labelled videos that a run has `added`, or else the `scored` ones, if it took them."""
+    entry, frozen = manifest.asked.get("dataset"), manifest.frozen.get("models", {})
+    models = [each for label, each in frozen.items() if model in (None, label) and _is_class(each)]
+    is_scored = isinstance(entry, Mapping) and entry.get("scored") == VALIDATION
+    is_required = any(unfreeze_recipe(each)._validation == "required" for each in models)
+    if not is_required:  # as in `offered_rows`
+        test = {manifest.datasets[dataset][video.id] for video in scored}
+        added = [video for video in added if manifest.datasets[dataset][video.id] not in test]
+    if not (added or is_scored or is_required):
+        raise NotStored(
+            f"no validation videos of {dataset} are stored; add the parameter 'validation' to fit, and run the config"
+        )
+    return [video for video in added or scored if video.category or video.labels is not None]
+
+
+def _with_stored_labels(video: Features, stored: VideoMetadata) -> Features:
+    labels = Annotation(stored.category).labels(video.frames) if stored.labels is None else stored.labels.copy()
+    return as_validation_video(video, stored.category, FrameTruth(labels))
+
+
+def _reader(library: Library, dataset: str, model: str | None, supervision: Any, labelled: bool) -> _Reader:
+    """Combine the models of the newest config that has any in question: the named one, or else the user's classes."""
+    manifests = [each for each in library._current_roots(dataset) if not each.frozen.get("learned") or not labelled]
+    manifests = manifests or library._current_roots(dataset)
+    known = [label for each in manifests for label in each.frozen.get("models", {})]
+    require_known(dataset, filter(None, [model]), known, "model")
+    for manifest in manifests:
+        frozen = manifest.frozen.get("models", {})
+        labels = [label for label in frozen if label == model or (model is None and _is_class(frozen[label]))]
+        if recipes := {label: unfreeze_recipe(frozen[label]) for label in labels}:
+            break
+    else:
+        return _Reader(manifests[0], supervision or "", None)
+    levels: set[Any] = (
+        {recipe.taught for recipe in recipes.values()} if labelled and supervision is None else {supervision or ""}
+    )
+    reads = {(kind, manifest.feature(label, kind)) for label, recipe in recipes.items() for kind in recipe.reads}
+    if len(levels) > 1 or len(dict(reads)) < len(reads):
+        raise ConfigError(f"the models of {dataset} get different inputs; pass model=, one of: {', '.join(recipes)}")
+    return _Reader(manifest, levels.pop(), dict(sorted(reads)))
+
+
+def _is_class(frozen: Mapping[str, Any]) -> bool:
+    return is_reference((frozen["parameters"].get("model") or frozen)["backend"])  # it may be wrapped in folds
+
+
+def _annotation(video: VideoMetadata) -> Annotation | None:
+    return Annotation(video.category) if video.category else None
+
+
+def _training_videos(videos: Sequence[VideoMetadata], reader: _Reader) -> list[VideoMetadata]:
+    """Select as `Run.training_rows` does. For `pixels`, the dataset narrows the selection down later."""
+    listed = [
+        (each, Video(each.id, Path(), "train" if each.split == "train" else "test", annotation=_annotation(each)))
+        for each in videos
+    ]
+    if reader.supervision == "pixels":
+        return [each for each in videos if each.split == "train"]
+    if reader.manifest.place and all(each.split == "test" for each in videos):  # a labelled folder without a split
+        return [each for each, video in listed if _is_training_example(video, not reader.supervision)]
+    everyone = "person_labels" in (reader.reads or ())  # they tell the normal people of an anomalous video
+    return [
+        each
+        for each, video in listed
+        if each.split == "train" and (everyone or _suits_supervision(video, reader.supervision))
+    ]
+
+
+def _has_failed(library: Library, dataset: str, video: VideoMetadata, reader: _Reader, name: str) -> bool:
+    """Return whether a run leaves a video out for lack of a feature. Raises NotStored if that is still to compute."""
+    manifest, store = reader.manifest, library.store
+    keys = {each: manifest.key(dataset, video.id, each) for each in manifest.features[dataset]}
+    if (key := keys.get(name)) and store.has(kind_of(name), key):
+        return False
+    if any(key and store.failure(kind_of(each), key) for each, key in keys.items()):  # it may be that of an input
+        return True
+    if reader.reads is None:  # the caller may never open it
+        return False
+    raise NotStored(f"{name} of {dataset}/{video.id} has not been computed; run the config first")
+
+
+def _with_frame_labels(inputs: Sequence[Features], reader: _Reader, library: Library) -> list[Features]:
+    """Add the labels for `frames` or `pixels`. A store has neither annotations nor masks, so the dataset is opened."""
+    run = _open_run(reader, library, [video.id for video in inputs])
+    stage = ModelStage(
+        "", UserClassRecipe.model_validate({"code": {}, "inputs": (), "supervision": reader.supervision})
+    )
+    labelled = []
+    for row, video in enumerate(inputs):
+        if _suits_supervision(run.videos[row], reader.supervision):
+            truth = open_features(run, row, stage, taught=True).truth if reader.supervision == "pixels" else None
+            labelled.append(replace(video, annotation=run.annotation(stage, row), truth=truth))
+    return labelled
+
+
+def _open_run(reader: _Reader, library: Library, names: Sequence[str]) -> Run:
+    """Open a run that has these videos of a manifest, and no feature but the frames."""
+    manifest, store, reason = reader.manifest, library.store, "its config is unknown"
+    if not isinstance(store, Store):
+        raise StoreError(f"supervision {reader.supervision!r} needs the dataset and a local store; run features pull")
+    (sources,) = manifest.datasets.values()
+    stages = Stages({"frames": unfreeze_recipe(manifest.frozen["features"][0])}, ())
+    for config in configs_of_manifest(manifest):
+        try:
+            config = for_listing_videos(config, manifest).model_copy(update={"features": manifest.asked["features"]})
+            dataset = open_dataset(config)
+            by_id = {video.id: video for video in dataset.videos()}
+            listed = [by_id[name] for name in names]
+            if reader.supervision == "pixels":
+                listed = [replace(video, truth=dataset.truth_digest(video.id)) for video in listed]
+            videos = lookup_videos(scan_cache_for(config, store), listed, ())
+            videos = replace(videos, digests=[sources[name] for name in names])
+            return build_run(config, "", dataset, stages, store, videos)
+        except (FeaturesError, KeyError) as error:
+            reason = f"no video {error}" if isinstance(error, KeyError) else error._problem
+    raise NotStored(f"supervision {reader.supervision!r} needs the dataset's labels ({reason}); run its config again")

@@ -1,1 +1,0 @@
-"""Warnings about a model's inputs: undetected, misplaced or unscored people, missing crops and camera motion."""

@@ -1,1 +1,0 @@
-"""What an evaluation covers, its caveats, and the inputs of its baselines."""

@@ -1,0 +1,68 @@
+"""The setting to try when people are lost for lack of a box, a track or a window."""
+
+from typing import Any
+
+from features.config.stages import ModelStage, Stages
+from features.extract.boxes._tiling.tiles import supports_tiles
+from features.extract.boxes.recipe import BoxesRecipe
+from features.extract.tracks.recipe import TracksRecipe
+from features.pipeline._notices.coordinates import is_imported
+from features.pipeline._notices.weak_poses import keeps_weak_poses
+
+BOX, TRACK, WINDOW = "box", "track", "window"
+IOU_BUFFER = 0.5
+FALLS_SCORE = 0.02  # the threshold of boxes in config/falls.yaml
+BUFFER_ADVICE = f"iou_buffer: {IOU_BUFFER} for fast people"
+
+
+def describe_remedy(stages: Stages, model: ModelStage, table: str, lost_at: str) -> str:
+    """Return the advice for a model that reads the rows of the feature `table`."""
+    if lost_at == WINDOW:
+        return _window_remedy(stages, model)
+    return _box_remedy(stages, model, table) if lost_at == BOX else _track_remedy(stages, model.reads["tracks"])
+
+
+def _window_remedy(stages: Stages, model: ModelStage) -> str:
+    name, advice = model.reads.get("tracks"), model.recipe.window_advice
+    if name and model.recipe.window > 1 and _needs_buffer(stages, name):
+        return f"{advice}; under {name}, try {BUFFER_ADVICE}"
+    return advice
+
+
+def _box_remedy(stages: Stages, model: ModelStage, table: str) -> str:
+    name, recipe = next(each for each in stages.needed([table]).items() if each[1].kind in ("boxes", "poses"))
+    if is_imported(recipe):
+        return f"check the files that {name} imports"
+    if not isinstance(recipe, BoxesRecipe):
+        return f"under {name}, try a larger network or a lower score threshold"
+    if recipe.detector is None:
+        return f"motion boxes miss whoever keeps still, so under {name}, add a detector"
+    tiles = ", or tile for small ones" if supports_tiles(recipe.detector) else ""
+    larger = f"under {name}, try a larger detector for people who lie down (docs/features/tracks.md){tiles}"
+    follows_poses = "tracks" in model.reads and stages.feature(table).kind == "poses"
+    has_thresholds = keeps_weak_poses(stages, table) and recipe.keep and recipe.keep.score <= FALLS_SCORE
+    remedies = []
+    if recipe.keep and not recipe.keep.per_class:
+        remedies.append(f"under {name}, set per_class: true for people in front of furniture or cars")
+    if follows_poses and not has_thresholds:
+        remedies.append("for a room with few people, try --config-file falls")
+    return "; or ".join([*remedies, larger])
+
+
+def _track_remedy(stages: Stages, name: str) -> str:
+    options = _tracker_options(stages, name)
+    thresholds = [each for each in ("track_activation_threshold", "high_conf_det_threshold") if each in options]
+    if not thresholds:
+        return f"try {name}: bytetrack"
+    buffer = f"{BUFFER_ADVICE}, or " if _needs_buffer(stages, name) else ""
+    return f"under {name}, try {buffer}a lower {' and '.join(thresholds)}"
+
+
+def _needs_buffer(stages: Stages, name: str) -> bool:
+    """Return whether the tracker has the option `iou_buffer`, with less than the advised value."""
+    return bool(_tracker_options(stages, name).get("iou_buffer", IOU_BUFFER) < IOU_BUFFER)
+
+
+def _tracker_options(stages: Stages, name: str) -> dict[str, Any]:
+    recipe = stages.feature(name)
+    return dict(recipe.tracker) if isinstance(recipe, TracksRecipe) else {}

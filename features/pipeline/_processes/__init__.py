@@ -1,1 +1,0 @@
-"""How the processes of jobs are forked, and how they end."""

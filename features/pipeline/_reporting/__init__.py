@@ -1,1 +1,0 @@
-"""What a run tells its user: notices before it, warnings during it, and its output files."""

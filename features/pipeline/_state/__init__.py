@@ -1,0 +1,1 @@
+"""A run, its plan and its keys."""

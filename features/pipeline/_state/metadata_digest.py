@@ -1,0 +1,36 @@
+"""The digest of what a manifest says about each video, computed without reading the videos' indexes."""
+
+import hashlib
+import json
+from collections.abc import Callable
+
+import numpy as np
+
+from features.datasets.base import Dataset, Video
+from features.errors import DatasetError
+from features.pipeline._state.videos import RunVideos
+
+
+def metadata_digest(videos: RunVideos, frames_digest: str, dataset_of: Callable[[Video], Dataset]) -> str:
+    """Hash the frame sampling, and the name, split, annotation and frame labels of each usable video."""
+    hasher = hashlib.sha256(frames_digest.encode())
+    for video, source, problem, frames in zip(
+        videos, videos.digests, videos.problems, videos.frames.tolist(), strict=True
+    ):
+        if source and not problem:
+            labels = _label_bytes(dataset_of(video), video.id, frames)
+            # The source's digest covers `entry`, which the digests in stored manifests lack.
+            recording = video.recording and {
+                key: value for key, value in vars(video.recording).items() if key != "entry"
+            }
+            row = (video.id, source, video.split, video.annotation, recording, len(labels))
+            hasher.update(json.dumps(row, default=vars).encode() + labels)
+    return hasher.hexdigest()
+
+
+def _label_bytes(dataset: Dataset, video: str, frames: int) -> bytes:
+    try:
+        labels = dataset.labels_for(video, frames)
+    except DatasetError:  # the survey reports it, unless frames that cannot be decoded explain it
+        return b"invalid"
+    return b"none" if labels is None else np.ascontiguousarray(labels, np.int8).tobytes()

@@ -1,1 +1,0 @@
-"""The videos that a model gets, and the progress of its training."""
