@@ -160,16 +160,6 @@ def download_for_config(config: "Config", folder: Path | None = None) -> list[Pa
     return download_all(missing, [folder] if folder else config.weights)
 
 
-def download_one(name: str, folder: Path) -> Path:
-    """Download one file or Hub model; see `features.extract.pretrained.downloads.download_weights`.
-
-    Kept for compatibility; the package does not call it.
-    """
-    from features.extract.pretrained.downloads import download_weights
-
-    return download_weights(name, folder)
-
-
 def _check_integrity(args: argparse.Namespace) -> int:
     """Verify each file in the weights folder and print its status."""
     from features.extract.pretrained.downloads import verify_weights

@@ -8,7 +8,6 @@ from typing import Any
 
 import numpy as np
 
-from features.errors import SourceError
 from features.utils.atomic import atomic_write
 
 
@@ -41,19 +40,6 @@ def cached_array(folder: Path, sources: Sequence[Path], read: Callable[[], np.nd
     with suppress(OSError):
         write_array(cache_file, array)
     return array
-
-
-def cached_count(folder: Path | None, sources: Iterable[Path], count: Callable[[], int]) -> int:
-    """Return `count()`, cached in `folder` if one is given, or 1 if the files cannot be read.
-
-    The fallback keeps a video with a damaged file in the listing, so that only this video fails on import.
-
-    Kept for compatibility; the package does not call it.
-    """
-    try:
-        return count() if folder is None else int(cached_array(folder, list(sources), lambda: np.array([count()]))[0])
-    except (SourceError, OSError):
-        return 1
 
 
 def _hash_file_stats(sources: Sequence[Path]) -> str:

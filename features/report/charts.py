@@ -6,7 +6,7 @@ is byte-for-byte reproducible, regardless of the date, installed fonts and matpl
 
 import io
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -196,29 +196,6 @@ def plot_roc(curves: Sequence[ChartLine], label: str) -> Markup:
             axes.plot(100 * x, 100 * y, **curve.look.line)
         axes.set(xlim=(0, 100), ylim=(0, 100), xlabel="false positive rate (% of normal frames)")
         axes.set_ylabel("true positive rate (% of anomalous frames)")
-        return to_inline_svg(figure, label)
-
-
-def plot_bars(rows: Mapping[str, float], texts: Sequence[str], quantity: str, label: str) -> Markup:
-    """Plot one horizontal bar per row, top to bottom, labelled with `texts`.
-
-    Kept for compatibility; the package does not call it.
-    """
-    from matplotlib.ticker import MaxNLocator
-
-    height = 26 * max(len(rows), 1)
-    with styled_figure(420, height + 52) as figure:
-        axes = add_axes(figure, left=84, right=64, top=6, bottom=46)
-        positions = np.arange(len(rows))
-        axes.barh(positions, list(rows.values()), height=0.62, color=PALETTE["blue"], linewidth=0)
-        for position, value, text in zip(positions, rows.values(), texts, strict=True):
-            axes.annotate(text, (value, position), (4, 0), textcoords="offset points", va="center")
-        names = [name if len(name) <= 12 else name[:11] + "…" for name in rows]
-        axes.set(yticks=positions, yticklabels=names, xlabel=quantity, ylim=(len(rows) - 0.4, -0.6))
-        axes.set_xlim(0, max(rows.values(), default=0.0) or 1.0)
-        axes.xaxis.set_major_locator(MaxNLocator(4))
-        axes.grid(axis="y", visible=False)
-        axes.spines["left"].set_visible(False)
         return to_inline_svg(figure, label)
 
 

@@ -217,18 +217,3 @@ def merge_detections(one: FrameDetection, other: FrameDetection) -> FrameDetecti
         reason=one.reason or other.reason,
         unusual=one.unusual or other.unusual,
     )
-
-
-def format_timestamp(seconds: float) -> str:
-    """Format seconds as `m:ss.t` or `h:mm:ss.t`, rounding down.
-
-    Kept for compatibility; the package calls `features.utils.formatting.format_timestamp`.
-
-    >>> format_timestamp(14.26), format_timestamp(3725.0)
-    ('0:14.2', '1:02:05.0')
-    """
-    tenths = int(seconds * 10 + 1e-6)
-    minutes, rest = divmod(tenths, 600)
-    hours, minutes = divmod(minutes, 60)
-    start = f"{hours}:{minutes:02d}" if hours else f"{minutes}"
-    return f"{start}:{rest // 10:02d}.{rest % 10}"

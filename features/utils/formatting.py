@@ -107,14 +107,3 @@ def bytes_unit(number: float) -> tuple[float, str]:
         if number >= 0.99995 * divisor:
             return divisor, unit
     return 1.0, "B"
-
-
-def seconds_unit(number: float) -> tuple[float, str]:
-    """Choose a unit for a number of seconds. Returns (seconds per unit, name).
-
-    Kept for compatibility; the package does not call it.
-    """
-    for divisor, unit in ((7200.0, "h"), (120.0, "min")):
-        if number >= divisor:
-            return (3600.0, unit) if unit == "h" else (60.0, unit)
-    return 1.0, "s"

@@ -135,16 +135,6 @@ def probe_source(path: Path, beat: Heartbeat) -> VideoIndex:
     return index_images(path, digest, beat) if path.is_dir() else _probe_video(path, digest, beat)
 
 
-def probe_stated_shape(path: Path) -> tuple[int, int, int]:
-    """Return (frames, height, width) from a source's header, without decoding. The values may be wrong.
-
-    Raises SourceError if it is neither a video nor a folder of images.
-
-    Kept for compatibility; the package does not call it.
-    """
-    return probe_header(path)[:3]
-
-
 def probe_header(path: Path) -> VideoHeader:
     """Read the header of a video, or the first image of a folder. Raises SourceError if it is neither."""
     if path.is_dir():

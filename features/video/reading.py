@@ -57,17 +57,6 @@ def make_index(path: Path, limits: DecoderLimits = DEFAULT_LIMITS) -> VideoIndex
         return VideoIndex.from_json(decoder.index(str(path.absolute())))
 
 
-def read_stated_shape(path: Path, limits: DecoderLimits = DEFAULT_LIMITS) -> tuple[int, int, int]:
-    """Return (frames, height, width) from a source's header, without decoding. The values may be wrong.
-
-    Raises the same errors as `make_index`.
-
-    Kept for compatibility; the package does not call it.
-    """
-    with borrow_decoder(limits) as decoder:
-        return decoder.stated(str(path.absolute()))
-
-
 def read_header(path: Path, limits: DecoderLimits = DEFAULT_LIMITS) -> VideoHeader:
     """Read a source's header in the decoder process. Raises the same errors as `make_index`."""
     with borrow_decoder(limits) as decoder:

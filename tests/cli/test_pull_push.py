@@ -7,7 +7,8 @@ from typing import BinaryIO
 
 import pytest
 
-from features.store.copying import add_manifest, copy_named, select_artifacts
+from features._compat.unused.store import add_manifest
+from features.store.copying import copy_named, select_artifacts
 from features.store.library import Library
 from features.store.manifest import Manifest, new_manifest
 from features.store.remote import RemoteStore

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
+from features._compat.unused.store import add_manifest
 from features.config.trained import find_training_manifest
 from features.errors import StoreError
-from features.store.copying import add_manifest
 from features.store.library import Library
 from features.store.manifest import Manifest, project_id
 from features.store.selection import restrict_to_videos

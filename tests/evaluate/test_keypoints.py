@@ -3,8 +3,9 @@
 import numpy as np
 import pytest
 
+from features._compat.unused.keypoints import pck
 from features.datasets.keypoints import OKS_SIGMAS
-from features.forensics.compare.poses import oks, pck
+from features.forensics.compare.poses import oks
 
 TRUTH = np.random.default_rng(0).uniform(0, 100, (3, 17, 2))
 ALL = np.ones((3, 17), bool)

@@ -6,6 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from features._compat.unused.workflow import read_report_digest
 from features.config.resolve import resolve
 from features.config.schema import read_config
 from features.datasets.folder import Folder
@@ -13,7 +14,6 @@ from features.pipeline._jobs.job import Job
 from features.pipeline._state.receipts import Receipt, write_receipt
 from features.pipeline.steps import caveats
 from features.pipeline.steps.report import write_report
-from features.pipeline.workflow import read_report_digest
 from features.report.data import ModelInfo
 from features.report.page import render_page
 from features.report.results import format_auc_summary

@@ -12,11 +12,12 @@ import pytest
 from PIL import Image
 
 from features import registry
+from features._compat.unused.report_step import report_data
 from features.cli import main
 from features.evaluate.evaluation import Evaluation
 from features.pipeline._jobs.job import Job
 from features.pipeline._planning.run_loader import open_job_run
-from features.pipeline.steps.report import evaluation_key, report_data
+from features.pipeline.steps.report import evaluation_key
 from features.plaza.dataset import Plaza
 from features.report.data import ReportData
 from features.report.page import render_page

@@ -47,15 +47,6 @@ def find_video_index(library: Library, video: Video) -> VideoIndex | None:
     return cached_index(open_scan_cache(library.store), video)
 
 
-def stored_index(library: Library, dataset: str, video: Video) -> VideoIndex | None:
-    """Return the index with which the store's features of a video were computed, if the scan cache has it.
-
-    Kept for compatibility; the package does not call it.
-    """
-    source = library.source(dataset, video.id)
-    return open_scan_cache(library.store).index_by_digest(source) if source and video.recording is None else None
-
-
 def load_index(library: Library, video: Video) -> VideoIndex:
     """Return a video's index from the scan cache, or else by reading the video.
 

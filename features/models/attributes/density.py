@@ -1,6 +1,5 @@
 """Density estimation for AI-VAD: a Gaussian mixture, nearest-neighbour (kNN) distances and score scaling."""
 
-from collections.abc import Sequence
 from dataclasses import dataclass
 
 import numpy as np
@@ -88,11 +87,3 @@ def max_per_frame(scores: np.ndarray, frames: np.ndarray, count: int, without: f
     valid = ~np.isnan(scores)
     np.maximum.at(maxima, frames[valid], scores[valid])
     return np.where(np.isneginf(maxima), without, maxima)
-
-
-def sum_ignoring_nan(parts: Sequence[np.ndarray]) -> np.ndarray:
-    """Sum several arrays (n,), treating NaN as 0. Returns float64 (n,).
-
-    Kept for compatibility; the package does not call it.
-    """
-    return np.asarray(np.nansum(np.stack(parts), axis=0))

@@ -248,16 +248,6 @@ def _input_splits(run: Run, rule: str, step: Batch) -> set[str]:
     return splits
 
 
-def feature_batches(
-    run: Run, rates: MeasuredRates, cores: int, devices: Devices = SAME_DEVICE, resources: ResourcesOf | None = None
-) -> tuple[dict[str, list[Batch]], Members]:
-    """Return the batches of the index and of every feature, and the dataset rows of each batch.
-
-    Kept for compatibility; the package does not call it.
-    """
-    return _batches_of(Forecast(run, rates, devices), cores, resources)
-
-
 def _batches_of(
     forecast: Forecast, cores: int, resources: ResourcesOf | None = None
 ) -> tuple[dict[str, list[Batch]], Members]:

@@ -175,14 +175,6 @@ def _run_from_plan(plan: Plan, videos: RunVideos, groups: Sequence[int] | None) 
     return run
 
 
-def transient_failures(plan: Plan, features: Sequence[str], group: int | None = None) -> dict[str, Mapping[str, str]]:
-    """Read this run's failures from the receipts of one group or all, as feature -> video ID -> reason.
-
-    Kept for compatibility; the package does not call it.
-    """
-    return _failures_in(plan, features, None if group is None else {group})
-
-
 def _failures_in(plan: Plan, features: Sequence[str], groups: set[int] | None) -> dict[str, Mapping[str, str]]:
     failures: dict[str, Mapping[str, str]] = {}
     for name in features:

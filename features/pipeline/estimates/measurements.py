@@ -3,18 +3,15 @@
 import json
 import math
 from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import numpy as np
 
-from features.config.stages import Stages
 from features.extract.feature import FeatureRecipe
 from features.pipeline._state.receipts import Receipt, read_receipts, receipt_files
-from features.pipeline._state.videos import RunVideos
-from features.pipeline.estimates.sizes import expected_frames
 from features.utils.atomic import write_text
 
 # Default frames per second of a network on one core. Only the order of magnitude is right.
@@ -132,17 +129,3 @@ def _sums(earlier: Iterable[Receipt]) -> list[list[Any]]:
             kind = each.rule, each.recipe, _device_kind(each), each.threads
             sums[kind] = [sum(pair) for pair in zip(sums[kind], values, strict=True)]
     return [[*names, *values] for names, values in sums.items()]
-
-
-def work_seconds(
-    stages: Stages, videos: RunVideos, missing: Mapping[str, np.ndarray], rates: MeasuredRates
-) -> np.ndarray:
-    """Estimate float64 (videos,) seconds for all the work that each video still needs.
-
-    Kept for compatibility; the package does not call it.
-    """
-    frames = expected_frames(videos, stages.sampling)
-    seconds = np.zeros(len(frames))
-    for name, recipe in stages.features.items():
-        seconds += np.where(missing[name], frames / rates.of_feature(recipe), 0.0)
-    return seconds

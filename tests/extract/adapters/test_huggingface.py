@@ -10,7 +10,7 @@ import pytest
 import torch
 from safetensors.torch import load_file, save_file
 
-from features.cli.weights import download_one
+from features._compat.unused.weights import download_one
 from features.errors import ConfigError, FeaturesError, MissingWeights, PackageMissing, WeightsError
 from features.exchange.publish.card import describe_weights
 from features.extract.adapters import huggingface

@@ -3,12 +3,13 @@
 import numpy as np
 import pytest
 
+from features._compat.unused.keypoints import pck
 from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.poses.onnx import OnnxPoseRecipe
 from features.extract.pretrained.weights import find_weights
-from features.forensics.compare.poses import oks, pck
+from features.forensics.compare.poses import oks
 from features.plaza import Plaza
 
 VISIBLE = 2

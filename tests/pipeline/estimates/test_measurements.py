@@ -6,6 +6,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from features._compat.unused.planning import work_seconds
 from features.config.resolve import resolve
 from features.config.schema import read_config
 from features.config.stages import Stages
@@ -16,13 +17,7 @@ from features.pipeline._state.receipts import Receipt, read_receipts, write_rece
 from features.pipeline._state.run import Run
 from features.pipeline._state.videos import RunVideos
 from features.pipeline.estimates import footage, measurements
-from features.pipeline.estimates.measurements import (
-    DEFAULT_RATE,
-    READING_RATE,
-    MeasuredRates,
-    measured_rates,
-    work_seconds,
-)
+from features.pipeline.estimates.measurements import DEFAULT_RATE, READING_RATE, MeasuredRates, measured_rates
 from features.pipeline.estimates.sizes import (
     DEFAULT_FRAMES,
     check_disk_space,

@@ -14,6 +14,7 @@ from pydantic import BaseModel, Field
 
 import features
 from features import registry
+from features._compat.unused.store import recipe_matches
 from features.cli.shared.stores import select_videos
 from features.config.resolve import resolve
 from features.config.schema import read_config
@@ -25,7 +26,6 @@ from features.recipe import Recipe
 from features.store import _omitted_defaults
 from features.store._omitted_defaults import restore_defaults
 from features.store.library import Library
-from features.store.naming import recipe_matches
 from features.store.store import Store
 from tests.store.engine.mocks import Smooth, key_of, put
 from tests.store.engine.test_naming import VIDEO, make_manifest, write

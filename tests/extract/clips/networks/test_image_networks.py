@@ -12,7 +12,7 @@ import pytest
 import torch
 from PIL import Image
 
-from features.cli.weights import download_one
+from features._compat.unused.weights import download_one
 from features.config.stages import unfreeze_recipe
 from features.errors import ConfigError, MissingWeights, WeightsError
 from features.extract.adapters import timm_models

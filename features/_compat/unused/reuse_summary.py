@@ -9,7 +9,5 @@ def update_summary(run: Run) -> None:
 
     The report job is skipped when the report is up to date, so the file has the counts of the run that wrote it. Its
     other paragraphs are still valid.
-
-    Kept for compatibility; the package does not call it.
     """
     record_reuse(run)
