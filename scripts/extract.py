@@ -3,7 +3,7 @@
 from features.utils.startup import program_imports
 
 with program_imports():
-    from features.pipeline._jobs.job import run_job
+    from features.pipeline.steps import run_job
     from features.pipeline.steps.extract import extract_batch
 
 if __name__ == "__main__":  # a spawned worker process imports this file too

@@ -3,8 +3,8 @@
 from features.utils.startup import program_imports
 
 with program_imports():
-    from features.pipeline._jobs.job import run_job
-    from features.pipeline.steps._report_choice import write_page_or_table
+    from features.pipeline.steps import run_job
+    from features.pipeline.steps.report_choice import write_page_or_table
 
 if __name__ == "__main__":  # a spawned worker process imports this file too
     run_job(snakemake, write_page_or_table)  # noqa: F821

@@ -181,6 +181,8 @@ MODULES: dict[str, str] = {
     "features.pipeline.sources": "features.pipeline._state.sources",
     "features.pipeline.speed": "features.pipeline._commands.calibration",
     "features.pipeline.stages": "features.config.stages",
+    # Private, but users' copies of the scripts of 0.8.0 import it.
+    "features.pipeline.steps._report_choice": "features.pipeline.steps.report_choice",
     "features.pipeline.steps.extraction": "features.pipeline.steps.extract_video",
     "features.pipeline.steps.films": "features.pipeline.steps.previews",
     "features.pipeline.steps.names": "features.pipeline.steps.event_labels",

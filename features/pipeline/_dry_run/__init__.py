@@ -5,5 +5,5 @@
 - What is compared with: `earlier_runs`. What differs: `settings`, `videos`.
 - Text: `summary` for the commands, `after_jobs` for Snakemake, `outdated` for `features why`.
 
-Everything is derived from manifests and metadata. Nothing is written.
+Everything is derived from manifests and metadata. Nothing is written, and nothing here changes the plan.
 """

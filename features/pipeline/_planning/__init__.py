@@ -1,1 +1,8 @@
-"""What a run has to compute, and how that work is divided among jobs."""
+"""From a config to a plan: what a run has to compute, and how that work is divided among jobs.
+
+- The run: `run_loader` builds it from a config or a saved plan, and `inspection` does so without writing.
+- Its jobs: `planner`, with `gpu_batches` and `segment_jobs`; `job_dependencies`; `idle_run` if there are none.
+- Its place in the project: `other_runs`, `moved_folders`, `split_folder`; `target_receipts` in another workflow.
+
+Nothing here computes a feature or imports Snakemake. The text that explains a plan belongs in `_dry_run`.
+"""

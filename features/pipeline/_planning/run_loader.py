@@ -125,7 +125,7 @@ def open_job_run(job: Job) -> Run:
     return _run_from_plan(plan, videos, groups=None)
 
 
-def _preload_run(job: Job) -> None:
+def _preload_run(job: Job) -> None:  # keep the name: users' copies of the scripts of 0.8.0 call it
     """Open the run of a job that models share, for the first `open_job_run` of each of its forked processes."""
     run = open_job_run(job)
     if job.rule == "score":

@@ -1,1 +1,9 @@
-"""The parts of `workflow`: drafting a plan from Snakemake's settings, its options, and the end of a run."""
+"""The parts of `workflow`, which is what the Snakefile and the rules call.
+
+- From Snakemake's settings to a plan: `snakemake_config`, `drafting`, `settings`; `embedding` if it is a module.
+- What a job requests: `job_resources`, `retries`.
+- The graph: `job_labels`, `stored_work`.
+- The end of a job and of a run: `job_errors`, `ending`.
+
+What to compute is decided in `_planning`, and SLURM's partitions and limits are in `features.cluster`.
+"""
