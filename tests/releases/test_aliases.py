@@ -16,6 +16,8 @@ from tests.releases.samples import RELEASES
 from tests.releases.signatures import OPTIONAL, PACKAGE
 from tests.support.paths import PROJECT
 
+FOLDERS = ("examples", "scripts", "bench")
+
 
 def load(module):
     """Import a module, or return None if it needs an extra that is not installed."""
@@ -59,7 +61,7 @@ def test_each_name_of_3f63f9d_imports_or_is_listed_as_removed():
 @pytest.mark.integration
 def test_the_package_and_its_examples_use_no_alias():
     """mypy checks the package's imports as well; it sees neither the examples nor import paths in strings."""
-    files = [path for folder in (PACKAGE, PROJECT / "examples", PROJECT / "scripts") for path in folder.rglob("*.py")]
+    files = [path for folder in (PACKAGE, *map(PROJECT.joinpath, FOLDERS)) for path in folder.rglob("*.py")]
     used = set()
     for path in (path for path in files if "_compat" not in path.parts):
         text = path.read_text(encoding="utf-8")
