@@ -25,7 +25,7 @@ include: "clips.smk"
 #   cells          frames, flow
 #   patches        motion
 #
-# Change a directive both here and in the files above; tests/pipeline/planning/test_rules.py keeps them equal.
+# Change a directive both here and in the files above; tests/pipeline/snakemake/test_rules.py keeps them equal.
 MAIN_FEATURES = ("frames", "flow", "boxes", "poses", "tracks", "cubes", "clips")
 
 

@@ -69,12 +69,12 @@ SKIPPED_COMMANDS = {
     "features watch /dev/video0 ": "it needs a camera",
     "read -rs ": "it is about the user's own shell",
     "features watch rtsp://admin:": "needs a camera with a login; see tests/utils/test_credentials.py",
-    "features runs --confusion": "it needs a trained lad; tests/pipeline/test_benchmark_results.py has one",
+    "features runs --confusion": "it needs a trained lad; tests/pipeline/end_to_end/test_benchmark_results.py has one",
     "features explore ": "it needs the viewer Rerun",
     "features find ": "it needs real networks; tests/cli/test_find.py has small ones",
     "features run /my/videos --name lobby --search": "the same",
     "features export objects plaza/test --format parquet ": "it needs pyarrow",
-    "snakemake --cores 4 speed": "it needs the examples as a package; tests/pipeline/test_extending.py has one",
+    "snakemake --cores 4 speed": "it needs the examples as a package; tests/pipeline/end_to_end/test_extending.py has one",
     "features matrix ": "it runs each config on each data set; tests/cli/test_matrix.py does",
     "features run --config-file avenue.yaml ": "it needs both configs; tests/cli/test_first_steps.py has such a pair",
     "features run /my/videos --config-file stgnf ": "it needs training videos; tests/cli/test_first_steps.py has them",
@@ -309,10 +309,10 @@ SKIPPED_CONFIGS = {
     "alphapose": "it needs AlphaPose",
     "default-resources:": "it is a profile; tests/slurm runs it",
     "learned: train.yaml": "it needs a trained model; tests/docs/test_import_guide.py runs it",
-    "scored: validation}": "it needs more videos to hold out; tests/pipeline/test_tuning.py has them",
+    "scored: validation}": "it needs more videos to hold out; tests/pipeline/end_to_end/test_tuning.py has them",
     "idea.py:": "it needs the page's files; tests/docs/test_own_code_guide.py runs it",
     "streams.py:": "it needs the example's file; tests/models/test_two_streams_example.py runs it",
-    "dataset: listed": "it needs the examples as a package; tests/pipeline/test_extending.py has one",
+    "dataset: listed": "it needs the examples as a package; tests/pipeline/end_to_end/test_extending.py has one",
 }
 DATA = "elsewhere/data"
 # The docs show config fragments. These settings complete them, by dataset or by imported feature.
@@ -392,7 +392,7 @@ SKIPPED_BLOCKS = {
     "from train import": "it needs the page's files; tests/docs/test_wrap_guide.py runs it",
     '"farneback": ': "it is a line of a dictionary",
     "search(store, ": "it needs real networks; tests/cli/test_find.py has small ones",
-    "(lightning.LightningModule)": "it needs Lightning; tests/pipeline/test_torch_trainers.py runs these hooks",
+    "(lightning.LightningModule)": "it needs Lightning; tests/pipeline/end_to_end/test_torch_trainers.py runs these hooks",
     "files.json": "it needs a shell; tests/docs/test_other_readers.py runs it",
     'files["test/1"]': "the same",
 }

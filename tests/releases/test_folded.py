@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 import features as package
-from tests.pipeline.test_own_code import notices
+from tests.pipeline.end_to_end.test_own_code import notices
 from tests.releases.keep import FOLDED_CONFIG
 from tests.releases.samples import install_sample, release_samples
 from tests.support.commands import commands

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from features.cli import main
-from tests.pipeline.test_own_code import edit, notices, steps
+from tests.pipeline.end_to_end.test_own_code import edit, notices, steps
 from tests.support.lab import computed, write_video
 from tests.user_code.test_fit_effects import CONFIG
 from tests.user_code.test_training import statistics, write

@@ -15,7 +15,7 @@ from features.evaluate.scores import Scores
 from features.models.bags import sort_by_digest
 from features.pipeline._planning.inspection import inspect_run
 from features.pipeline._state.model_inputs import open_features
-from tests.pipeline.test_own_code import run, stored
+from tests.pipeline.end_to_end.test_own_code import run, stored
 
 HEAD = """
 import functools, os

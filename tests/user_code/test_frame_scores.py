@@ -9,7 +9,7 @@ import features
 from features.errors import UserCodeError
 from features.models._user_model.scores import UserScoresWriter, read_result
 from features.models.base import Features
-from tests.pipeline.test_own_code import stored
+from tests.pipeline.end_to_end.test_own_code import stored
 from tests.user_code.test_fit_effects import CONFIG
 from tests.user_code.test_training import scores, write
 

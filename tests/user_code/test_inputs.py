@@ -9,7 +9,7 @@ import pytest
 
 import features
 from features.errors import ConfigError, NotStored
-from tests.pipeline.test_own_code import run
+from tests.pipeline.end_to_end.test_own_code import run
 from tests.support.lab import write_video
 
 IDEA = """

@@ -7,7 +7,7 @@ import pytest
 
 from features._user_code import provenance
 from features.models._user_model.model import UserClassModel
-from tests.pipeline.test_own_code import edit, notices, run, steps, stored
+from tests.pipeline.end_to_end.test_own_code import edit, notices, run, steps, stored
 from tests.user_code.test_fit_effects import CONFIG, STOPPING, TORCH
 from tests.user_code.test_training import scores, write
 

@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 from features.pipeline._state.receipts import write_receipt
-from tests.pipeline.test_own_code import edit, notices, run, steps, stored
+from tests.pipeline.end_to_end.test_own_code import edit, notices, run, steps, stored
 from tests.support.lab import do, order
 from tests.user_code.test_fit_effects import CONFIG, TORCH
 from tests.user_code.test_lost_values import PARAMETRISED

@@ -18,7 +18,7 @@ from features.config.schema import read_config
 from features.errors import Newer, UserCodeError
 from features.models._history import TrainingLog
 from features.pipeline._state.receipts import write_receipt
-from tests.pipeline.test_own_code import edit, notices, run, steps, stored
+from tests.pipeline.end_to_end.test_own_code import edit, notices, run, steps, stored
 from tests.support.lab import Lab, do
 from tests.user_code.corpus import write as write_files
 from tests.user_code.test_fit_effects import CONFIG, WORKING
@@ -402,7 +402,9 @@ def test_changes_of_a_later_version_are_rejected(lab, monkeypatch):
     write("class Model(Base): pass")
     with monkeypatch.context() as later:
         later.setattr("features.models._user_model.fit_effects.FORMAT_VERSION", 2)
-        later.setattr("tests.pipeline.test_own_code.order", lambda plan: ("index", "survey", "clips", "train", ""))
+        later.setattr(
+            "tests.pipeline.end_to_end.test_own_code.order", lambda plan: ("index", "survey", "clips", "train", "")
+        )
         run(lab, **CONFIG)
     with pytest.raises(Newer, match="fit-changes of version 2, but this release reads version 1; upgrade"):
         run(lab, **CONFIG)

@@ -19,7 +19,7 @@ from features.models._history import MAX_ENTRIES, TrainingLog, read_histories
 from features.models._progress import listening
 from features.pipeline._jobs.training_progress import TrainingProgress, read_estimate
 from features.store.digest import artifact_key
-from tests.pipeline.test_own_code import edit, run, steps, stored
+from tests.pipeline.end_to_end.test_own_code import edit, run, steps, stored
 from tests.user_code.test_fit_effects import CONFIG, HEAD, STOPPING, TORCH, inputs
 
 COUNTED = """

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.pipeline.test_own_code import notices
+from tests.pipeline.end_to_end.test_own_code import notices
 from tests.user_code.test_fit_effects import CONFIG
 from tests.user_code.test_training import write
 

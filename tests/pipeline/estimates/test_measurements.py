@@ -28,7 +28,7 @@ from features.pipeline.estimates.sizes import (
 from features.store.store import Store
 from features.video.header import VideoHeader
 from features.video.sampling import Sampling
-from tests.pipeline.planning.runs import run_of, videos_of
+from tests.pipeline.state.runs import run_of, videos_of
 
 CONFIG = read_config({"features": {"flow": "dis", "boxes": "motion", "cubes": "lbrspr"}})
 

@@ -1,7 +1,7 @@
 """Golden keys of everything that is computed: existing stores must stay valid after any code change.
 
 A recipe whose output changes gets a new `version`. Only then do its keys change here; regenerate them with `python -m
-tests.pipeline.test_keys`.
+tests.pipeline.state.test_keys`.
 """
 
 import json
@@ -25,8 +25,9 @@ from features.pipeline._state.videos import RunVideos
 from features.store.store import Store
 from features.video.rate import DEFAULT_FPS
 from tests.support.lab import Lab
+from tests.support.paths import PROJECT
 
-GOLDEN = Path(__file__).parent.parent / "golden" / "keys"
+GOLDEN = PROJECT / "tests/golden/keys"
 KEYS, CONTENTS = GOLDEN / "keys.json", GOLDEN / "contents.json"
 MOTION = {"flow": "dis", "boxes": "motion"}
 PEOPLE = {"poses": "import", "tracks": "import"}

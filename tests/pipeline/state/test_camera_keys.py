@@ -9,7 +9,7 @@ from features.datasets.base import Video
 from features.datasets.benchmarks.shanghaitech import camera_of
 from features.models.folds import FoldsRecipe
 from features.pipeline._state.run import Run
-from tests.pipeline.planning.models import AnyModel, video, with_clips
+from tests.pipeline.state.models import AnyModel, video, with_clips
 
 
 class CameraModel(AnyModel):

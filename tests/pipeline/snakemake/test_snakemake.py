@@ -15,6 +15,7 @@ import yaml
 
 from features.pipeline._state.plan import load_plan
 from tests.support.lab import Lab
+from tests.support.paths import PROJECT
 from tests.support.workflow import command_line, snakemake
 
 pytestmark = pytest.mark.integration
@@ -74,7 +75,7 @@ def mock_cluster_without_gpus(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None
 @pytest.mark.slow
 def test_dry_run_rejects_an_unknown_partition(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     mock_cluster_without_gpus(lab, monkeypatch)
-    documented = Path(__file__).parents[2] / "profiles" / "slurm" / "config.yaml"
+    documented = PROJECT / "profiles" / "slurm" / "config.yaml"
     profile = documented.read_text(encoding="utf-8").replace("# slurm_partition: gpu", "slurm_partition: gpu")
     (lab.folder / "site").mkdir()
     (lab.folder / "site" / "config.yaml").write_text(profile, encoding="utf-8")
@@ -88,7 +89,7 @@ def test_dry_run_rejects_an_unknown_partition(lab: Lab, monkeypatch: pytest.Monk
 @pytest.mark.slow
 def test_dry_run_rejects_cuda_on_a_cluster_without_gpus(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     mock_cluster_without_gpus(lab, monkeypatch)
-    profile = str(Path(__file__).parents[2] / "profiles" / "slurm")
+    profile = str(PROJECT / "profiles" / "slurm")
     result = snakemake(lab, "--profile", profile, "--dry-run", device="cuda")
     assert result.returncode == 1
     no_gpu = "features: device: cuda, but no node of this cluster has a GPU; pass --config device=cpu"
@@ -97,7 +98,7 @@ def test_dry_run_rejects_cuda_on_a_cluster_without_gpus(lab: Lab, monkeypatch: p
 
 @pytest.mark.slow
 def test_workflow_catalog_snakefile_targets_the_report(lab: Lab) -> None:
-    result = snakemake(lab, "--snakefile", str(Path(__file__).parents[2] / "workflow" / "Snakefile"), "--dry-run")
+    result = snakemake(lab, "--snakefile", str(PROJECT / "workflow" / "Snakefile"), "--dry-run")
     assert result.returncode == 0, result.stderr
     assert "work/report.html" in result.stdout + result.stderr
 
@@ -121,7 +122,7 @@ def test_a_feature_is_a_target(lab: Lab) -> None:
 
 @pytest.mark.slow
 def test_another_workflow_uses_it_as_a_module(lab: Lab) -> None:
-    example = Path(__file__).parents[2] / "examples" / "own_workflow" / "Snakefile"
+    example = PROJECT / "examples" / "own_workflow" / "Snakefile"
     command = [sys.executable, "-m", "snakemake", "--snakefile", str(example), "--cores", "2"]
     environment = {key: value for key, value in os.environ.items() if key != "FEATURES_PLAN"}
     args = ["--config", f"videos={lab.videos}"]

@@ -5,7 +5,7 @@ import pytest
 from features.config.stages import ModelStage
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, Video
 from features.models.base import Supervision
-from tests.pipeline.planning.models import AnyModel, video, with_clips
+from tests.pipeline.state.models import AnyModel, video, with_clips
 
 
 def stage(taught: Supervision = "", trains_on: tuple[str, ...] = ("train",)) -> ModelStage:

@@ -17,7 +17,7 @@ import features
 from features.cli import main
 from features.errors import ConfigError
 from features.torch import Bags, Windows
-from tests.pipeline.test_publishable_results import runs
+from tests.pipeline.end_to_end.test_publishable_results import runs
 from tests.support.lab import Lab
 
 pytestmark = pytest.mark.integration
