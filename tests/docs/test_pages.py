@@ -74,7 +74,7 @@ SKIPPED_COMMANDS = {
     "features find ": "it needs real networks; tests/cli/test_find.py has small ones",
     "features run /my/videos --name lobby --search": "the same",
     "features export objects plaza/test --format parquet ": "it needs pyarrow",
-    "snakemake --cores 4 speed": "it needs the examples as a package; tests/pipeline/end_to_end/test_extending.py has one",
+    "snakemake --cores 4 speed": "it needs the examples as a package; see pipeline/end_to_end/test_extending.py",
     "features matrix ": "it runs each config on each data set; tests/cli/test_matrix.py does",
     "features run --config-file avenue.yaml ": "it needs both configs; tests/cli/test_first_steps.py has such a pair",
     "features run /my/videos --config-file stgnf ": "it needs training videos; tests/cli/test_first_steps.py has them",
@@ -392,7 +392,7 @@ SKIPPED_BLOCKS = {
     "from train import": "it needs the page's files; tests/docs/test_wrap_guide.py runs it",
     '"farneback": ': "it is a line of a dictionary",
     "search(store, ": "it needs real networks; tests/cli/test_find.py has small ones",
-    "(lightning.LightningModule)": "it needs Lightning; tests/pipeline/end_to_end/test_torch_trainers.py runs these hooks",
+    "(lightning.LightningModule)": "it needs Lightning; see tests/pipeline/end_to_end/test_torch_trainers.py",
     "files.json": "it needs a shell; tests/docs/test_other_readers.py runs it",
     'files["test/1"]': "the same",
 }
