@@ -138,25 +138,30 @@ class ScoresWriter:
             values: The number for each object's description, or NaN, (n,).
             stays: The first, last and highest-scoring frame of each object's stay, or NaN, (n, 3). They are counted
                 from the start of this video, and may be in the recordings before or after it.
+
+        Raises:
+            ValueError: An array of the objects has another length than `objects`.
         """
         object_rows = np.zeros((0, 6), np.float32) if objects is None else objects
         order = _frame_order(object_rows)
-        ids, reasons, times, values, stays = (
-            None if each is None else np.asarray(each)[order] for each in (ids, reasons, times, values, stays)
-        )
+
+        def append_per_object(name: str, rows: np.ndarray | None, empty: np.ndarray) -> None:
+            if rows is not None and len(rows) != len(object_rows):
+                raise ValueError(f"{name} has {len(rows)} rows for {len(object_rows)} objects; pass one per object")
+            self._out.append(name, empty if rows is None else np.asarray(rows)[order])
 
         self._out.append(SCORES, scores)
         self._out.append(OBJECT_SCORES, np.asarray(object_rows)[order])
         if self._identified:
-            self._out.append(OBJECT_IDS, np.empty(0, np.int64) if ids is None else np.asarray(ids, np.int64))
+            append_per_object(OBJECT_IDS, None if ids is None else np.asarray(ids, np.int64), np.empty(0, np.int64))
         if self._reasons:
-            self._out.append(OBJECT_REASONS, np.zeros((0, len(self._reasons))) if reasons is None else reasons)
+            append_per_object(OBJECT_REASONS, reasons, np.zeros((0, len(self._reasons))))
         if self._times:
-            self._out.append(OBJECT_TIMES, np.empty(0) if times is None else times)
+            append_per_object(OBJECT_TIMES, times, np.empty(0))
         if self._values:
-            self._out.append(OBJECT_VALUES, np.empty(0) if values is None else values)
+            append_per_object(OBJECT_VALUES, values, np.empty(0))
         if self._stays:
-            self._out.append(OBJECT_STAYS, np.empty((0, 3)) if stays is None else stays)
+            append_per_object(OBJECT_STAYS, stays, np.empty((0, 3)))
         if self._snapshots:
             assert snapshots is not None
             self._out.append(SNAPSHOT_SCORES, snapshots)

@@ -155,3 +155,21 @@ def test_objects_are_stored_by_frame_with_all_their_arrays(tmp_path):
     with store.open("scores", KEY) as artifact:
         for name in ("scores", "ids", "reasons", "times", "values", "stays"):
             assert artifact[f"object_{name}"][:].reshape(5, -1)[:, -1].tolist() == [1, 4, 3, 0, 2], name
+
+
+@pytest.mark.parametrize("frames", [(0, 1), (1, 0)], ids=["sorted", "unsorted"])
+@pytest.mark.parametrize("rows", [1, 3])
+@pytest.mark.parametrize(
+    ("name", "shape"), {"ids": (), "reasons": (1,), "times": (), "values": (), "stays": (3,)}.items()
+)
+def test_an_array_of_another_length_than_the_objects_is_rejected(tmp_path, frames, rows, name, shape):
+    """It would be cut off, or shift the rows of every later video."""
+    objects = np.array([[frame, 1, 2, 3, 4, 1.0] for frame in frames])
+    store, recipe = Store(tmp_path, create=True), build_evaluation_recipe(["raw"], {})
+    with (
+        pytest.raises(ValueError, match=f"object_{name} has {rows} rows for 2 objects"),
+        store.create("scores", KEY, recipe=recipe, inputs={}) as out,
+    ):
+        writer = ScoresWriter(out, identified=True, reasons=["fast"], times=True, values=True, stays=True)
+        writer.video("video", np.ones(2), objects, **{name: np.ones((rows, *shape))})
+    assert not store.has("scores", KEY)
