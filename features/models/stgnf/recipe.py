@@ -60,8 +60,9 @@ class StgnfRecipe(ModelRecipe):
     max_missing      frames of a window that may be interpolated, at most `seg_len` - 2; only with `sound`
     frame_order      `integer`, or `string` to sort frame numbers as text, as the reference code does when they are not
                      zero-padded; only with `published`
-    min_body_size    lower bound in pixels on the body size that `sound` divides by, about a fifth of a person's height;
-                     None uses 1 % of the frame height, which shrinks people below 5 % of it
+    min_body_size    `sound` divides each pose by its body size, about a fifth of the person's height; this is the
+                     smallest divisor, in pixels. None uses 1 % of the frame height, so people shorter than 5 % of the
+                     frame come out too small
     seg_len          frames per window, a multiple of 4
     seg_stride       stride of the training windows, in frames; scoring uses a stride of 1
     num_transform    number of augmented variants of each training window: original, flipped, sheared, ...
