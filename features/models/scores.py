@@ -79,9 +79,8 @@ class ScoresWriter:
     ) -> None:
         self._out = out
         self._cells = tuple(cells)
-        self._times, self._values, self._stays = times, values, stays
         self._reasons = tuple(reasons)
-        self._identified = identified
+        self._no_objects: dict[str, np.ndarray] = {}  # each enabled array of the objects, without rows
         self._snapshots = snapshots
         self._sources: list[str] = []
         self._frames = [0]
@@ -89,16 +88,18 @@ class ScoresWriter:
         out.add(ArraySpec(SCORES, "float32", (), 4096, ("frame",)))
         out.add(ArraySpec(OBJECT_SCORES, "float32", (6,), 4096, ("object", "column"), columns=OBJECT_COLUMNS))
         if identified:
-            out.add(ArraySpec(OBJECT_IDS, "int64", (), 4096, ("object",)))
+            self._add_object_array(ArraySpec(OBJECT_IDS, "int64", (), 4096, ("object",)))
         if reasons:
             dims = ("object", "reason")
-            out.add(ArraySpec(OBJECT_REASONS, "float32", (len(reasons),), 4096, dims, columns=self._reasons))
+            self._add_object_array(
+                ArraySpec(OBJECT_REASONS, "float32", (len(reasons),), 4096, dims, columns=self._reasons)
+            )
         if times:
-            out.add(ArraySpec(OBJECT_TIMES, "float32", (), 4096, ("object",)))
+            self._add_object_array(ArraySpec(OBJECT_TIMES, "float32", (), 4096, ("object",)))
         if values:
-            out.add(ArraySpec(OBJECT_VALUES, "float32", (), 4096, ("object",)))
+            self._add_object_array(ArraySpec(OBJECT_VALUES, "float32", (), 4096, ("object",)))
         if stays:
-            out.add(
+            self._add_object_array(
                 ArraySpec(OBJECT_STAYS, "float32", (3,), 4096, ("object", "stay"), columns=("first", "last", "peak"))
             )
         if snapshots:
@@ -109,6 +110,10 @@ class ScoresWriter:
             out.add(ArraySpec(CELL_GRIDS, "int64", (2,), 4096, ("video", "side")))
         out.add(ArraySpec(VIDEO_OFFSETS, "int64", (), 4096, ("video",)))
         out.add(ArraySpec(OBJECT_OFFSETS, "int64", (), 4096, ("video",)))
+
+    def _add_object_array(self, spec: ArraySpec) -> None:
+        self._out.add(spec)
+        self._no_objects[spec.name] = np.empty((0, *spec.row_shape), spec.dtype)
 
     def video(
         self,
@@ -143,25 +148,18 @@ class ScoresWriter:
             ValueError: An array of the objects has another length than `objects`.
         """
         object_rows = np.zeros((0, 6), np.float32) if objects is None else objects
-        order = _frame_order(object_rows)
-
-        def append_per_object(name: str, rows: np.ndarray | None, empty: np.ndarray) -> None:
-            if rows is not None and len(rows) != len(object_rows):
-                raise ValueError(f"{name} has {len(rows)} rows for {len(object_rows)} objects; pass one per object")
-            self._out.append(name, empty if rows is None else np.asarray(rows)[order])
-
+        track_ids = None if ids is None else np.asarray(ids, np.int64)
         self._out.append(SCORES, scores)
-        self._out.append(OBJECT_SCORES, np.asarray(object_rows)[order])
-        if self._identified:
-            append_per_object(OBJECT_IDS, None if ids is None else np.asarray(ids, np.int64), np.empty(0, np.int64))
-        if self._reasons:
-            append_per_object(OBJECT_REASONS, reasons, np.zeros((0, len(self._reasons))))
-        if self._times:
-            append_per_object(OBJECT_TIMES, times, np.empty(0))
-        if self._values:
-            append_per_object(OBJECT_VALUES, values, np.empty(0))
-        if self._stays:
-            append_per_object(OBJECT_STAYS, stays, np.empty((0, 3)))
+        self._append_objects(
+            object_rows,
+            {
+                OBJECT_IDS: track_ids,
+                OBJECT_REASONS: reasons,
+                OBJECT_TIMES: times,
+                OBJECT_VALUES: values,
+                OBJECT_STAYS: stays,
+            },
+        )
         if self._snapshots:
             assert snapshots is not None
             self._out.append(SNAPSHOT_SCORES, snapshots)
@@ -172,6 +170,16 @@ class ScoresWriter:
         self._sources.append(source)
         self._frames.append(self._frames[-1] + len(scores))
         self._objects.append(self._objects[-1] + len(object_rows))
+
+    def _append_objects(self, objects: np.ndarray, arrays: Mapping[str, np.ndarray | None]) -> None:
+        """Append a video's objects by frame, and in the same order those of their arrays that are enabled."""
+        order = _frame_order(objects)
+        self._out.append(OBJECT_SCORES, np.asarray(objects)[order])
+        for name, empty in self._no_objects.items():
+            rows = arrays[name]
+            if rows is not None and len(rows) != len(objects):
+                raise ValueError(f"{name} has {len(rows)} rows for {len(objects)} objects; pass one per object")
+            self._out.append(name, empty if rows is None else np.asarray(rows)[order])
 
     def close(self) -> None:
         """Finish the artifact by writing the offsets and the list of videos."""
