@@ -26,7 +26,8 @@ QUICK := (smoke or not integration)
 # Named one by one, so that a user's own files in the checkout are left alone. Ruff's are in pyproject.toml.
 SNAKEFILES := Snakefile rules workflow examples/own_workflow
 
-BENCHMARKS := $(wildcard bench/*.py)
+# Those that are left out need an argument: an earlier release, or the folder of Ped2.
+BENCHMARKS := $(filter-out bench/figures.py bench/lbrspr_branches.py bench/ped2_complete.py,$(wildcard bench/*.py))
 
 .PHONY: help setup demo test-fast test test-integration test-full test-wheel test-gpu test-slurm check format docs site lock bench clean
 
