@@ -5,6 +5,7 @@
     python -m bench.summary stgnf --poses /data  # /data has HR-ShanghaiTech, HR-Avenue, PoseLift and AIHub
 
 The default detector runs without networks. Each LBR-SPR part takes hours; `--epochs` shortens only `lbrspr`.
+`--precision` applies to `lbrspr` and `lbrspr-merge`; bfloat16 needs a CPU with AMX or AVX-512 BF16.
 Needs external data (docs/development/testing.md). Updates bench/results/summary.json.
 """
 
@@ -154,9 +155,13 @@ def published_rows(name: str, folder: Path, args: argparse.Namespace) -> Iterato
         experiment = replace(experiment, models=[{**model, **schedule} for model in experiment.models])
         title = f"LBR-SPR, {args.epochs} of {lbrspr.EPOCHS} epochs"
         title += "" if args.precision == "float32" else f" in {args.precision}"
+    variant = VARIANTS.get(name, "")
+    if name == "lbrspr-merge":
+        experiment = replace(experiment, models=[{**model, "precision": args.precision} for model in experiment.models])
+        variant += f", in {args.precision}"
     for found in published.measure(experiment, folder, args.cores):
         reference = PUBLISHED.get(f"{name}/{found.model}", "")
-        model = f"{found.model}, {VARIANTS[name]}" if name in VARIANTS else title or found.model
+        model = f"{found.model}, {variant}" if variant else title or found.model
         yield Row(experiment.data, model, published=reference, seeds=format_seeds(found.aucs), **found.cells())
 
 

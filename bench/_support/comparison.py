@@ -75,16 +75,24 @@ def micro_auc(row: ResultRow) -> float:
     return 100 * value
 
 
+def labels_under(library: Library, protocol: str) -> dict[str, np.ndarray]:
+    """Return video ID -> frame labels of the videos that a protocol evaluates. Merged training videos are normal."""
+    (dataset,) = library.datasets()
+    listed = library.dataset(dataset)
+    merges = find_protocols([protocol])[0].merges
+    merged = [video for video in listed.values() if video.split == "train" and merges]
+    labels = {video.id: np.zeros(video.frames, np.int8) for video in merged}
+    return labels | {name: listed[name].labels for name in read_evaluation(library).videos}
+
+
 def compare_with_window_speed(library: Library, protocol: str, smooth: Smoothing | None = None) -> list[Comparison]:
     """Like `compare`, with one more baseline: each frame's highest speed of 3 x 3 cells of `motion`.
 
     It is the speed cue of `unusual` without anything that is fitted. `smooth` is the models' own smoothing.
     """
     evaluation, (dataset,) = read_evaluation(library), library.datasets()
-    listed, protocols = library.dataset(dataset), find_protocols([protocol])
-    merged = [video for video in listed.values() if video.split == "train" and protocols[0].merges]
-    labels = {video.id: np.zeros(video.frames, np.int8) for video in merged}
-    labels |= {name: listed[name].labels for name in evaluation.videos}
+    listed = library.dataset(dataset)
+    labels = labels_under(library, protocol)
     videos = [listed[name] for name in labels]
     speeds = {}
     for video in videos:
@@ -97,6 +105,6 @@ def compare_with_window_speed(library: Library, protocol: str, smooth: Smoothing
             scores = {video.id: Scores(stored).frames(library.source(dataset, video.id)) for video in videos}
         family = row.family_uncertainty.systems[0] if row.family_uncertainty else ""
         systems.append(System(row.system, "model", scores, family=family))
-    extra = evaluate(systems, labels, protocols)
+    extra = evaluate(systems, labels, find_protocols([protocol]))
     pairs = zip(compare(evaluation, protocol), compare(extra, protocol), strict=True)
     return [max(pair, key=lambda each: each.baseline_auc) for pair in pairs]

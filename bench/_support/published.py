@@ -72,7 +72,7 @@ EXPERIMENTS = {
         lbrspr.write_dataset,
         (DETECTOR,),
         "lbrspr-published",
-        [{"name": "lbrspr", "mode": "merge", "use_flow": False, "epochs": 30, "precision": "bfloat16"}],
+        [{"name": "lbrspr", "mode": "merge", "use_flow": False, "epochs": 30}],
         {"motion": DEFAULT_MOTION},
         also=("lbrspr-merge",),
     ),
