@@ -17,7 +17,7 @@ _NO_CHMOD = {errno.ENOSYS, errno.ENOTSUP, errno.EOPNOTSUPP, errno.EINVAL}
 
 def acquire_lock(create: Callable[..., Lock], mode: int) -> Lock:
     """Create and acquire a lock whose file has the permissions `mode`, if the file system can set them."""
-    lock = create(mode=mode)
+    lock = create(mode=mode | 0o600)  # filelock rejects any other mode, such as that of a read-only folder
     try:
         lock.acquire()
     except OSError as error:

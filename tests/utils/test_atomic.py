@@ -8,6 +8,7 @@ import stat
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import nullcontext
 from pathlib import Path
 
 import numpy as np
@@ -175,3 +176,10 @@ def test_only_known_modules_rename_files(project: Path) -> None:
     renaming = re.compile(r"\.replace\([^,()=]+\)|\bmkstemp\b")
     paths = {path for path in package.rglob("*.py") if renaming.search(path.read_text(encoding="utf-8"))}
     assert {path.relative_to(package).as_posix() for path in paths} == OTHERS
+
+
+def test_a_lock_in_a_read_only_folder_fails_like_any_other_write(tmp_path):
+    """Callers turn an OSError into one line. Root may write there anyway."""
+    (folder := tmp_path / "work").mkdir(mode=0o555)
+    with nullcontext() if os.geteuid() == 0 else pytest.raises(PermissionError), file_lock(folder / "run"):
+        assert permissions(folder / ".run.lock") & 0o600 == 0o600
