@@ -1,7 +1,7 @@
 """Entry points outside Snakemake: what the command line and the Python API call.
 
-- `features run`: `launcher` starts Snakemake, unless `direct` can run the jobs in a row. Before that come `get_data`,
-  `weights_prompt` and `calibration`.
+- `features run`, in the order in which `features.cli.shared._execution` calls them: `get_data`, `weights_prompt`,
+  `calibration`, and `launcher`, which starts Snakemake, or `direct` to run the jobs in a row.
 - Computing without a plan: `compute`, `compute_manifest`, `recompute`.
 - Reading a finished run: `stored_inputs`, `scored_videos`, `source_frames`, `source_windows`.
 - False alarms that a user marks: `feedback`, `feedback_marks`.

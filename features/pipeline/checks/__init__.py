@@ -4,6 +4,6 @@
 - The run's inputs, checked by `_planning.planner.save_plan`: `required_weights`, `_label_lengths`.
 - The machine, checked by `_snakemake.job_resources`: `preflight`, `_packages`.
 
-A check changes nothing and asks nothing: prompts belong in `_commands`. A problem that does not stop the run belongs
-in `_notices`.
+The check of disk space is with its estimate, in `estimates.sizes`. A check may also word its problem as a warning, for
+a dry run. Other warnings belong in `_notices`, and prompts in `_commands`.
 """
