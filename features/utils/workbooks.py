@@ -16,7 +16,7 @@ from typing import Any
 
 from features.errors import DatasetError, Transient
 from features.utils._workbook.grid import Grid, Merge
-from features.utils._workbook.ods import read_merges_and_errors
+from features.utils._workbook.ods import is_ods, read_merges_and_errors
 from features.utils._workbook.xlsx import ERROR_MARK, with_marked_errors
 
 MAX_CELLS = 16 * 2**20  # from A1 to the last used cell, over all sheets: 16 columns of Excel's full height
@@ -90,6 +90,7 @@ def _read_sheets(path: Path, source: Path | io.BytesIO, scanned: dict[str, Grid]
 
     sheets: dict[str, Grid] = {}
     cells = 0
+    parser_has_merges = not is_ods(path)  # python-calamine 0.12 raises an error if asked for those of ODS
     with _quiet_parser(), load_workbook(source) as book:
         for name in (each.name for each in book.sheets_metadata if each.visible == SheetVisibleEnum.Visible):
             sheet = book.get_sheet_by_name(name)
@@ -106,8 +107,9 @@ def _read_sheets(path: Path, source: Path | io.BytesIO, scanned: dict[str, Grid]
             rows = enumerate(sheet.iter_rows(), 1)
             grid = sheets[name] = scanned.get(name, Grid())
             grid.rows = {line: [""] * (width - len(row)) + row for line, row in rows if row.count("") < len(row)}
-            for (top, left), (bottom, right) in sheet.merged_cell_ranges or ():
-                grid.merges.append(Merge(top + 1, left, bottom + 1, right))
+            if parser_has_merges:
+                ranges = sheet.merged_cell_ranges or ()
+                grid.merges += [Merge(top + 1, left, bottom + 1, right) for (top, left), (bottom, right) in ranges]
             if isinstance(source, io.BytesIO):
                 _take_marked_errors(grid)
     return sheets

@@ -13,12 +13,20 @@ _SIGNS = (b"-spanned=", b"table:formula=", b'"error"')
 _CELLS = ("table:table-cell", "table:covered-table-cell")
 
 
+def is_ods(path: Path) -> bool:
+    """Return whether a file is an OpenDocument archive, whatever its suffix."""
+    if not zipfile.is_zipfile(path):
+        return False
+    with zipfile.ZipFile(path) as archive:
+        return _CONTENT in archive.namelist()
+
+
 def read_merges_and_errors(path: Path) -> dict[str, Grid]:
     """Return sheet name -> a grid without rows. Other formats, and most plain tables, give no grids."""
-    if not zipfile.is_zipfile(path):
+    if not is_ods(path):
         return {}
     with zipfile.ZipFile(path) as archive:
-        xml = archive.read(_CONTENT) if _CONTENT in archive.namelist() else b""
+        xml = archive.read(_CONTENT)
     if not any(sign in xml for sign in _SIGNS):
         return {}
     scanner = _Scanner()
