@@ -148,12 +148,13 @@ class ScoresWriter:
             ValueError: An array of the objects has another length than `objects`.
         """
         object_rows = np.zeros((0, 6), np.float32) if objects is None else objects
-        track_ids = None if ids is None else np.asarray(ids, np.int64)
+        if ids is not None and OBJECT_IDS in self._no_objects:
+            ids = np.asarray(ids, np.int64)
         self._out.append(SCORES, scores)
         self._append_objects(
             object_rows,
             {
-                OBJECT_IDS: track_ids,
+                OBJECT_IDS: ids,
                 OBJECT_REASONS: reasons,
                 OBJECT_TIMES: times,
                 OBJECT_VALUES: values,

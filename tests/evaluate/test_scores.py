@@ -173,3 +173,13 @@ def test_an_array_of_another_length_than_the_objects_is_rejected(tmp_path, frame
         writer = ScoresWriter(out, identified=True, reasons=["fast"], times=True, values=True, stays=True)
         writer.video("video", np.ones(2), objects, **{name: np.ones((rows, *shape))})
     assert not store.has("scores", KEY)
+
+
+def test_ids_of_any_type_are_ignored_unless_enabled(tmp_path):
+    store = Store(tmp_path, create=True)
+    with store.create("scores", KEY, recipe=FramesRecipe(), inputs={}) as out:
+        writer = ScoresWriter(out)
+        writer.video("video", np.ones(1), np.zeros((1, 6)), ids=["walker"])
+        writer.close()
+    with store.open("scores", KEY) as artifact:
+        assert "object_ids" not in artifact.names
