@@ -104,6 +104,12 @@ def test_an_overruled_config_file_gets_a_warning(typed):
     assert "ignored" not in typed("plan --config-file hall.yaml --config-file hall.yaml")
 
 
+def test_an_overruled_store_gets_a_warning(typed):
+    write_dataset("hall")
+    assert "--store a is ignored, because only the last one counts: b" in typed("plan hall --store a --store b")
+    assert "ignored" not in typed("plan hall --store b --store b")
+
+
 def test_score_gives_a_config_for_a_model_on_imported_features(typed):
     write_dataset(
         "hall", features={"clips": {"backend": "import", "length": 4, "stride": 4}}, published={"clips": "npy"}

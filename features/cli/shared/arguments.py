@@ -11,21 +11,22 @@ from features.utils.formatting import printable
 DEFAULT_CONFIG = DEFAULT_CONFIG_FILE
 
 
-class _LastConfigFile(argparse.Action):
-    """Stores the last --config-file, with a warning if that overrules another."""
+class _LastValue(argparse.Action):
+    """Stores an option's last value, with a warning if that overrules another."""
 
-    def __call__(self, parser: argparse.ArgumentParser, args: argparse.Namespace, file: Any, *_: Any) -> None:
-        earlier = args.config_file
-        if earlier is not self.default and earlier != file:
-            problem = f"--config-file {earlier} is ignored, because only the last one counts: {file}"
+    def __call__(self, parser: argparse.ArgumentParser, args: argparse.Namespace, value: Any, *_: Any) -> None:
+        earlier = vars(args)[self.dest]
+        if earlier is not self.default and earlier != value:
+            problem = f"{self.option_strings[0]} {earlier} is ignored, because only the last one counts: {value}"
             print(f"warning: {printable(problem)}", file=sys.stderr)
-        args.config_file = file
+        setattr(args, self.dest, value)
 
 
 def add_store(parser: argparse.ArgumentParser) -> None:
     """Add the --store option."""
     parser.add_argument(
         "--store",
+        action=_LastValue,
         metavar="DIR",
         help="feature store to use (default: $FEATURES_STORE, `store` in config.yaml, ./store)",
     )
@@ -40,7 +41,7 @@ def add_config(parser: argparse.ArgumentParser, use: str = "default: config.yaml
     """Add the --config-file and --config options. `use` ends the help text of --config-file."""
     use = f"config file, or the name of a bundled config such as ucsdped2; {use}"
     parser.add_argument(
-        "--config-file", action=_LastConfigFile, type=find_config_file, default=DEFAULT_CONFIG, metavar="FILE", help=use
+        "--config-file", action=_LastValue, type=find_config_file, default=DEFAULT_CONFIG, metavar="FILE", help=use
     )
     parser.add_argument(
         "--config",
