@@ -132,6 +132,7 @@ class Aihub(PoseDataset):
         "videos in any folders with label files of the same name, or "
         f"pose/test/C021_A20_SY15_P01_S01_01DAS{TRACKED_PERSON_SUFFIX},"
     )
+    _label_layout = ".json, .xml or .npy files with the names of the clips"
     open_ended = True
     offers = AihubOptions
     options: AihubOptions

@@ -25,6 +25,7 @@ class Njust(PoseDataset):
     offers = SizedOptions
     options: SizedOptions
     expected = "130 training and 15 test clips, as train/videos/1.mp4 with train/pose/1.json and test/mask/1.npy,"
+    _label_layout = "test/mask/CLIP.npy"
     # From the dataset's current README and its earlier version.
     published = (OfficialCounts(130, 15), OfficialCounts(107, 30))
 

@@ -24,6 +24,7 @@ class PoseLift(PoseDataset):
     name = "poselift"
     title = "PoseLift"
     expected = f"its JSON files, as pose/test/01_0222{TRACKED_PERSON_SUFFIX} with gt/test_frame_mask/01_0222.npy,"
+    _label_layout = "gt/test_frame_mask/CLIP.npy"
     # Counted in the files. The README of TeCSAR-UNCC/PoseLift @004a4e4 gives the size and the rate.
     published = (OfficialCounts(104, 47, frames=4846, abnormal=1534),)
     size, fps = (1080, 1920), 15.0

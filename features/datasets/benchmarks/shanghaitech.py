@@ -72,6 +72,7 @@ class ShanghaiTech(PoseDataset):
         "330 training and 107 test clips, as training/videos/01_001.avi and testing/frames/01_0014/*.jpg, or poses, "
         f"as pose/train/01_001{TRACKED_PERSON_SUFFIX},"
     )
+    _label_layout = "testing/test_frame_mask/CLIP.npy"
     published = (TOTALS,)
     size, fps = (HEIGHT, WIDTH), FPS
     left_out: ClassVar[frozenset[str]] = frozenset()

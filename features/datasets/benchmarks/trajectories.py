@@ -77,6 +77,7 @@ class TrajectoryDataset(PoseDataset):
     offers = TrajectoriesOptions
     options: TrajectoriesOptions
     expected = "trajectories, as testing/trajectories/01/0014/0001.csv with testing/frame_level_masks/01/01_0014.npy,"
+    _label_layout = "testing/frame_level_masks/CAMERA/CLIP.npy"
 
     def __init__(self, root: Path | None, work: Path, **options: Any) -> None:
         super().__init__(root, work, **options)

@@ -186,6 +186,7 @@ class UBnormal(PoseDataset):
         "videos, as Scene1/normal_scene_1_scenario_1.mp4 with lists such as normal_training_video_names.txt, or poses, "
         f"as pose/train/normal_scene_1_scenario_1{TRACKED_PERSON_SUFFIX},"
     )
+    _label_layout = "SceneN/CLIP_annotations/, with the instance masks and an abnormal clip's CLIP_tracks.txt"
 
     def __init__(self, root: Path | None, work: Path, **options: Any) -> None:
         super().__init__(root, work, **options)

@@ -167,6 +167,12 @@ def test_scored_clip_without_labels_is_reported(archive: Path) -> None:
         open_dataset(archive).videos()
 
 
+def test_scored_clip_without_masks_names_their_folder(archive: Path) -> None:
+    shutil.rmtree(archive / "Scene1" / f"{FOG}_annotations")
+    with pytest.raises(DatasetError, match=rf"\(missing: test/{FOG}\); add them as SceneN/CLIP_annotations/"):
+        open_dataset(archive).videos()
+
+
 def test_split_lists_are_required(archive: Path) -> None:
     shutil.rmtree(archive / "scripts")
     with pytest.raises(DatasetError, match=r"found 5 videos .* no list such as normal_training_video_names\.txt"):
