@@ -46,7 +46,7 @@ def settings_table() -> Iterator[str]:
         if preset.missing:
             continue
         view = View(**{**preset.view, "flow": preset.view.get("flow") if "stream" in preset.view else None})
-        network = ", ".join([preset.backend, *(str(value) for value in preset.network.values())])
+        network = ", ".join([preset.backend, *(f"`{option}: {value}`" for option, value in preset.network.items())])
         clips = ", ".join(map(str, filter(None, (view.length, view.stride, f"`{view.tail}`"))))
         if view.shown:
             clips += f"; only frame {', '.join(map(str, view.shown))}"
