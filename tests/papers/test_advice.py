@@ -3,6 +3,7 @@
 import re
 from dataclasses import replace
 
+import numpy as np
 import pytest
 import yaml
 
@@ -119,3 +120,23 @@ def test_two_stream_clips_get_two_remedies_for_tvl1(advise):
 
 def test_a_cheaper_flow_keeps_the_papers_pairing(advise):
     assert "set flow: {preset: lbrspr, backend: dis}" in "\n".join(advise(load_config(find_config_file("lbrspr")))[1])
+
+
+def test_a_training_that_resumes_gets_no_advice_that_would_restart_it(tmp_path, monkeypatch):
+    monkeypatch.setattr(_advice, "_feature_seconds", lambda forecast: {})
+    config = load_config(find_config_file("ucsdped2-merge")).model_copy(update={"work": tmp_path})
+    with allow_missing_weights():
+        stages = resolve(config, "ucsdped2")
+    run = replace(inspect_run(read_config({})), config=config, stages=stages)
+    monkeypatch.setattr(type(run.videos), "known", np.ones(len(run.videos), bool))
+    monkeypatch.setattr(type(run), "model_key", lambda run, stage: "key")
+    steps = StepsEstimate(SLOW, training={"lbrspr": SLOW})
+
+    def advice():
+        return list(_advice.cheaper_choices(Forecast(run, None), steps))
+
+    assert "for a quicker, less accurate run, set epochs" in advice()[-1]
+    folder = tmp_path / "checkpoints" / "key"
+    folder.mkdir(parents=True)
+    (folder / "training.safetensors").touch()
+    assert advice() == []

@@ -11,6 +11,7 @@ from features.extract.runtime._precision import cpu_has_bfloat16
 from features.extract.runtime.gpus import resolves_to_gpu
 from features.models.arnet.recipe import ArNetRecipe
 from features.pipeline._state.run import Run
+from features.pipeline._state.training_checkpoints import resumed_checkpoints
 from features.pipeline.estimates._cheaper_features import cheaper_setting, faster_variant, flow_alternatives
 from features.pipeline.estimates.forecast import Forecast
 from features.pipeline.estimates.sizes import _run_feature_bytes, sampled_sizes
@@ -103,6 +104,8 @@ def _parts(forecast: Forecast, steps: StepsEstimate) -> Iterator[_Part]:
         feature, method = stages.feature(name), cheaper_setting(forecast.run, name)
         yield _Part(seconds, name, " and ".join(_rounding(feature, forecast.on_gpu(name))), method)
     for label, seconds in steps.training.items():
+        if resumed_checkpoints(forecast.run, stages.model(label)):  # any other setting would start from scratch
+            continue
         model, fraction = stages.model(label).recipe, min(0.5, TRIAL_SECONDS / max(seconds, 1.0))
         settings = _rounding(model._unwrapped, resolves_to_gpu(forecast.run.config.device))
         yield _Part(seconds, f"training {label}", " and ".join(settings), model.shorter_schedule(fraction))

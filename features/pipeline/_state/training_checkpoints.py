@@ -1,0 +1,32 @@
+"""Where a run's trainings keep their checkpoints, and which of them the next job resumes from."""
+
+from pathlib import Path
+
+from features.config.stages import ModelStage
+from features.extract._user_code import UserCodeRecipe
+from features.models._user_model.checkpoints import Checkpoints
+from features.models._user_model.fit_files import changed_entries, read_journal
+from features.pipeline._state.run import Run
+
+
+def checkpoints_root(run: Run) -> Path:
+    """Return the folder that has one folder of checkpoints per model key."""
+    return run.config.work / "checkpoints"
+
+
+def resumed_checkpoints(run: Run, stage: ModelStage) -> Checkpoints | None:
+    """Return the checkpoints from which a model's training would resume, or None if it would start from scratch."""
+    if not checkpoints_root(run).is_dir() or not run.videos.known.all():  # a model's key needs indexed videos
+        return None
+    own = Checkpoints(checkpoints_root(run) / run.model_key(stage))
+    if requested := own.requested():
+        return requested
+    return own if own.has_work() and not _is_outdated(own, stage) else None
+
+
+def _is_outdated(checkpoints: Checkpoints, stage: ModelStage) -> bool:
+    """Return whether the job will start again, which it then explains."""
+    model = stage.recipe._unwrapped
+    if not isinstance(model, UserCodeRecipe):
+        return False
+    return any(changed_entries(read_journal(each.journal, model.folder), "input") for each in checkpoints.with_folds())
