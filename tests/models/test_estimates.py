@@ -33,6 +33,8 @@ OBJECTS = 12_400
         (GruRecipe(steps=11, batch=3, frames=5, hidden=16), 11 * 3 * 5 * 0.0014, FRAMES * 0.0007),
         (GruRecipe(steps=11, batch=3, frames=5, hidden=192), 11 * 3 * 5 * 0.0042, FRAMES * 0.0021),
         (LbrsprRecipe(epochs=7), OBJECTS * (7 * 0.02 + 0.006), OBJECTS * 0.006),
+        (LbrsprRecipe(epochs=7, use_flow=False), OBJECTS * (7 * 0.01 + 0.003), OBJECTS * 0.003),
+        (LbrsprRecipe(epochs=7, precision="bfloat16"), OBJECTS * (7 * 0.01 + 0.003), OBJECTS * 0.003),
         (
             StgnfRecipe(epochs=7, num_transform=3, seg_stride=4, seg_len=20, K=5),
             OBJECTS * (7 * 3 / 4 * 6.3e-5 + 2.1e-5),

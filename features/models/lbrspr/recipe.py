@@ -21,7 +21,9 @@ PRESETS: dict[str, dict[str, Any]] = {
 }
 # For time and memory estimates. A frame has about 4 cubes indoors and 11 on UCSD Ped2.
 _CUBES_PER_FRAME = 6
-_SECONDS_PER_CUBE = 0.02
+# CPU seconds to train one autoencoder on one cube. bfloat16 is meant for hardware that supports it.
+_SECONDS_PER_CUBE = 0.01
+_BFLOAT16_SPEEDUP = 2
 
 
 class LbrsprRecipe(ModelRecipe):
@@ -116,6 +118,11 @@ class LbrsprRecipe(ModelRecipe):
     def _cube_bytes(self) -> int:
         return 5 * 32 * 32 * (7 if self.use_flow else 3)
 
+    @property
+    def _seconds_per_cube(self) -> float:
+        networks = 2 if self.use_flow else 1
+        return networks * _SECONDS_PER_CUBE / (_BFLOAT16_SPEEDUP if self.precision == "bfloat16" else 1)
+
     def _scratch_bytes(self, frames: int, features: Mapping[str, Any]) -> int:
         """Estimate the temporary file for this many training frames: 36 kB per cube with flow, if above 4 GiB."""
         size = int(frames * features["cubes"].typical_cubes_per_frame * self._cube_bytes)
@@ -133,7 +140,7 @@ class LbrsprRecipe(ModelRecipe):
 
     def estimated_training_seconds(self, workload: Workload) -> float:
         """Estimate the CPU seconds of the epochs and of the final pass that measures the errors."""
-        return (self.epochs + 0.3) * workload._objects(_CUBES_PER_FRAME) * _SECONDS_PER_CUBE
+        return (self.epochs + 0.3) * workload._objects(_CUBES_PER_FRAME) * self._seconds_per_cube
 
     def estimated_training_memory(self, workload: Workload) -> int:
         """Estimate the bytes of the cubes. A cluster counts the cached pages of their file as the job's memory."""
@@ -141,7 +148,7 @@ class LbrsprRecipe(ModelRecipe):
 
     def estimated_scoring_seconds(self, workload: Workload) -> float:
         """Estimate the CPU seconds of one forward pass over the cubes."""
-        return 0.3 * workload._objects(_CUBES_PER_FRAME) * _SECONDS_PER_CUBE
+        return 0.3 * workload._objects(_CUBES_PER_FRAME) * self._seconds_per_cube
 
     def shorter_schedule(self, fraction: float) -> str:
         """Name fewer epochs, with a warm-up in the same proportion."""
