@@ -124,7 +124,8 @@ def test_random_edits_kills_and_resumes_give_the_results_of_an_empty_store(loop,
 def test_checkpoints_of_other_settings_are_set_aside(loop, caplog, epoch):
     assert kill(loop, epoch, CONFIG)
     reason, notice = notices(loop, **CONFIG)
-    assert reason.endswith("never finished") and notice.startswith("model: resuming from work/checkpoints/")
+    assert reason == "model: its last training never finished"
+    assert notice.startswith("model: resuming from work/checkpoints/")
     Path("hidden.txt").write_text("-1")
     assert notices(loop, **CONFIG) == [reason] and steps(loop, **CONFIG) and weight(loop, CONFIG) == -8
     assert "hidden.txt changed since the interrupted training read it" in caplog.text

@@ -16,6 +16,7 @@ from features.pipeline._dry_run.comparison import (
 from features.pipeline._dry_run.earlier_runs import EarlierRun
 from features.pipeline._dry_run.videos import VideoChange
 from features.pipeline._state.run import Run
+from features.pipeline._state.training_checkpoints import is_interrupted
 from features.pipeline._state.validation_videos import wants_validation
 from features.store.provenance import _metadata_if_stored
 
@@ -38,7 +39,7 @@ def model_reason(comparison: Comparison, stage: ModelStage, step: Step) -> Reaso
     else:
         causes += _scoring_causes(comparison, stage, earlier)
     if not causes and not reads and _is_missing(comparison.run, stage, step, earlier):
-        cause = f"the model was {MISSING}" if step == "train" else f"the scores were {MISSING}"
+        cause = _missing_result(comparison.run, stage, step)
         return Reason(stage.label, step, [cause], repeated=False)  # an interrupted training resumes
     if not causes and not reads:
         causes += _remaining_causes(comparison, stage, step, earlier)
@@ -94,6 +95,12 @@ def _is_missing(run: Run, stage: ModelStage, step: Step, earlier: EarlierRun) ->
     kind = RESULT_KINDS[step]
     key = run.model_key(stage) if step == "train" else run.scores_key(stage)
     return key == earlier.model_key(kind, stage.label) and not run.store.has(kind, key)
+
+
+def _missing_result(run: Run, stage: ModelStage, step: Step) -> str:
+    if step != "train":
+        return f"the scores were {MISSING}"
+    return "its last training never finished" if is_interrupted(run, stage) else f"the model was {MISSING}"
 
 
 def _remaining_causes(comparison: Comparison, stage: ModelStage, step: Step, earlier: EarlierRun) -> Iterator[str]:

@@ -26,7 +26,7 @@ def checkpoint_notices(run: Run) -> Iterator[str]:
         earlier = [each for each in own.earlier() if found.pop(each.folder.name, None)]
         if resumed := resumed_checkpoints(run, stage):
             folder = os.path.relpath(resumed.folder)
-            yield f"{stage.label}: resuming from {folder}; a time estimate includes the work that is already done"
+            yield f"{stage.label}: resuming from {folder}; the estimated time is that of a whole training"
         if earlier and not own.requested():
             yield f"{stage.label}: to resume the work that was set aside, first run: {earlier[-1].resume_command}"
     found = {name: each for name, each in found.items() if not each.is_kept()}

@@ -14,14 +14,26 @@ def checkpoints_root(run: Run) -> Path:
     return run.config.work / "checkpoints"
 
 
+def is_interrupted(run: Run, stage: ModelStage) -> bool:
+    """Return whether an earlier training of this model has left checkpoints."""
+    own = _own_checkpoints(run, stage)
+    return own is not None and own.has_work()
+
+
 def resumed_checkpoints(run: Run, stage: ModelStage) -> Checkpoints | None:
     """Return the checkpoints from which a model's training would resume, or None if it would start from scratch."""
-    if not checkpoints_root(run).is_dir() or not run.videos.known.all():  # a model's key needs indexed videos
+    own = _own_checkpoints(run, stage)
+    if own is None:
         return None
-    own = Checkpoints(checkpoints_root(run) / run.model_key(stage))
     if requested := own.requested():
         return requested
     return own if own.has_work() and not _is_outdated(own, stage) else None
+
+
+def _own_checkpoints(run: Run, stage: ModelStage) -> Checkpoints | None:
+    if not checkpoints_root(run).is_dir() or not run.videos.known.all():  # a model's key needs indexed videos
+        return None
+    return Checkpoints(checkpoints_root(run) / run.model_key(stage))
 
 
 def _is_outdated(checkpoints: Checkpoints, stage: ModelStage) -> bool:
