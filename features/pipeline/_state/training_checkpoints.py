@@ -9,9 +9,9 @@ from features.models._user_model.fit_files import changed_entries, read_journal
 from features.pipeline._state.run import Run
 
 
-def checkpoints_root(run: Run) -> Path:
-    """Return the folder that has one folder of checkpoints per model key."""
-    return run.config.work / "checkpoints"
+def checkpoints_root(work: Path) -> Path:
+    """Return the folder in `work` that has one folder of checkpoints per model key."""
+    return work / "checkpoints"
 
 
 def is_interrupted(run: Run, stage: ModelStage) -> bool:
@@ -31,9 +31,10 @@ def resumed_checkpoints(run: Run, stage: ModelStage) -> Checkpoints | None:
 
 
 def _own_checkpoints(run: Run, stage: ModelStage) -> Checkpoints | None:
-    if not checkpoints_root(run).is_dir() or not run.videos.known.all():  # a model's key needs indexed videos
+    root = checkpoints_root(run.config.work)
+    if not root.is_dir() or not run.videos.known.all():  # a model's key needs indexed videos
         return None
-    return Checkpoints(checkpoints_root(run) / run.model_key(stage))
+    return Checkpoints(root / run.model_key(stage))
 
 
 def _is_outdated(checkpoints: Checkpoints, stage: ModelStage) -> bool:

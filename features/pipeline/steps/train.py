@@ -33,6 +33,7 @@ from features.pipeline._state.lazy_inputs import portable
 from features.pipeline._state.model_inputs import open_features
 from features.pipeline._state.receipts import Receipt, read_batch_receipts
 from features.pipeline._state.run import Run, VideoSelection
+from features.pipeline._state.training_checkpoints import checkpoints_root
 from features.pipeline._state.validation_notes import validation_sources, withheld_warning
 from features.pipeline._state.validation_videos import VALIDATION_SOURCES, as_validation_video
 from features.pipeline.estimates._models import declared_seconds
@@ -155,7 +156,7 @@ def score_model(job: Job) -> Receipt:
 
 
 def _checkpoints(job: Job, key: str) -> Checkpoints:
-    return Checkpoints(job.plan.config.work / "checkpoints" / key)
+    return Checkpoints(checkpoints_root(job.plan.config.work) / key)
 
 
 def _open_scores(run: Run, label: str, stack: ExitStack) -> Scores:
