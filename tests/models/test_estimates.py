@@ -34,7 +34,6 @@ OBJECTS = 12_400
         (GruRecipe(steps=11, batch=3, frames=5, hidden=192), 11 * 3 * 5 * 0.0042, FRAMES * 0.0021),
         (LbrsprRecipe(epochs=7), OBJECTS * (7 * 0.02 + 0.006), OBJECTS * 0.006),
         (LbrsprRecipe(epochs=7, use_flow=False), OBJECTS * (7 * 0.01 + 0.003), OBJECTS * 0.003),
-        (LbrsprRecipe(epochs=7, precision="bfloat16"), OBJECTS * (7 * 0.01 + 0.003), OBJECTS * 0.003),
         (
             StgnfRecipe(epochs=7, num_transform=3, seg_stride=4, seg_len=20, K=5),
             OBJECTS * (7 * 3 / 4 * 6.3e-5 + 2.1e-5),
@@ -45,6 +44,14 @@ OBJECTS = 12_400
 def test_seconds_follow_the_schedule_and_the_workload(recipe, training, scoring):
     assert recipe.estimated_training_seconds(WORKLOAD) == pytest.approx(training)
     assert recipe.estimated_scoring_seconds(WORKLOAD) == pytest.approx(scoring)
+
+
+@pytest.mark.parametrize(("supported", "seconds"), [(True, 0.01), (False, 0.02)])
+def test_bfloat16_lowers_the_estimate_only_on_a_cpu_that_supports_it(monkeypatch, supported, seconds):
+    monkeypatch.setattr("features.models.lbrspr.recipe.cpu_has_bfloat16", lambda: supported)
+    recipe = LbrsprRecipe(epochs=7, precision="bfloat16")
+    assert recipe.estimated_training_seconds(WORKLOAD) == pytest.approx(OBJECTS * 7.3 * seconds)
+    assert recipe.estimated_scoring_seconds(WORKLOAD) == pytest.approx(OBJECTS * 0.3 * seconds)
 
 
 @pytest.mark.parametrize("use_flow", [False, True])

@@ -8,6 +8,7 @@ from pydantic import Field
 from features.errors import ConfigError
 from features.extract.cubes.recipe import CubesRecipe
 from features.extract.parameters import validate_options
+from features.extract.runtime._precision import cpu_has_bfloat16
 from features.models.base import ModelRecipe, Workload, _ScoreContext, entry_parameters, preset_settings
 from features.models.lbrspr._pretrained.options import with_pretrained_files
 from features.recipe import Context, Recipe, Weights
@@ -21,8 +22,7 @@ PRESETS: dict[str, dict[str, Any]] = {
 }
 # For time and memory estimates. A frame has about 4 cubes indoors and 11 on UCSD Ped2.
 _CUBES_PER_FRAME = 6
-# CPU seconds to train one autoencoder on one cube. bfloat16 is meant for hardware that supports it.
-_SECONDS_PER_CUBE = 0.01
+_SECONDS_PER_CUBE = 0.01  # to train one autoencoder, in float32
 _BFLOAT16_SPEEDUP = 2
 
 
@@ -121,7 +121,8 @@ class LbrsprRecipe(ModelRecipe):
     @property
     def _seconds_per_cube(self) -> float:
         networks = 2 if self.use_flow else 1
-        return networks * _SECONDS_PER_CUBE / (_BFLOAT16_SPEEDUP if self.precision == "bfloat16" else 1)
+        speedup = _BFLOAT16_SPEEDUP if self.precision == "bfloat16" and cpu_has_bfloat16() else 1
+        return networks * _SECONDS_PER_CUBE / speedup
 
     def _scratch_bytes(self, frames: int, features: Mapping[str, Any]) -> int:
         """Estimate the temporary file for this many training frames: 36 kB per cube with flow, if above 4 GiB."""
