@@ -17,6 +17,7 @@ the parts whose stored form is new in the release. The four files at the end are
     tabled        a project with a table of time ranges, stabilised flow, a pin, and a second config with `learned`
     folded        a project with a workbook, an own and a built-in model with `folds`, and the pin of a reader
     trials        a project with a second config, a deleted video, and trials with another model option and other labels
+    moved         a project whose folder has moved, with a trial with `limit` on the new one
     programs      the examples, the Python blocks of the documentation, and the config files
     workflow      the Snakefile, the rules and the scripts, which users copy and edit
     surface.json  commands, options, config keys, names in configs, targets, documented imports
@@ -58,6 +59,7 @@ from tests.releases.samples import RELEASES
 from tests.releases.signatures import public_names
 from tests.support.edited_project import EditedProject
 from tests.support.lab import Lab, a_narrow_network, write_video
+from tests.support.moved_project import Habits, MovedProject
 from tests.support.paths import PROJECT
 from tests.support.workbooks import Merged, write_workbook
 
@@ -387,6 +389,13 @@ def keep_trials(folder: Path) -> None:
     shutil.rmtree(folder / "work")
 
 
+def keep_moved(folder: Path) -> None:
+    """Record a project whose second run has replaced the first, and whose third had `limit`."""
+    project = MovedProject(Habits("run", "folder", "file"))
+    assert project.usual() and project.move() and project.limit()
+    shutil.rmtree(folder / "work")
+
+
 def keep_programs(folder: Path) -> None:
     """Record the examples, configs and Python blocks. The blocks of each page form one program."""
     shutil.copytree(PROJECT / "examples", folder / "examples", ignore=shutil.ignore_patterns("__pycache__"))
@@ -486,6 +495,7 @@ JSON_COMMANDS = {
         *("runs --project all", "ls --project all", "ls v --project all", "du", "gc", "verify"),
         *(f"{command} v/test/ea/clips --project all" for command in ("show", "why", "provenance")),
     ),
+    "moved": ("runs --project all", "ls --project all", "ls v --project all", "du", "gc --changed", "verify"),
     "lobby": (
         *("ls --project all", "ls lobby --project all", "du", "gc", "verify"),
         *(f"{command} lobby/run/flow --project all" for command in ("show", "why", "provenance")),
@@ -526,6 +536,7 @@ PARTS: dict[str, Callable[[Path], None]] = {
     "tabled": keep_tabled,
     "folded": keep_folded,
     "trials": keep_trials,
+    "moved": keep_moved,
     "programs": keep_programs,
     "workflow": keep_workflow,
 }

@@ -7,7 +7,8 @@ from pathlib import Path
 import pytest
 
 from features.pipeline._state.receipts import read_receipts
-from features.store.manifest import project_id
+from features.store._runs.moves import run_id
+from features.store.manifest import parse_manifest, project_id
 from tests.releases.archives import unpack
 
 RELEASES = unpack()
@@ -37,6 +38,9 @@ def install_sample(sample: Path, folder: Path) -> Path:
     roots = sorted((folder / "store" / "roots").glob("*.json"))
     former = json.loads(next(file for file in roots if ".reader-" not in file.name).read_bytes())
     moved = {former["path"]: str(folder), former["project"]: project_id(folder)}
+    for manifest in (parse_manifest(file.read_bytes(), file.name) for file in roots):  # for `Manifest.replaces`
+        name = manifest.name.replace(former["project"], project_id(folder))
+        moved[run_id(manifest.name, manifest.origin)] = run_id(name, manifest.origin)
     for file in [*roots, *folder.glob("work/*/config.yaml")]:
         text = file.read_text(encoding="utf-8")
         for there, here in moved.items():
