@@ -52,29 +52,26 @@ markdown_extensions:
 nav:
   - Manual:
       - Home: README.md
+      - how-do-i.md
       - guides/getting-started.md
       - guides/extract.md
       - guides/chain.md
       - guides/store.md
       - guides/own-code.md
-      - guides/training.md
       - guides/results.md
       - guides/slurm.md
   - How-to:
       - guides/reproduce.md
-      - guides/wrap.md
-      - guides/own-detector.md
+      - guides/own-code-recipes.md
       - guides/own-videos.md
       - guides/install.md
       - guides/weights.md
       - guides/snakemake.md
       - guides/pytorch.md
-      - guides/zero-shot.md
       - guides/sharing.md
       - guides/privacy.md
       - guides/import-export.md
       - guides/reports.md
-      - guides/search.md
       - guides/audit.md
       - guides/match.md
   - Reference:
@@ -86,6 +83,7 @@ nav:
       - reference/folder.md
       - reference/datasets.md
       - reference/metrics.md
+      - reference/formats.md
       - reference/store-format.md
       - reference/glossary.md
       - reference/limitations.md

@@ -253,7 +253,6 @@ TABLES: dict[str, Callable[[], Iterator[str]]] = {
     "documented imports": _import_table,
     "presets of clips": presets.settings_table,
     "flow of presets": presets.flow_table,
-    "origins of presets of clips": presets.source_table,
 }
 
 

@@ -65,11 +65,3 @@ def flow_table() -> Iterator[str]:
     yield "| presets | `backend`, `at`, `levels`, `components` |"
     yield "|---|---|"
     yield from (f"| {', '.join(each)} | {settings} |" for settings, each in names.items())
-
-
-def source_table() -> Iterator[str]:
-    """Yield the table of each preset's source and caveats."""
-    yield "| preset | source | notes |"
-    yield "|---|---|---|"
-    for name, preset in ALL_PRESETS.items():
-        yield f"| `{name}` | {preset.source} | {preset.remark} |"

@@ -1,4 +1,4 @@
-# A custom model that trains on frames, without weights or a GPU (docs/benchmarks/accuracy.md#frame-prediction).
+# A custom model that trains on frames, without weights or a GPU (docs/benchmarks/accuracy.md#examples).
 #   features run --config-file examples/frame_prediction/ucsdped2.yaml --config root=/data/ucsdped2
 dataset: {name: ucsd, part: ped2}
 work: work/ucsdped2-frame-prediction

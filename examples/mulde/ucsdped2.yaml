@@ -1,4 +1,4 @@
-# MULDE on the object features of config/ucsdped2-attributes.yaml, beside AI-VAD (docs/guides/own-code.md#a-published-method).
+# MULDE on the object features of config/ucsdped2-attributes.yaml, beside AI-VAD (docs/benchmarks/accuracy.md#mulde).
 #   features run --config-file examples/mulde/ucsdped2.yaml --config root=/data/ucsdped2 weights=[/data/ucsdped2,/data/weights]
 dataset: {name: ucsd, part: ped2}
 work: work/ucsdped2-mulde

@@ -1,4 +1,4 @@
-# A custom model that scores objects, on the features of config/ucsdped2.yaml (docs/guides/training.md#score-objects).
+# A custom model that scores objects, on the features of config/ucsdped2.yaml (docs/guides/own-code-recipes.md#score-objects).
 #   features run --config-file examples/neighbours/ucsdped2.yaml --config root=/data/ucsdped2 weights=/data/weights
 dataset: {name: ucsd, part: ped2}
 work: work/ucsdped2-neighbours

@@ -1,4 +1,4 @@
-# A grid for top_k.py on held-out training videos of ShanghaiTech's weak split (docs/guides/training.md).
+# A grid for top_k.py on held-out training videos of ShanghaiTech's weak split (docs/guides/results.md).
 #   python examples/segments_from_npz.py shanghaitech-weak ARCHIVES /data/ShanghaiTech-I3D
 #   features run --config-file examples/top_k/shanghaitech.yaml --config root=/data/ShanghaiTech-I3D
 # For the test result, remove `scored`, and write the best row's options in place of `grid`.

@@ -1,4 +1,4 @@
-# Fight detection by asking SmolVLM about each clip (docs/guides/zero-shot.md).
+# Fight detection by asking SmolVLM about each clip (docs/guides/own-code-recipes.md#vision-language-models).
 #   features run /my/videos --config-file examples/zero_shot/ask.yaml --get-weights
 dataset: folder
 

@@ -1,4 +1,4 @@
-# A caption by SmolVLM for each clip. write_captions.py exports them as JSON (docs/guides/zero-shot.md).
+# A caption by SmolVLM for each clip. write_captions.py exports them as JSON (docs/guides/own-code-recipes.md#vision-language-models).
 #   features run /my/videos --config-file examples/zero_shot/caption.yaml --get-weights
 dataset: folder
 

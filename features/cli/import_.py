@@ -66,7 +66,7 @@ def _add_poses(parser: argparse._ArgumentGroup) -> None:
     parser.add_argument(
         "--counted",
         choices=("frames", "constant rate"),
-        help="what the frame numbers in the files count (default: frames); see docs/guides/import-export.md",
+        help="what the frame numbers in the files count (default: frames); see docs/reference/formats.md",
     )
     parser.add_argument(
         "--unpadded",

@@ -3,6 +3,17 @@
 The frames of one video are not independent, so standard errors come from a jackknife over videos. A metric gets
 Wilson's interval with an effective sample size. A lead gets Student's, paired because both sides lose the same video.
 The spread over seeds has a Welch interval of its own, and the two half-widths are added in quadrature.
+
+1. Leave out each of the N videos in turn. The squared standard error s² is N - 1 times the variance of these results.
+2. Let m be Kish's effective number of videos of the scarcer class, at least 2: (Σw)² / Σw², where w is a video's number
+   of frames of that class. Let t be Student's 97.5 % quantile with m - 1 degrees of freedom.
+3. A lead is paired: each video is left out of both results at once. Its interval has the half-width t s. With several
+   seeds, Welch's half-width W over their results is added in quadrature.
+4. A metric A has Wilson's interval (1927), with Korn and Graubard's effective sample size n (1998) and z = 1.96:
+
+    n = A(1-A) / s² * (z/t)²,  limited to  m ≤ n ≤ m * max(5, m/4)
+    h² = z² A(1-A) / n + W²,   k = h² / (A(1-A))
+    interval = (A + k/2 ± sqrt(h² + k²/4)) / (1 + k)
 """
 
 from collections.abc import Mapping, Sequence

@@ -1,4 +1,10 @@
-"""Event-level evaluation of an alarm threshold: false alarms per hour, detection rate and delay."""
+"""Event-level evaluation of an alarm threshold: false alarms per hour, detection rate and delay.
+
+If no test video is wholly normal, false alarms are counted per hour of normal frames instead. An alarm that covers only
+normal frames counts again for each minute that it lasts. An alarm that also overlaps abnormal or unknown frames may
+start a little early or end a little late without penalty. It counts as false for each full minute of normal frames that
+it covers, and for each normal stretch of over a second that it covers from end to end.
+"""
 
 import math
 from collections.abc import Mapping, Sequence

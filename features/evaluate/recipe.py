@@ -1,4 +1,14 @@
-"""The recipe of an evaluation: its protocols, baselines and oracles, with their versions."""
+"""The recipe of an evaluation: its protocols, baselines and oracles, with their versions.
+
+To add an option to the evaluation:
+
+1. Accept it in `Config` (`config/schema.py`), and run `make docs`.
+2. Add it to `EvaluationRecipe`, with `exclude_if` for its default, so that existing keys stay.
+3. Fill it in, in `resolve_evaluation` (`pipeline/_state/evaluation_scope.py`).
+4. Pass it to both calls of `evaluate` in `pipeline/steps/evaluate.py`, and use it in `evaluation._measure`.
+5. Add it to `RESULT_KEYS` (`store/naming.py`), so that an override is listed as a run of its own.
+6. If it needs a caveat, declare that in `FAIR` or `UNFAIR` (`_caveats.py`).
+"""
 
 from collections.abc import Iterable, Mapping, Sequence
 from typing import ClassVar

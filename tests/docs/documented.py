@@ -46,6 +46,13 @@ def fenced(*languages: str) -> Iterator[Example]:
                 yield Example(_place(page, text, match.start(2)), match[2])
 
 
+def section_blocks(page: str, *titles: str) -> list[str]:
+    """Return the code blocks under these second-level headings of a page in `docs/`."""
+    text = (PROJECT / "docs" / page).read_text(encoding="utf-8")
+    sections = dict(section.split("\n", 1) for section in text.split("\n## "))
+    return [block for title in titles for _, block in FENCE.findall(sections[title])]
+
+
 def commands() -> list[Example]:
     """Return the unique commands from code blocks, inline code, `--help`, and config and example headers."""
     examples = [*_in_fences(), *_in_text(), *_in_help(), *_in_files()]

@@ -22,6 +22,7 @@ PAGES = [
     PROJECT / "README.md",
     PROJECT / "CONTRIBUTING.md",
     PROJECT / "CHANGELOG.md",
+    *(PROJECT / folder / "README.md" for folder in ("bench", "config", "tests")),
     *sorted((PROJECT / "docs").rglob("*.md")),
 ]
 CONFIGS = [demo_config(), *shipped_configs()]
@@ -59,10 +60,11 @@ def test_index_links_to_every_page() -> None:
 
 
 def test_every_page_that_the_code_refers_to_exists() -> None:
-    folders = ("features", "rules", "config", "profiles", "examples", "bench")
-    files = [path for folder in folders for path in (PROJECT / folder).rglob("*.*") if path.suffix != ".pyc"]
-    texts = [path.read_text(encoding="utf-8") for path in [*files, PROJECT / "Snakefile", PROJECT / "Makefile"]]
-    references = {match for text in texts for match in re.findall(r"(?<![\w/])(docs/[\w/-]+\.md)(?:#([\w-]+))?", text)}
+    folders = ("features", "rules", "scripts", "config", "profiles", "envs", "examples", "bench", "workflow")
+    files = [path for folder in folders for path in (PROJECT / folder).rglob("*") if "__pycache__" not in path.parts]
+    files += [PROJECT / name for name in ("Snakefile", "Makefile", "NOTICE", "config.yaml", "pyproject.toml")]
+    texts = [path.read_text(encoding="utf-8") for path in files if path.is_file()]
+    references = {match for text in texts for match in re.findall(r"(?<!\w/)(docs/[\w/-]+\.md)(?:#([\w-]+))?", text)}
     assert len(references) > 10
     for page, anchor in references:
         assert (PROJECT / page).is_file() and (not anchor or anchor in anchors(PROJECT / page)), (page, anchor)

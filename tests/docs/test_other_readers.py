@@ -7,9 +7,12 @@ from pathlib import Path
 
 import numpy as np
 import pytest
+import torch
 
 import features
 from features.cli import main
+from features.extract.pretrained.catalog import load_catalog
+from features.extract.runtime.torchvision_shim import import_torchvision
 from features.store.layout import rejection_path
 from features.store.store import Store
 from tests.docs.documented import PROJECT, fenced
@@ -38,10 +41,27 @@ def assert_example_reads_flow(library, listing, store):
         np.testing.assert_array_equal(np.load("pixels.npy"), flow["flow"][10:15])
 
 
+def write_weights(folder):
+    """Write an untrained RAFT, and stubs for the networks that the target `flow` does not load."""
+    folder.mkdir()
+    for name in load_catalog():
+        (folder / name).write_text(name)
+
+    raft = import_torchvision("torchvision.models.optical_flow").raft_large()
+    torch.save(raft.state_dict(), folder / "raft_large_C_T_SKHT_V2-ff5fadd5.pth")
+
+
+@pytest.mark.slow
 def test_the_readme_leads_through_snakemake_to_h5py(project, capsys):
     (block,) = (each.text for each in fenced("") if each.page == "README.md" and "format=hdf5" in each.text)
     *_, run, ls = (line.partition("#")[0].replace("/my/", "").split()[1:] for line in block.splitlines())
+    Path("config").symlink_to(PROJECT / "config")
+    write_weights(Path("weights"))
+
     subprocess.run([*SNAKEMAKE, "--snakefile", PROJECT / "Snakefile", *run], check=True)
+    with features.open("h5").read("videos", "test/1", "flow") as flow:
+        assert flow.meta["recipe"]["backend"] == "raft"
+
     assert main(ls) == 0
     assert_example_reads_flow("h5py", capsys.readouterr().out, "h5")
 

@@ -10,13 +10,13 @@ import features
 from features.cli import main
 from features.errors import ConfigError
 from features.pipeline._commands import launcher
-from tests.docs.documented import FENCE
+from tests.docs.documented import section_blocks
 from tests.support.in_process import in_this_process
 from tests.support.paths import PROJECT
 
 pytestmark = pytest.mark.integration
 PAGE = (PROJECT / "docs/guides/own-code.md").read_text(encoding="utf-8")
-IDEA, CONFIG, COMMANDS, SCRIPT = (text for _, text in FENCE.findall(PAGE))
+IDEA, CONFIG, COMMANDS, SCRIPT = section_blocks("guides/own-code.md", "Write the idea", "Run it")
 SMALL = {"name": "plaza", "clips": 1, "frames": 40, "size": [96, 64]}
 
 

@@ -1,4 +1,4 @@
-"""The training guide's model trains in a run, and gives the same scores when it is called as the guide shows."""
+"""The manual's training loop gives the same scores in a run and in a script. Its detector and object model work."""
 
 import sys
 from pathlib import Path
@@ -11,15 +11,13 @@ import yaml
 
 import features
 from features.pipeline._commands import launcher
-from tests.docs.documented import FENCE
+from tests.docs.documented import section_blocks
 from tests.support.in_process import in_this_process
 from tests.support.lab import write_video
-from tests.support.paths import PROJECT
 
 pytestmark = pytest.mark.integration
-PAGES = [PROJECT / f"docs/guides/{name}.md" for name in ("training", "own-detector")]
-BLOCKS = [text for page in PAGES for _, text in FENCE.findall(page.read_text(encoding="utf-8"))]
-MODEL, NOTEBOOK = (next(text for text in BLOCKS if part in text) for part in ("class Weak", "from idea import Weak"))
+MODEL, NOTEBOOK = section_blocks("guides/own-code.md", "Write a training loop", "Debug")
+BLOCKS = section_blocks("guides/own-code-recipes.md", "Your own detector or flow", "Score objects")
 EMBED = "\n\ndef embed(clips):\n    return clips.std((1, 2, 3)) / 50\n"
 
 

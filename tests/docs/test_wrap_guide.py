@@ -13,12 +13,10 @@ import yaml
 import features
 from features.cli import main
 from features.pipeline._commands import launcher
-from tests.docs.documented import FENCE
+from tests.docs.documented import section_blocks
 from tests.support.in_process import in_this_process
-from tests.support.paths import PROJECT
 
-PAGE = (PROJECT / "docs/guides/wrap.md").read_text(encoding="utf-8")
-TRAIN, IDEA, CONFIG, COMMANDS = (text for _, text in FENCE.findall(PAGE))
+TRAIN, IDEA, CONFIG, COMMANDS = section_blocks("guides/own-code-recipes.md", "Wrap a repository")
 SMALL = {"dataset": {"name": "plaza", "clips": 1, "frames": 40, "size": [96, 64]}, "report": "table"}
 
 

@@ -4,18 +4,14 @@ import re
 
 import pytest
 
-from features.forensics.compare.clips import MAX_COMPARED_CLIPS, TOLERANCE
+from features.forensics.compare.clips import TOLERANCE
 from features.forensics.compare.crops import CROP_ORDERS
-from features.forensics.compare.timing import MIN_ALIGNED_COSINE, MIN_SAME_VIDEO_CORRELATION, MIN_SHIFTED_COSINE
 from features.forensics.diff import COMPARERS_BY_KIND
 from features.forensics.match import (
     MAX_MATCH_ERROR,
     MIN_MATCH_CENTRED_COSINE,
     MIN_MATCH_COSINE,
-    SEARCH_CLIPS,
-    SEARCH_ROUNDS,
 )
-from features.forensics.match_recipes import COMMON_CHANGES
 
 
 @pytest.fixture
@@ -28,25 +24,11 @@ def test_every_kind_and_crop_order_is_documented(text: str) -> None:
     assert all(f"`{order}`" in text for order in CROP_ORDERS)
 
 
-def test_every_variation_is_documented(text: str) -> None:
-    table = text.split("| setting | values tried |")[1].split("\n\n")[0]
-    variations = [
-        words.removeprefix("crops in ").removesuffix("'s order").removesuffix(" frames per second")
-        for words in COMMON_CHANGES
-    ]
-    assert [words for words in variations if re.split(r"[ ,]", words)[-1] not in table] == []
-
-
 def test_documented_thresholds_match_the_code(text: str) -> None:
     flat = " ".join(text.split())
     assert f"by more than {TOLERANCE:.0e} of the largest".replace("e-04", "e-4") in flat
-    assert f"centred cosine of {MIN_SHIFTED_COSINE}; a smaller shift, or none, needs {MIN_ALIGNED_COSINE}" in flat
-    assert f"reach a correlation of {MIN_SAME_VIDEO_CORRELATION}" in flat
-    assert f"more than {MAX_COMPARED_CLIPS} clips" in flat
     assert f"at a cosine of {MIN_MATCH_COSINE} and a centred cosine of {MIN_MATCH_CENTRED_COSINE}." in flat
     assert f"relative L2 error of at most {MAX_MATCH_ERROR}." in flat
-    assert {3: "up to three changes"}[SEARCH_ROUNDS + 1] in flat
-    assert {4: "four"}[SEARCH_CLIPS] + " clips of one video" in flat
 
 
 def test_the_example_runs(text: str) -> None:

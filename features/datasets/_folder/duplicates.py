@@ -1,4 +1,12 @@
-"""The IDs of a `folder` dataset that are one video, and which of them to list."""
+"""The IDs of a `folder` dataset that are one video, and which of them to list.
+
+- A video file `a.mp4` and its extracted frames in `a/`, `a_frames/` or `frames/a/` count as one video if they look
+  alike. The one with frame labels is used, or else the file. If both have frame labels, they stay two videos.
+- If a video counts as normal but seems to be a copy of an abnormal one, the run warns.
+- A test video that is also in the folder of the option `normal`, for example through a link, is used only for training.
+  It stays a test video too, with a warning, if it is in a split file, has frame labels or is labelled abnormal, or if
+  no test video would be left.
+"""
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress

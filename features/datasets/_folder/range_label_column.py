@@ -1,4 +1,27 @@
-"""The column of a table of ranges that says whether a range is abnormal, and the report of how it was read."""
+"""The column of a table of ranges that says whether a range is abnormal, and the report of how it was read.
+
+If a table has several columns that could hold labels, the first of these decides:
+
+1. A column named `Label`, `gt`, `is_anomaly` or similar. Among several, one with label words is preferred. In it, 0 is
+   normal, -1 is unknown, and any other number is abnormal.
+2. One of the columns named below, if some of its cells say `normal` and others do not. There is one exception: a `Type`
+   column to the right of a category only refines that category. So under `Event,Type`, the row `Fall,Normal` is an
+   ordinary fall.
+3. `target`, or `y` in a table without an `x`, if it holds only label words. Its numbers mean the same as in `Label`.
+4. `Category`, `Class` or `Event`. Its numbers are classes of anomalies, so even class 0 is abnormal. If the ranges have
+   just 0 and 1, these are read as labels.
+5. `Type`, `Kind`, `Action` or `Activity`. All its numbers are abnormal.
+
+Three more rules cover columns with other names, and empty cells:
+
+- A column of any name that holds both `normal` and `abnormal` is used instead when the table has no `Label`, and the
+  column chosen above never says `normal`. Under `Activity,Status`, with the rows `Walking,Normal` and `Fall,Abnormal`,
+  `Status` decides.
+- If the deciding cell is empty, the next column in the order above can mark the range as normal or unknown. The run
+  names that column too.
+- `Normal` in a column that is not read gets a warning, since it may be a label or only a priority. If no column
+  decides, and that range starts its video or adjoins another range, the table is rejected.
+"""
 
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass

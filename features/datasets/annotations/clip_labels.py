@@ -2,6 +2,20 @@
 
 Training code repeats each clip's score 16 times, so its ground truth has 16 labels per clip regardless of the video's
 length. Repositories differ in how they interpret intervals, and in how they treat frames after the last clip.
+
+Each line below gives a published ground truth's frames (and abnormal frames), its tail rule, how its labels are padded
+or counted, and which part of it this module is known to reproduce:
+
+- ShanghaiTech, `gt-sh2.npy` (TEVAD, LEGO): 143,888 (8,028); `repeat-extra`; last repeated; all values.
+- ShanghaiTech, `gt-sh.npy` (RTFM): 142,912; `repeat-extra`; last repeated; abnormal videos only.
+- UCF-Crime (RTFM, LEGO): 1,114,144 (84,343); `repeat`; `rtfm`; LEGO's clip labels.
+- UCF-Crime (DeepMIL, UR-DMU, PEL4VAD): 1,109,680 (84,128); `drop-last`, but `drop` in 11 videos; `half-open`; all
+  values.
+- UCF-Crime (VadCLIP): 1,109,888 (84,160); `repeat-long`; `half-open`; both totals.
+- XD-Violence: 2,330,384 (537,805); `drop-last`; `half-open`; both totals and LEGO's clip labels, from published
+  lengths.
+- XD-Violence (VadCLIP): 2,331,296; `repeat-long`; `half-open`; the total.
+- MSAD: 143,920 (33,160); `drop`; 1-based, inclusive; all values, given the total length.
 """
 
 from collections.abc import Sequence

@@ -20,7 +20,7 @@ KEYPOINT_VALUES = 3 * len(COCO17)
 # A larger image or person ID indicates a damaged file.
 MAX_ID = 2**31 - 1
 # For a file that can be parsed, but has another layout. Downloading it again would change nothing.
-_CONVERT_ADVICE = "check 'format', or convert the poses to COCO results (docs/guides/import-export.md#poses)"
+_CONVERT_ADVICE = "check 'format', or convert the poses to COCO results (docs/reference/formats.md#poses)"
 # So does a larger frame number: ten million frames are more than four days at 25 frames per second.
 MAX_POSE_FRAMES = 10_000_000
 # So does a coordinate or score of larger magnitude. The limit also lets trackers and networks compute squares and areas

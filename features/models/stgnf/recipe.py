@@ -56,7 +56,7 @@ class StgnfRecipe(ModelRecipe):
                      of the reference code
     fill             interpolate missing joints; always on with `sound`, and off by default with `published`
     follow_body      filled joints move and turn with the body; on in any config that fills them. `false` interpolates
-                     pixel positions, as models stored by version 0.1.0 do
+                     pixel positions
     max_missing      frames of a window that may be interpolated, at most `seg_len` - 2; only with `sound`
     frame_order      `integer`, or `string` to sort frame numbers as text, as the reference code does when they are not
                      zero-padded; only with `published`

@@ -1,4 +1,16 @@
-"""How much of what a cue measures a camera's footage has shown. An hour of an empty scene shows none of it."""
+"""How much of what a cue measures a camera's footage has shown. An hour of an empty scene shows none of it.
+
+Traffic is the time in which anything travels through the scene. Foliage and noise do not count; flowing water, smoke
+and escalators can. Each line gives what a cue's normal footage must show, and then how long it must last:
+
+- `speed`: 3 s of traffic.
+- `stationary`: 30 s of traffic or stationary objects, of which at least 3 s are traffic; 2 minutes.
+- `surge`: 30 s of traffic; 2 minutes.
+- `presence`: 3 minutes of traffic.
+- `appearance`: 30 s of traffic; 1 minute.
+- `persons`: 3 s of tracked people.
+- `location`: 30 s of tracked people; 2 minutes.
+"""
 
 import numpy as np
 

@@ -14,7 +14,7 @@ from features.registry import names
 
 @pytest.fixture
 def text(project: Path) -> str:
-    return (project / "docs/guides/import-export.md").read_text(encoding="utf-8")
+    return (project / "docs/reference/formats.md").read_text(encoding="utf-8")
 
 
 def first_cells(text: str) -> set[str]:

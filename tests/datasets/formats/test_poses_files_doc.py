@@ -12,7 +12,7 @@ from features.registry import names
 
 @pytest.fixture
 def text(project: Path) -> str:
-    return (project / "docs/guides/import-export.md").read_text(encoding="utf-8")
+    return (project / "docs/reference/formats.md").read_text(encoding="utf-8")
 
 
 def test_every_format_has_a_row_and_a_paragraph(text: str) -> None:
