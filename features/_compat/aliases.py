@@ -273,6 +273,11 @@ NAMES: dict[str, dict[str, str]] = {
         "Outcome": "features.exchange.importer:ImportResult",
         "Remarks": "features.exchange.importer:RemarkCollector",
     },
+    "features.cli.ls": {
+        "StoreError": "features.errors:StoreError",
+        "dataset_rows": "features._compat.unused.ls:dataset_rows",
+        "named_rows": "features._compat.unused.ls:named_rows",
+    },
     "features.cli.match": {
         "CLIPS": "DEFAULT_CLIPS",
         "LOOKED_AT": "features.utils.tables:SNIFF_ROWS",
@@ -4157,6 +4162,7 @@ NAMES: dict[str, dict[str, str]] = {
         "as_json": "serialise_manifest",
         "is_earlier": "is_superseded",
         "new_root": "new_manifest",
+        "object_path": "features.store.layout:object_path",
         "parse": "parse_manifest",
         "parse_root": "parse_manifest",
         "read_all": "read_manifests",

@@ -1,18 +1,21 @@
-"""List the datasets in a store, or the videos of one dataset and the state of their features."""
+"""List the datasets in a store, or the videos of one dataset and the state of their features.
+
+On a terminal, a list of more than 60 rows is summarised. A pipe, a file and --json get every row.
+"""
 
 import argparse
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import suppress
-from itertools import compress
 from typing import Any
 
-import numpy as np
-
 from features.cli.shared import arguments, output, stores
-from features.errors import StoreError
+from features.store._inventory import Inventory
+from features.store._runs.names import name_of
+from features.store.layout import kind_of
 from features.store.library import Library
-from features.store.manifest import Manifest
+from features.store.manifest import Manifest, _distinct_columns
 from features.store.store import Store
+from features.utils._text import join_first
 
 EXAMPLE = """
 features ls
@@ -31,37 +34,39 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Print the datasets or the videos."""
-    library, store = stores.open_library(args), stores.open_stores(args)
+    store = stores.open_stores(args)
+    library = stores.open_library(args, store)
     if args.dataset:
         dataset = library.called(args.dataset)
         rows = video_rows(library, store, dataset)
         output.print_result(args, rows, lambda: _videos_text(rows, library.kinds(dataset)))
     else:
+        inventory = Inventory(store, _distinct_columns(library.roots))
         result = {
             "store": str(store),
-            "datasets": _sorted(row for root in library.roots for row in dataset_rows(store, root)),
-            "named": _sorted(row for root in library.roots for row in named_rows(store, root)),
+            "datasets": _sorted(row for root in library.roots for row in _dataset_rows(inventory, root)),
+            "named": _sorted(row for root in library.roots for row in _named_rows(inventory, root)),
         }
-        output.print_result(args, result, lambda: _store_text(result))
+        output.print_result(args, result, lambda: _store_text(result, library.roots))
     return 0
 
 
-def dataset_rows(store: Store, root: Manifest) -> list[dict[str, Any]]:
+def _dataset_rows(inventory: Inventory, root: Manifest) -> list[dict[str, Any]]:
     """Return one row per dataset of a manifest: video count, artifact counts by kind, and untrained kinds."""
     rows = []
     for dataset, videos in root.datasets.items():
-        keys = {kind: list(by_source.values()) for kind, by_source in root.features[dataset].items()}
-        counts = {kind: int(np.count_nonzero(store.present(kind, kind_keys))) for kind, kind_keys in keys.items()}
-        untrained = [kind for kind, kind_keys in keys.items() if _untrained(store, kind, kind_keys)]
+        features = root.features[dataset]
+        counts = {name: len(inventory.stored(name, keys)) for name, keys in features.items()}
+        untrained = [name for name, keys in features.items() if inventory.is_untrained(name, keys)]
         names = {"dataset": dataset, "videos": len(videos), "features": counts, "untrained": untrained}
         rows.append(_manifest_fields(root) | names)
     return rows
 
 
-def named_rows(store: Store, root: Manifest) -> list[dict[str, Any]]:
+def _named_rows(inventory: Inventory, root: Manifest) -> list[dict[str, Any]]:
     """Return one row per dataset-level artifact of a manifest, such as a model or its scores."""
     return [
-        _manifest_fields(root) | {"kind": kind, "name": name, "there": store.has(kind, key)}
+        _manifest_fields(root) | {"kind": kind, "name": name, "there": inventory.has(kind, key)}
         for kind, names in root.named.items()
         for name, key in names.items()
     ]
@@ -105,29 +110,49 @@ def _artifact_states(
     planned = [key for key in keys if key]
     states = dict.fromkeys(store.failures(kind, [key for key in planned if key not in stored]), "failed")
     states |= dict.fromkeys(stored, "there")
-    for root in library.roots:
-        root_keys = list(root.features.get(dataset, {}).get(kind, {}).values())
-        if _untrained(store, kind, root_keys):
-            states |= dict.fromkeys(stored.intersection(root_keys), "untrained")
+
+    requested = [root.features.get(dataset, {}).get(kind, {}) for root in library.roots]
+    inventory = Inventory(store, [(kind_of(kind), column) for column in requested])
+    for column in requested:
+        if inventory.is_untrained(kind, column):
+            states |= dict.fromkeys(stored.intersection(column.values()), "untrained")
     return [states.get(key, "missing") if key else "unplanned" for key in keys]
 
 
-def _untrained(store: Store, kind: str, keys: Sequence[str]) -> bool:
-    """Return whether an untrained network computed these artifacts. They share a recipe, so one is checked."""
-    for key in compress(keys, store.present(kind, keys)):
-        with suppress(StoreError), store.open(kind, key) as artifact:
-            return artifact.untrained
-    return False
-
-
-def _store_text(result: dict[str, Any]) -> str:
+def _store_text(result: dict[str, Any], roots: Sequence[Manifest]) -> str:
     """Format the overview of a store: its datasets, their features, and the named artifacts."""
     if not result["datasets"]:
         return f"{result['store']}: no datasets yet; run the pipeline first"
+    if output._overflows_screen(len(result["datasets"]) + len(result["named"])):
+        return _summary_text(result, roots)
+
     rows = [(row["dataset"], row["videos"], ", ".join(_format_feature_counts(row))) for row in result["datasets"]]
     text = _table(("dataset", "videos", "stored features"), rows, result["datasets"])
     named = [(row["kind"], row["name"], "yes" if row["there"] else "-") for row in result["named"]]
     return text + ("\n\n" + _table(("kind", "name", "stored"), named, result["named"]) if named else "")
+
+
+def _summary_text(result: dict[str, Any], roots: Sequence[Manifest]) -> str:
+    """Format one row for each dataset of a config file, which describes its latest run."""
+    runs: dict[tuple[str, str, str], list[Manifest]] = defaultdict(list)
+    for root in roots:
+        for dataset in root.datasets:
+            runs[root.path, name_of(root).file, dataset].append(root)
+    datasets = {(row["root"], row["dataset"]): row for row in result["datasets"]}
+    models = Counter(row["root"] for row in result["named"] if row["kind"] == "model" and row["there"])
+
+    rows = []
+    owners = []
+    for (project, file, dataset), (latest, *others) in list(runs.items())[: output._SCREEN_ROWS]:
+        row = datasets[latest.name, dataset]
+        rows.append((dataset, row["videos"], ", ".join(_format_feature_counts(row)), models[latest.name], len(others)))
+        owners.append({"config": file, "project": project})
+
+    table = _table(("dataset", "videos", "stored features", "stored models", "other runs"), rows, owners)
+    shown = "each config" if len(rows) == len(runs) else f"the last {len(rows)} of {len(runs):,} configs"
+    return (
+        f"{table}\n\nshowing the latest run of {shown}; choose one with --config-file FILE, or {output._FOR_ALL_ROWS}"
+    )
 
 
 def _table(head: tuple[str, ...], rows: list[tuple[Any, ...]], owners: list[dict[str, Any]]) -> str:
@@ -144,6 +169,13 @@ def _format_feature_counts(row: dict[str, Any]) -> Iterator[str]:
 
 def _videos_text(rows: list[dict[str, Any]], kinds: list[str]) -> str:
     """Format a table of feature states, with one row per video and one column per feature."""
-    return output.format_table(
-        ("video", *kinds), [(row["video"], *(_MARKS[row["features"][kind]] for kind in kinds)) for row in rows]
-    )
+    head = ("video", *kinds)
+    cells = [(row["video"], *(_MARKS[row["features"][kind]] for kind in kinds)) for row in rows]
+    if not output._overflows_screen(len(rows)):
+        return output.format_table(head, cells)
+
+    by_states: dict[tuple[str, ...], list[str]] = defaultdict(list)
+    for video, *states in cells:
+        by_states[tuple(states)].append(video)
+    table = output.format_table(head, [(join_first(videos, 1), *states) for states, videos in by_states.items()])
+    return f"{table}\n\n{len(rows):,} videos, grouped by the state of their features; {output._FOR_ALL_ROWS}"

@@ -6,10 +6,13 @@ has, since they belong to a video's content. Other projects, other data and part
 """
 
 import json
-from collections.abc import Container, Sequence
-from dataclasses import dataclass, replace
-from functools import cached_property
-from typing import Any, NamedTuple
+from collections import defaultdict
+from collections.abc import Callable, Container, Hashable, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cached_property, wraps
+from heapq import merge
+from itertools import takewhile
+from typing import Any, NamedTuple, TypeVar
 
 import numpy as np
 
@@ -24,6 +27,7 @@ from features.utils.quoting import quote_shell
 from features.utils.run_lengths import _expand_runs, encode_runs
 
 VALIDATION = "validation"
+Value = TypeVar("Value")
 
 
 class Row(NamedTuple):
@@ -43,27 +47,47 @@ class Row(NamedTuple):
         return self.frames, self.height, self.width, self.time_base, self.ticks
 
 
+def _shared_property(compute: Callable[["Listing"], Value]) -> cached_property[Value]:
+    """Like `cached_property`, for a value that depends only on `_video_identity`, and that listings can thus share."""
+
+    @wraps(compute)
+    def look_up(listing: "Listing") -> Any:
+        if compute.__name__ not in listing.shared:
+            listing.shared[compute.__name__] = compute(listing)
+        return listing.shared[compute.__name__]
+
+    return cached_property(look_up)
+
+
 @dataclass(frozen=True)
 class Listing:
     """A config's view of a dataset.
 
     stored  the config's manifest
     latest  the manifest of the latest run that read the same data, which may be `stored`
+    shared  the cache of all listings whose two manifests have the same videos and metadata as these
     """
 
     dataset: str
     stored: Manifest
     latest: Manifest
+    shared: dict[str, Any] = field(default_factory=dict, compare=False, repr=False)
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        vars(self).update({"shared": {}, **state})  # pickles before 0.10.0 lack it
 
     @cached_property
     def manifest(self) -> Manifest:
         """The config's manifest with the current videos. Their metadata is in `rows`."""
         if self._is_identical:
             return self.stored
-        videos = {**self.latest.datasets[self.dataset], **self._validation_videos}
-        return replace(self.stored, datasets={self.dataset: videos})
+        return replace(self.stored, datasets={self.dataset: self._current_videos})
 
-    @cached_property
+    @_shared_property
+    def _current_videos(self) -> dict[str, str]:
+        return {**self.latest.datasets[self.dataset], **self._validation_videos}
+
+    @_shared_property
     def rows(self) -> dict[str, Row]:
         """The metadata of the current videos that the config has, on the frames that it samples.
 
@@ -143,19 +167,19 @@ class Listing:
             "or choose one config with --config-file (in Python, config= in features.open)"
         )
 
-    @cached_property
+    @_shared_property
     def _is_identical(self) -> bool:
         return found_the_same(self.stored, self.latest)
 
-    @cached_property
+    @_shared_property
     def _stored_rows(self) -> dict[str, Row]:
         return _read_rows(self.stored, self.dataset)
 
-    @cached_property
+    @_shared_property
     def _latest_rows(self) -> dict[str, Row]:
         return _read_rows(self.latest, self.dataset)
 
-    @cached_property
+    @_shared_property
     def _rows_by_content(self) -> dict[str, Row]:
         """The config's own rows, under the current names of their videos. Copies of a video may differ in labels."""
         sources, rows = self.stored.datasets[self.dataset], self._stored_rows
@@ -166,7 +190,7 @@ class Listing:
             if source in names
         }
 
-    @cached_property
+    @_shared_property
     def _validation_videos(self) -> dict[str, str]:
         """The config's validation videos, if the latest run has not looked for any: only some models ask for them."""
         own = _validation_sources(self.stored, self.dataset)
@@ -213,16 +237,36 @@ def find_listings(dataset: str, selected: Sequence[Manifest], runs: Sequence[Man
     """Pair each `selected` manifest that has a dataset with the latest of the `runs` that read the same data."""
     # A published manifest has no owner, and only the videos of the published features.
     complete = latest_first(run for run in runs if dataset in run.datasets and run.owner and not run.partial)
+    # Without a digest, which releases before 0.8.0 did not record, a run must be compared with each of the others.
+    by_digest: dict[str, list[int]] = defaultdict(list)
+    for position, run in enumerate(complete):
+        by_digest[run.data_digest].append(position)
+
+    def latest_like(manifest: Manifest) -> Manifest:
+        digest = manifest.data_digest
+        rivals = (complete[position] for position in merge(by_digest[digest], by_digest[""])) if digest else complete
+        later = takewhile(lambda run: run_time(run) > run_time(manifest), rivals)
+        return next((run for run in later if read_the_same_data(run, manifest)), manifest)
+
     listings = []
+    caches: dict[Hashable, dict[str, Any]] = {}
     for manifest in (each for each in selected if dataset in each.datasets):
-        later = (run for run in complete if run_time(run) > run_time(manifest))
-        latest = next((run for run in later if read_the_same_data(run, manifest)), manifest)
-        listings.append(Listing(dataset, manifest, latest))
+        latest = latest_like(manifest)
+        shared = caches.setdefault((_video_identity(manifest), _video_identity(latest)), {})
+        listings.append(Listing(dataset, manifest, latest, shared))
     return listings
+
+
+def _video_identity(manifest: Manifest) -> Hashable:
+    """Identify a manifest's videos and their metadata. Equal columns that were read together are one object."""
+    columns = tuple((dataset, id(videos)) for dataset, videos in manifest.datasets.items())
+    return columns, tuple(manifest.facts.items()), bool(manifest.place)
 
 
 def describe_difference(first: Listing, second: Listing) -> str:
     """Name what differs between the metadata of two listings, or return "". The second may have a subset."""
+    if first.rows is second.rows:
+        return ""
     pairs = [(row, second.rows[video]) for video, row in first.rows.items() if video in second.rows]
     if any(one.sampling != other.sampling for one, other in pairs):
         return "the frame sampling"

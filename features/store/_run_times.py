@@ -18,14 +18,19 @@ FOLDER = Path(".snakemake", "features-runs")  # the only folder that all configs
 def record_run_time(store: Path, config: str, dataset: str) -> None:
     """Record that a config of the current project runs now."""
     try:
-        write_text(_record_path(store, _manifest_name(config, dataset)), repr(time.time()))
+        write_text(_record_path(store.resolve(), _manifest_name(config, dataset)), repr(time.time()))
     except (OSError, FeaturesError) as error:
         logging.getLogger("features").warning("other commands may not take this run for the latest: %s", error)
 
 
 def with_run_time(manifest: Manifest, store: Path) -> Manifest:
     """Add the time that the project has recorded to a current manifest."""
-    record = manifest.path / _record_path(store, manifest.name)
+    return with_recorded_time(manifest, store.resolve())
+
+
+def with_recorded_time(manifest: Manifest, resolved_store: Path) -> Manifest:
+    """Like `with_run_time`, for a caller that resolves the store's path once for many manifests."""
+    record = manifest.path / _record_path(resolved_store, manifest.name)
     try:
         return replace(manifest, _idle_time=float(record.read_bytes())) if record.is_file() else manifest
     except (OSError, ValueError):
@@ -41,7 +46,7 @@ def latest_first(manifests: Iterable[Manifest]) -> list[Manifest]:
     return sorted(manifests, key=run_time, reverse=True)
 
 
-def _record_path(store: Path, name: str) -> Path:
+def _record_path(resolved_store: Path, name: str) -> Path:
     # This is `digest("run", ...)`, whose package readers need not have. For ASCII text, the JSON is the same.
-    text = json.dumps([ascii(str(store.resolve())), name], separators=(",", ":"))
+    text = json.dumps([ascii(str(resolved_store)), name], separators=(",", ":"))
     return FOLDER / hashlib.sha256(f"run\0{text}".encode()).hexdigest()[:32]

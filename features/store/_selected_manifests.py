@@ -5,18 +5,19 @@ from collections.abc import Iterable
 from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
+from typing import Any
 
 from features.errors import StoreError
 from features.registry import nearest
 from features.store import naming
 from features.store._retention.roles import Role, original_name, role_of
 from features.store._retention.trainings import has_stored_models, is_training, last_finished
-from features.store._run_times import latest_first, with_run_time
+from features.store._run_times import latest_first, with_recorded_time
 from features.store._runs import trials
 from features.store._runs.moves import without_replaced
 from features.store._runs.names import name_of, parse_name
 from features.store.linked import StorePaths, open_stores
-from features.store.manifest import Manifest, is_pin, project_id, project_of
+from features.store.manifest import Manifest, _ColumnPool, is_pin, project_id, project_of
 from features.store.naming import _is_name_of
 from features.store.remote import RemoteStore
 from features.store.store import Store
@@ -40,6 +41,11 @@ class SelectedManifests:
         stores = reversed((self.store, *(self.store.named_others if isinstance(self.store, Store) else ())))
         self._store_by_manifest = {name: each for each in stores for name in each.root_names()}
         self._project = self._project_id(project)
+
+    def __getstate__(self) -> dict[str, Any]:
+        """Leave out what only saves reading: a data loader sends a copy to each of its workers."""
+        caches = ("_manifests", "_columns", "_resolved_paths")
+        return {name: value for name, value in vars(self).items() if name not in caches}
 
     def _project_id(self, project: Path | str | None) -> str | None:
         """Return the ID of the selected project, or None for all projects."""
@@ -182,8 +188,13 @@ class SelectedManifests:
         manifest = self._read_manifest(name)
         store = self._store_by_manifest[name]
         if role_of(name) is Role.CURRENT and isinstance(store, Store):
-            manifest = with_run_time(manifest, store.path)
+            manifest = with_recorded_time(manifest, self._resolved_paths[store])
         return replace(manifest, pinned_by="") if manifest.pinned_by else manifest
+
+    @cached_property
+    def _resolved_paths(self) -> dict[Store, Path]:
+        stores = set(self._store_by_manifest.values())
+        return {store: store.path.resolve() for store in stores if isinstance(store, Store)}
 
     @cached_property
     def _current(self) -> set[str]:
@@ -223,7 +234,18 @@ class SelectedManifests:
         return self._read_by_name(filter(is_pin, self._selected_names()))
 
     def _read_manifest(self, name: str) -> Manifest:
-        return self._store_by_manifest[name].root(name)
+        if name not in self._manifests:
+            self._manifests[name] = self._columns.share(self._store_by_manifest[name].root(name))
+        return self._manifests[name]
+
+    @cached_property
+    def _manifests(self) -> dict[str, Manifest]:
+        """The manifests that have been read so far, by name."""
+        return {}
+
+    @cached_property
+    def _columns(self) -> _ColumnPool:
+        return _ColumnPool()
 
     def projects(self) -> list[str]:
         """List all projects in the store, regardless of which one is selected.

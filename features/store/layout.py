@@ -44,9 +44,13 @@ def object_path(kind: str, key: str, suffix: str) -> PurePosixPath:
 
     Raises StoreError for an invalid kind or key, since both become part of the path.
     """
+    _check_address(kind, key)
+    return PurePosixPath("objects", key[:2], f"{key}.{kind}{suffix}")
+
+
+def _check_address(kind: str, key: str) -> None:
     if not _KIND.fullmatch(kind) or not _KEY.fullmatch(key):
         raise StoreError(f"invalid kind {kind!r} or key {key!r}; expected a lower-case name and 64 hex digits")
-    return PurePosixPath("objects", key[:2], f"{key}.{kind}{suffix}")
 
 
 def parse_artifact_name(address: str | Path) -> tuple[str, str] | None:

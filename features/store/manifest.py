@@ -21,8 +21,8 @@ import hashlib
 import json
 import re
 import time
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, ValuesView
+from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import cached_property
 from pathlib import Path
@@ -30,7 +30,7 @@ from types import MappingProxyType
 from typing import Any
 
 from features.errors import Newer, StoreError
-from features.store.layout import kind_of, object_path
+from features.store.layout import _check_address, kind_of
 from features.utils.safe_read import from_record, read_each
 
 VERSION = 1
@@ -99,8 +99,14 @@ class DigestColumn(Mapping[str, str]):
     def __len__(self) -> int:
         return len(self._digest_by_name)
 
+    def values(self) -> ValuesView[str]:
+        """Return the digests, without the lookup of each name that the inherited view makes."""
+        return self._digest_by_name.values()
+
     def __eq__(self, other: object) -> bool:
         """Compare the packed strings, then row by row. Builds no index, as planning may compare a million videos."""
+        if other is self:
+            return True
         if not isinstance(other, Mapping):
             return NotImplemented
         if self._values.text == "".join(other.values()) and list(self._names) == list(other):
@@ -172,6 +178,9 @@ class Manifest:
     # When the config last ran with nothing to do. It is not in the file, see `features.store._run_times`.
     _idle_time: float = field(default=0.0, compare=False, repr=False, kw_only=True)
 
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        vars(self).update({"replaces": {}, **state})  # pickles before 0.9.0 lack it
+
     @property
     def name(self) -> str:
         """The file stem: the project ID and a digest of the config and dataset names."""
@@ -217,6 +226,43 @@ class Manifest:
         for keys_by_name in (*self.features.values(), self.named):
             for name, keys in keys_by_name.items():
                 yield from ((kind_of(name), key) for key in keys.values())
+
+
+class _ColumnPool:
+    """Holds the equal columns of many manifests once, and so their indexes. Most runs repeat another's videos."""
+
+    def __init__(self) -> None:
+        self._texts: dict[str, str] = {}
+        self._columns: dict[tuple[object, str], DigestColumn] = {}
+
+    def share(self, manifest: Manifest) -> Manifest:
+        """Return an equal manifest that uses the columns and facts of the earlier ones."""
+        return replace(
+            manifest,
+            datasets=self._share_columns(manifest.datasets),
+            features={dataset: self._share_columns(columns) for dataset, columns in manifest.features.items()},
+            facts={dataset: self._intern(text) for dataset, text in manifest.facts.items()},
+        )
+
+    def _share_columns(self, columns: Mapping[str, Mapping[str, str]]) -> dict[str, Mapping[str, str]]:
+        return {name: self._share(each) if isinstance(each, DigestColumn) else each for name, each in columns.items()}
+
+    def _share(self, column: DigestColumn) -> DigestColumn:
+        names = column._names
+        if isinstance(names, PackedDigests):
+            names.text = self._intern(names.text)  # the videos' digests, which all their features repeat
+            return self._columns.setdefault((names.text, column._values.text), column)
+        return self._columns.setdefault((tuple(names), column._values.text), column)
+
+    def _intern(self, text: str) -> str:
+        return self._texts.setdefault(text, text)
+
+
+def _distinct_columns(manifests: Iterable[Manifest]) -> list[tuple[str, Mapping[str, str]]]:
+    """Return (kind, keys by name) for all that the manifests refer to. A column that they share is listed once."""
+    groups = (group for manifest in manifests for group in (*manifest.features.values(), manifest.named))
+    columns = {(name, id(keys)): keys for group in groups for name, keys in group.items()}
+    return [(kind_of(name), keys) for (name, _), keys in columns.items()]
 
 
 def new_manifest(
@@ -352,7 +398,7 @@ def _from_json(content: Mapping[str, Any]) -> Manifest:
         texts = {each: _require_strings([columns.get(each, "")])[0] for each in _ENTRY_FIELDS}
     named = [(kind, key) for kind, keys in content["named"].items() for key in keys.values()]
     for kind, key in [*named, *((kind, _NO_DIGEST) for by_feature in features.values() for kind in by_feature)]:
-        object_path(kind_of(kind), key, "")  # raises for an invalid kind or key
+        _check_address(kind_of(kind), key)
     partial = any(columns.get("partial") is True for columns in content["datasets"].values())
     recorded = (columns.get("replaces", {}) for columns in content["datasets"].values())
     replaces = {run: float(until) for of_dataset in recorded for run, until in of_dataset.items()}
@@ -373,4 +419,5 @@ def read_manifests(read: Callable[[str], Manifest], names: Iterable[str]) -> lis
     An artifact that none of the results refers to may therefore still be in use. Check `verify.find_damaged_records`
     before deleting any.
     """
-    return sorted(read_each(names, read), key=lambda root: root.time, reverse=True)
+    manifests = map(_ColumnPool().share, read_each(names, read))
+    return sorted(manifests, key=lambda root: root.time, reverse=True)

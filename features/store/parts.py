@@ -5,6 +5,7 @@ which only the model knows. The artifact that was assembled from them lists them
 """
 
 from collections.abc import Iterator, Sequence
+from functools import cache, partial
 
 from features.errors import StoreError
 from features.store.manifest import Manifest
@@ -20,10 +21,11 @@ def parts_in_use(store: Store, roots: Sequence[Manifest]) -> Iterator[tuple[Mani
     Scores that are not stored, as after an interrupted run, may need any part that their model has produced.
     """
     by_model: dict[str, list[str]] | None = None
+    listed_parts = cache(partial(_listed_parts, store))
     for root in roots:
         for kind in ("scores", "evaluation"):
             for name, key in root.named.get(kind, {}).items():
-                parts = _listed_parts(store, kind, key)
+                parts = listed_parts(kind, key)
                 if parts is None and kind == "scores":
                     by_model = _parts_by_model(store) if by_model is None else by_model
                     parts = by_model.get(root.named.get("model", {}).get(name, ""))

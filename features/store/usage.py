@@ -9,6 +9,7 @@ from features.store.layout import SEGMENTS_FOLDER, iter_artifacts, kind_of
 from features.store.manifest import Manifest
 from features.store.parts import PART_KIND, parts_in_use
 from features.store.store import Store
+from features.utils._local_paths import file_size
 
 UNCLAIMED = "(in no project)"
 
@@ -66,7 +67,4 @@ def _references(roots: Sequence[Manifest]) -> Iterator[tuple[str, str, str, Iter
 
 def _size(path: Path) -> int:
     """Return a file's size in bytes, or 0 for a folder or a file that has just been removed."""
-    try:
-        return path.stat().st_size if path.is_file() else 0
-    except FileNotFoundError:
-        return 0
+    return file_size(path) or 0

@@ -1,7 +1,9 @@
-"""Local paths: their short form, and rejection of a URL, which would become a folder named after its password."""
+"""Local paths: their short form and size, and rejection of a URL, which would name a folder after its password."""
 
+import errno
 import os
 import re
+import stat
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -33,3 +35,14 @@ def relative_if_inside(folder: Path, file: Path | str) -> str:
     """Return the path relative to `folder` if it is inside it, and the absolute path otherwise."""
     path = Path(os.path.normpath(Path(file).absolute()))
     return str(path.relative_to(folder) if path.is_relative_to(folder) else path)
+
+
+def file_size(path: Path) -> int | None:
+    """Return the size of a regular file, or None if there is none. Unlike `is_file` and `stat`, it asks once."""
+    try:
+        status = path.stat()
+    except OSError as error:
+        if error.errno in (errno.ENOENT, errno.ENOTDIR, errno.ELOOP):
+            return None
+        raise
+    return status.st_size if stat.S_ISREG(status.st_mode) else None

@@ -24,6 +24,16 @@ def align_table(head: Iterable[str], rows: Sequence[Sequence[str]]) -> str:
     return "\n".join(align_columns([head, *rows], right=numeric))
 
 
+def join_first(items: Iterable[str], shown: int = 3, separator: str = ", ") -> str:
+    """Name the first items, and count the rest.
+
+    >>> join_first("abcde")
+    'a, b, c and 2 more'
+    """
+    listed = list(items)
+    return separator.join(listed[:shown]) + and_more(listed, shown)
+
+
 def and_more(items: Sized, shown: int) -> str:
     """Return the end of a list of which only the first items are shown; "" if those are all.
 

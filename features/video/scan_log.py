@@ -25,6 +25,7 @@ import numpy as np
 from features.errors import StoreError
 from features.store._links import writable_path
 from features.store.commit import Disk, replacing_file
+from features.utils._local_paths import file_size
 from features.utils.safe_read import read_each
 from features.video.index import VideoIndex, display_digest
 from features.video.scan_lines import is_outdated
@@ -143,7 +144,7 @@ class ScanLog:
         # Segments in other folders are named by absolute path, so `folder / name` works for both kinds.
         elsewhere = (path.absolute() for folder in self._others for path in folder.glob("*.jsonl"))
         paths = {path.name: path for path in self.folder.glob("*.jsonl")} | {str(path): path for path in elsewhere}
-        sizes = {name: path.stat().st_size for name, path in paths.items() if path.is_file()}
+        sizes = {name: size for name, path in paths.items() if (size := file_size(path)) is not None}
         table = self._load_snapshot(sizes)
         missing = sum(size - table.segments.get(name, 0) for name, size in sizes.items())
         if not missing:

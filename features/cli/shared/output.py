@@ -3,6 +3,7 @@
 import argparse
 import json
 import re
+import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
@@ -13,11 +14,18 @@ if TYPE_CHECKING:
     from features.forensics.compare.finding import Finding
 
 _NON_FINITE = {"Infinity": "1e999", "NaN": "null"}
+_SCREEN_ROWS = 60
+_FOR_ALL_ROWS = "add `| less -S` to see every row"
 
 
 def print_result(args: argparse.Namespace, result: Any, text: Callable[[], str]) -> None:
     """Print `result` as JSON if --json is set, otherwise `text()`."""
     print(_format_json(result) if args.json else text())
+
+
+def _overflows_screen(rows: int) -> bool:
+    """Return whether a table should be shortened. A pipe or a file gets every row."""
+    return rows > _SCREEN_ROWS and sys.stdout.isatty()
 
 
 def _format_json(result: Any) -> str:
