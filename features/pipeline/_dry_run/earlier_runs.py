@@ -1,14 +1,14 @@
 """The earlier runs that a feature or model is compared with: this config's last one, or the nearest stored variant."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
-from functools import cached_property
+from functools import cache, cached_property
 from itertools import islice
 from pathlib import Path
 from typing import Any
 
 from features.config.stages import ModelStage
-from features.pipeline._dry_run.settings import Difference, feature_differences, model_differences
+from features.pipeline._dry_run.settings import Difference, feature_differences, model_comparison, model_differences
 from features.pipeline._dry_run.videos import VideoChanges
 from features.pipeline._state.manifest import stored_manifest
 from features.pipeline._state.run import Run
@@ -107,6 +107,7 @@ class Baselines:
 
     def __init__(self, run: Run) -> None:
         self._run = run
+        self._has = cache(run.store.has)  # most runs repeat the keys of others
         manifest = last_manifest(run)
         self.last = EarlierRun(run, manifest, run.called, is_own=True) if manifest else None
 
@@ -114,29 +115,45 @@ class Baselines:
         """Return the baseline of a feature; None if nothing comparable is stored."""
         if self.last and name in self.last.features:
             return Baseline(self.last, name, self.last.differences(name, name))
-        candidates = [
+        candidates = (
             Baseline(earlier, other, earlier.differences(other, name))
-            for earlier in self._others
+            for earlier in self._feature_runs
             for other in earlier.features
-            if kind_of(other) == kind_of(name) and self._has_stored(earlier, other)
-        ]
-        return min(candidates, key=_distance, default=None)
+            if kind_of(other) == kind_of(name)
+        )
+        return _nearest(candidates, self._has_feature)
 
     def of_model(self, stage: ModelStage) -> Baseline | None:
         """Return the baseline of a model; None if nothing comparable is stored."""
         if self.last and stage.label in self.last.models:
             return Baseline(self.last, stage.label, model_differences(self.last.models[stage.label], stage.recipe))
-        candidates = [
-            Baseline(earlier, stage.label, model_differences(earlier.models[stage.label], stage.recipe))
+        compare = model_comparison(stage.recipe)
+        candidates = (
+            Baseline(earlier, stage.label, compare(earlier.models[stage.label]))
             for earlier in self._model_runs
-            if stage.label in earlier.models and (earlier.is_own or self._has_model(earlier, stage.label))
-        ]
-        return min(candidates, key=_distance, default=None)
+            if stage.label in earlier.models
+        )
+        return _nearest(candidates, self._has_model)
+
+    @cached_property
+    def _feature_runs(self) -> list[EarlierRun]:
+        """`_others`, without those that repeat the features of one before them, as most do."""
+        first: dict[tuple[object, ...], EarlierRun] = {}
+        for earlier in self._others:
+            manifest = earlier.manifest
+            settings = repr(
+                [manifest.frozen.get("features"), manifest.frozen.get("names"), manifest.asked.get("features")]
+            )
+            columns = manifest.features.get(earlier.dataset, {})  # equal ones are one object
+            first.setdefault((settings, *columns, *map(id, columns.values())), earlier)
+        return list(first.values())
 
     @cached_property
     def _model_runs(self) -> list[EarlierRun]:
         """`_others`, in which this config's earlier runs count as its own: its last manifest omits a failed model."""
-        own = self.last and (self.last.title, self.last.dataset)
+        if self.last is None:
+            return self._others
+        own = self.last.title, self.last.dataset
         return [replace(each, is_own=True) if (each.title, each.dataset) == own else each for each in self._others]
 
     @cached_property
@@ -148,16 +165,23 @@ class Baselines:
         store = self._run.store
         manifests = [manifest for each in (store, *store.others) for manifest in each.roots()]
         manifests.sort(key=lambda manifest: (is_limited(manifest), -manifest.time))
-        runs = (EarlierRun(self._run, each, dataset, is_own=False) for each in manifests for dataset in each.datasets)
-        return [earlier for earlier in runs if earlier.videos.has_common_videos()]
+        runs = [EarlierRun(self._run, each, dataset, is_own=False) for each in manifests for dataset in each.datasets]
 
-    def _has_stored(self, earlier: EarlierRun, name: str) -> bool:
-        keys = islice(earlier.feature_keys(name).values(), CHECKED_KEYS)
-        return any(self._run.store.has(kind_of(name), key) for key in keys)
+        def video_list(earlier: EarlierRun) -> int:
+            return id(earlier.manifest.datasets[earlier.dataset])
 
-    def _has_model(self, earlier: EarlierRun, label: str) -> bool:
-        key = earlier.model_key("model", label)
-        return bool(key) and self._run.store.has("model", key)
+        one_per_list = {video_list(earlier): earlier for earlier in runs}
+        overlapping = {videos for videos, earlier in one_per_list.items() if earlier.videos.has_common_videos()}
+        return [earlier for earlier in runs if video_list(earlier) in overlapping]
+
+    def _has_feature(self, baseline: Baseline) -> bool:
+        keys = islice(baseline.earlier.feature_keys(baseline.name).values(), CHECKED_KEYS)
+        return any(self._has(kind_of(baseline.name), key) for key in keys)
+
+    def _has_model(self, baseline: Baseline) -> bool:
+        """A model of the config's own runs counts even if it is not stored."""
+        key = baseline.earlier.model_key("model", baseline.name)
+        return baseline.earlier.is_own or (bool(key) and self._has("model", key))
 
 
 def last_manifest(run: Run) -> Manifest | None:
@@ -180,6 +204,18 @@ def _manifests_named(run: Run) -> Iterator[Manifest]:
     for name in dict.fromkeys([run.named, parse_name(run.origin or run.named).config, generated]):
         if manifest := stored_manifest(replace(run, named=name)):
             yield manifest
+
+
+def _nearest(candidates: Iterable[Baseline], is_stored: Callable[[Baseline], bool]) -> Baseline | None:
+    """Return the first of the most similar stored candidates. The store is asked only about those that would win."""
+    nearest = None
+    for candidate in candidates:
+        is_nearer = nearest is None or _distance(candidate) < _distance(nearest)
+        if is_nearer and is_stored(candidate):
+            nearest = candidate
+            if not nearest.differences:
+                break
+    return nearest
 
 
 def _distance(baseline: Baseline) -> tuple[bool, int]:

@@ -2,9 +2,10 @@
 
 import ast
 import json
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import cache
 from typing import Any, Literal
 
 from features._user_code.declarations import member
@@ -28,6 +29,7 @@ MAX_VALUE_LENGTH = 60
 DEFAULT = "its default"
 
 Location = tuple[str, ...]
+ReadDefaults = Callable[[], Mapping[str, str]]
 
 
 @dataclass(frozen=True)
@@ -76,7 +78,7 @@ def feature_differences(before: Any, recipe: FeatureRecipe, earlier_entry: Any, 
     The feature's earlier and current config entries show what the user typed.
     """
     found = list(_compare(_with_defaults(before), _with_defaults(recipe.content()), (), recipe.reads))
-    differences = _with_declared_defaults(found, list(own_backends(recipe)))
+    differences = _with_declared_defaults(found, lambda: _defaults_of(own_backends(recipe)))
     own = [each for each in differences if each.path[0] != "frames"]
     of_frames = [each for each in differences if each.path[0] == "frames"]
     return _without_implied_policy([*_as_typed(own, recipe.kind, earlier_entry, entry), *of_frames])
@@ -84,21 +86,31 @@ def feature_differences(before: Any, recipe: FeatureRecipe, earlier_entry: Any, 
 
 def model_differences(before: Any, recipe: Recipe) -> list[Difference]:
     """Compare a model's options with a stored recipe."""
-    earlier = _with_folds_as_option(_with_defaults(before))
+    return model_comparison(recipe)(before)
+
+
+def model_comparison(recipe: Recipe) -> Callable[[Any], list[Difference]]:
+    """Return `model_differences` for one model and many stored recipes. Its code is read once at most."""
     current = _with_folds_as_option(_with_defaults(recipe.content()))
     model = recipe.model if isinstance(recipe, FoldsRecipe) else recipe
-    differences = _with_declared_defaults(list(_compare(earlier, current, (), ())), [model])
+    read_defaults = cache(lambda: _declared_defaults(model))
+    return lambda before: _compare_models(before, current, read_defaults)
+
+
+def _compare_models(before: Any, current: Any, read_defaults: ReadDefaults) -> list[Difference]:
+    earlier = _with_folds_as_option(_with_defaults(before))
+    differences = _with_declared_defaults(list(_compare(earlier, current, (), ())), read_defaults)
     if _NOW_ISOLATED in differences:  # it is not an option, so it is named only if nothing else explains the training
         differences.remove(_NOW_ISOLATED)
         differences = differences or [Difference(("the isolation of its folds",), "added")]
     return [replace(each, path=("name",)) if each.path == ("backend",) else _untyped(each) for each in differences]
 
 
-def _with_declared_defaults(differences: list[Difference], recipes: Sequence[Recipe]) -> list[Difference]:
+def _with_declared_defaults(differences: list[Difference], read_defaults: ReadDefaults) -> list[Difference]:
     """Fill in the defaults of the user's code. After an edit of that code, the earlier ones are unknown."""
     if not any(DEFAULT in (each.before, each.now) for each in differences):
         return differences
-    defaults = {name: value for recipe in recipes for name, value in _declared_defaults(recipe).items()}
+    defaults = read_defaults()
     is_edited = any(each.topic == "file" for each in differences)
     filled = []
     for each in differences:
@@ -107,6 +119,10 @@ def _with_declared_defaults(differences: list[Difference], recipes: Sequence[Rec
         now = default if each.now == DEFAULT else each.now
         filled.append(replace(each, before=before, now=now))
     return filled
+
+
+def _defaults_of(recipes: Iterable[Recipe]) -> dict[str, str]:
+    return {name: value for recipe in recipes for name, value in _declared_defaults(recipe).items()}
 
 
 def _declared_defaults(recipe: Recipe) -> dict[str, str]:

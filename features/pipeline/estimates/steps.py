@@ -1,8 +1,9 @@
 """The time that a run spends besides its features: on models, the report and starting its jobs."""
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import cache
 
 import numpy as np
 
@@ -10,9 +11,11 @@ from features.config.stages import ModelStage
 from features.errors import StoreError
 from features.extract.runtime.gpus import resolves_to_gpu
 from features.models.folds import FoldsRecipe
+from features.pipeline._state.manifest import stored_manifest
 from features.pipeline._state.run import Run
 from features.pipeline.estimates._models import declared_seconds
 from features.pipeline.estimates.forecast import Forecast
+from features.store.manifest import Manifest
 from features.store.parts import PARTS
 from features.video.rate import DEFAULT_FPS
 
@@ -44,7 +47,12 @@ class StepsEstimate:
 def estimate_steps(forecast: Forecast) -> StepsEstimate:
     """Estimate the time of everything except the features. It is 0 if the store has all features and scores."""
     run = forecast.run
-    steps = [(rule, stage, rows) for stage in run.stages.models for rule, rows in _pending_steps(run, stage).items()]
+    last_run = cache(lambda: stored_manifest(run))
+    steps = [
+        (rule, stage, rows)
+        for stage in run.stages.models
+        for rule, rows in _pending_steps(run, stage, last_run).items()
+    ]
     features = sum(bool(forecast.wanted[name].any()) for name in run.stages.features)
     if not steps and not features:
         return StepsEstimate()
@@ -61,7 +69,7 @@ def estimate_steps(forecast: Forecast) -> StepsEstimate:
     return StepsEstimate(float(seconds), untimed, training)
 
 
-def _pending_steps(run: Run, stage: ModelStage) -> dict[str, list[int]]:
+def _pending_steps(run: Run, stage: ModelStage, last_run: Callable[[], Manifest | None]) -> dict[str, list[int]]:
     """Return `train` and `score`, if they have to run, with the rows of the videos that they process."""
     known, training = run.videos.known, run.training_rows(stage)
     scored = [row for row, video in enumerate(run.videos) if video.split in stage.recipe.scores_on]
@@ -71,19 +79,19 @@ def _pending_steps(run: Run, stage: ModelStage) -> dict[str, list[int]]:
         return {"train": training, "score": scored}
     if known[scored].all() and run.store.has("scores", run.scores_key(stage)):
         return {}
-    stored = _sources_with_stored_scores(run, stage)
+    stored = _sources_with_stored_scores(run, stage, last_run())
     return {"score": [row for row in scored if run.videos.digests[row] not in stored]}
 
 
-def _sources_with_stored_scores(run: Run, stage: ModelStage) -> set[str]:
-    """Return the videos whose scores the dataset's last run with the same model stored one by one."""
-    name, model = f"{run.called}/{stage.label}", run.model_key(stage)
-    for manifest in run.store.roots():
-        if manifest.named.get("model", {}).get(name) == model and name in manifest.named.get("scores", {}):
-            # The scores of an interrupted run are missing.
-            with suppress(StoreError), run.store.open("scores", manifest.named["scores"][name]) as scores:
-                statistics = scores.meta["statistics"]
-                return set(statistics["sources"]) if PARTS in statistics else set()
+def _sources_with_stored_scores(run: Run, stage: ModelStage, last_run: Manifest | None) -> set[str]:
+    """Return the videos whose scores the config's last run stored one by one, if it had the same model."""
+    name = f"{run.called}/{stage.label}"
+    named = last_run.named if last_run else {}
+    if named.get("model", {}).get(name) == run.model_key(stage) and name in named.get("scores", {}):
+        # The scores of an interrupted run are missing.
+        with suppress(StoreError), run.store.open("scores", named["scores"][name]) as scores:
+            statistics = scores.meta["statistics"]
+            return set(statistics["sources"]) if PARTS in statistics else set()
     return set()
 
 

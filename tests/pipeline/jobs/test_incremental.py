@@ -16,6 +16,7 @@ from features.models.unusual import video_scores
 from features.pipeline._jobs.part_store import Part, PartStore
 from features.pipeline._jobs.score_cache import StoredScoreCache
 from features.pipeline._planning.inspection import inspect_run
+from features.pipeline._state.manifest import stored_manifest
 from features.pipeline._state.model_inputs import open_features
 from features.pipeline._state.receipts import Receipt
 from features.pipeline.estimates import steps
@@ -196,8 +197,8 @@ def test_a_key_depends_on_the_context_and_its_order_but_not_on_names(scored_arch
 def test_the_plan_counts_the_scoring_of_new_videos_only(lab: Lab) -> None:
     def pending(**changes: Any) -> tuple[dict[str, int], float]:
         with chdir(lab.folder):
-            run = inspect_run(lab.config(**(CONFIG | changes)))
-            rules = steps._pending_steps(run, run.stages.models[0])
+            run = inspect_run(lab.config(**(CONFIG | changes)), "config.yaml")
+            rules = steps._pending_steps(run, run.stages.models[0], lambda: stored_manifest(run))
             seconds = steps.estimate_steps(Forecast(run, MeasuredRates([]))).seconds
         return {rule: len(rows) for rule, rows in rules.items()}, seconds
 
