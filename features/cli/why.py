@@ -36,9 +36,10 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Print the differences from the most similar artifact."""
-    library = stores.open_library(args)
+    store = stores.open_stores(args)
+    library = stores.open_library(args, store)
     kind, key = library.locate(args.artifact)
-    comparison = compare_with_nearest(stores.open_stores(args), kind, key)
+    comparison = compare_with_nearest(store, kind, key)
     note = _config_note(args, library, kind, key)
     result = {
         "kind": comparison.meta["kind"],

@@ -1,7 +1,7 @@
 """Differences between the recipes and inputs of two artifacts, for `features why`."""
 
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
@@ -9,10 +9,11 @@ from typing import Any
 from features.errors import StoreError
 from features.store._omitted_defaults import Defaults, recorded_defaults, restore_defaults
 from features.store.layout import ArtifactFile
+from features.store.manifest import Manifest, _distinct_columns, read_manifests
 from features.store.provenance import read_metadata
 from features.store.store import Store
 
-# Only this many of the newest artifacts are compared, because reading one's metadata takes 3 ms.
+# Unrelated artifacts are compared only up to this total, because reading one's metadata takes 3 ms.
 MAX_CANDIDATES = 2000
 _ABSENT = "(absent)"
 
@@ -58,15 +59,51 @@ def compare_with_nearest(store: Store, kind: str, key: str) -> RecipeComparison:
     meta = read_metadata(store, kind, key)
     all_artifacts = (stored for each in (store, *store.others) for stored in each.artifacts())
     others = {stored.key: stored for stored in all_artifacts if stored.kind == kind and stored.key != key}
-    newest = sorted(others.values(), key=lambda stored: stored.path.stat().st_mtime, reverse=True)[:MAX_CANDIDATES]
-    candidates = []
-    for stored in newest:
+
+    distances = {}
+    for stored in _candidates(store, kind, key, others.values()):
         with suppress(StoreError):
-            candidates.append((stored, read_metadata(store, kind, stored.key)))
-    if not candidates:
+            distances[stored] = _metadata_distance(read_metadata(store, kind, stored.key), meta)
+    if not distances:
         return RecipeComparison(meta, None, None, (), 0, len(others))
-    kin, kin_meta = min(candidates, key=lambda pair: _metadata_distance(pair[1], meta))
-    return RecipeComparison(meta, kin, kin_meta, diff_metadata(kin_meta, meta), len(candidates), len(others))
+
+    kin = min(distances, key=distances.__getitem__)
+    kin_meta = read_metadata(store, kind, kin.key)
+    return RecipeComparison(meta, kin, kin_meta, diff_metadata(kin_meta, meta), len(distances), len(others))
+
+
+def _candidates(store: Store, kind: str, key: str, others: Collection[ArtifactFile]) -> list[ArtifactFile]:
+    """Select all artifacts of the same video or model, and fill up with the newest of the others. Newest first."""
+    newest = sorted(others, key=lambda stored: stored.path.stat().st_mtime, reverse=True)
+    if len(newest) <= MAX_CANDIDATES:
+        return newest
+
+    manifests = [
+        manifest for each in (store, *store.others) for manifest in read_manifests(each.root, each.root_names())
+    ]
+    related = _related_keys(manifests, kind, key) & {stored.key for stored in others}
+    unrelated = [stored.key for stored in newest if stored.key not in related]
+    selected = related.union(unrelated[: max(0, MAX_CANDIDATES - len(related))])
+    return [stored for stored in newest if stored.key in selected]
+
+
+def _related_keys(manifests: Sequence[Manifest], kind: str, key: str) -> set[str]:
+    """Return the keys of a kind that manifests list for the same video or model as `key`."""
+    columns = [column for column_kind, column in _distinct_columns(manifests) if column_kind == kind]
+    subjects = _names_of(columns, {key})  # the digests of videos, or the names of models
+
+    # A video that was replaced has had another digest under its name.
+    video_lists = {id(videos): videos for manifest in manifests for videos in manifest.datasets.values()}.values()
+    subjects |= _digests_of(video_lists, _names_of(video_lists, subjects))
+    return _digests_of(columns, subjects)
+
+
+def _names_of(columns: Collection[Mapping[str, str]], digests: set[str]) -> set[str]:
+    return {name for column in columns for name, digest in column.items() if digest in digests}
+
+
+def _digests_of(columns: Collection[Mapping[str, str]], names: set[str]) -> set[str]:
+    return {column[name] for column in columns for name in names if name in column}
 
 
 def diff_metadata(kin: Mapping[str, Any], this: Mapping[str, Any]) -> tuple[RecipeDifference, ...]:
