@@ -29,6 +29,7 @@ from features.store.gc import (
 from features.store.layout import ArtifactFile
 from features.store.manifest import project_id, project_of
 from features.store.usage import folder_bytes
+from features.utils._text import join_first
 from features.utils.formatting import format_count, format_size, printable
 from features.utils.quoting import shell_command
 
@@ -109,7 +110,7 @@ def _stronger_flags(references: References, unused: UnusedFiles, changed: bool) 
 
 def _dataset_advice(references: References) -> list[str]:
     datasets = sorted({name for manifest in references.own().values() for name in manifest.datasets})
-    return [f"`features gc DATASET` shows what releasing one would free: {', '.join(datasets)}"] if datasets else []
+    return [f"`features gc DATASET` shows what releasing one would free: {join_first(datasets, 8)}"] if datasets else []
 
 
 def _release_notes(release: Release, dataset: str, deleted: bool) -> Iterator[str]:
@@ -125,7 +126,7 @@ def _kept_lines(references: References, keepers: Sequence[Keeper], dataset: str 
     own = project_id(Path.cwd())
     for keeper in sorted(keepers, key=lambda keeper: list(_KEPT_FOR).index(keeper.reason)):
         project = "this project" if keeper.project_id == own else f"another project, {keeper.project}"
-        reason = _KEPT_FOR[keeper.reason].format(project=project, configs=", ".join(keeper.configs))
+        reason = _KEPT_FOR[keeper.reason].format(project=project, configs=join_first(keeper.configs))
         advice = "" if dataset is None else _how_to_release(references, keeper, dataset)
         yield f"kept: {format_size(keeper.bytes)} {reason}{advice}"
 

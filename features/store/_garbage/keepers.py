@@ -13,6 +13,7 @@ from features.store.manifest import Manifest
 from features.store.usage import _size
 
 Reason = Literal["config", "model", "earlier", "replaced", "pin"]
+_Group = tuple[str, str, Reason]  # the first fields of a `Keeper`
 _REASONS: dict[Role, Reason] = {
     Role.CURRENT: "config",
     Role.SUPERSEDED: "config",  # the last run on its folder, unless it is among the earlier versions
@@ -51,18 +52,22 @@ class _Use(NamedTuple):
 def find_keepers(references: References, release: Release, among: Collection[str] | None = None) -> list[Keeper]:
     """List who keeps the stored artifacts after a release, or only those `among` some keys."""
     sizes = {each.key: _size(each.path) for each in references.artifacts if among is None or each.key in among}
-    groups: dict[tuple[str, str, Reason], list[_Use]] = defaultdict(list)
+    uses: dict[_Group, list[tuple[str, Manifest]]] = defaultdict(list)
+    kept: dict[_Group, set[str]] = defaultdict(set)
     for use in _uses(references, release):
-        if stored := use.keys & sizes.keys():
-            groups[holder_folder(use.manifest), holder_id(use.manifest), use.reason].append(use._replace(keys=stored))
+        if not sizes.keys().isdisjoint(use.keys):
+            group = holder_folder(use.manifest), holder_id(use.manifest), use.reason
+            uses[group].append((use.name, use.manifest))
+            kept[group] |= use.keys
+
     return [
         Keeper(
             *group,
-            configs=sorted({_describe(use.manifest) for use in uses}),
-            manifests=sorted(use.name for use in uses if use.name),
-            bytes=sum(sizes[key] for key in set().union(*(use.keys for use in uses))),
+            configs=sorted({_describe(manifest) for _, manifest in uses[group]}),
+            manifests=sorted(name for name, _ in uses[group] if name),
+            bytes=sum(sizes.get(key, 0) for key in kept[group]),
         )
-        for group, uses in sorted(groups.items())
+        for group in sorted(uses)
     ]
 
 

@@ -13,7 +13,7 @@ from features.store.digest import digest
 from features.store.manifest import _READER_PREFIX, PIN_SUFFIX, Manifest, manifest_path
 from features.store.remote import RemoteStore
 from features.store.selection import restrict_to_videos
-from features.store.store import Store
+from features.store.store import OTHER_STORES_FOLDER, Store
 
 
 def keep_if_superseded(store: Store | RemoteStore, former: Manifest, current: Manifest) -> None:
@@ -78,6 +78,13 @@ def delete_pin(store: Path, name: str) -> None:
     """Delete a pin, and then its placeholder if it has one."""
     for each in (name, original_name(name)) if name.startswith(_READER_PREFIX) else (name,):
         delete_file(writable_path(store, manifest_path(each)))
+        delete_store_record(store, each)
+
+
+def delete_store_record(store: Path, name: str) -> None:
+    """Delete the list of a deleted manifest's other stores. Readers ignore it by now, so it may stay if it must."""
+    with suppress(StoreError):  # a colleague's, or behind a link
+        delete_file(writable_path(store, Path(OTHER_STORES_FOLDER, f"{name}.json")))
 
 
 def _with_videos_of(manifest: Manifest, keys: Collection[str]) -> Manifest:
