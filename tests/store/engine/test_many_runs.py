@@ -1,0 +1,215 @@
+"""A store with many runs: what is read how often, what is held once, and what a cache must not hide."""
+
+import json
+import os
+import pickle
+import sys
+from dataclasses import replace
+
+import pytest
+
+from bench._support.file_calls import count_file_calls
+from features.cli import ls
+from features.errors import StoreError
+from features.store import recipe_diff
+from features.store.gc import find_unused
+from features.store.library import Library
+from features.store.manifest import Manifest, project_id
+from features.store.store import Store
+from tests.store.engine.mocks import Smooth, key_of, put
+from tests.support.commands import commands
+
+VIDEOS = {name: key_of(f"source {name}") for name in "abc"}
+FLOW = {source: key_of(name) for name, source in VIDEOS.items()}
+
+
+@pytest.fixture
+def store(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    store = Store(tmp_path / "store", create=True)
+    for key in FLOW.values():
+        put(store, key)
+    return store
+
+
+def facts(videos, split="test"):
+    return {"cams": json.dumps({video: [split, "", 3, 6, 8, [1, 10], [[0, 1, 3]], None] for video in videos})}
+
+
+def write_run(store, config, time=0, suffix="", videos=VIDEOS, flow=FLOW, **fields):
+    project = store.path.parent
+    manifest = Manifest(project_id(project), "user", str(project), time, {"cams": videos}, {"cams": {"flow": flow}})
+    manifest = replace(manifest, **{"config": config, "facts": facts(videos), "data_digest": "data", **fields})
+    store.write_root(manifest.name + suffix, manifest)
+    return manifest
+
+
+def calls_in(calls, folder):
+    return {call: count for call, count in calls.items() if f"/{folder}/" in call[1]}
+
+
+def on_terminal(monkeypatch):
+    monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
+
+
+def test_a_library_reads_each_manifest_once(store):
+    for number in range(4):
+        write_run(store, "idea.yaml", number, f".{number}")
+    write_run(store, "idea.yaml", 9)
+
+    with count_file_calls(store.path) as calls:
+        library = Library(store.path, config="idea.yaml")
+        library.variants("cams", "a", "flow")
+        library.projects()
+    assert list(calls_in(calls, "roots").values()) == [1] * 5
+
+
+@pytest.mark.parametrize("command", ["ls", "ls cams", "variants"])
+def test_more_configs_with_the_same_keys_cost_no_lookup(store, capsys, command):
+    def lookups():
+        with count_file_calls(store.path) as calls:
+            if command == "variants":
+                Library(store).variants("cams", "a", "flow")
+            else:
+                assert commands(capsys)(*command.split())[0] == 0
+        return calls_in(calls, "objects")
+
+    write_run(store, "first.yaml")
+    alone = lookups()
+    for number in range(5):
+        write_run(store, f"{number}.yaml")
+    assert alone and lookups() == alone
+
+
+def test_only_equal_columns_are_shared(store):
+    renamed = dict(zip("xyz", VIDEOS.values(), strict=True))
+    write_run(store, "first.yaml", 3)
+    write_run(store, "second.yaml", 2)
+    write_run(store, "renamed.yaml", 1, videos=renamed)
+
+    for first, second, other in (store.roots(), Library(store).roots):
+        assert first.datasets["cams"] is second.datasets["cams"] and first.facts["cams"] is second.facts["cams"]
+        assert first.features["cams"]["flow"] is other.features["cams"]["flow"]
+        assert (dict(first.datasets["cams"]), dict(other.datasets["cams"])) == (VIDEOS, renamed)
+
+
+def test_only_equal_metadata_is_shared(store):
+    write_run(store, "first.yaml", 3)
+    write_run(store, "second.yaml", 2)
+    write_run(store, "other.yaml", 1, facts=facts(VIDEOS, "train"), data_digest="other")
+
+    first, second, other = Library(store)._listings("cams")
+    assert first.rows is second.rows
+    assert (first.rows["a"].split, other.rows["a"].split) == ("test", "train")
+
+
+def test_opening_the_store_again_shows_a_new_run(store):
+    write_run(store, "idea.yaml")
+    assert Library(store).key("cams", "a", "flow") == key_of("a")
+
+    write_run(Store(store.path), "idea.yaml", flow={VIDEOS["a"]: key_of("new")})
+    library = Library(store)
+    assert library.key("cams", "a", "flow") == key_of("new")
+    assert library.variants("cams", "a", "flow") == []
+
+    put(store, key_of("new"))
+    assert [variant.key for variant in library.variants("cams", "a", "flow")] == [key_of("new")]
+
+
+def test_a_pickled_library_has_no_manifests_that_it_does_not_use(store):
+    write_run(store, "idea.yaml", 1, ".earlier", recipes="only in the earlier version")
+    write_run(store, "idea.yaml", 2)
+    library = Library(store, config="idea.yaml")
+    library.videos("cams")
+
+    pickled = pickle.dumps(library)
+    assert b"only in the earlier version" not in pickled
+    assert len(pickle.loads(pickled).earlier_roots) == 1
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "store: [store, other]",
+        "store:\n- store\n- other",
+        "store:  # ours first\n  - store\n  - other",
+        '{"store" : ["store", "other"]}',
+        "both: &both [store, other]\nstore: *both",
+    ],
+)
+def test_each_spelling_of_a_list_of_stores_is_read(store, tmp_path, text):
+    Store(tmp_path / "other", create=True)
+    (tmp_path / "config.yaml").write_text(text)
+    assert [other.path.name for other in Library(store.path).store.others] == ["other"]
+
+
+@pytest.mark.parametrize("case", ["feature", "replaced video", "model"])
+def test_the_predecessor_is_found_behind_newer_artifacts(store, monkeypatch, case):
+    monkeypatch.setattr(recipe_diff, "MAX_CANDIDATES", 2)
+    kind = "model" if case == "model" else "flow"
+    for time, (name, suffix) in enumerate([("before", ".replaced-0"), ("now", "")]):
+        source = key_of(name if case == "replaced video" else "video")
+        put(store, key_of(name), kind, Smooth(iterations=time, size=(1, 1)))
+        os.utime(store.find(kind, key_of(name)), (time, time))
+        named = {"model": {"cams/idea": key_of(name)}}
+        write_run(store, "idea.yaml", time, suffix, {"x": source}, {source: key_of(name)}, named=named)
+    for number in range(3):
+        put(store, key_of(number), kind)
+
+    comparison = recipe_diff.compare_with_nearest(store, kind, key_of("now"))
+    assert (comparison.kin.key, comparison.compared) == (key_of("before"), 2)
+
+
+@pytest.mark.parametrize("is_linked", [False, True])
+def test_gc_deletes_the_list_of_other_stores_with_its_manifest(store, tmp_path, is_linked):
+    both = Store(store.path, others=[Store(tmp_path / "other", create=True).path])
+    write_run(both, "idea.yaml", 1, ".earlier")
+    name = write_run(both, "idea.yaml", 2).name
+    records = store.path / "others"
+    if is_linked:
+        records.symlink_to(records.rename(tmp_path / "elsewhere"))
+
+    find_unused(store, grace=-1, changed=True).delete()
+    assert store.root_names() == [name]
+    assert {path.stem for path in records.iterdir()} == ({name, f"{name}.earlier"} if is_linked else {name})
+
+
+def test_sentences_count_the_configs_that_they_do_not_name(store, capsys):
+    for number in range(10):
+        write_run(store, f"{number}.yaml")
+    run = commands(capsys)
+
+    assert "this project: 0.yaml (cams), 1.yaml (cams), 2.yaml (cams) and 7 more\n" in run("gc")[1]
+    assert len(json.loads(run("gc", "--json")[1])["kept"][0]["configs"]) == 10
+    with pytest.raises(StoreError, match=r"yaml and 2 more$"):
+        Library(store, config="unknown.yaml").datasets()
+
+
+def test_ls_summarises_by_config_only_on_a_terminal(store, capsys, monkeypatch):
+    for number in range(60):
+        write_run(store, f"idea.yaml models.a.power={number}", number)
+    write_run(store, "other.yaml", 99, flow={VIDEOS["a"]: key_of("a")})
+    run = commands(capsys)
+    assert len(run("ls")[1].splitlines()) == 1 + 61
+
+    on_terminal(monkeypatch)
+    _, *rows, _, advice = run("ls")[1].splitlines()
+    assert [" ".join(row.split()) for row in rows] == ["cams 3 flow 1 0 0 other.yaml", "cams 3 flow 3 0 59 idea.yaml"]
+    assert "to see every row" in advice
+    assert len(json.loads(run("ls", "--json")[1])["datasets"]) == 61
+
+
+def test_ls_groups_many_videos_by_their_state(store, capsys, monkeypatch):
+    videos = {f"v{number}": VIDEOS["a"] for number in range(70)} | {"broken": key_of("source")}
+    write_run(store, "idea.yaml", videos=videos, flow={VIDEOS["a"]: key_of("a"), key_of("source"): key_of("broken")})
+    store.fail("flow", key_of("broken"), "no frames", name="broken")
+
+    on_terminal(monkeypatch)
+    _, *rows, _, _ = commands(capsys)("ls", "cams")[1].splitlines()
+    assert [" ".join(row.split()) for row in rows] == ["v0 and 69 more yes", "broken failed"]
+
+
+def test_the_released_functions_give_the_rows_of_ls(store, capsys):
+    manifest = write_run(store, "idea.yaml", named={"model": {"cams/idea": key_of("model")}})
+    listed = json.loads(commands(capsys)("ls", "--json")[1])
+    assert (ls.dataset_rows(store, manifest), ls.named_rows(store, manifest)) == (listed["datasets"], listed["named"])
