@@ -394,6 +394,8 @@ NAMES: dict[str, dict[str, str]] = {
         "ARRAY": "ARRAY_REJECTED",
         "LATER": "TEMPORARY_ERRORS",
         "LONGEST_PAUSE": "MAX_POLL_SECONDS",
+        "PERMANENT": "features.cluster._site.reasons:PERMANENT",
+        "Sbatch": "features.cluster._site.sbatch:Sbatch",
         "USUAL": "NORMAL_PENDING_REASONS",
     },
     "features.cluster.slurm_jobs": {
@@ -3279,6 +3281,7 @@ NAMES: dict[str, dict[str, str]] = {
         "LOGGER": "features.pipeline._jobs.job_logging:LOGGER",
         "PROGRESS": "PROGRESS_FOLDER",
         "Progress": "features.pipeline._jobs.progress:BatchProgress",
+        "acquire_gpu_as_first": "features.extract.runtime.gpus:acquire_gpu_as_first",
         "logged_errors": "features.pipeline._jobs.job_logging:logged_errors",
         "logging_to": "features.pipeline._jobs.job_logging:logging_to",
         "look_up": "raise_if_cancelled",

@@ -18,9 +18,9 @@ from snakemake_executor_plugin_slurm.partitions import get_best_partition  # typ
 from features.cluster._queue import find_submitted_job, list_own_jobs, output_lines
 from features.cluster._site.environment import delete_job_variables
 from features.cluster._site.fallback import Fallback
-from features.cluster._site.reasons import CHECK_ACCOUNT, PERMANENT, SUBMIT_LIMIT, describe_rejection
+from features.cluster._site.reasons import CHECK_ACCOUNT, SUBMIT_LIMIT, describe_rejection, describe_wait
 from features.cluster._site.sample_job import default_destination
-from features.cluster._site.sbatch import TEMPORARY, Sbatch, account_option, gpu_options, submission_error
+from features.cluster._site.sbatch import TEMPORARY, account_option, gpu_options, submission_error
 from features.cluster._site.stuck_jobs import StuckJobs
 from features.cluster.partitions import Partition, list_partitions
 from features.cluster.slurm_jobs import SlurmStatus, _user_has_jobs_besides, query_statuses
@@ -71,9 +71,8 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
         self._stopped = False
         self._driver_job = os.environ.get("SLURM_JOB_ID", "")  # if Snakemake runs in a job; the plugin deletes it
         self._fallback = Fallback(default_destination(workflow.resource_settings))
-        settings = workflow.executor_settings
-        self._stuck = StuckJobs(Sbatch(settings.qos, settings.reservation))
-        if settings.partition_config:
+        self._stuck = StuckJobs()
+        if workflow.executor_settings.partition_config:
             plugin.get_best_partition = partial(_choose_partition, list_partitions())
         plugin.validate_or_get_slurm_job_id = _read_job_id
         plugin.get_default_partition = lambda job, logger: ""
@@ -112,18 +111,17 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
 
     def _cancel_if_stuck(self, job: Any, status: SlurmStatus) -> bool:
         """Cancel a job that can never start, and treat it as rejected. Returns whether it did."""
-        number, cluster = job.external_jobid, _cluster_name(job)
-        pending = status.reason if status.state == "PENDING" else ""
-        if pending and pending not in NORMAL_PENDING_REASONS:
-            waiting = "" if PERMANENT.search(pending) else "; the run keeps waiting for it"
-            self._warn_once(f"SLURM is not starting job {number}: {pending}{waiting}")
+        number = job.external_jobid
+        if status.state == "PENDING" and status.reason not in ("", *NORMAL_PENDING_REASONS):
+            explanation = describe_wait(status.reason, job.job.name, status._has_alternatives)
+            self._warn_once(f"SLURM is not starting job {number}: {explanation}")
 
-        reason = self._stuck.why_stuck(number, job.job, pending, cluster)
+        cluster = _cluster_name(job)
         where = [f"--clusters={cluster}"] if cluster else []
-        if not reason or output_lines("scancel", *where, number) is None:
+        if not self._stuck.is_stuck(number, status) or output_lines("scancel", *where, number) is None:
             return False
         self.logger.info(f"Cancelled SLURM job {number}, which could never start.")
-        self._handle_rejection(job, reason)
+        self._handle_rejection(job, status.reason)
         return True
 
     def _handle_finished_job(self, job: Any, status: SlurmStatus) -> None:
@@ -184,7 +182,8 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
 
     def _is_permanent(self, reason: str) -> bool:
         """Return whether SLURM has rejected submissions for too long while the user had no jobs to wait for."""
-        if _user_has_jobs_besides(self._driver_job):
+        # While the run has jobs of its own, the controller need not be asked.
+        if self._watched or self.active_jobs or _user_has_jobs_besides(self._driver_job):
             self._refused_since.clear()
             return False
         waited = monotonic() - self._refused_since.setdefault(reason, monotonic())

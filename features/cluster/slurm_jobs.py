@@ -8,7 +8,7 @@ import os
 import subprocess
 import sys
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from features.cluster._queue import JOB_ID, find_submitted_job, output_lines
 
@@ -27,6 +27,8 @@ class SlurmStatus:
 
     state: str
     reason: str = ""
+    # Whether the job has several partitions or several QOS. The reason then applies to only one of them.
+    _has_alternatives: bool = field(default=False, repr=False, kw_only=True)
 
     @property
     def word(self) -> str:
@@ -48,10 +50,12 @@ def query_statuses(jobs: Sequence[str], cluster: str = "") -> dict[str, SlurmSta
     """
     where = [f"--clusters={cluster}"] if cluster else []
     listed = f"--jobs={','.join(jobs)}"
-    queue = output_lines("squeue", *where, "--states=all", "--array", "--noheader", "--format=%i|%T|%r", listed)
+    # Without --user, squeue fetches all jobs of the cluster, and picks the listed ones itself.
+    options = ["--states=all", "--array", "--noheader", "--format=%i|%T|%r|%P|%q", f"--user={os.getuid()}"]
+    queue = output_lines("squeue", *where, *options, listed)
     if queue is None:
         return {}
-    queued = {job: SlurmStatus(state, reason) for job, state, reason in queue}
+    queued = {job: _read_status(state, details) for job, state, details in queue}
     if not (gone := [job for job in jobs if job not in queued]):
         return queued
     listed = f"--jobs={','.join(gone)}"
@@ -60,6 +64,12 @@ def query_statuses(jobs: Sequence[str], cluster: str = "") -> dict[str, SlurmSta
         return queued
     # `sacct` may append words to a state: `CANCELLED by 1000`.
     return dict.fromkeys(gone, SlurmStatus("")) | {job: SlurmStatus(state.split()[0]) for job, state in ended} | queued
+
+
+def _read_status(state: str, details: str) -> SlurmStatus:
+    """Parse `REASON|PARTITIONS|QOS`. The job's own settings would not do, because a site may set these lists."""
+    reason, *lists = details.rsplit("|", 2)
+    return SlurmStatus(state, reason, _has_alternatives=any("," in names for names in lists))
 
 
 def user_has_jobs() -> bool:

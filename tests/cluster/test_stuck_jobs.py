@@ -3,43 +3,33 @@
 from types import SimpleNamespace
 
 import pytest
-from snakemake.iocontainers import ResourceList
 
 from features.cluster._site import stuck_jobs
-from features.cluster._site.reasons import describe_rejection
-from features.cluster._site.sbatch import Sbatch
-from features.cluster._site.stuck_jobs import CONFIRM_SECONDS, RETEST_SECONDS, StuckJobs
+from features.cluster._site.reasons import describe_rejection, describe_wait
+from features.cluster._site.stuck_jobs import CONFIRM_SECONDS, StuckJobs
+from features.cluster.slurm_jobs import query_statuses
+from tests.support.schedulers import write_program
 
 FORBIDDEN = "Job's account not permitted to use this partition (chem allows chem,bio not lab)"
 TOO_LONG = "QOSMaxWallDurationPerJobLimit"
-# Partition `N` gives its test job the ID N.
-SBATCH = """
-for word; do [ "$previous" = -p ] && partition=$word; previous=$word; done
-echo "$*" >> submitted
-grep -q "^$partition|" queue && echo "$partition" || { echo 'do not name this partition' >&2; exit 1; }
-"""
 
 
 @pytest.fixture
 def watch(tmp_path, monkeypatch):
-    """Return a function that lets time pass, and then checks job 7. Partitions 1 and 2 have the reasons `alone`."""
-    clock = SimpleNamespace(now=0.0, monotonic=lambda: clock.now, sleep=lambda seconds: None)
+    """Return a function that lets time pass, and then returns the reason of job 7 if that job is given up."""
+    clock = SimpleNamespace(now=0.0, monotonic=lambda: clock.now)
     monkeypatch.setattr(stuck_jobs, "time", clock)
     monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
     monkeypatch.chdir(tmp_path)
-    programs = {"squeue": "cat queue", "sbatch": SBATCH, "scancel": "echo $2 >> cancelled", "sacct": "cat accounting"}
-    for name, script in programs.items():
-        (tmp_path / name).write_text(f"#!/bin/sh\n{script}\n")
-        (tmp_path / name).chmod(0o755)
-    (tmp_path / "cancelled").touch()
-    jobs = StuckJobs(Sbatch())
-    job = SimpleNamespace(name="train_model", resources=ResourceList(fromdict={"runtime": 240, "_cores": 8}))
+    for name, script in {"squeue": "cat queue", "sacct": "echo sacct >> calls; cat accounting"}.items():
+        write_program(tmp_path / name, script)
+    jobs = StuckJobs()
 
-    def check(seconds, reason, alone=()):
+    def check(seconds, reason, partitions="main", qos="normal"):
         clock.now += seconds
-        tests = [f"{number}|{number}|{each}" for number, each in enumerate(alone, start=1) if each]
-        (tmp_path / "queue").write_text("\n".join([f"7|{'1,2' if alone else 'main'}|{reason}", *tests]))
-        return jobs.why_stuck("7", job, reason, "")
+        (tmp_path / "queue").write_text(f"7|PENDING|{reason}|{partitions}|{qos}")
+        status = query_statuses(["7"])["7"]
+        return status.reason if jobs.is_stuck("7", status) else ""
 
     return check
 
@@ -92,23 +82,14 @@ def test_a_reason_that_passes_starts_the_wait_anew(watch):
 
 def test_no_account_is_invalid_without_accounting(watch, tmp_path):
     (tmp_path / "accounting").write_text("Slurm accounting storage is disabled")
-    assert watch(0, "InvalidAccount") == watch(1e6, "InvalidAccount") == ""
+    assert [watch(seconds, "InvalidAccount") for seconds in (0, 1e6, 30)] == ["", "", ""]
+    assert (tmp_path / "calls").read_text() == "sacct\n"
 
 
-@pytest.mark.parametrize(
-    ("alone", "is_stuck"),
-    [
-        ((TOO_LONG, FORBIDDEN), True),
-        ((TOO_LONG, None), True),
-        ((TOO_LONG, "Resources"), False),
-        (("PartitionDown", TOO_LONG), False),
-        ((None, None), False),
-    ],
-)
-def test_a_job_in_several_partitions_is_stuck_only_if_it_is_in_each(watch, alone, is_stuck, tmp_path):
-    answers = [watch(seconds, TOO_LONG, alone) for seconds in (0, CONFIRM_SECONDS, RETEST_SECONDS / 2)]
-    assert [f"in partition 1, {TOO_LONG}" in each for each in answers] == [False, is_stuck, is_stuck]
-    assert any(answers) == is_stuck
-    submitted = (tmp_path / "submitted").read_text().splitlines()
-    assert ["-t 240" in call and "--cpus-per-task=8" in call for call in submitted] == [True, True]
-    assert len((tmp_path / "cancelled").read_text().split()) == sum(map(bool, alone))
+@pytest.mark.parametrize("lists", [{"partitions": "short,long"}, {"qos": "short,long"}])
+def test_a_job_with_several_partitions_or_qos_is_awaited_even_if_its_reason_has_ended_another(watch, lists):
+    assert [watch(0, TOO_LONG), watch(CONFIRM_SECONDS, TOO_LONG)] == ["", TOO_LONG]
+    assert watch(0, TOO_LONG, **lists) == watch(1e6, TOO_LONG, **lists) == ""
+
+    message = describe_wait(TOO_LONG, "train_model", has_alternatives=True)
+    assert "keeps waiting" in message and "{runtime: MINUTES}" in message

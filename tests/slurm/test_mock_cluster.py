@@ -13,6 +13,7 @@ from tests.slurm.cluster import BANNER
 from tests.support.lab import Lab, write_video
 from tests.support.mock_site import install_site
 from tests.support.paths import PROJECT
+from tests.support.schedulers import write_program
 from tests.support.workflow import snakemake
 
 ROOT = PROJECT
@@ -78,14 +79,9 @@ def programs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     folder = tmp_path / "bin"
     folder.mkdir()
     monkeypatch.setenv("PATH", str(folder), prepend=":")
-    program(folder / "squeue", UNKNOWN)
-    program(folder / "sacct", DISABLED)
+    write_program(folder / "squeue", UNKNOWN)
+    write_program(folder / "sacct", DISABLED)
     return folder
-
-
-def program(path: Path, script: str) -> None:
-    path.write_text(f"#!/bin/sh\n{script}\n", encoding="utf-8")
-    path.chmod(0o755)
 
 
 @pytest.mark.parametrize(
@@ -97,7 +93,7 @@ def program(path: Path, script: str) -> None:
     ],
 )
 def test_each_job_state_maps_to_a_status(state: str, word: str, programs: Path) -> None:
-    program(programs / "squeue", f"echo '15|{state}|None'")
+    write_program(programs / "squeue", f"echo '15|{state}|None'")
     assert [*main(["15"])] == [word]
 
 
@@ -115,8 +111,8 @@ def test_each_job_state_maps_to_a_status(state: str, word: str, programs: Path) 
 def test_accounting_is_queried_for_jobs_that_the_controller_has_purged(
     squeue: str, sacct: str, word: str, programs: Path
 ) -> None:
-    program(programs / "squeue", squeue)
-    program(programs / "sacct", sacct)
+    write_program(programs / "squeue", squeue)
+    write_program(programs / "sacct", sacct)
     result = subprocess.run(
         [sys.executable, "-m", "features.cluster.slurm_jobs", "15"],
         capture_output=True, text=True, check=True, env={**os.environ, "PYTHONPATH": str(ROOT)},
@@ -124,9 +120,19 @@ def test_accounting_is_queried_for_jobs_that_the_controller_has_purged(
     assert result.stdout == f"{word}\n"
 
 
+def test_a_poll_is_one_call_for_the_users_own_jobs(programs):
+    write_program(
+        programs / "squeue", f'echo "$*" >> {programs}/calls; seq -f "%g|PENDING|PartitionConfig|a,b|normal" 40'
+    )
+    statuses = query_statuses([str(number) for number in range(1, 41)])
+    assert [each.reason for each in statuses.values()] == ["PartitionConfig"] * 40
+    (call,) = (programs / "calls").read_text().splitlines()
+    assert f"--user={os.getuid()}" in call.split()
+
+
 def test_accounting_is_queried_only_for_the_purged_jobs(programs: Path) -> None:
-    program(programs / "squeue", "echo '15|PENDING|Priority'; echo '16_2|RUNNING|None'")
-    program(programs / "sacct", """case "$*" in *--jobs=17,18) echo '17|TIMEOUT';; esac""")
+    write_program(programs / "squeue", "echo '15|PENDING|Priority'; echo '16_2|RUNNING|None'")
+    write_program(programs / "sacct", """case "$*" in *--jobs=17,18) echo '17|TIMEOUT';; esac""")
     waits, runs = SlurmStatus("PENDING", "Priority"), SlurmStatus("RUNNING", "None")
     expected = {"15": waits, "16_2": runs, "17": SlurmStatus("TIMEOUT"), "18": SlurmStatus("")}
     assert query_statuses([*expected]) == expected
@@ -170,7 +176,7 @@ def test_permanent_submission_error_fails_the_run(programs: Path, tmp_path: Path
 def test_a_job_that_can_never_start_ends_the_run_unless_it_has_other_settings(programs, tmp_path, monkeypatch):
     monkeypatch.setattr(sys.modules[__name__], "SQUEUE", "cat queue")
     monkeypatch.setattr(sys.modules[__name__], "SBATCH", f'echo "$*" | sed s/--wrap.*// >> submitted{SBATCH}')
-    program(programs / "scancel", 'echo "$*" >> cancelled')
+    write_program(programs / "scancel", 'echo "$*" >> cancelled')
     fates = ["PENDING: QOSMinGRES", "sbatch: error: Invalid qos specification", "PENDING: PartitionTimeLimit"]
     result = run(programs, tmp_path, *fates, options=["qos=gpu", "--retries=0"])
     assert result.returncode == 1
@@ -188,11 +194,11 @@ def run(
     (folder / "Snakefile").write_text(SNAKEFILE, encoding="utf-8")
     for name in ("queue", "ended"):
         (folder / name).touch()
-    program(programs / "sbatch", SBATCH)
-    program(programs / "srun", SRUN)
-    program(programs / "squeue", SQUEUE)
+    write_program(programs / "sbatch", SBATCH)
+    write_program(programs / "srun", SRUN)
+    write_program(programs / "squeue", SQUEUE)
     if accounting:
-        program(programs / "sacct", "cat ended")
+        write_program(programs / "sacct", "cat ended")
     command = ["--executor", "slurm", "--jobs", "9", "--retries", "3", "--latency-wait", "1"]
     command += ["--default-resources", "slurm_partition=main", "runtime=9", "mem_mb=99", *options]
     return subprocess.run(
@@ -214,7 +220,7 @@ def test_a_missing_account_ends_the_run_with_slurms_message(programs: Path, tmp_
 
 
 def test_the_users_filters_for_squeue_hide_no_job(programs: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    program(programs / "squeue", """[ -n "$SQUEUE_PARTITION" ] || echo '15|RUNNING|None'""")
+    write_program(programs / "squeue", """[ -n "$SQUEUE_PARTITION" ] || echo '15|RUNNING|None'""")
     monkeypatch.setenv("SQUEUE_PARTITION", "other")
     assert [*main(["15"])] == ["running"]
 
@@ -234,14 +240,14 @@ def test_the_users_filters_for_squeue_hide_no_job(programs: Path, monkeypatch: p
     ],
 )
 def test_the_submit_command_prints_only_the_job_id(output, job, programs):
-    program(programs / "sbatch", f"printf %s '{output}'")
-    program(programs / "squeue", "echo '4711|run|rule_work'")
+    write_program(programs / "sbatch", f"printf %s '{output}'")
+    write_program(programs / "squeue", "echo '4711|run|rule_work'")
     command = [sys.executable, "-m", "features.cluster.slurm_jobs", "sbatch", "job.sh"]
     assert subprocess.check_output(command, text=True, cwd=ROOT) == f"{job}\n"
 
 
 def test_a_banner_is_neither_a_job_nor_a_status(programs):
-    program(programs / "squeue", f"echo 'News | none\n{BANNER}15|FAILED|None'")
+    write_program(programs / "squeue", f"echo 'News | none\n{BANNER}15|FAILED|None'")
     assert [*main(["15"])] == ["failed"]
     with pytest.raises(SystemExit, match="printed '-----', not a job ID"):
         next(main(["-----"]))
@@ -276,8 +282,8 @@ def test_an_accepted_job_is_not_submitted_again(reply, status, message, programs
 def test_a_job_leaves_a_partition_for_gpus_and_keeps_slurm_conf(rules, programs, tmp_path, monkeypatch):
     needs_conf = '[ "$SLURM_CONF" = site.conf ] || exit 1\n'
     install_site(programs, rules, accept=needs_conf + SBATCH)
-    program(programs / "srun", needs_conf + SRUN)
-    program(programs / "squeue", "cat queue")
+    write_program(programs / "srun", needs_conf + SRUN)
+    write_program(programs / "squeue", "cat queue")
     (tmp_path / "fates").write_text("COMPLETED\n")
     write_video(tmp_path / "videos/test/a.mp4")
     monkeypatch.setenv("SLURM_CONF", "site.conf")

@@ -57,13 +57,30 @@ def is_too_large(reason: str) -> bool:
 
 def describe_rejection(reason: str, rule: str, resources: Mapping[str, Any], has_moved: bool = False) -> str:
     """Quote SLURM's reason, and name the setting to change. The job `has_moved` if it gave up settings for GPUs."""
+    advice = _advise(reason, rule)
+    if is_too_large(reason):
+        return f"{REJECTED} ({reason}), which requested {_describe_size(resources)}; {advice}"
+    return f"{REJECTED} ({reason}); {advice}" + (f"; {SEPARATE_SETTINGS}" if has_moved else "")
+
+
+def describe_wait(reason: str, rule: str, has_alternatives: bool) -> str:
+    """Quote a pending job's reason, and say whether the run waits. It `has_alternatives` among partitions or QOS."""
+    if not PERMANENT.search(reason):
+        return f"{reason}; the run keeps waiting for it"
+    if not has_alternatives:
+        return reason
+    return (
+        f"{reason}; the run keeps waiting, because another of the job's partitions or QOS may allow it. "
+        f"If none does, stop the run; {_advise(reason, rule)}"
+    )
+
+
+def _advise(reason: str, rule: str) -> str:
     matching = (advice for pattern, advice in (_TOO_LARGE | _MISPLACED).items() if re.search(pattern, reason))
     advice = next(matching, CHECK_PROFILE).replace("RULE", rule)
     if rule.endswith("train_model") and rule in advice:  # or the next run would stop one step later
         advice += f", and the same for {rule.removesuffix('train_model')}score_model"
-    if is_too_large(reason):
-        return f"{REJECTED} ({reason}), which requested {_describe_size(resources)}; {advice}"
-    return f"{REJECTED} ({reason}); {advice}" + (f"; {SEPARATE_SETTINGS}" if has_moved else "")
+    return advice
 
 
 def _describe_size(resources: Mapping[str, Any]) -> str:

@@ -79,12 +79,8 @@ class Sbatch:
         if options not in self._answers:
             self._answers[options], job = _submit(options)
             if job:
-                cancel_test_job(job)
+                _cancel_test_job(job)
         return self._answers[options]
-
-    def submit(self, resources: Mapping[str, Any]) -> tuple[Answer, str]:
-        """Queue an empty job, whose pending reason shows the limits that a test misses. The caller cancels it."""
-        return _submit(self._options(resources))
 
     def _options(self, resources: Mapping[str, Any]) -> str:
         """Let the plugin write the options, so that a site sees the same ones as for a real job."""
@@ -113,7 +109,7 @@ def _submit(options: str) -> tuple[Answer, str]:
     return _read_answer(done), job
 
 
-def cancel_test_job(job: str) -> None:
+def _cancel_test_job(job: str) -> None:
     """Cancel an empty job. Its name protects the user's other jobs from a misread ID."""
     number, _, cluster = job.partition(";")
     output_lines("scancel", f"--name={_JOB_NAME}", *([f"--clusters={cluster}"] if cluster else []), number)
