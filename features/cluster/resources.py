@@ -31,7 +31,7 @@ SNAKEMAKE_MEMORY_MB = 800
 class Resources:
     """The resource limits of a run's jobs.
 
-    device    the config's device. On a cluster with GPUs, `auto` becomes `cuda`, so jobs get a GPU or fail
+    device    the config's device. On a cluster, `auto` becomes `cuda` or `cpu`, so that no job decides on its node
     cores     cores of a training or scoring job
     feeding   cores of a job that feeds a GPU; raised up to `most` if earlier runs show that it needs more
     gpus      GPUs available to all jobs; 0 if jobs request none
@@ -74,14 +74,21 @@ class Resources:
 
 
 def resources_of_run(device: str, settings: Any, sent: SubmissionOptions = UNKNOWN_SUBMISSION) -> Resources:
-    """Derive a run's resources from Snakemake's settings. A job limit without a core limit indicates a cluster.
-
-    Both limits are set in a cluster dry run, or if the user passes both. The executor then decides.
-    """
-    available = list_partitions() if settings.nodes and sent.executor != "local" else []
-    if settings.nodes and (settings.cores is None or available or sent.executor not in ("", "local")):
-        return _on_cluster(device, settings, {}, available, sent)
+    """Derive a run's resources from Snakemake's settings."""
+    if _uses_cluster(settings, sent):
+        return _on_cluster(device, settings, {}, list_partitions(), sent)
     return _on_this_host(device, settings.cores or usable_cores())
+
+
+def _uses_cluster(settings: Any, sent: SubmissionOptions) -> bool:
+    """Decide whether a run submits its jobs. Other modules read the answer from `Resources._shared`."""
+    if not settings.nodes:
+        return False
+    if sent.executor:
+        return sent.executor != "local"
+
+    # Under Snakemake's API, the executor is unknown. A local run has a core limit, but so does a cluster's dry run.
+    return settings.cores is None or bool(list_partitions())
 
 
 def _on_this_host(device: str, cores: int) -> Resources:
@@ -95,7 +102,7 @@ def resources_of_rules(
     device: str, settings: Any, sent: SubmissionOptions = UNKNOWN_SUBMISSION
 ) -> dict[str, Resources]:
     """Return feature or step -> resources, for the rules that `set-resources` gives their own partition or the like."""
-    rules = (settings.overwrite_resources or {}) if settings.nodes and sent.executor != "local" else {}
+    rules = (settings.overwrite_resources or {}) if _uses_cluster(settings, sent) else {}
     placement = PLACEMENT if sent.executor == "slurm" else ("slurm_partition",)
     own = {rule: resources for rule, resources in rules.items() if any(name in resources for name in placement)}
     available = list_partitions() if own else []
@@ -146,10 +153,10 @@ def _use_gpus_if_possible(site: Site, cpu: Placement, executor: str) -> Resource
     gpu = site.place_gpu_jobs()
     if gpu.problem and executor == "slurm":
         remedy = f"to use GPUs, {gpu.remedy}" if gpu.remedy else "set device: cpu to hide this note"
-        return _within(cpu.limits, "auto", note=f"{gpu.problem}, so networks will run on CPUs; {remedy}")
+        return _within(cpu.limits, "cpu", note=f"{gpu.problem}, so networks will run on CPUs; {remedy}")
     if gpu.problem or (gpu.limits is None and not gpu.asked):
         note = "no GPU is known where the jobs go, so networks will run on CPUs; pass --config device=cuda to use GPUs"
-        return _within(cpu.limits, "auto", note=note)
+        return _within(cpu.limits, "cpu", note=note)
     if not torch_has_cuda():
         offer = f"partition {gpu.limits.name} has GPUs" if gpu.limits else "the cluster may have GPUs"
         return _within(

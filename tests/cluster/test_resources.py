@@ -247,7 +247,7 @@ def test_a_job_avoids_a_listed_partition_whose_real_limit_is_too_short(cluster, 
     ("device", "name", "expected"),
     [
         ("auto", "gpu", ("cuda", 8)),
-        ("auto", "cpu", ("auto", 0)),
+        ("auto", "cpu", ("cpu", 0)),
         ("cuda", "cpu", ("cuda", 1)),
         ("cpu", "gpu", ("cpu", 0)),
         ("cuda", "gpu", ("cuda", 8)),

@@ -17,7 +17,6 @@ from features._user_code.output import flush_open_files
 from features.config.schema import Config
 from features.errors import FeaturesError, UserCodeError
 from features.extract.runtime._gpu_order import device_of_run, first_gpu
-from features.extract.runtime.gpus import acquire_gpu_as_first
 from features.models._progress import listening
 from features.pipeline._jobs.forking import MODEL_IMPORTS
 from features.pipeline._jobs.job_logging import LOGGER, logging_to
@@ -25,6 +24,7 @@ from features.pipeline._jobs.job_warnings import forwarding_warnings
 from features.pipeline._jobs.out_of_memory import is_out_of_memory, out_of_memory_message
 from features.pipeline._jobs.shared_jobs import MODEL_RULES, run_shared_job
 from features.pipeline._jobs.training_progress import TrainingProgress
+from features.pipeline._jobs.visible_gpus import set_visible_gpus
 from features.pipeline._state.plan import Batch, Plan, load_plan
 from features.pipeline._state.receipts import Receipt, write_receipt
 from features.store.codecs import _import_blosc
@@ -100,19 +100,12 @@ def run_job(snakemake: Any, work: Callable[[Job], Receipt], preload: Callable[[J
     # The report's output is the page or the summary, not its receipt.
     batch = rule if rule == "report" else Path(snakemake.output[0]).stem
     with remembering_interrupts():
-        if getattr(snakemake, "resources", {}).get("gpu"):
-            _choose_gpu(plan_folder, rule)
+        with suppress(FeaturesError):  # `_run_batch` logs it
+            set_visible_gpus(load_plan(plan_folder), rule, batch, getattr(snakemake, "resources", {}))
         if plan := _plan_if_shared(plan_folder, rule, batch):
             _run_models(Job(plan, rule, batch, snakemake.threads), work, preload)
         else:
             _run_batch(log, batch, snakemake.threads, work)
-
-
-def _choose_gpu(folder: Path, rule: str) -> None:
-    """Choose the job's GPU, unless the config does. This comes first, because importing a plug-in may start CUDA."""
-    with suppress(FeaturesError):  # `_run_batch` logs it
-        if load_plan(folder).device(rule) in ("auto", "cuda"):
-            acquire_gpu_as_first()
 
 
 def _with_real_gpu(receipt: Receipt) -> Receipt:

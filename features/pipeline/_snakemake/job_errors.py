@@ -14,11 +14,14 @@ from features.cluster._site.sbatch import as_one_line
 from features.pipeline._jobs.job_logging import _append_error, logged_errors
 from features.pipeline._jobs.killed_jobs import describe_exit
 from features.pipeline._snakemake.retries import record_failure
+from features.pipeline._state.plan import PLAN_VARIABLE
 
 _SHELL_SIGNALS = 128  # a shell exits with this plus the signal that ended its command
 _SLURM_ERROR = re.compile(r"(?:slurmstepd\S*|srun|\]):? (?:error|fatal): [* ]*(.*?)[* ]*$", re.MULTILINE)
 # An error of Python or the shell, with which Snakemake did not start on the node.
 _STARTUP_ERROR = re.compile(r"^\w+Error: .+|^.*: (?:(?:command )?not found|No module named .+)$", re.MULTILINE)
+# Without its plan, a job cannot find its own log, so only the scheduler's has this line.
+_MISSING_PLAN = re.compile(rf"^features: (.*{PLAN_VARIABLE}.*)", re.MULTILINE)
 _QUOTED_ERRORS = 3  # the very last ones often only repeat the exit status
 # The setting that helps -> what the scheduler says if a job has exceeded it.
 _EXCEEDED = {
@@ -88,6 +91,9 @@ def _local_reason(rule: str) -> str:
 def _remote_reason(facts: dict[str, Any], log: Path, *scheduler_logs: Path) -> str:
     """Quote the scheduler, unless the job has logged the cause. It kills the node's Snakemake too, without a word."""
     output = "".join(each.read_text("utf-8", "replace") for each in scheduler_logs if each.is_file())
+    if missing := _MISSING_PLAN.search(output):
+        return f"its job did not start: {missing[1]}"
+
     state = _executor_message(facts)
     errors = list(dict.fromkeys(_SLURM_ERROR.findall(output)))
     exceeded = [setting for setting, sign in _EXCEEDED.items() if any(map(sign.search, [state, *errors]))]

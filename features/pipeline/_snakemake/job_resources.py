@@ -207,7 +207,7 @@ class JobResources:
         settings, problems = self._settings(), []
         for rule in self.plan.stages.features:
             resources = self._resources(rule)._for_job(self.gpus(rule))
-            host = (resources.memory or math.inf) if resources.overhead else local_memory()
+            host = local_memory() if resources._shared else (resources.memory or math.inf)
             problems.append(memory_problem(self.plan, rule, MAX_GPU_MEMORY_MB if self.gpus(rule) else host))
         # With conda or a container, jobs get an environment that matches their device.
         if not self._run.deployment_settings.deployment_method:

@@ -111,6 +111,8 @@ class Plan:
     _replaces: Mapping[str, float] = field(default_factory=dict, repr=False, kw_only=True)
     # The serialised `LeftOut` of the config key `limit`.
     _left_out: Mapping[str, Any] = field(default_factory=dict, repr=False, kw_only=True)
+    # Whether a scheduler runs the jobs, on nodes that they share with other users.
+    _on_cluster: bool = field(default=False, repr=False, kw_only=True)
 
     def device(self, rule: str) -> str:
         """Return the device of a rule's jobs."""
@@ -290,6 +292,7 @@ def load_plan(folder: Path) -> Plan:
         _import_path=header.get("import_path"),
         _replaces=header.get("replaces", {}),
         _left_out=header.get("left_out", {}),
+        _on_cluster=header.get("on_cluster", False),
     )
 
 
@@ -318,6 +321,7 @@ def _serialise_header(plan: Plan) -> dict[str, Any]:
         "import_path": plan._import_path,
         "replaces": dict(plan._replaces),
         "left_out": plan._left_out,
+        "on_cluster": plan._on_cluster,
     }
 
 

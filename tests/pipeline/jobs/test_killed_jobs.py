@@ -81,6 +81,17 @@ def test_the_last_error_is_quoted_and_only_a_resource_that_ran_out_is_advised(tm
     assert output.rpartition(": ")[2] in reason and reason.endswith(advice)
 
 
+@pytest.mark.integration
+def test_a_job_without_the_plans_variable_does_not_plan_and_the_run_quotes_it(lab, tmp_path):
+    result = snakemake(lab, "--cores", "1", "--force", "--mode", "remote")
+    assert result.returncode == 1
+    assert not (lab.folder / "work/plans").exists()
+
+    (tmp_path / "7.log").write_text(result.stderr)
+    reason = explain(tmp_path, aux={"external_jobid": "7"})
+    assert re.fullmatch("its job did not start: .* did not pass FEATURES_PLAN .* export the environment.*", reason)
+
+
 TOO_LONG = describe_rejection("QOSMaxWallDurationPerJobLimit", "train_model", {"runtime": 480})
 TYPO = ("FAILED", "NameError: name 'x' is not defined")
 
