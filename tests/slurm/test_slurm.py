@@ -27,6 +27,7 @@ from features.cluster import resources
 from features.cluster._site.sbatch import Sbatch
 from features.cluster._site.stuck_jobs import CONFIRM_SECONDS
 from features.cluster.options import SubmissionOptions
+from features.cluster.slurm_executor import MAX_POLL_SECONDS
 from features.extract.flow.raft_network import Raft
 from features.pipeline._state.receipts import read_receipts
 from features.store.store import Store
@@ -34,6 +35,7 @@ from tests.slurm.cluster import BANNER, PROGRAMS, cluster, manage, output_of, pa
 from tests.support import top_k
 from tests.support.lab import write_video
 from tests.support.paths import SHARED
+from tests.support.schedulers import documented_options
 from tests.support.segments import contents, lease_holder
 
 ROOT = Path(__file__).parents[2]
@@ -351,11 +353,9 @@ def test_another_groups_partition_is_not_advised_and_ends_the_run(shared):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("named", "flags"), [("main", ""), ("main", "DenyOnLimit"), ("main,day", "")], ids=["queued", "denied", "several"]
-)
-def test_a_time_limit_is_named_with_a_setting_that_helps(named, flags, shared):
-    run = with_cpu_model(shared, f"limit-{len(named)}-{flags}", slurm_partition=named, qos="short")
+@pytest.mark.parametrize("flags", ["", "DenyOnLimit"], ids=["queued", "denied"])
+def test_a_time_limit_is_named_with_a_setting_that_helps(flags, shared):
+    run = with_cpu_model(shared, f"limit-{flags}", slurm_partition="main", qos="short")
     with qos("short", "MaxWall=180", *[f"Flags={flags}"] * bool(flags)):
         message = run.fail(run.submit())
         for text in (message, (run.folder / "work/summary.txt").read_text()):
@@ -409,6 +409,38 @@ def test_a_job_that_can_start_later_is_awaited(named, block, reason, shared, req
         run.end(process)
         assert not output_of("squeue", "-h", "-t", "pending")
     assert run.accounted("State") == [["COMPLETED"]] * 2
+
+
+def count_requests() -> Counter[str]:
+    """Return the controller's own count of each type of request, apart from those of `sdiag` itself."""
+    counts = re.findall(r"(REQUEST_\w+) +\( *\d+\) count:(\d+)", output_of("sdiag"))
+    return Counter({name: int(count) for name, count in counts if name != "REQUEST_STATS_INFO"})
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("waiting", [4, 40])
+def test_jobs_in_several_partitions_are_awaited_with_one_query_per_poll(waiting, shared):
+    run = Run(shared, f"polls-{waiting}")
+    for number in range(waiting):
+        write_video(run.folder / f"videos/test/{number}.mp4", frames=2, seed=number)
+    run.configure("config.yaml", {"root": "videos", "batch": 1})
+    run.configure("profile/config.yaml", {"default-resources": {"slurm_partition": "main,day", "qos": "brief"}})
+
+    with qos("brief", "MaxWall=1"):
+        process = run.submit("index", f"--slurm-init-seconds-before-status-checks={MAX_POLL_SECONDS}")
+        try:
+            wait_for(lambda: run.log().count("has been submitted") == waiting and "keeps waiting" in run.log(), 300)
+            before = count_requests()
+            time.sleep(2.5 * MAX_POLL_SECONDS)
+            requests = count_requests() - before
+            assert len(output_of("squeue", "-h", "-t", "pending").splitlines()) == waiting
+        finally:
+            process.kill()
+            process.wait()
+
+    assert [name for name in requests if "JOB" in name] == ["REQUEST_JOB_USER_INFO"]
+    assert max(requests.values()) <= 3, "at most three polls fit into that time"
+    assert len(re.findall("QOSMaxWallDurationPerJobLimit; the run keeps waiting.*runtime: MINUTES", run.log())) == 1
 
 
 def in_a_job(run: Run, words: list[str]) -> int:
@@ -801,8 +833,7 @@ def cut(source: Path, target: Path, first: int) -> None:
 def test_generic_executor_detects_a_killed_job(shared: Path, local: dict[str, np.ndarray]) -> None:
     run = Run(shared, "generic")
     run.print_banner()
-    _, *args = shlex.split(documented("snakemake --executor cluster-generic").replace("my.yaml", "config.yaml"))
-    process = run.start(*args)
+    process = run.start(*documented_options("SLURM without its plug-in"))
     cancel(run.job())
     run.end(process)
     assert same(run.flow(), local)
