@@ -13,7 +13,7 @@ from features.pipeline._dry_run.comparison import Reason
 from features.pipeline._dry_run.reasons import find_reasons
 from features.pipeline._dry_run.table import Row, forecast_rows, format_rows, format_total_size, remaining_work
 from features.pipeline._notices.code_changes import code_notices
-from features.pipeline._planning.moved_folders import displacement_notices
+from features.pipeline._planning.moved_folders import folder_notices
 from features.pipeline._planning.split_folder import split_folder_notices
 from features.pipeline._state.run import Run
 from features.pipeline._state.validation_notes import without_unused_notes
@@ -190,7 +190,7 @@ def run_warnings(run: Run, weights: bool = True) -> list[str]:
     lines = [f"skipping model {label}: {reason}" for label, reason in run.stages.skipped.items()]
     lines += filter(None, [run._limit_note])
     lines += map(printable, split_folder_notices(run.config))
-    lines += map(printable, displacement_notices(run))
+    lines += map(printable, folder_notices(run))
     lines += map(printable, learned_notices(run.config, run.dataset.name, run.stages))
     lines += map(printable, code_notices(run))
     lines += map(printable, without_unused_notes(run, run.dataset._checked_input_warnings()))

@@ -1,18 +1,23 @@
-"""The earlier runs of a config on other folders. A run replaces those whose folder is gone, and keeps the others."""
+"""The earlier runs of a config on other folders. A run replaces those whose folder has moved, and keeps the others."""
 
 from contextlib import suppress
+from itertools import takewhile
 from pathlib import Path
 
 from features.config._data_digest import has_read_data_of
 from features.config.schema import expand_paths, read_config_keys
+from features.datasets.annotations.folder_annotations import format_first_few
 from features.errors import ConfigError
 from features.pipeline._state.run import Run
+from features.pipeline._state.samples import count_listed_videos, count_videos, is_sample_of, recorded_folder
 from features.store._retention.roles import Role, role_of
 from features.store._run_times import latest_first, with_run_time
 from features.store._runs import trials
 from features.store._runs.data import dataset_kind, dataset_options
+from features.store._runs.moves import records_replacement
 from features.store._runs.names import RunName, name_of, parse_name
 from features.store.manifest import Manifest, project_id, project_of, read_manifests
+from features.utils.formatting import format_count
 from features.utils.quoting import quote_shell
 
 
@@ -20,26 +25,69 @@ def runs_on_lost_folders(run: Run) -> list[Manifest]:
     """Return the manifests that a run replaces, however their folders were named."""
     if run.config._find_root() is None:
         return []
-    same_dataset = (each for each in _runs_of_same_command(run) if _may_be_same_dataset(each, run))
-    return [each for each in same_dataset if _is_folder_gone(each, run)]
+    return [each for each in _runs_of_same_command(run) if _has_moved(each, run)]
 
 
-def displacement_notices(run: Run) -> list[str]:
-    """Return a notice if the config's name will mean another folder after this run, although the old one exists."""
-    name = _name(run)
-    if not name.root:
+def folder_notices(run: Run) -> list[str]:
+    """Say what becomes of the config's runs on other folders. Repeating the command does not repeat it."""
+    if run.config._find_root() is None:
         return []
-    rivals = [each for each in _runs_of_same_command(run) if run.called in each.datasets]
-    own = next(iter(trials.own_runs(trials.latest_versions(rivals))), None)
-    if own is None or has_read_data_of(own, run.config) or _is_folder_gone(own, run):
+    standing = trials.latest_versions(_runs_of_same_command(run))
+    return [*_replacement_notices(standing, run), *_retention_notices(standing, run)]
+
+
+def _replacement_notices(standing: list[Manifest], run: Run) -> list[str]:
+    moved = [each for each in standing if _has_moved(each, run) and _folder_of(each, run)]
+    moved = [each for each in moved if not any(records_replacement(other, each) for other in standing)]
+    if not moved:
         return []
-    former = name_of(own).root
-    if former in ("", name.root):  # this run is a trial, or follows an edit
-        return []
-    return [
-        f"this config now means the videos in {name.root}; those in {former} keep their results, "
-        f"which --config {quote_shell(f'root={former}')} selects"
-    ]
+
+    folders = format_first_few([_folder_of(each, run) for each in moved])
+    notice = f"this run replaces the config's earlier run on a folder that is gone: {folders}"
+    if any(run.called in each.datasets for each in moved):
+        return [notice]
+    return [f"if it has the same videos, {notice}"]  # only their names are known yet
+
+
+def _retention_notices(standing: list[Manifest], run: Run) -> list[str]:
+    """Name the run that stays although the config's name passes on, and the one that stays without its folder."""
+    displaced = _displaced_run(standing, run)
+    since_last_run = takewhile(lambda each: not has_read_data_of(each, run.config), standing)
+    namesakes_first = sorted(since_last_run, key=lambda each: run.called not in each.datasets)
+    lost = next((each for each in namesakes_first if _stays_without_folder(each, run)), None)
+
+    notices = []
+    if displaced:
+        folder = name_of(displaced).root
+        notices.append(
+            f"this config now means the videos in {_name(run).root}; those in {folder} keep their results, "
+            f"which --config {quote_shell(f'root={folder}')} selects"
+        )
+    if lost and lost is not displaced:
+        notices.append(
+            f"{_folder_of(lost, run)} is gone, but its run on {format_count(count_listed_videos(lost), 'video')} "
+            f"keeps its results, beside this run on a folder of {count_videos(run):,}"
+        )
+    return notices
+
+
+def _displaced_run(standing: list[Manifest], run: Run) -> Manifest | None:
+    """Return the run that the config's name has meant so far, if both it and this run override `root`."""
+    root = _name(run).root
+    own = next(iter(trials.own_runs([each for each in standing if run.called in each.datasets])), None)
+    if not root or own is None or has_read_data_of(own, run.config) or _has_moved(own, run):
+        return None
+    return None if name_of(own).root in ("", root) else own
+
+
+def _stays_without_folder(earlier: Manifest, run: Run) -> bool:
+    # Before 0.8.0, a run did not record its data, so a later one may count as its next version.
+    is_comparable = bool(earlier.data_digest) and dataset_kind(earlier.asked) == run.config.dataset_name
+    return is_comparable and _is_folder_gone(earlier, run) and not _has_moved(earlier, run)
+
+
+def _has_moved(earlier: Manifest, run: Run) -> bool:
+    return _may_be_same_dataset(earlier, run) and _is_folder_gone(earlier, run) and not is_sample_of(run, earlier)
 
 
 def _name(run: Run) -> RunName:
@@ -70,7 +118,7 @@ def _may_be_same_dataset(earlier: Manifest, run: Run) -> bool:
 
 
 def _is_folder_gone(earlier: Manifest, run: Run) -> bool:
-    if folder := earlier.folder or earlier.place or name_of(earlier).root:
+    if folder := recorded_folder(earlier):
         return _is_missing(folder)
 
     # Releases before 0.9.0 did not record a benchmark's folder.
@@ -81,6 +129,13 @@ def _is_folder_gone(earlier: Manifest, run: Run) -> bool:
         return _is_missing(folder)
     # The file names no folder, so an override did. Before 0.8.0, it was not recorded, and the latest run counted.
     return not earlier.data_digest and dataset_options(earlier.asked) == dataset_options(run.config.asked)
+
+
+def _folder_of(earlier: Manifest, run: Run) -> str:
+    """Return the folder of an earlier run; "" if it is unknown."""
+    if folder := recorded_folder(earlier):
+        return folder
+    return _root_in_file(run) if "root" in earlier.asked else str(run.config._default_root)
 
 
 def _root_in_file(run: Run) -> str:

@@ -9,6 +9,7 @@ from features.config._origin import find_generated_file, was_origin_read
 from features.config.stages import Stages
 from features.errors import ConfigError, StoreError
 from features.pipeline._state.run import Run
+from features.pipeline._state.samples import set_apart_from_sample
 from features.store._retention.kept import keep_if_superseded
 from features.store._runs.names import name_of, parse_name
 from features.store.digest import digest
@@ -30,7 +31,7 @@ def write_manifest(run: Run, evaluation: str, facts: str | None = None) -> None:
         manifest = replace(manifest, facts=previous.facts, facts_digest=previous.facts_digest)
     else:
         manifest = replace(manifest, facts={run.called: "{}"}, facts_digest="")
-    replace_manifest(run.store, previous, manifest)
+    replace_manifest(run.store, previous and set_apart_from_sample(previous, run), manifest)
 
 
 def replace_manifest(store: Store, former: Manifest | None, root: Manifest) -> None:
@@ -113,8 +114,8 @@ def is_manifest_current(former: Manifest | None, now: Manifest) -> bool:
 def check_name_available(run: Run, former: Manifest | None) -> None:
     """Raise ConfigError if a video folder would take the dataset name of another, unless the config sets that name.
 
-    A previous folder that no longer exists is assumed to have been moved. Two runs that differ in their override of
-    `root` both keep their results.
+    A previous folder that no longer exists gives up its name. Two runs that differ in their override of `root`
+    both keep their results.
     """
     if former is None or run.config.given_name or former.place == run.config.own_folder:
         return

@@ -1,4 +1,4 @@
-"""The runs that a later one has replaced, because their folder was gone when it was planned.
+"""The runs that a later one has replaced, because their folder had moved when it was planned.
 
 `Manifest.replaces` records that decision, so a reader looks for no folder, and a copy of the store gives the same.
 """
@@ -24,9 +24,13 @@ def without_replaced(runs: Sequence[Manifest], keep_renamed: bool = False) -> li
     return [run for run in runs if not any(has_replaced(later, run, keep_renamed) for later in replacing)]
 
 
-def has_replaced(later: Manifest, run: Manifest, keep_renamed: bool = False) -> bool:
+def records_replacement(later: Manifest, run: Manifest) -> bool:
     until = later.replaces.get(run_id(run.name, run.origin))
-    if until is None or run_time(run) > until or later.project != run.project:
+    return until is not None and run_time(run) <= until and later.project == run.project
+
+
+def has_replaced(later: Manifest, run: Manifest, keep_renamed: bool = False) -> bool:
+    if not records_replacement(later, run):
         return False
     if later.datasets.keys() == run.datasets.keys():
         return True

@@ -1,0 +1,44 @@
+"""A run on a sample: a folder with clearly fewer videos than an earlier run had. It never replaces that run."""
+
+import os
+from dataclasses import replace
+from pathlib import Path
+
+from features.pipeline._state.run import Run
+from features.store._runs.names import RunName, name_of, parse_name
+from features.store.manifest import Manifest
+from features.utils._local_paths import relative_if_inside
+
+
+def count_videos(run: Run) -> int:
+    """Count the videos in a run's folder, with those that `limit` leaves out."""
+    return len(run.videos) + run._left_out.total
+
+
+def count_listed_videos(manifest: Manifest) -> int:
+    return sum(map(len, manifest.datasets.values()))
+
+
+def is_sample_of(run: Run, earlier: Manifest) -> bool:
+    """Return whether a run's folder has less than nine tenths as many videos as an earlier run."""
+    return 10 * count_videos(run) < 9 * count_listed_videos(earlier)
+
+
+def recorded_folder(manifest: Manifest) -> str:
+    """Return the folder of a run of this project; "" for a benchmark's in a file, before 0.9.0."""
+    folder = manifest.folder or manifest.place or name_of(manifest).root
+    return relative_if_inside(Path.cwd(), folder) if folder else ""
+
+
+def set_apart_from_sample(former: Manifest, run: Run) -> Manifest:
+    """Add its `root` to the name of a run whose file now names a sample. It would otherwise count as an old version."""
+    name = name_of(former)
+    if name.root or name != parse_name(run.origin or run.named):
+        return former
+
+    folder = recorded_folder(former)
+    current = run.config._find_root()
+    is_elsewhere = folder and current and os.path.realpath(folder) != os.path.realpath(current)
+    if not (is_elsewhere and is_sample_of(run, former)):
+        return former
+    return replace(former, origin=str(RunName(name.config, name.data | {f"root={folder}"})))
