@@ -163,15 +163,17 @@ def _source_video(args: argparse.Namespace, library: "Library", dataset: str, vi
 
 
 def _name_drawn_model(library: "Library", dataset: str, video: str, model: str | None) -> None:
-    """Say whose scores were drawn, if several models or configs have scored the video."""
+    """Say whose scores were drawn, if several models or configs have scored the video, or one with `limit`."""
     from features.exchange.view.videos import scoring_models
+    from features.store._runs.names import with_limit
+    from features.store._runs.trials import is_limited
 
     models = [f"{dataset}/{model}"] if model else scoring_models(library, dataset, video)
     choices = [root for name in models for root in library._listing_runs if name in root.named.get("scores", ())]
-    if len(choices) > 1:
+    if len(choices) > 1 or any(map(is_limited, choices)):
         run = next(root for root in library.roots if models[0] in root.named.get("scores", ()))
         label = models[0].removeprefix(f"{dataset}/")
-        config = run.origin or run.config or run.path
+        config = with_limit(run.origin or run.config or run.path, run.asked)
         note = f"showing the model {label} of {config}; choose with --model or --config-file"
         print(printable(note), file=sys.stderr)
 

@@ -201,9 +201,11 @@ def _name_model(library: "Library", model: str, label: str) -> str:
     """Name a training and which of its models is used, and also its config if there was a choice."""
     from features.config._trained_lookup import chosen_config
     from features.config.trained import find_training_manifest
+    from features.store._runs.names import with_limit
 
-    chosen = chosen_config(library, model, find_training_manifest(library, model))
-    return f"{model} ({label} of {chosen})" if chosen else f"{model} ({label})"
+    training = find_training_manifest(library, model)
+    chosen = chosen_config(library, model, training)
+    return with_limit(f"{model} ({label} of {chosen})" if chosen else f"{model} ({label})", training.asked)
 
 
 def _own_threshold(scorer: "LiveScorer") -> float:

@@ -14,7 +14,8 @@ from features.errors import FeaturesError
 from features.extract.pretrained.weights import allow_missing_weights
 from features.recipe import Context
 from features.registry import find
-from features.store._runs.names import name_of, parse_name
+from features.store._runs.names import parse_name, with_limit
+from features.store._runs.trials import is_limited
 from features.store.library import Library
 
 
@@ -24,9 +25,9 @@ def learned_notices(config: Config, dataset: str, trained: Stages) -> Iterator[s
         return
     library = Library(open_store(config))
     training = find_training_manifest(library, config.learned)
-    if name_of(training).overrides_limit and not parse_name(config.learned).overrides_limit:
+    if is_limited(training) and not parse_name(config.learned).overrides_limit:
         yield (
-            f"using the models of {config_from_here(training)}; "
+            f"using the models of {with_limit(config_from_here(training), training.asked)}; "
             f"to train them on all videos, run {config.learned} without 'limit'"
         )
     elif chosen := chosen_config(library, config.learned, training):

@@ -14,7 +14,21 @@ def describe_alarms(table: EventTable) -> str:
 
 
 def describe_outages(table: EventTable) -> str:
-    """Say where alarms were off, and why; "" if they never were."""
+    """Say where alarms were off, and why, and what `limit` left out; "" if all footage was checked."""
+    return " ".join(filter(None, (_describe_left_out(table), _describe_alarms_off(table))))
+
+
+def _describe_left_out(table: EventTable) -> str:
+    if not table._left_out:
+        return ""
+    videos = format_count(len(table.videos) + table._left_out, "video")
+    sentence = f"With limit={table._limit}, {table._left_out:,} of {videos} went unchecked."
+    if table.status == "incomplete" and not table.outages:
+        return f"{sentence} Nothing was found in the remaining footage."
+    return sentence
+
+
+def _describe_alarms_off(table: EventTable) -> str:
     causes = "; ".join(dict.fromkeys(outage.cause for outage in table.outages))
     if table.status == "off":
         return f"Alarms are OFF ({causes or 'there is no video to score'}). This is not an all-clear."

@@ -334,6 +334,9 @@ class ReportData:
     examples: Sequence[Example] | None = None
     scored: str = "test"
     training: Sequence[TrainingCurve] = ()
+    # The config key `limit`, and how many of the videos to be scored it leaves out.
+    _limit: int | None = field(default=None, repr=False, kw_only=True)
+    _left_out: int = field(default=0, repr=False, kw_only=True)
 
     @property
     def features_only(self) -> bool:

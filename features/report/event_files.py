@@ -2,7 +2,7 @@
 
 import json
 import shutil
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -37,7 +37,7 @@ TEXT_COLUMNS = ("file", "camera", "reason", "description", "object", "video", "l
 
 def write_event_files(folder: Path, data: ReportData, table: EventTable) -> None:
     """Write the clips, the tables and the JSON into the report's folder."""
-    _copy_clips(folder, table.alarms)
+    _remove_other_clips(folder, data, _copy_clips(folder, table.alarms))
     document = event_document(data, table)
     write_text(folder / EVENTS_CSV, _format_csv(EVENT_COLUMNS, document["events"]))
     write_text(folder / OUTAGES_CSV, _format_csv(OUTAGE_COLUMNS, document["outages"]))
@@ -51,7 +51,7 @@ def event_document(data: ReportData, table: EventTable) -> dict[str, Any]:
         "dataset": data.dataset,
         "model": table.model if data.models else None,
         "status": table.status,
-        "complete": table.status != "off" and not table.outages,
+        "complete": table.status != "off" and not table._has_unchecked_footage,
         "headline": describe_status(table),
         "videos": len(table.videos),
         "alarms": None if table.status == "off" else len(table.alarms),
@@ -131,13 +131,20 @@ def _format_cell(value: Any) -> str:
     return "" if value is None else printable(str(value))
 
 
-def _copy_clips(folder: Path, alarms: Sequence[ListedEvent]) -> None:
-    """Copy the alarms' previews to their readable names, and delete the clips of alarms that are gone."""
+def _copy_clips(folder: Path, alarms: Sequence[ListedEvent]) -> set[Path]:
+    """Copy the alarms' previews to their readable names, and return these."""
     copies = {folder / alarm.clip: folder / alarm.preview.mp4 for alarm in alarms if alarm.preview}
     for clip, preview in copies.items():
         with atomic_write(clip) as partial:
             shutil.copyfile(preview, partial)
+    return set(copies)
+
+
+def _remove_other_clips(folder: Path, data: ReportData, clips: Collection[Path]) -> None:
+    """Delete the clips of alarms that are gone. A run with `limit` cannot tell which those are."""
+    if data._limit is not None:
+        return
     for entry in (folder / CLIP_FOLDER).glob("*.mp4"):
-        if CLIP_NAME.fullmatch(entry.name) and entry not in copies:
+        if CLIP_NAME.fullmatch(entry.name) and entry not in clips:
             with suppress(OSError):  # another run deleted it first, or it belongs to another user
                 entry.unlink()

@@ -5,7 +5,7 @@ An outage is a stretch in which no alarm could be raised. It is kept apart from 
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from functools import cached_property
 
@@ -160,6 +160,8 @@ class EventTable:
     events: Sequence[ListedEvent]
     outages: Sequence[ListedOutage]
     uncalibrated: Sequence[str] = ()
+    _limit: int | None = field(default=None, repr=False, kw_only=True)  # both as in `ReportData`
+    _left_out: int = field(default=0, repr=False, kw_only=True)
 
     @cached_property
     def alarms(self) -> list[ListedEvent]:
@@ -182,7 +184,11 @@ class EventTable:
             return "alarm"
         if not any(map(self._was_checked, self.videos)):
             return "off"
-        return "incomplete" if self.outages else "clear"
+        return "incomplete" if self._has_unchecked_footage else "clear"
+
+    @property
+    def _has_unchecked_footage(self) -> bool:
+        return bool(self.outages or self._left_out)
 
     def _was_checked(self, video: ReportVideo) -> bool:
         """Return whether any frame of a video could have raised an alarm."""
@@ -218,7 +224,15 @@ def build_event_table(data: ReportData, model: str | None = None) -> EventTable:
     events.sort(key=lambda event: (order[event.span.video.id], event.span.start[1]))
     outages = [outage for video in videos for outage in _video_outages(data, video, model)]
     uncalibrated = data.thresholds[model].uncalibrated if model in data.thresholds else ()
-    return EventTable(model, videos, list(_with_clips(events, model)), _join_outages(outages), uncalibrated)
+    return EventTable(
+        model,
+        videos,
+        list(_with_clips(events, model)),
+        _join_outages(outages),
+        uncalibrated,
+        _limit=data._limit,
+        _left_out=data._left_out,
+    )
 
 
 def _video_outages(data: ReportData, video: ReportVideo, model: str) -> Iterator[ListedOutage]:

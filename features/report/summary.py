@@ -68,9 +68,9 @@ def describe_top_events(data: ReportData, most: int = 3) -> list[str]:
         span = event_span(videos, video, event)
         fields = [span.video.id, _format_interval(span), *_event_fields(event, model, threshold), _format_when(span)]
         lines.append("  ".join(filter(None, fields)))
-    # A baseline has curves, but no events. Where alarms were off, the lack of events means nothing.
+    # A baseline has curves, but no events. Where footage went unchecked, the lack of events means nothing.
     searched = any(model in video.moments for video in data.videos)
-    blind = any(video.outages.get(model) for video in data.videos)
+    blind = data._left_out or any(video.outages.get(model) for video in data.videos)
     return lines or (["nothing stands out"] if searched and not blind else [])
 
 

@@ -1,7 +1,9 @@
-"""The config key `limit`. `test_edited_projects` has it among the steps of generated sequences."""
+"""Runs on a few videos: `limit`, and a sample's folder. `test_edited_projects` has both in generated sequences."""
 
 import json
 import re
+import shutil
+import time
 from pathlib import Path
 
 import numpy as np
@@ -15,7 +17,7 @@ from features.store.store import Store
 from features.video.scan import open_scan_cache
 from tests.datasets.formats.box_files import frame_boxes, save_boxes
 from tests.datasets.posed_layouts import frame_masks, tracked
-from tests.support.lab import do_all
+from tests.support.lab import do_all, write_video
 from tests.support.typed_commands import read_files, write_videos
 from tests.support.typed_commands import typed as typed
 
@@ -127,7 +129,7 @@ def test_a_trial_is_listed_last_with_baselines_of_its_own(typed, command):
     first, trial = json.loads(typed(f"runs {FILE} --json"))
     assert first == own and json.loads(typed(f"runs {FILE} --config none --json")) == [own]
     assert trial["overrides"] == "limit=1" and "labels with 8 abnormal frames (limit=1)" in trial["caveats"]
-    assert len(cells) == 2 and [line[:-1] for line in wide_cells()] == cells
+    assert len(cells) == 2 and wide_cells() == cells
     assert all(map(str.startswith, typed(f"runs {FILE} --csv").splitlines(), table.splitlines()))
 
 
@@ -207,3 +209,142 @@ def test_a_model_with_too_few_videos_names_the_limit(typed, caplog):
 @pytest.mark.parametrize("value", ["0", "-1", "1.5", "true", "few"])
 def test_an_invalid_limit_is_rejected(typed, value):
     assert "config key 'limit'" in typed(f"plan {FILE} --config limit={value}", status=2)
+
+
+@pytest.mark.parametrize("selection", ["", FILE])
+def test_a_trial_leaves_a_papers_tables_and_figures(typed, selection):
+    def tables():
+        return [typed(f"runs {selection} {each}") for each in ("--latex", "--latex --wide", "--latex --metric eer")]
+
+    typed(RUN)
+    before = tables()
+    typed(f"runs {selection} --figures before")
+    typed(f"{RUN} --config limit=1")
+    assert tables() == before
+    assert "limit=1" in typed(f"runs {selection} --figures after")  # in the plain list
+    assert len([*Path("after").rglob("*")]) == len([*Path("before").rglob("*")]) > 0
+    assert "2 of 5 test videos" in typed(f"runs {FILE} --config limit=1 --latex --wide")
+
+
+def test_lines_that_name_a_run_name_the_limit_in_its_file(typed):
+    configure(limit=1)
+    typed(RUN)
+    configure("cross.yaml", learned="idea.yaml", work="cross", features={}, models=[])
+    for command in ("export scores --out out", "plan --config-file cross.yaml", "view v/test/d --out d.mp4"):
+        assert "of idea.yaml with limit=1" in typed(command)
+    assert "trained on idea.yaml with limit=1" in typed("score v/test/e.mp4 --model idea.yaml --cores 1")
+
+
+@pytest.mark.parametrize("is_in_file", [True, False])
+def test_a_feature_that_only_a_trial_has_can_be_reached(typed, is_in_file):
+    typed(RUN)
+    if is_in_file:
+        configure(features={"clips": {"backend": "idea.py:one", "length": 4}, "boxes": "motion"})
+    typed(f"{RUN} --config limit=1" if is_in_file else f"{RUN} --config limit=1 boxes=motion")
+    for command in (
+        "show v/test/d/boxes",
+        "view v/test/d --kind boxes --out d.mp4",
+        "export boxes --out a",
+        "export boxes v --out b",
+        "export boxes v/test/d --out c",
+        f"export boxes {FILE} --out d",
+    ):
+        error = typed(command, status=1 if command.startswith("export boxes v") else 2)
+        assert "a trial has it" in error, command
+        typed(f"{command} {re.search('a trial has it: pass (.*) .in Python', error)[1]}")
+
+    with pytest.raises(features.errors.NotStored) as raised:
+        features.open("store").read("v", "test/d", "boxes")
+    features.open("store", config=re.search("config='(.*)'", str(raised.value))[1]).read("v", "test/d", "boxes").close()
+
+
+def test_a_trial_is_no_all_clear_and_deletes_no_alarm_clip(typed):
+    def events():
+        return json.loads(Path("work/lobby/events.json").read_text())
+
+    for name, frames, speed in (("normal/a", 250, 1), ("normal/b", 50, 1), ("lobby/d", 51, 1)):
+        write_video(Path(f"{name}.mp4"), frames, speed=speed)
+    command = "run lobby --normal normal --cores 1"
+    typed(f"{command} --config limit=1")
+    assert (events()["status"], events()["complete"]) == ("clear", True)  # it has checked the only video
+
+    write_video(Path("lobby/e.mp4"), 51, speed=6)
+    screen = typed(f"{command} --config limit=1")
+    assert (events()["status"], events()["complete"]) == ("incomplete", False)
+    for text in (screen, events()["headline"], Path("work/lobby/report.html").read_text()):
+        assert "With limit=1, 1 of 2 videos went unchecked." in text and "No alarms" not in text
+
+    typed(command)
+    full = events()
+    clips = read_files("work/lobby/alarm-clips")
+    assert full["alarms"] == len(clips) == 1
+    for report in ("page", "table"):
+        typed(f"{command} --config limit=1 report={report}")
+        assert read_files("work/lobby/alarm-clips") == clips
+    assert " 0 computed" in typed(command) and events() == full
+
+
+def row_sizes(typed):
+    return sorted(row["videos"] for row in json.loads(typed("runs --json")))
+
+
+def move_videos(*lost):
+    shutil.copytree("v", "new/v", ignore=shutil.ignore_patterns(*(f"{name}.*" for name in lost)))
+    shutil.rmtree("v")
+
+
+@pytest.mark.parametrize("is_in_file", [True, False])
+@pytest.mark.parametrize(
+    ("lost", "rows", "notice"),
+    [
+        ("h", [4], "replaces the config's earlier run on a folder that is gone: v"),
+        ("gh", [3, 5], "v is gone, but its run on 10 videos keeps its results, beside this run on a folder of 8"),
+    ],
+)
+def test_a_folder_has_moved_only_with_nine_tenths_of_its_videos(typed, is_in_file, lost, rows, notice):
+    write_videos("v/train/x", "v/train/y", speed=3)
+    typed(RUN)
+    move_videos(*lost)
+    configure(root="new/v" if is_in_file else "v")
+    command = RUN if is_in_file else f"{RUN} --config root=new/v"
+    assert notice in " ".join(typed(command).split())
+    assert "gone" not in typed(command.replace("run --cores 1", "plan"))
+
+    assert bool(json.loads(typed("gc --changed --days 0 --delete --json"))["kinds"]) == (len(rows) == 1)
+    assert row_sizes(typed) == rows
+    if len(rows) == 2:
+        typed(f"export clips {FILE} --config root=v --format plain --out out")
+        assert len(read_files("out")) == 10
+
+
+def test_videos_that_limit_leaves_out_count_for_a_move(typed):
+    typed(RUN)
+    move_videos()
+    configure(limit=1)
+    assert "replaces" in typed(f"plan {FILE} --config root=new/v")
+
+
+def test_a_sample_keeps_the_default_detectors_full_run(typed):
+    typed("run v --cores 1 --config report=table")
+    move_videos(*"bceg")
+    assert "v is gone, but" in typed("run new/v --cores 1 --config report=table")
+    assert not json.loads(typed("gc --changed --days 0 --json"))["kinds"]
+    assert row_sizes(typed) == [3, 5]
+
+
+@pytest.mark.parametrize("first", ["", "--config root=v"])
+def test_days_of_grace_count_from_the_replacement(typed, monkeypatch, first):
+    def go_to(day):
+        monkeypatch.setattr(time, "time", lambda: clock() + day * 86400)
+
+    clock = time.time
+    configure(dataset="folder", root=None if first else "v")
+    typed(f"{RUN} {first}")
+    move_videos()
+    go_to(30)
+    configure(dataset="folder", root=None if first else "v", models=[{"name": "model.py:Mean", "needs": 2}])
+    typed(f"{RUN} --config root=new/v")
+    go_to(43)
+    assert not json.loads(typed("gc --changed --json"))["kinds"]
+    go_to(45)
+    assert json.loads(typed("gc --changed --json"))["kinds"]

@@ -5,7 +5,7 @@ from pathlib import PurePath
 from typing import Any
 
 from features.cli.shared.arguments import DEFAULT_CONFIG
-from features.store._runs.names import shown_config
+from features.store._runs.names import shown_config, with_limit
 from features.store.manifest import Manifest
 
 
@@ -18,7 +18,8 @@ def export_heading(what: str, datasets: Collection[str], roots: Sequence[Manifes
     """Describe an export from the manifests that supply it."""
     used = [root for root in roots if has_result(root, what) and any(name in root.datasets for name in datasets)]
     networks = ", ".join(dict.fromkeys(name for root in used for name in _producers(root, what)))
-    runs = "; ".join(dict.fromkeys(_as_typed(root.origin or root.config) for root in used if root.config))
+    names = (with_limit(_as_typed(root.origin or root.config), root.asked) for root in used if root.config)
+    runs = "; ".join(dict.fromkeys(names))
     subject = f"{what} ({networks})" if networks else what
     return f"exporting {subject} of {', '.join(datasets)}" + (f", from the run of {runs}" if runs else "")
 

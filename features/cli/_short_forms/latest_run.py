@@ -38,17 +38,28 @@ def select_videos(args: argparse.Namespace) -> tuple[Library, list[SelectedVideo
     elif run := _latest_run(args):
         library, names, config = _open_run(args, run), list(run.datasets), partial(_config_of, args, run)
     else:
-        hint = open_project(args)._project_hint(lambda root: has_result(root, args.what)) if _has_store(args) else ""
-        if args.what == "frames" and not hint:
-            raise ConfigError(f"no run of this project has frames: {_FRAMES_NOT_STORED}")
-        raise ConfigError(
-            f"no run of this project has {args.what}; specify the videos whose {args.what} to export, e.g. plaza/test; "
-            f"`features ls` lists them{hint}"
-        )
+        raise _missing_result_error(args)
     videos = [pair for name in names for pair in stores.select_videos(library, name)]
     _reject_moved_videos(library, videos)
     selected = [SelectedVideo(dataset, video, f"{dataset}/{video}" in names) for dataset, video in videos]
     return library, selected, cache(config)
+
+
+def _missing_result_error(args: argparse.Namespace) -> ConfigError:
+    _reject_hidden_result(args)
+    hint = open_project(args)._project_hint(partial(has_result, what=args.what)) if _has_store(args) else ""
+    if args.what == "frames" and not hint:
+        return ConfigError(f"no run of this project has frames: {_FRAMES_NOT_STORED}")
+    return ConfigError(
+        f"no run of this project has {args.what}; specify the videos whose {args.what} to export, e.g. plaza/test; "
+        f"`features ls` lists them{hint}"
+    )
+
+
+def _reject_hidden_result(args: argparse.Namespace) -> None:
+    """Raise ConfigError if a trial with `limit` has what the selected runs lack."""
+    if _has_store(args) and (hint := open_project(args)._trial_hint(partial(has_result, what=args.what))):
+        raise ConfigError(f"the run on all videos has no {args.what}{hint}")
 
 
 def without_new_videos(library: Library, videos: Sequence[SelectedVideo], what: str) -> list[SelectedVideo]:
@@ -103,6 +114,7 @@ def select_dataset(args: argparse.Namespace) -> tuple[Config, Callable[[], Libra
     """Return the config whose whole dataset is exported, and a function that opens its library. Labels need none."""
     if args.videos:
         if len(args.videos) > 1 or not (run := _latest_run(args, args.videos[0])):
+            _reject_hidden_result(args)
             raise ConfigError(
                 f"{args.what!r} is exported for a whole dataset, and no run has it for one named "
                 f"{' '.join(args.videos)!r}; name the dataset of a run, or omit the videos"

@@ -13,7 +13,7 @@ from features.pipeline._dry_run.videos import VideoChanges
 from features.pipeline._state.manifest import stored_manifest
 from features.pipeline._state.run import Run
 from features.store._omitted_defaults import is_recipe
-from features.store._runs.names import name_of, parse_name
+from features.store._runs.names import name_of, parse_name, with_limit
 from features.store._runs.trials import is_limited
 from features.store.layout import kind_of
 from features.store.manifest import Manifest, project_id
@@ -88,7 +88,7 @@ class EarlierRun:
     def title(self) -> str:
         """The config's name, with its owner and folder if it belongs to another project."""
         manifest = self.manifest
-        name = manifest.origin or manifest.config or "a config"
+        name = with_limit(manifest.origin or manifest.config or "a config", manifest.asked)
         is_here = manifest.project == project_id(Path.cwd())
         return name if is_here else f"{name} of the user {manifest.owner} in {manifest.path}"
 

@@ -11,6 +11,7 @@ from features.store.manifest import Manifest
 from features.store.naming import _DATA_KEYS, _OVERRIDE_START, _as_text, config_name
 from features.utils._local_paths import relative_if_inside
 from features.utils.paths import expand_path
+from features.utils.quoting import quote_shell
 
 _DATA_KEY = rf"(?:{'|'.join(_DATA_KEYS)})(?:\.[^= ]*)?="
 
@@ -70,6 +71,24 @@ def shown_config(name: str) -> str:
     # A colleague's installation is elsewhere, and a source checkout has no folder `workflow`.
     folders = rf"(?:[^=,]*/features/workflow|{re.escape(str(workflow_folder()))})"
     return re.sub(rf"(?:^|(?<=, )|(?<= learned=)){folders}/config/([\w-]+)\.yaml", r"\1", name)
+
+
+def with_limit(label: str, asked: Mapping[str, Any]) -> str:
+    """Add the `limit` among a run's settings to a label of the run or its model, unless an override shows it.
+
+    >>> with_limit("idea.yaml", {"limit": 2}), with_limit("idea.yaml limit=2", {"limit": 2})
+    ('idea.yaml with limit=2', 'idea.yaml limit=2')
+    """
+    if "limit" not in asked or " limit=" in label:
+        return label
+    return f"{label} with limit={asked['limit']}"
+
+
+def selecting_options(run: Manifest) -> str:
+    """Return the command-line options that select a run with overrides."""
+    file, *overrides = re.split(_OVERRIDE_START, str(name_of(run)))
+    options = f"--config {' '.join(map(quote_shell, overrides))}"
+    return options if run.origin_read == "no" else f"--config-file {quote_shell(shown_config(file))} {options}"
 
 
 def run_name(files: Iterable[Path | str], changes: Mapping[str, Any]) -> str:
