@@ -7,7 +7,7 @@ dataset: folder
 features:
   frames: {codec: jpeg, max_side: 856}  # larger videos are scaled down to the width of ShanghaiTech
   flow: raft
-  boxes: {preset: yolo, per_class: true, best_class: true}  # keeps people in front of furniture; one class per object
+  boxes: {preset: yolo, per_class: true, best_class: true}  # both matter only on UCSD, Avenue and ShanghaiTech
   poses: rtmpose
   # ByteTrack's default thresholds leave many distant people untracked.
   tracks: {backend: bytetrack, track_activation_threshold: 0.5, high_conf_det_threshold: 0.4}

@@ -7,11 +7,11 @@ dataset: folder
 
 features:
   frames: {codec: jpeg, max_side: 428}
-  # No `best_class`: a person on the floor often scores higher as a cat or a dog.
   boxes:
     detector: {backend: onnx, weights: yolox_nano.onnx, floor: 0.02}
     score: 0.02
     per_class: true
+    best_class: false  # a person on the floor often scores higher as a cat or a dog
   poses: {preset: rtmpose, min_score: 0.02}
   tracks: {backend: bytetrack, track_activation_threshold: 0.5, high_conf_det_threshold: 0.4}
   # No `cubes`: they would be cut from every weak box.

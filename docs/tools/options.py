@@ -39,6 +39,8 @@ HIDDEN_FIELDS = {
 DESCRIBED_IN_TEXT = {("boxes tiles", "only"), ("transformers", "only")}
 # Defaults that depend on the rest of the config, or that differ from the default of the recipe's field.
 DEFAULT_OVERRIDES = {
+    ("boxes kept", "per_class"): "`true`",
+    ("boxes kept", "best_class"): "`true`",
     ("lbrspr", "use_flow"): "",
     ("stgnf", "fill"): "",
     ("stgnf", "follow_body"): "",

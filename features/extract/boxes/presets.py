@@ -17,7 +17,8 @@ DEFAULT_MIN_AREA = 0.0026
 # In square pixels, for detections outside the papers' presets. A fraction would drop every distant person of a large
 # frame: 0.0026 is a person of 116 pixels at 1080p.
 MIN_DETECTION_AREA = 64
-_DEFAULT_THRESHOLDS = DetectionFilter(score=0.2, min_area=MIN_DETECTION_AREA)
+# In the papers' filter the larger box wins, whatever its class and score: a bed over a person, a truck over a car.
+_DEFAULT_THRESHOLDS = DetectionFilter(score=0.2, min_area=MIN_DETECTION_AREA, per_class=True, best_class=True)
 
 LBRSPR_THRESHOLDS = {
     "ucsdped1": DetectionFilter(score=0.2, min_area=100),

@@ -65,8 +65,6 @@ class BoxExtractor(Extractor):
         self.keep, self.batch = keep, machine.batch
         detector_classes = [recipe.classes for recipe in backends if recipe.origin == DETECTOR]
         self.classes = next((classes for classes in detector_classes if [*classes.values()] != [*COCO80]), None)
-        # The label to warn about. A detector with motion boxes is a reference preset, whose rule is deliberate.
-        self._person = backends[0].person if len(backends) == 1 and keep and not keep.per_class else None
         # These are set by `BoxesRecipe.load`.
         self._labels: list[int] | None = None
         self._tiling: Tiling | None = None
@@ -117,7 +115,7 @@ class BoxExtractor(Extractor):
             if origin == DETECTOR:  # before `keep`, so that a class that is not wanted cannot cover one that is
                 tables = [keep_labels(rows, self._labels) for rows in tables]
             if origin == DETECTOR and self.keep is not None:
-                tables = [self._filter(self.keep, rows, height, width) for rows in tables]
+                tables = [self.keep.choose(rows, height, width) for rows in tables]
             boxes = [
                 np.concatenate([earlier, np.column_stack([rows, np.full(len(rows), origin, np.float32)])])
                 for earlier, rows in zip(boxes, tables, strict=True)
@@ -128,19 +126,6 @@ class BoxExtractor(Extractor):
         """Add the tiles' boxes to those of a whole frame. A box that the filter will drop must not displace one."""
         confident = whole[whole[:, 4] > self.keep.score] if self.keep else whole
         return tiling.detect(self.backends[0][0], block, row, confident)
-
-    def _filter(self, keep: DetectionFilter, boxes: np.ndarray, height: int, width: int) -> np.ndarray:
-        """Filter a frame's detections, and warn once if the box of another class removes a person."""
-        kept = keep.choose(boxes, height, width)
-        if self._person is not None:
-            persons = keep.choose(boxes[boxes[:, 5] == self._person], height, width)
-            if len(persons) > np.count_nonzero(kept[:, 5] == self._person):
-                self._person = None
-                LOGGER.warning(
-                    "boxes: a person was dropped because a larger object's box covers them; set per_class: true "
-                    "to keep such people"
-                )
-        return kept
 
 
 class BoxesRecipe(FrameBasedRecipe, RowPerObject):
@@ -244,8 +229,9 @@ class BoxesRecipe(FrameBasedRecipe, RowPerObject):
     def cheaper_choice(self) -> str:
         """The smallest detector instead of a much larger one, or else fewer frames."""
         large = self.detector is not None and self.detector.estimated_seconds(480, 640) > 0.1 and self.uses_gpu
-        tile = f", tile: {self.tile}" if self.tile else ""
-        return f"boxes: {{preset: yolo-nano, per_class: true{tile}}}" if large else super().cheaper_choice
+        if not large:
+            return super().cheaper_choice
+        return f"boxes: {{preset: yolo-nano, tile: {self.tile}}}" if self.tile else "boxes: yolo-nano"
 
     @property
     def _row_arrays(self) -> list[RowArray]:

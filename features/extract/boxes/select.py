@@ -24,6 +24,7 @@ class DetectionFilter(RecipePart):
     score: float = Field(ge=0, le=1)
     min_area: float = Field(ge=0)
     cover: float = Field(default=0.6, gt=0, le=1)
+    # Stored recipes omit these two if false. A config gets its defaults from `preset_thresholds`.
     per_class: bool = Field(default=False, exclude_if=lambda per_class: not per_class)
     best_class: bool = Field(default=False, exclude_if=lambda best_class: not best_class)
     clip: bool = True

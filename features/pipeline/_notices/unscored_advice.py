@@ -41,12 +41,9 @@ def _box_remedy(stages: Stages, model: ModelStage, table: str) -> str:
     larger = f"under {name}, try a larger detector for people who lie down (docs/features/tracks.md){tiles}"
     follows_poses = "tracks" in model.reads and stages.feature(table).kind == "poses"
     has_thresholds = keeps_weak_poses(stages, table) and recipe.keep and recipe.keep.score <= FALLS_SCORE
-    remedies = []
-    if recipe.keep and not recipe.keep.per_class:
-        remedies.append(f"under {name}, set per_class: true for people in front of furniture or cars")
     if follows_poses and not has_thresholds:
-        remedies.append("for a room with few people, try --config-file falls")
-    return "; or ".join([*remedies, larger])
+        return f"for a room with few people, try the config falls; or {larger}"
+    return larger
 
 
 def _track_remedy(stages: Stages, name: str) -> str:

@@ -1,13 +1,11 @@
 """The `boxes` feature: one table of boxes per video."""
 
-from types import SimpleNamespace
-
 import numpy as np
 import pytest
 
 from features.extract.boxes import transformers
-from features.extract.boxes.backend import COCO80, COLUMNS, DETECTOR, blocks_with_neighbours
-from features.extract.boxes.recipe import BoxesRecipe, BoxExtractor
+from features.extract.boxes.backend import COLUMNS, blocks_with_neighbours
+from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.boxes.select import DetectionFilter
 from features.extract.feature import Machine, frames_per_block
 from features.extract.frames.recipe import FramesRecipe
@@ -107,19 +105,6 @@ def test_per_class_keeps_a_person_on_a_bed_but_drops_a_duplicate():
     per_class = DetectionFilter(score=0.2, min_area=100, per_class=True)
     np.testing.assert_array_equal(per_class.choose(boxes, 200, 200), boxes[[1, 0]])
     assert "per_class" not in reference.model_dump() and per_class.model_dump()["per_class"]
-
-
-@pytest.mark.parametrize(
-    ("per_class", "found", "warnings"),
-    [(False, [BED, SLEEPER], 1), (True, [BED, SLEEPER], 0), (False, [SLEEPER, DUPLICATE], 0)],
-)
-def test_a_person_lost_to_another_class_is_reported_once(per_class, found, warnings, caplog):
-    backend = SimpleNamespace(boxes=lambda block, earlier: [np.float32(found)] * len(earlier))
-    detector = SimpleNamespace(load=lambda machine: backend, origin=DETECTOR, classes=dict(enumerate(COCO80)), person=0)
-    extractor = BoxExtractor([detector], DetectionFilter(score=0.2, min_area=100, per_class=per_class), Machine())
-    for block in blocks_with_neighbours(ArrayVideo(walkers()), 2):
-        extractor.find(block)
-    assert caplog.text.count("set per_class: true") == warnings
 
 
 @pytest.mark.parametrize("rows", [1, 2, 3, 100])

@@ -1,4 +1,4 @@
-"""The filters of the chain configs, which are for arbitrary videos, against those of the papers."""
+"""The default filter and those of the chain configs, which are for arbitrary videos, against those of the papers."""
 
 import numpy as np
 import pytest
@@ -20,7 +20,12 @@ def kept_labels(entry, boxes):
     return sorted(keep.choose(np.array(boxes, np.float32).reshape(-1, 6), 100, 100)[:, 5].tolist())
 
 
-@pytest.mark.parametrize("config", ["chain", "chain-small", "chain-hub"])
+CHAINS = [
+    read_config_keys(find_config_file(name))["features"]["boxes"] for name in ("chain", "chain-small", "chain-hub")
+]
+
+
+@pytest.mark.parametrize("entry", ["yolo", "best.onnx", {"preset": "yolo", "per_class": True}, *CHAINS])
 @pytest.mark.parametrize(
     ("boxes", "labels"),
     [
@@ -30,8 +35,8 @@ def kept_labels(entry, boxes):
         ([(10, 10, 60, 50, 0.75, CAR), (11, 10, 60, 49, 0.9, TRUCK)], [TRUCK]),
     ],
 )
-def test_chain_keeps_covered_people_and_the_stronger_class(config, boxes, labels):
-    assert kept_labels(read_config_keys(find_config_file(config))["features"]["boxes"], boxes) == labels
+def test_covered_people_and_the_stronger_class_are_kept(entry, boxes, labels):
+    assert kept_labels(entry, boxes) == labels
 
 
 @pytest.mark.parametrize("preset", ["lbrspr", "vec", "hf2vad"])

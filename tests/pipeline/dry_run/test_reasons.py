@@ -409,7 +409,7 @@ def resolved(features=None, models=()):
         ("flow", {"backend": "dis", "size": 48}, {"backend": "dis", "size": 64}, ["size changed from 48 to 64"]),
         ("flow", "dis", "raft-small", ["preset changed from dis to raft-small"]),
         ("flow", "dis", {"backend": "dis", "stabilise": False}, []),
-        ("boxes", "yolo", {"preset": "yolo", "per_class": True}, ["per_class changed from false to true"]),
+        ("boxes", "yolo", {"preset": "yolo", "per_class": False}, ["per_class changed from true to false"]),
         ("boxes", "yolo", "yolo-nano", ["preset changed from yolo to yolo-nano"]),
         ("clips", "i3d", {"preset": "i3d", "stride": 8}, ["stride changed from 16 to 8"]),
         ("frames", {"fps": 5}, {"fps": 10}, ["fps changed from 5.0 to 10.0"]),

@@ -36,7 +36,7 @@ def test_it_is_advised_first_unless_the_run_has_its_thresholds(config, changes, 
         stages = resolve(read_config({**keys, "features": keys["features"] | changes}), "folder")
     advice = describe_remedy(stages, stages.model(model), "poses" if model == "stgnf" else "cubes", BOX)
     assert re.findall("falls|larger detector", advice) == ["falls"] * advised + ["larger detector"]
-    assert advice.startswith("under boxes, set per_class: true") == ("boxes" in changes)
+    assert "--config-file" not in advice  # which Snakemake rejects
 
 
 @pytest.mark.slow
