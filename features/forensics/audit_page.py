@@ -112,12 +112,11 @@ def escape_tex(text: str) -> str:
 
 
 def undefined_reasons(found: Audit) -> list[str]:
-    """List the reasons for undefined metrics, such as `AP: only normal frames`."""
-    reasons = [(column.title, scorer.figures[column.key].reason) for scorer in found.scorers for column in COLUMNS]
-    for row in found.alarms.rows:
-        figures = (row.figures.false_alarms, row.figures.found, row.figures.delay)
-        reasons += [(title, each.reason) for title, each in zip(alarm_columns(found)[1:], figures, strict=True)]
-    return list(dict.fromkeys(f"{title}: {reason}" for title, reason in reasons if reason))
+    """List why metrics of the audited scores are undefined, such as `AP: only normal frames`."""
+    metrics = {column.title: found.scorers[0].figures[column.key] for column in COLUMNS}
+    alarms = found.alarms.rows[0].figures
+    metrics.update(zip(alarm_columns(found)[1:], (alarms.false_alarms, alarms.found, alarms.delay), strict=True))
+    return [f"{title}: {metric.reason}" for title, metric in metrics.items() if metric.reason]
 
 
 def format_metric(scorer: ScorerMetrics, key: str) -> str:

@@ -15,7 +15,7 @@ from features.evaluate.oracles import perfect_video_label
 from features.evaluate.protocols import PROTOCOLS, gaussian_smooth, minmax_normalise
 from features.forensics.audit import PUBLISHED_RESULTS, AlarmOptions, Audit, audit
 from features.forensics.audit_checks import check_boundaries, measure_boundaries
-from features.forensics.audit_page import alarm_columns, published_rows
+from features.forensics.audit_page import alarm_columns, published_rows, undefined_reasons
 from features.forensics.score_layout import SCORE_LAYOUTS, ScoreLayout, infer_layout, infer_row_layout
 from tests.evaluate.truths import shanghaitech, synthetic_test_set
 
@@ -362,3 +362,9 @@ def test_published_results_are_shown_with_the_best_baseline(labels: Scores, soun
 def test_scores_may_not_have_the_name_of_a_baseline(labels: Scores, sound: Scores) -> None:
     with pytest.raises(DatasetError, match="'video length' is the name of a baseline"):
         audit(sound, labels, name="video length")
+
+
+@pytest.mark.parametrize(("scale", "ranges"), [(1, []), (7, ["0..7"])])
+def test_notes_on_undefined_metrics_are_about_the_audited_scores(labels, scale, ranges):
+    result = audit({video: np.linspace(0, scale, len(row)) for video, row in labels.items()}, labels)
+    assert re.findall(r"range over (\S+),", " ".join(undefined_reasons(result))) == ranges
