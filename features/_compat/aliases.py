@@ -1483,6 +1483,7 @@ NAMES: dict[str, dict[str, str]] = {
         "BINS": "NANODET_BINS",
         "GREY": "PAD_VALUE",
         "PLUS_BINS": "NANODET_PLUS_BINS",
+        "box_iou": "features.utils.iou:box_iou",
         "cells": "yolox_grid",
         "decode_raw": "decode_raw_yolox",
         "nanodet_cells": "nanodet_cell_counts",
@@ -1515,6 +1516,7 @@ NAMES: dict[str, dict[str, str]] = {
         "Detector": "OnnxDetector",
         "OnnxRecipe": "OnnxDetectorRecipe",
         "TASKS": "SUPPORTED_TASKS",
+        "non_max_suppression": "features.extract.boxes.decode:non_max_suppression",
     },
     "features.extract.boxes.presets": {
         "LBRSPR": "LBRSPR_THRESHOLDS",

@@ -5,12 +5,13 @@ mmdeploy exports of RTMDet, and NanoDet (RangiLyu/nanodet, nanodet/model/head). 
 """
 
 from collections.abc import Sequence
+from itertools import islice
 
 import cv2
 import numpy as np
 
 from features.extract._planes import to_planes
-from features.utils.iou import box_iou
+from features.extract.boxes._crowds import unsuppressed_rows
 
 PAD_VALUE = 114
 STRIDES = (8, 16, 32)
@@ -134,16 +135,11 @@ def _decode_bins(
     return np.concatenate(columns, axis=1, dtype=np.float32)
 
 
-def non_max_suppression(boxes: np.ndarray, threshold: float, limit: int, candidates: int = 1000) -> np.ndarray:
+def non_max_suppression(boxes: np.ndarray, threshold: float, limit: int, candidates: int | None = None) -> np.ndarray:
     """Apply greedy per-class non-maximum suppression (NMS) to boxes (k, 6). The result is sorted by descending score.
 
-    A box is dropped if its IoU with a higher-scoring box of the same class exceeds `threshold`. Only the top
-    `candidates` boxes are compared (`nms_pre` in mmdet's YOLOv3), and at most `limit` are returned.
+    A box is dropped if its IoU with a higher-scoring box of the same class exceeds `threshold`. At most `limit`
+    boxes are returned. If `candidates` is given, only that many of the best are compared, as with mmdet's `nms_pre`.
     """
     boxes = boxes[np.argsort(-boxes[:, 4], kind="stable")[:candidates]]
-    overlapping = (box_iou(boxes, boxes) > threshold) & (boxes[:, None, 5] == boxes[None, :, 5])
-    keep = np.ones(len(boxes), bool)
-    for row in range(len(boxes)):
-        if keep[row]:
-            keep[row + 1 :] &= ~overlapping[row, row + 1 :]
-    return boxes[keep][:limit]
+    return boxes[list(islice(unsuppressed_rows(boxes, threshold), limit))]

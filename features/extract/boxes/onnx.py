@@ -1,6 +1,7 @@
 """The `onnx` backend: YOLOX, NanoDet and YOLOv5 files, and Ultralytics and mmdeploy exports."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import islice
 from typing import Any, ClassVar, Literal, Self
 
 import numpy as np
@@ -8,13 +9,13 @@ from pydantic import Field
 
 from features.errors import WeightsError
 from features.extract.boxes import ultralytics
+from features.extract.boxes._crowds import DEFAULT_LIMIT, UNCAPPED_DECODER, report_dropped, unsuppressed_rows
 from features.extract.boxes.backend import DETECTOR, BoxBackend, FrameBlock, NamedClassesRecipe, differs_from_coco
 from features.extract.boxes.decode import (
     decode_nanodet,
     decode_raw_yolox,
     decode_yolox,
     letterbox,
-    non_max_suppression,
     to_bgr_input,
 )
 from features.extract.boxes.onnx_graph import is_mmdeploy_yolox, was_misread
@@ -51,7 +52,7 @@ class OnnxDetectorRecipe(OnnxFileRecipe, NamedClassesRecipe):
     nms      IoU threshold of per-class non-maximum suppression; ignored for the layouts `boxes` and `end-to-end`
     limit    maximum number of boxes per frame
     layout   output layout: `auto`, `yolox`, `yolox-decoded`, `nanodet`, `boxes`, `yolov5`, `ultralytics`, `end-to-end`
-    decoder  decoder revision, set from the file; prevents the reuse of incorrectly decoded boxes
+    decoder  decoder revision, set from the file and `limit`; prevents the reuse of incorrectly decoded boxes
     """
 
     backend: ClassVar[str] = "onnx"
@@ -63,9 +64,9 @@ class OnnxDetectorRecipe(OnnxFileRecipe, NamedClassesRecipe):
     input: Literal["auto", "plain", "normalised", "unit"] = "auto"
     floor: float = Field(0.05, ge=0, lt=1)
     nms: float = Field(0.45, gt=0, le=1)
-    limit: int = Field(100, ge=1)
+    limit: int = Field(DEFAULT_LIMIT, ge=1)
     layout: Literal["auto", Layout] = Field("auto", exclude_if=lambda layout: layout == "auto")
-    decoder: int = Field(1, ge=1, le=2, exclude_if=lambda revision: revision == 1)
+    decoder: int = Field(1, ge=1, le=UNCAPPED_DECODER, exclude_if=lambda revision: revision == 1)
 
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
@@ -79,6 +80,8 @@ class OnnxDetectorRecipe(OnnxFileRecipe, NamedClassesRecipe):
         catalogued = recipe.weights.sha256 in {load_catalog()[name].sha256 for name in MMDEPLOY_YOLOX}
         if recipe.input == "auto" and (catalogued or is_mmdeploy_yolox(header)):
             update["input"] = "plain"
+        if recipe.limit > DEFAULT_LIMIT:
+            update["decoder"] = UNCAPPED_DECODER
         return recipe.model_copy(update=update)
 
 
@@ -157,12 +160,20 @@ class OnnxDetector(BoxBackend):
             if np.isnan(outputs[0]).any():  # NaN fails every threshold, so it would look like an empty frame
                 raise WeightsError(f"{self.name} outputs NaN; export it again in float32")
             for row, (_, ratio, offset) in enumerate(letterboxed):
-                with np.errstate(over="ignore", invalid="ignore"):  # reported below
-                    table = self._decode_boxes([output[row] for output in outputs])
-                self._require_valid(table)
-                table[:, :4] = (table[:, :4] - offset) / ratio
-                detections.append(table)
+                detections.append(self._frame_boxes([output[row] for output in outputs], ratio, offset))
         return detections
+
+    def _frame_boxes(self, outputs: Sequence[np.ndarray], ratio: float, offset: np.ndarray) -> np.ndarray:
+        """Decode one image's outputs to its best `limit` detections, in frame pixels."""
+        with np.errstate(over="ignore", invalid="ignore"):  # reported by `_require_valid`
+            candidates, rows = self._decode_boxes(outputs)
+            best = list(islice(rows, self.recipe.limit))
+            self._require_valid(candidates[best])
+
+            boxes = candidates.copy()  # `rows` still reads the candidates
+            boxes[:, :4] = (boxes[:, :4] - offset) / ratio
+            report_dropped(boxes[best], (boxes[[row]] for row in rows))
+        return boxes[best]
 
     def _letterbox(self, frame: np.ndarray) -> tuple[np.ndarray, float, np.ndarray]:
         """Resize and pad a frame to the input size; return the image, the scale and the box offset."""
@@ -177,16 +188,18 @@ class OnnxDetector(BoxBackend):
         mean, std = (np.array(RTMDET_MEAN), np.array(RTMDET_STD)) if self.normalised else (None, None)
         return to_bgr_input(canvases, mean, std)
 
-    def _decode_boxes(self, outputs: Sequence[np.ndarray]) -> np.ndarray:
-        """Decode one image's outputs to detections, applying non-maximum suppression unless the network does."""
+    def _decode_boxes(self, outputs: Sequence[np.ndarray]) -> tuple[np.ndarray, Iterator[int]]:
+        """Return an image's candidates (k, 6), and the rows that non-maximum suppression keeps, best first."""
         recipe = self.recipe
-        if self.kind not in ("boxes", "end-to-end"):
-            return non_max_suppression(self._candidates(outputs), recipe.nms, recipe.limit)
+        if self.kind not in ("boxes", "end-to-end"):  # these networks suppress duplicates themselves
+            table = self._candidates(outputs)
+            return table, unsuppressed_rows(table, recipe.nms)
+
         columns = [outputs[0], outputs[1][:, None]] if self.kind == "boxes" else [outputs[0][:, :6]]
         table = np.concatenate(columns, axis=1, dtype=np.float32)
         # Tables in a batch are zero-padded to the longest one; the score threshold removes the padding.
         table = table[table[:, 4] > recipe.floor]
-        return table[np.argsort(-table[:, 4], kind="stable")[: recipe.limit]]
+        return table, iter(np.argsort(-table[:, 4], kind="stable").tolist())
 
     def _candidates(self, outputs: Sequence[np.ndarray]) -> np.ndarray:
         """Decode the boxes before non-maximum suppression, as float32 (k, 6) in canvas coordinates."""

@@ -2,6 +2,7 @@
 
 import logging
 from collections.abc import Mapping, Sequence
+from functools import partial
 from typing import Any, ClassVar
 
 import numpy as np
@@ -11,6 +12,7 @@ from features.errors import ConfigError, UserCodeError
 from features.extract._row_sizes import BOX_ROWS, RowArray, RowPerObject
 from features.extract._user_function import UserFunctionRecipe
 from features.extract.boxes._classes import ONLY, chosen_labels, keep_labels, require_classes, takes_only
+from features.extract.boxes._crowds import LimitWarning
 from features.extract.boxes._tiling.missed_people import (
     PROBE,
     PROBE_FRAMES,
@@ -27,6 +29,7 @@ from features.extract.boxes.backend import (
     IMPORTED,
     MOTION,
     TYPICAL_BOXES_PER_FRAME,
+    BoxBackend,
     BoxBackendRecipe,
     FrameBlock,
     blocks_with_neighbours,
@@ -65,6 +68,7 @@ class BoxExtractor(Extractor):
         self.keep, self.batch = keep, machine.batch
         detector_classes = [recipe.classes for recipe in backends if recipe.origin == DETECTOR]
         self.classes = next((classes for classes in detector_classes if [*classes.values()] != [*COCO80]), None)
+        self._limit = LimitWarning("boxes")
         # These are set by `BoxesRecipe.load`.
         self._labels: list[int] | None = None
         self._tiling: Tiling | None = None
@@ -106,21 +110,31 @@ class BoxExtractor(Extractor):
 
     def find(self, block: FrameBlock) -> list[np.ndarray]:
         """Return float32 (k, 7) rows of the `boxes` table for each frame of a block."""
-        height, width = block.frames.shape[1:3]
         boxes = [np.empty((0, 7), np.float32)] * len(block.numbers)
         for backend, origin in self.backends:
-            tables = backend.boxes(block, boxes)
-            if origin == DETECTOR and self._tiling is not None:
-                tables = [self._detect_on_tiles(self._tiling, block, *pair) for pair in enumerate(tables)]
-            if origin == DETECTOR:  # before `keep`, so that a class that is not wanted cannot cover one that is
-                tables = [keep_labels(rows, self._labels) for rows in tables]
-            if origin == DETECTOR and self.keep is not None:
-                tables = [self.keep.choose(rows, height, width) for rows in tables]
+            tables = self._detect(backend, block, boxes) if origin == DETECTOR else backend.boxes(block, boxes)
             boxes = [
                 np.concatenate([earlier, np.column_stack([rows, np.full(len(rows), origin, np.float32)])])
                 for earlier, rows in zip(boxes, tables, strict=True)
             ]
         return boxes
+
+    def _detect(self, detector: BoxBackend, block: FrameBlock, found: Sequence[np.ndarray]) -> list[np.ndarray]:
+        """Return the filtered detections (k, 6) of each frame of a block."""
+        height, width = block.frames.shape[1:3]
+        choose = partial(self._filter, height=height, width=width)
+
+        with self._limit.watching(self.keep.score if self.keep else 0, choose):
+            tables = detector.boxes(block, found)
+        if self._tiling is not None:
+            with self._limit.watching(self._tiling.score, choose):
+                tables = [self._detect_on_tiles(self._tiling, block, *pair) for pair in enumerate(tables)]
+        return [choose(rows) for rows in tables]
+
+    def _filter(self, boxes: np.ndarray, height: int, width: int) -> np.ndarray:
+        """Filter a frame's detections: first by class, so that one that is not wanted cannot cover one that is."""
+        wanted = keep_labels(boxes, self._labels)
+        return self.keep.choose(wanted, height, width) if self.keep else wanted
 
     def _detect_on_tiles(self, tiling: Tiling, block: FrameBlock, row: int, whole: np.ndarray) -> np.ndarray:
         """Add the tiles' boxes to those of a whole frame. A box that the filter will drop must not displace one."""

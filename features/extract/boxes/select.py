@@ -1,5 +1,7 @@
 """Filtering of detections by score, area and coverage: steps 1 and 2 of LBR-SPR (fore_det/obj_det_with_motion.py)."""
 
+from collections.abc import Iterator
+
 import numpy as np
 from pydantic import Field
 
@@ -8,6 +10,7 @@ from features.utils.iou import box_iou
 
 # Boxes of different classes with a higher IoU show one object. Two cells' boxes of an object differ a little.
 _SAME_OBJECT_IOU = 0.85
+_BLOCK_ROWS = 128
 
 
 class DetectionFilter(RecipePart):
@@ -39,8 +42,16 @@ class DetectionFilter(RecipePart):
 def _drop_weaker_classes(boxes: np.ndarray) -> np.ndarray:
     """Drop each box (k, 6) that nearly equals a box of another class with a higher score."""
     boxes = boxes[np.argsort(-boxes[:, 4], kind="stable")]
-    rivals = (box_iou(boxes, boxes) > _SAME_OBJECT_IOU) & (boxes[:, None, 5] != boxes[None, :, 5])
-    return np.asarray(boxes[~np.triu(rivals, k=1).any(axis=0)])
+    weaker = np.zeros(len(boxes), bool)
+    for rows in _row_blocks(len(boxes)):
+        rivals = (box_iou(boxes[rows], boxes) > _SAME_OBJECT_IOU) & (boxes[rows, None, 5] != boxes[None, :, 5])
+        weaker |= np.triu(rivals, k=rows.start + 1).any(axis=0)
+    return np.asarray(boxes[~weaker])
+
+
+def _row_blocks(count: int) -> Iterator[slice]:
+    """Split the rows of a pairwise comparison, so that its memory does not grow with the square of a crowd."""
+    return (slice(start, start + _BLOCK_ROWS) for start in range(0, count, _BLOCK_ROWS))
 
 
 def area_in_pixels(area: float, height: int, width: int) -> float:
@@ -73,12 +84,15 @@ def drop_covered(boxes: np.ndarray, threshold: float, per_class: bool = False) -
     area = box_areas(boxes)
     order = np.argsort(area)
     boxes, area = boxes[order], area[order]
-    low = np.maximum(boxes[:, None, :2], boxes[None, :, :2])
-    high = np.minimum(boxes[:, None, 2:4], boxes[None, :, 2:4])
-    sides = np.maximum(0, high - low + 1)
-    cover = sides[..., 0] * sides[..., 1] / area[:, None]
-    larger = np.triu(np.ones(cover.shape, bool), k=1)
-    if per_class:
-        larger &= boxes[:, None, 5] == boxes[None, :, 5]
-    kept: np.ndarray = boxes[~((cover > threshold) & larger).any(axis=1)]
-    return kept
+
+    covered = np.zeros(len(boxes), bool)
+    for rows in _row_blocks(len(boxes)):
+        low = np.maximum(boxes[rows, None, :2], boxes[None, :, :2])
+        high = np.minimum(boxes[rows, None, 2:4], boxes[None, :, 2:4])
+        sides = np.maximum(0, high - low + 1)
+        cover = sides[..., 0] * sides[..., 1] / area[rows, None]
+        by_larger = np.triu(cover > threshold, k=rows.start + 1)
+        if per_class:
+            by_larger &= boxes[rows, None, 5] == boxes[None, :, 5]
+        covered[rows] = by_larger.any(axis=1)
+    return np.asarray(boxes[~covered])

@@ -22,7 +22,7 @@ from features.extract.poses.top_down import (
     estimate_in_boxes,
     warp_crop,
 )
-from features.extract.poses.yolo import DEFAULTS, YoloPose, is_yolo_pose
+from features.extract.poses.yolo import DEFAULTS, MAX_PERSONS, YoloPose, is_yolo_pose
 from features.extract.pretrained.weights import is_placeholder
 from features.extract.runtime.onnx_session import read_custom_header
 from features.recipe import Context
@@ -43,6 +43,7 @@ class OnnxPoseRecipe(PoseNetworkRecipe, OptionalBoxesRecipe):
     blur       kernel size for `dark` in cells, odd: 11 for heatmaps trained with sigma 2, 17 for sigma 3
     simcc      keypoint score for SimCC: the `min` of both maxima, as in mmpose, or their `mean`, as in rtmlib
     nms        IoU threshold of non-maximum suppression, for YOLO pose models that are not end-to-end
+    limit      maximum number of people per frame, for YOLO pose models
 
     Heatmap networks ignore `simcc`, and SimCC networks ignore `heatmap` and `blur`. MoveNet ignores all three, and the
     input normalisation.
@@ -63,6 +64,7 @@ class OnnxPoseRecipe(PoseNetworkRecipe, OptionalBoxesRecipe):
     blur: int = Field(11, ge=3)
     simcc: Literal["min", "mean"] = "min"
     nms: float = Field(0.7, gt=0, le=1, exclude_if=lambda nms: nms == 0.7)
+    limit: int = Field(MAX_PERSONS, ge=1, exclude_if=lambda limit: limit == MAX_PERSONS)
 
     @field_validator("blur")
     @classmethod

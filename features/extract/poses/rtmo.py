@@ -5,18 +5,20 @@ Follows rtmlib 0.0.16 (tools/pose_estimation/rtmo.py): the input is BGR in 0..25
 this backend keeps the boxes and returns no pose for a frame without detections.
 """
 
-from collections.abc import Iterator, Sequence
-from typing import ClassVar, Literal
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, ClassVar, Literal, Self
 
 import numpy as np
 from pydantic import Field
 
 from features.datasets.keypoints import COCO17
 from features.errors import WeightsError
+from features.extract.boxes._crowds import DEFAULT_LIMIT, UNCAPPED_DECODER, LimitWarning
 from features.extract.boxes.decode import letterbox, non_max_suppression
 from features.extract.feature import Machine, VideoInput
 from features.extract.poses.backend import FramePoses, PoseBackend, _estimate_in_frames
 from features.extract.poses.network import Channels, PoseNetwork, PoseNetworkRecipe
+from features.recipe import Context
 
 DEFAULT_INPUT_SIZE = (640, 640)
 BOX_COLUMNS = 5
@@ -28,6 +30,7 @@ class RtmoRecipe(PoseNetworkRecipe):
     min_score  minimum score of a person
     nms        IoU threshold of non-maximum suppression
     limit      maximum number of people per frame
+    decoder    decoder revision, set from `limit`; prevents the reuse of incomplete poses
     """
 
     backend: ClassVar[str] = "rtmo"
@@ -40,7 +43,14 @@ class RtmoRecipe(PoseNetworkRecipe):
     std: Channels = (1.0, 1.0, 1.0)
     min_score: float = Field(0.7, ge=0, lt=1)
     nms: float = Field(0.45, gt=0, le=1)
-    limit: int = Field(100, ge=1)
+    limit: int = Field(DEFAULT_LIMIT, ge=1)
+    decoder: int = Field(1, ge=1, le=UNCAPPED_DECODER, exclude_if=lambda revision: revision == 1)
+
+    @classmethod
+    def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
+        """Build the recipe, with the decoder revision that its `limit` needs."""
+        recipe = super().configured(parameters, context)
+        return recipe.model_copy(update={"decoder": UNCAPPED_DECODER}) if recipe.limit > DEFAULT_LIMIT else recipe
 
 
 class Rtmo(PoseBackend):
@@ -52,6 +62,7 @@ class Rtmo(PoseBackend):
         super().__init__(recipe, machine)
         self.network = PoseNetwork(recipe, machine, DEFAULT_INPUT_SIZE)
         self.batch = self.network.batch(machine.batch)
+        self._limit = LimitWarning("poses")
         self.persons([np.zeros((self.network.height, self.network.width, 3), np.uint8)])
 
     def poses(self, video: VideoInput) -> Iterator[FramePoses]:
@@ -81,6 +92,7 @@ class Rtmo(PoseBackend):
         label = np.zeros((len(boxes), 1), np.float32)
         flat = joints.reshape(len(joints), 3 * len(COCO17))
         rows = np.concatenate([boxes, label, flat], axis=1)[confident]
-        rows = non_max_suppression(rows, self.recipe.nms, self.recipe.limit)
+        rows = non_max_suppression(rows, self.recipe.nms, self.recipe.limit + 1)
+        rows = self._limit.truncate(rows, self.recipe.limit)
         keypoints = rows[:, BOX_COLUMNS + 1 :].reshape(-1, len(COCO17), 3) / np.array([ratio, ratio, 1])
         return rows[:, :BOX_COLUMNS] / np.array([ratio] * 4 + [1]), keypoints

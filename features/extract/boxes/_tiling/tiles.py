@@ -120,7 +120,7 @@ def _join_fragments(fragments: np.ndarray) -> np.ndarray:
 
 
 def _suppress(boxes: np.ndarray) -> np.ndarray:
-    return non_max_suppression(boxes, NMS_IOU, limit=len(boxes), candidates=len(boxes))
+    return non_max_suppression(boxes, NMS_IOU, limit=len(boxes))
 
 
 def _longer_sides(boxes: np.ndarray) -> np.ndarray:
