@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=schema.json
 # Poses and tracks of people who fall, in rooms with few people. Weak boxes extend tracks, but never start one.
-# It tracks crowds worse, and does not make STG-NF a fall detector. See docs/features/tracks.md.
+# It is not measured in crowds, and does not make STG-NF a fall detector. See docs/features/tracks.md.
 #   features run /my/videos --config-file falls --get-weights
 #   snakemake --cores 4 --configfile config/falls.yaml --config root=/my/videos
 dataset: folder

@@ -44,7 +44,7 @@ MACHINE = Machine(batch=16)  # as on a GPU
 FEATURES = {
     "frames": {"codec": "jpeg", "max_side": 856},
     "flow": "raft-small",
-    "boxes": {"preset": "yolo-nano", "per_class": True},
+    "boxes": {"preset": "yolo-nano", "per_class": True, "best_class": False},
     "poses": {"backend": "onnx", "weights": "ultralight_simplepose_256x192.onnx"},
     "tracks": {"backend": "bytetrack", "track_activation_threshold": 0.5, "high_conf_det_threshold": 0.4},
     "cubes": "lbrspr",
