@@ -60,6 +60,9 @@ def test_the_default_filter_keeps_a_distant_person_at_any_frame_size(size):
     assert len(resolve({"preset": "lbrspr", "detector": "blobs", "motion": "off"}).keep.choose(person, *size)) == 0
 
 
+RELEASED_FILTER = {"min_area": 0.0026, "per_class": False, "best_class": False}
+
+
 @pytest.mark.shared
 @pytest.mark.parametrize(
     ("entry", "digest"),
@@ -67,8 +70,8 @@ def test_the_default_filter_keeps_a_distant_person_at_any_frame_size(size):
         ({"preset": "lbrspr", "detector": "yolox_nano.onnx", "motion": "gradient"}, "20c7909958afaaac"),
         ({"preset": "vec", "detector": "yolox_nano.onnx", "motion": "gradient"}, "eb372e2f54b0bfcc"),
         ({"preset": "hf2vad", "detector": "yolox_nano.onnx", "motion": "gradient"}, "eb372e2f54b0bfcc"),
-        ({"preset": "yolo-nano", "min_area": 0.0026}, "33d4286059bbdc01"),
-        ({"backend": "onnx", "weights": "yolox_nano.onnx", "min_area": 0.0026, "tile": None}, "33d4286059bbdc01"),
+        ({"preset": "yolo-nano", **RELEASED_FILTER}, "33d4286059bbdc01"),
+        ({"backend": "onnx", "weights": "yolox_nano.onnx", **RELEASED_FILTER, "tile": None}, "33d4286059bbdc01"),
     ],
 )
 def test_the_papers_presets_and_the_released_filter_keep_their_keys(shared, entry, digest):
