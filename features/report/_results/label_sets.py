@@ -5,7 +5,7 @@ Every evaluation records its labels, so this is decided on reading, whatever mad
 
 import hashlib
 import json
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 
@@ -72,15 +72,26 @@ def with_label_sets(library: Library, runs: Sequence[StoredRun], masks: bool = F
         for limit, evaluations in by_limit.items():
             suffix = f" (limit={limit})" if limit and len(by_limit) > 1 else ""
             if suffix or len(evaluations) > 1:
-                truths = {key: _read_ground_truth(library, run) for key, run in evaluations.items()}
-                named = _name_sets(_partition(list(truths.values()), masks), suffix)
-                names |= {(dataset, limit, key): named.get(truth.content, "") for key, truth in truths.items()}
+                contents, truths = _read_ground_truths(library, evaluations)
+                named = _name_sets(_partition(truths, masks), suffix)
+                names |= {(dataset, limit, key): named.get(content, "") for key, content in contents.items()}
     chosen = (names.get((run.dataset, _limit_of(run), run.evaluation)) for run in runs)
     return [with_caveat(run, name) if name else run for run, name in zip(runs, chosen, strict=True)]
 
 
 def _limit_of(run: StoredRun) -> str:
     return str(run.root.asked.get("limit", ""))
+
+
+def _read_ground_truths(library: Library, runs: Mapping[str, StoredRun]) -> tuple[dict[str, str], list[GroundTruth]]:
+    """Return evaluation -> `content`, and the distinct ground truths. Each holds a label for every frame."""
+    contents = {}
+    distinct = {}
+    for key, run in runs.items():
+        truth = _read_ground_truth(library, run)
+        contents[key] = truth.content
+        distinct[truth.content] = truth
+    return contents, list(distinct.values())
 
 
 def _read_ground_truth(library: Library, run: StoredRun) -> GroundTruth:
@@ -107,9 +118,8 @@ def _sampling(run: StoredRun) -> tuple[object, ...]:
 
 def _partition(truths: Sequence[GroundTruth], masks: bool) -> list[list[GroundTruth]]:
     """Divide into sets whose members all agree. The most complete go first, since a part may agree with several."""
-    distinct = {truth.content: truth for truth in truths}.values()
     sets: list[list[GroundTruth]] = []
-    for truth in sorted(distinct, key=lambda each: (-sum(len(video.labels) for video in each.videos), each.content)):
+    for truth in sorted(truths, key=lambda each: (-sum(len(video.labels) for video in each.videos), each.content)):
         fitting = [members for members in sets if all(_agree(truth, other, masks) for other in members)]
         if fitting:
             max(fitting, key=lambda members: members[0].digest == truth.digest).append(truth)
