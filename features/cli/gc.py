@@ -29,7 +29,7 @@ from features.store.gc import (
 from features.store.layout import ArtifactFile
 from features.store.manifest import project_id, project_of
 from features.store.usage import folder_bytes
-from features.utils._text import join_first
+from features.utils._text import join_choices, join_first
 from features.utils.formatting import format_count, format_size, printable
 from features.utils.quoting import shell_command
 
@@ -110,7 +110,7 @@ def _stronger_flags(references: References, unused: UnusedFiles, changed: bool) 
 
 def _dataset_advice(references: References) -> list[str]:
     datasets = sorted({name for manifest in references.own().values() for name in manifest.datasets})
-    return [f"`features gc DATASET` shows what releasing one would free: {join_first(datasets, 8)}"] if datasets else []
+    return [f"`features gc DATASET` shows what releasing one would free: {join_choices(datasets)}"] if datasets else []
 
 
 def _release_notes(release: Release, dataset: str, deleted: bool) -> Iterator[str]:

@@ -4,6 +4,8 @@ from collections.abc import Container, Iterable, Sequence, Sized
 
 from features.utils.formatting import printable
 
+MAX_CHOICES = 8
+
 
 def align_columns(rows: Iterable[Iterable[str]], right: Container[int] = ()) -> list[str]:
     """Format rows as lines of aligned, printable cells. `right` holds the indices of the right-aligned columns.
@@ -32,6 +34,11 @@ def join_first(items: Iterable[str], shown: int = 3, separator: str = ", ") -> s
     """
     listed = list(items)
     return separator.join(listed[:shown]) + and_more(listed, shown)
+
+
+def join_choices(items: Iterable[str]) -> str:
+    """Like `join_first`, but longer, for names that the user may want to type."""
+    return join_first(items, MAX_CHOICES)
 
 
 def and_more(items: Sized, shown: int) -> str:

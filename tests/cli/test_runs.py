@@ -181,3 +181,18 @@ def test_runs_without_metrics_can_be_compared() -> None:
 def test_errors_are_one_line(runs: Run, words: tuple[str, ...], says: str) -> None:
     code, _, err = runs("runs", *words)
     assert (code, says in err) == (2 if says else 0, True)
+
+
+def test_a_terminal_gets_only_the_latest_of_many_runs(runs: Run, monkeypatch: pytest.MonkeyPatch) -> None:
+    def configs(*options: str) -> set[str]:
+        return set(re.findall(r"(\w+)\.yaml", runs("runs", *options)[1]))
+
+    monkeypatch.setattr("features.cli.shared.output._SCREEN_ROWS", 2)
+    assert configs() == {"one", "two", "other"}
+    latex = runs("runs", "--latex")
+
+    monkeypatch.setattr("sys.stdout.isatty", lambda: True)
+    assert configs() == {"two", "other"}
+    assert "only the latest 2 of 3 runs" in runs("runs")[1]
+    assert configs("--json") == configs("--csv") == {"one", "two", "other"}
+    assert runs("runs", "--latex") == latex

@@ -7,6 +7,7 @@ from typing import Any
 from features.cli.shared.arguments import DEFAULT_CONFIG
 from features.store._runs.names import shown_config, with_limit
 from features.store.manifest import Manifest
+from features.utils._text import join_choices, join_first
 
 
 def has_result(root: Manifest, what: str) -> bool:
@@ -17,11 +18,11 @@ def has_result(root: Manifest, what: str) -> bool:
 def export_heading(what: str, datasets: Collection[str], roots: Sequence[Manifest]) -> str:
     """Describe an export from the manifests that supply it."""
     used = [root for root in roots if has_result(root, what) and any(name in root.datasets for name in datasets)]
-    networks = ", ".join(dict.fromkeys(name for root in used for name in _producers(root, what)))
+    networks = join_choices(dict.fromkeys(name for root in used for name in _producers(root, what)))
     names = (with_limit(_as_typed(root.origin or root.config), root.asked) for root in used if root.config)
-    runs = "; ".join(dict.fromkeys(names))
+    runs = join_first(dict.fromkeys(names), separator="; ")
     subject = f"{what} ({networks})" if networks else what
-    return f"exporting {subject} of {', '.join(datasets)}" + (f", from the run of {runs}" if runs else "")
+    return f"exporting {subject} of {join_choices(datasets)}" + (f", from the run of {runs}" if runs else "")
 
 
 def _as_typed(config: str) -> str:
