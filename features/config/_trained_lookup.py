@@ -10,6 +10,7 @@ from features._user_code.references import is_reference
 from features.errors import ConfigError, StoreError
 from features.store._retention.trainings import is_training
 from features.store._run_times import latest_first
+from features.store._runs.index import RunIndex
 from features.store._runs.names import parse_name
 from features.store._runs.trials import is_trial
 from features.store.library import Library
@@ -94,7 +95,8 @@ def runs_of_config(library: Library, learned: str) -> list[Manifest]:
         return []
     # `run VIDEOS --config clips=i3d` is only named after config.yaml.
     runs = [run for run in runs if run.origin_read != "no" or selected._has_exact_name(run)]
-    return [run for run in runs if not is_trial(run, runs)]
+    index = RunIndex(runs)
+    return [run for run in runs if not is_trial(run, index.rivals(run))]
 
 
 def chosen_config(library: Library, learned: str, training: Manifest) -> str:

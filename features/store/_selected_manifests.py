@@ -10,6 +10,7 @@ from typing import Any
 from features.errors import StoreError
 from features.registry import nearest
 from features.store import naming
+from features.store._manifest_cache import ManifestCache
 from features.store._retention.roles import Role, original_name, role_of
 from features.store._retention.trainings import has_stored_models, is_training, last_finished
 from features.store._run_times import latest_first, with_recorded_time
@@ -17,7 +18,7 @@ from features.store._runs import trials
 from features.store._runs.moves import without_replaced
 from features.store._runs.names import name_of, parse_name
 from features.store.linked import StorePaths, open_stores
-from features.store.manifest import Manifest, _ColumnPool, is_pin, project_id, project_of
+from features.store.manifest import Manifest, is_pin, project_id, project_of
 from features.store.naming import _is_name_of
 from features.store.remote import RemoteStore
 from features.store.store import Store
@@ -42,10 +43,9 @@ class SelectedManifests:
         self._store_by_manifest = {name: each for each in stores for name in each.root_names()}
         self._project = self._project_id(project)
 
-    def __getstate__(self) -> dict[str, Any]:
-        """Leave out what only saves reading: a data loader sends a copy to each of its workers."""
-        caches = ("_manifests", "_columns", "_resolved_paths")
-        return {name: value for name, value in vars(self).items() if name not in caches}
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        vars(self).update(state)
+        vars(self).pop("_related_runs", None)  # a list in pickles before 0.10.0
 
     def _project_id(self, project: Path | str | None) -> str | None:
         """Return the ID of the selected project, or None for all projects."""
@@ -122,10 +122,10 @@ class SelectedManifests:
         return trials.latest_versions(latest_first([*self._named_roots, *self._generated_roots]), self._config.data)
 
     @cached_property
-    def _related_runs(self) -> list[Manifest]:
+    def _related_runs(self) -> trials.RelatedRuns:
         """The runs beside which a selected one may be a trial."""
         needs_earlier = self._config or any(name_of(root).data for root in self._project_roots)
-        return self._all_runs if needs_earlier else trials.latest_versions(self._project_roots)
+        return trials.RelatedRuns(self._all_runs if needs_earlier else trials.latest_versions(self._project_roots))
 
     @cached_property
     def _all_runs(self) -> list[Manifest]:
@@ -234,18 +234,11 @@ class SelectedManifests:
         return self._read_by_name(filter(is_pin, self._selected_names()))
 
     def _read_manifest(self, name: str) -> Manifest:
-        if name not in self._manifests:
-            self._manifests[name] = self._columns.share(self._store_by_manifest[name].root(name))
-        return self._manifests[name]
+        return self._cache.read(self._store_by_manifest[name], name)
 
     @cached_property
-    def _manifests(self) -> dict[str, Manifest]:
-        """The manifests that have been read so far, by name."""
-        return {}
-
-    @cached_property
-    def _columns(self) -> _ColumnPool:
-        return _ColumnPool()
+    def _cache(self) -> ManifestCache:
+        return ManifestCache()
 
     def projects(self) -> list[str]:
         """List all projects in the store, regardless of which one is selected.

@@ -72,7 +72,9 @@ def open_library(args: argparse.Namespace, only: Store | RemoteStore | None = No
 
 def _selects_trial(library: Library) -> bool:
     """Return whether overrides of the data name a trial. Otherwise they only say where the videos are."""
-    return bool(library._generated_roots) and all(is_trial(run, library._related_runs) for run in library.roots)
+    if not library._generated_roots:
+        return False
+    return all(is_trial(run, library._related_runs.rivals(run)) for run in library.roots)
 
 
 def split_video_name(library: Library, name: str) -> tuple[str, str]:

@@ -13,6 +13,7 @@ from features.pipeline._dry_run.videos import VideoChanges
 from features.pipeline._state.manifest import stored_manifest
 from features.pipeline._state.run import Run
 from features.store._omitted_defaults import is_recipe
+from features.store._retention.roles import Role, role_of
 from features.store._runs.names import name_of, parse_name, with_limit
 from features.store._runs.trials import is_limited
 from features.store.layout import kind_of
@@ -162,8 +163,10 @@ class Baselines:
 
         Those with `limit` come last, since most videos would be new to them.
         """
-        store = self._run.store
-        manifests = [manifest for each in (store, *store.others) for manifest in each.roots()]
+        manifests = []
+        for store in (self._run.store, *self._run.store.others):
+            names = (name for name in store.root_names() if role_of(name) is not Role.REPLACED)
+            manifests += self._run._manifests.read_all(store, names)
         manifests.sort(key=lambda manifest: (is_limited(manifest), -manifest.time))
         runs = [EarlierRun(self._run, each, dataset, is_own=False) for each in manifests for dataset in each.datasets]
 

@@ -16,7 +16,7 @@ from features.store._runs import trials
 from features.store._runs.data import dataset_kind, dataset_options
 from features.store._runs.moves import records_replacement
 from features.store._runs.names import RunName, name_of, parse_name
-from features.store.manifest import Manifest, project_id, project_of, read_manifests
+from features.store.manifest import Manifest, project_id, project_of
 from features.utils.formatting import format_count
 from features.utils.quoting import quote_shell
 
@@ -97,14 +97,15 @@ def _name(run: Run) -> RunName:
 def _runs_of_same_command(run: Run) -> list[Manifest]:
     """Read the project's manifests that have a run's config and overrides, apart from `root`. The latest is first."""
     project = project_id(Path.cwd())
-    roles = (Role.CURRENT, Role.SUPERSEDED, Role.PIN)
-    names = [name for name in run.store.root_names() if project_of(name) == project and role_of(name) in roles]
-    current = read_manifests(run.store.root, (name for name in names if role_of(name) is Role.CURRENT))
-    earlier = read_manifests(run.store.root, (name for name in names if role_of(name) is not Role.CURRENT))
-    manifests = [*(with_run_time(each, run.store.path) for each in current), *earlier]
-
+    names = [name for name in run.store.root_names() if project_of(name) == project]
     wanted = _name(run).without_root
-    return latest_first(each for each in manifests if each.config and name_of(each).without_root == wanted)
+
+    def with_role(*roles: Role) -> list[Manifest]:
+        manifests = run._manifests.read_all(run.store, (name for name in names if role_of(name) in roles))
+        return [each for each in manifests if each.config and name_of(each).without_root == wanted]
+
+    current = [with_run_time(each, run.store.path) for each in with_role(Role.CURRENT)]
+    return latest_first([*current, *with_role(Role.SUPERSEDED, Role.PIN)])
 
 
 def _may_be_same_dataset(earlier: Manifest, run: Run) -> bool:

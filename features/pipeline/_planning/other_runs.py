@@ -16,7 +16,7 @@ from features.store._runs import trials
 from features.store._runs.data import has_same_settings
 from features.store._runs.moves import has_replaced, run_id
 from features.store._runs.names import RunName, name_of, parse_name
-from features.store.manifest import Manifest, _manifest_name, project_of, read_manifests
+from features.store.manifest import Manifest, _manifest_name, project_of
 
 
 def with_manifest_name(run: Run) -> Run:
@@ -68,7 +68,7 @@ def record_unchanged_run(run: Run) -> None:
     own_name = _manifest_name(run.named, run.called)
     of_project = (name for name in run.store.root_names() if project_of(name) == project_of(own_name))
     names = [name for name in of_project if name != own_name and role_of(name) is Role.CURRENT]
-    others = [each for each in read_manifests(run.store.root, names) if run.called in each.datasets]
+    others = [each for each in run._manifests.read_all(run.store, names) if run.called in each.datasets]
     manifest = stored_manifest(run) if others else None
     try:
         if manifest and _is_overruled(manifest, others, run.called):

@@ -29,6 +29,7 @@ from features.pipeline._state.validation_videos import (
     without_copies,
 )
 from features.pipeline._state.videos import RunVideos, complete_rows
+from features.store._manifest_cache import ManifestCache
 from features.store.digest import artifact_key, digest
 from features.store.store import Failure, Store
 from features.video.confirmation import has_same_frames
@@ -92,6 +93,8 @@ class Run:
     _replaces: Mapping[str, float] = field(default_factory=dict, repr=False, kw_only=True)
     # The videos that the config key `limit` leaves out.
     _left_out: LeftOut = field(default_factory=LeftOut, repr=False, kw_only=True)
+    # The manifests of other runs, as planning has read them.
+    _manifests: ManifestCache = field(default_factory=ManifestCache, repr=False, compare=False, kw_only=True)
     # Cache of (kind, label) -> key of a model or its scores. These keys hash all videos, and planning needs them often.
     _model_keys: dict[tuple[str, str], str] = field(default_factory=dict, init=False, repr=False)
     # Row -> final index. A step asks for each video's index many times, and parsing it costs more than using it.

@@ -20,8 +20,16 @@ def without_replaced(runs: Sequence[Manifest], keep_renamed: bool = False) -> li
 
     A renamed folder gives its dataset another name. With `keep_renamed`, the run under the old name stays.
     """
-    replacing = [run for run in runs if run.replaces]
-    return [run for run in runs if not any(has_replaced(later, run, keep_renamed) for later in replacing)]
+    replacing: dict[str, list[Manifest]] = {}
+    for later in runs:
+        for replaced in later.replaces:
+            replacing.setdefault(replaced, []).append(later)
+
+    def is_replaced(run: Manifest) -> bool:
+        candidates = replacing.get(run_id(run.name, run.origin), ())
+        return any(has_replaced(later, run, keep_renamed) for later in candidates)
+
+    return [run for run in runs if not is_replaced(run)]
 
 
 def records_replacement(later: Manifest, run: Manifest) -> bool:

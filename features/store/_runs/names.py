@@ -14,6 +14,7 @@ from features.utils.paths import expand_path
 from features.utils.quoting import quote_shell
 
 _DATA_KEY = rf"(?:{'|'.join(_DATA_KEYS)})(?:\.[^= ]*)?="
+_CACHED_NAMES = 1 << 16  # more than a store has runs
 
 
 class RunName(NamedTuple):
@@ -28,7 +29,7 @@ class RunName(NamedTuple):
     @property
     def file(self) -> str:
         """The config without any overrides."""
-        return re.split(_OVERRIDE_START, self.config, maxsplit=1)[0]
+        return _file_of(self.config)
 
     @property
     def overrides_limit(self) -> bool:
@@ -44,7 +45,12 @@ class RunName(NamedTuple):
         return RunName(self.config, self.data - {f"root={self.root}"})
 
 
-@lru_cache(maxsize=4096)
+@lru_cache(maxsize=_CACHED_NAMES)
+def _file_of(config: str) -> str:
+    return re.split(_OVERRIDE_START, config, maxsplit=1)[0]
+
+
+@lru_cache(maxsize=_CACHED_NAMES)
 def parse_name(name: str) -> RunName:
     """Split a run's name. A user may type its overrides in another order than that of a stored name.
 

@@ -10,14 +10,18 @@ import pytest
 
 from bench._support.file_calls import count_file_calls
 from features.cli import ls
+from features.cli._short_forms.export_heading import export_heading
 from features.errors import StoreError
 from features.store import recipe_diff
+from features.store._runs.names import parse_name
+from features.store._runs.trials import is_own_row, shown_name
 from features.store.gc import find_unused
 from features.store.library import Library
 from features.store.manifest import Manifest, project_id
 from features.store.store import Store
 from tests.store.engine.mocks import Smooth, key_of, put
 from tests.support.commands import commands
+from tests.support.lab import write_video
 
 VIDEOS = {name: key_of(f"source {name}") for name in "abc"}
 FLOW = {source: key_of(name) for name, source in VIDEOS.items()}
@@ -79,6 +83,38 @@ def test_more_configs_with_the_same_keys_cost_no_lookup(store, capsys, command):
     for number in range(5):
         write_run(store, f"{number}.yaml")
     assert alone and lookups() == alone
+
+
+@pytest.mark.parametrize("config", [None, "idea.yaml"])
+def test_the_runs_on_many_folders_are_not_compared_in_pairs(store, config):
+    def name_lookups(folders):
+        for day in range(folders):
+            data = {"origin": f"idea.yaml root={day}", "folder": str(day), "data_digest": str(day)}
+            write_run(store, f"work/{day}/config.yaml", day, **data)
+
+        parse_name.cache_clear()
+        library = Library(store, config=config)
+        assert library.videos("cams") == list(VIDEOS)
+        own = [run for run in library._listed_runs if is_own_row(run, library._related_runs)]
+        assert [shown_name(run, library._related_runs) for run in own] == [f"idea.yaml root={folders - 1}"]
+        return parse_name.cache_info().hits
+
+    few = name_lookups(10)
+    assert name_lookups(40) <= 4.1 * few
+
+
+@pytest.mark.integration
+def test_a_plan_reads_the_manifest_of_another_config_once(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "cams/test").mkdir(parents=True)
+    write_video(tmp_path / "cams/test/a.mp4", 1)
+    (tmp_path / "config.yaml").write_text("{dataset: folder, root: cams, features: {flow: dis}, models: []}")
+    store = Store(tmp_path / "store", create=True)
+    names = [write_run(store, f"{number}.yaml").name for number in range(3)]
+
+    with count_file_calls(tmp_path) as calls:
+        assert commands(capsys)("plan")[0] == 0
+    assert [sum(count for (_, path), count in calls.items() if name in path) for name in names] == [1, 1, 1]
 
 
 def test_only_equal_columns_are_shared(store):
@@ -174,6 +210,22 @@ def test_gc_deletes_the_list_of_other_stores_with_its_manifest(store, tmp_path, 
     assert {path.stem for path in records.iterdir()} == ({name, f"{name}.earlier"} if is_linked else {name})
 
 
+def test_gc_deletes_nothing_if_it_may_not_list_the_manifests(store, monkeypatch):
+    def denying(list_folder):
+        def call(folder):
+            if folder == store.path / "roots":
+                raise PermissionError(13, "Permission denied", str(folder))
+            return list_folder(folder)
+
+        return call
+
+    write_run(store, "idea.yaml")
+    monkeypatch.setattr(os, "scandir", denying(os.scandir))
+    monkeypatch.setattr(os, "listdir", denying(os.listdir))
+    with pytest.raises(StoreError, match="nothing is deleted"):
+        find_unused(store, grace=-1)
+
+
 def test_sentences_count_the_configs_that_they_do_not_name(store, capsys):
     for number in range(10):
         write_run(store, f"{number}.yaml")
@@ -181,6 +233,7 @@ def test_sentences_count_the_configs_that_they_do_not_name(store, capsys):
 
     assert "this project: 0.yaml (cams), 1.yaml (cams), 2.yaml (cams) and 7 more\n" in run("gc")[1]
     assert len(json.loads(run("gc", "--json")[1])["kept"][0]["configs"]) == 10
+    assert export_heading("flow", ["cams"], store.roots()).endswith(".yaml and 7 more")
     with pytest.raises(StoreError, match=r"yaml and 2 more$"):
         Library(store, config="unknown.yaml").datasets()
 
