@@ -93,8 +93,8 @@ class SelectedManifests:
     @cached_property
     def _moved_roots(self) -> list[Manifest]:
         """The manifests that a run on another folder has replaced, but not overwritten."""
-        current = set(map(id, self._project_roots))
-        return [root for root in self._last_written if id(root) not in current]
+        current = {(root.name, root.time) for root in self._project_roots}
+        return [root for root in self._last_written if (root.name, root.time) not in current]
 
     @cached_property
     def _listed_runs(self) -> list[Manifest]:
