@@ -18,7 +18,7 @@ from features.config.stages import _find_recipe_class
 from features.errors import FeaturesError
 from features.extract.adapters.openmmlab import OpenMMLabRecipe, find_config
 from features.extract.poses.alphapose import PROGRAM, AlphaPoseRecipe, _implicit_files, _locate_checkout
-from features.recipe import _json
+from features.recipe import Weights, _json
 
 Frozen = Mapping[str, Any]
 PLAN_FILES = ("work/plans/*/plan.zip", "work/*/plans/*/plan.zip")
@@ -107,9 +107,16 @@ class OwnPrograms:
         if any(leaves_folder(file["name"]) for file in _files(recipe)):
             raise FeaturesError("only a config can name a file outside the weights folders")
         if "checkout" not in _program_fields(recipe):
-            return {"config": find_config(recorded["config"]["name"], recipe["backend"], self.weights)}
+            return {"config": self._find_config(recorded["config"]["name"], recipe["backend"])}
         files = _locate_checkout({name: recorded[name]["name"] for name in ("cfg", "checkpoint")}, self.weights)
         return {**files, "own": _implicit_files(files["checkout"].folder, recorded["detector"], recorded["track"])}
+
+    def _find_config(self, recorded: str, package: str) -> Weights:
+        """Find an OpenMMLab config, but not in the current folder, which may hold other people's stores and data."""
+        name = Path(recorded).as_posix()  # without a leading `./`, the weights folders come first
+        if name.endswith(".py") and not any((folder / name).is_file() for folder in self.weights):
+            raise FeaturesError("only a config can name a file outside the weights folders")
+        return find_config(name, package, self.weights)
 
 
 def _planned_recipes(project: Path) -> Iterator[Frozen]:

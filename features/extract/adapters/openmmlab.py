@@ -16,6 +16,7 @@ from features.extract.adapters.openmmlab_config import (
     syntax_tree,
 )
 from features.extract.feature import BackendRecipe
+from features.extract.pretrained._search_path import candidate_paths
 from features.extract.pretrained.weights import RANDOM_WEIGHTS, find_weights
 from features.extract.runtime._precision import Float32Precision
 from features.recipe import Context, Weights
@@ -66,13 +67,13 @@ class OpenMMLabRecipe(BackendRecipe):
 
 
 def find_config(name: Any, package: str, folders: Sequence[Path]) -> Weights:
-    """Find a config, either a `.py` file in `folders` or one of the package's, and hash it with its dependencies.
+    """Find a config, either a `.py` file or one of the package's, and hash it with its dependencies.
 
     Raises ConfigError if it is not found, and PackageMissing if the package is not installed.
     """
     configs_dir = package_folder(package) / CONFIGS_DIR
     if isinstance(name, str) and name.endswith(".py"):
-        path = next((folder / name for folder in folders or [Path()] if (folder / name).is_file()), None)
+        path = next(filter(Path.is_file, candidate_paths(name, folders)), None)
         if path is None:
             raise ConfigError(f"config {name!r} not found in {', '.join(map(str, folders)) or '.'}; put it there")
     else:

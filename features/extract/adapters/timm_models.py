@@ -19,6 +19,7 @@ from urllib.parse import quote
 from features import installation
 from features.errors import ConfigError, MissingWeights, PackageMissing, WeightsError
 from features.extract.pretrained._hub_folders import is_of_one_commit, model_folders, reject_branch, split_commit
+from features.extract.pretrained._search_path import candidate_paths
 from features.extract.pretrained.catalog import HUB_CONFIG, HUB_PREFIX, HUB_WEIGHTS, hub_url
 from features.extract.pretrained.hub_cache import find_cached_model
 from features.extract.pretrained.weights import missing_allowed, weights_get_command
@@ -109,10 +110,10 @@ def find_timm_model(name: str, weights: bool, folders: Sequence[Path]) -> tuple[
     Raises ConfigError if timm has no such model, and WeightsError if `weights` are required but missing.
     """
     for repo in (name, f"timm/{name}"):
-        for folder in (*folders, installation.SHARED_WEIGHTS_DIR):
-            has_weights = (folder / repo / WEIGHTS).is_file() and is_of_one_commit(folder / repo)
-            if (folder / repo / CONFIG).is_file() and (has_weights or not weights):
-                return repo, _read_config(folder / repo / CONFIG)
+        for folder in candidate_paths(repo, (*folders, installation.SHARED_WEIGHTS_DIR)):
+            has_weights = (folder / WEIGHTS).is_file() and is_of_one_commit(folder)
+            if (folder / CONFIG).is_file() and (has_weights or not weights):
+                return repo, _read_config(folder / CONFIG)
     if weights and "/" in name and (snapshot := find_cached_model(name)):
         return name, _read_config(snapshot / CONFIG)
     reject_branch(name if "/" in name else f"timm/{name}", folders)

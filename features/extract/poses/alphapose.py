@@ -23,7 +23,14 @@ from features.extract.feature import Machine, VideoInput
 from features.extract.parameters import RecipePart
 from features.extract.poses.alphapose_process import run_program
 from features.extract.poses.backend import FramePoses, PoseBackend, PoseBackendRecipe, sample_people
-from features.extract.pretrained.weights import find_weights, missing_allowed, placeholder_weights, weights_path
+from features.extract.pretrained._search_path import candidate_paths
+from features.extract.pretrained.weights import (
+    _find_weights,
+    find_weights,
+    missing_allowed,
+    placeholder_weights,
+    weights_path,
+)
 from features.extract.runtime.devices import fall_back_to_cpu
 from features.recipe import Context, Weights
 from features.video.source import list_images
@@ -247,7 +254,7 @@ def _locate_checkout(options: Mapping[str, Any], weights: Sequence[Path]) -> dic
 
 def _find_in_checkout(name: str, folder: Path) -> Weights:
     """Locate a file in the checkout. A missing file keeps its full path, as it does not belong with the weights."""
-    file = find_weights(name, [folder])
+    file = _find_weights(name, [folder], in_current_folder=False)
     return file if file.path else placeholder_weights(str(folder.absolute() / name))
 
 
@@ -290,7 +297,7 @@ def _tracker_files(folder: Path) -> Iterator[Weights]:
 
 def _find_checkout(name: str, folders: Sequence[Path]) -> Path:
     """Return the first candidate folder that contains AlphaPose's inference script."""
-    candidates = [Path(folder) / name for folder in folders] or [Path(name)]
+    candidates = candidate_paths(name, folders)
     for candidate in candidates:
         if (candidate / PROGRAM).is_file():
             return candidate.absolute()

@@ -12,6 +12,7 @@ from pathlib import Path
 from features import installation
 from features.errors import ConfigError
 from features.extract.pretrained._failed_downloads import holds_weights
+from features.extract.pretrained._search_path import candidate_paths
 from features.extract.pretrained.catalog import HUB_CONFIG, HUB_WEIGHTS, hub_url
 from features.extract.pretrained.hub_cache import (
     COMMIT_FILE,
@@ -56,9 +57,18 @@ def reject_branch(name: str, folders: Sequence[Path]) -> None:
 
 def model_folders(name: str, folders: Sequence[Path]) -> Iterator[Path]:
     """Yield every folder that has the model's config.json, and its commit if the name has one, in search order."""
+    searched = list(_folders_in_search_path(name, folders))
+    return (path for path in candidate_paths(name, (), searched) if path in searched or _holds_model(path))
+
+
+def _holds_model(folder: Path) -> bool:
+    return (folder / HUB_CONFIG).is_file() and is_of_one_commit(folder)
+
+
+def _folders_in_search_path(name: str, folders: Sequence[Path]) -> Iterator[Path]:
     model, commit = split_commit(name)
     for folder in (*folders, installation.SHARED_WEIGHTS_DIR):
-        if (folder / name / HUB_CONFIG).is_file() and is_of_one_commit(folder / name):
+        if _holds_model(folder / name):
             yield folder / name
         if commit:
             copies = (folder / model, *sorted(folder.glob(f"{model}@*")))

@@ -16,6 +16,7 @@ from features.extract.pretrained._hub_folders import (
     split_commit,
     warn_of_shards,
 )
+from features.extract.pretrained._search_path import candidate_paths
 from features.extract.pretrained.catalog import HUB_MODELS, HUB_PREFIX, HUB_WEIGHTS
 from features.extract.pretrained.weights import (
     find_weights,
@@ -29,13 +30,16 @@ from features.recipe import Weights
 
 def find_own_weights(name: Any, folders: Collection[Path]) -> Weights:
     """Find a weights file, or a folder such as a downloaded model."""
-    for path in (folder / name for folder in folders or [Path()] if isinstance(name, str) and name):
+    if not isinstance(name, str) or not name:
+        return find_weights(name, tuple(folders))  # for its error
+
+    for path in candidate_paths(name, folders):
         if path.is_dir() and files_in(path):
             recorded = path.name if Path(name).is_absolute() else name
             return Weights(name=recorded, sha256=content_digest(path), path=path.absolute())
         if path.is_file():
             break
-    if isinstance(name, str) and (name.startswith(HUB_PREFIX) or split_commit(name)[0] in HUB_MODELS):
+    if name.startswith(HUB_PREFIX) or split_commit(name)[0] in HUB_MODELS:
         return _find_hub_model(name.removeprefix(HUB_PREFIX), tuple(folders))
     return find_weights(name, tuple(folders))
 

@@ -14,6 +14,7 @@ from pydantic import BaseModel
 
 from features.errors import Unwritable, WeightsError, WeightsUnavailable
 from features.extract.pretrained._hub_folders import split_commit
+from features.extract.pretrained._search_path import candidate_paths
 from features.extract.pretrained.catalog import (
     HUB_CONFIG,
     HUB_PREFIX,
@@ -66,7 +67,7 @@ def offline_instructions(missing: Iterable[Weights], folders: Sequence[Path]) ->
     """Return manual installation instructions: the destination and the sources of each file."""
     lines = ["Put these files in place, then run the command again:"]
     for weights in _deduplicate_weights(missing):
-        lines.append(f"  {(_first_folder(folders) / _relative_path(weights.name)).absolute()}")
+        lines.append(f"  {_destination(weights.name, folders).absolute()}")
         lines += [f"      {line}" for line in _download_sources(weights.name)]
     return printable("\n".join(lines), keep="\n")
 
@@ -187,6 +188,13 @@ def _relative_path(name: str) -> PurePath:
     # A manual copy has no record of its commit, so the folder's name states it.
     model = name.removeprefix(HUB_PREFIX)
     return PurePath(model if split_commit(model)[1] else model.partition("@")[0])
+
+
+def _destination(name: str, folders: Sequence[Path]) -> Path:
+    """Return the first path at which the named weights are looked for."""
+    if name.startswith(HUB_PREFIX):
+        return _first_folder(folders) / _relative_path(name)
+    return candidate_paths(name, folders)[0]
 
 
 def _first_folder(folders: Sequence[Path]) -> Path:
