@@ -7,10 +7,11 @@ A file that was under two seconds old when it was hashed could have changed sinc
 again on its next lookup and trusted from then on.
 """
 
+import hashlib
 import random
 import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
@@ -39,6 +40,7 @@ from features.video.scan_log import ROW_DTYPE, ScanLog, ScanTable
 from features.video.signature import (
     LEGACY_FORMATS,
     MISREADING_FORMATS,
+    SIGNATURE_BYTES,
     Signature,
     legacy_signatures_of,
     require_same_signature,
@@ -250,6 +252,28 @@ class ScanCache:
         require_same_signature(path, before)
         self._record(before, digest, started)
         return digest
+
+    def _derived_digest(self, path: Path, content: str, purpose: str, derive: Callable[[], str]) -> str:
+        """Return a digest that `derive` computes from a scanned file. It is cached by the file's digest, `content`.
+
+        Raises Transient if the file has changed since it was scanned.
+        """
+        signature = hashlib.blake2b(f"{purpose}\0{content}".encode(), digest_size=SIGNATURE_BYTES).digest()
+        if signature in self._added:
+            return str(self._added[signature]["digest"])
+        rows = self._table.find(unpack_signatures(signature))
+        if rows[0] >= 0:
+            return _hex(self._table.rows["digest"][rows])[0]
+
+        derived = derive()
+        if not self.digest(path):
+            raise Transient(f"{path} changed while it was read; run the command again")
+
+        line = {"signature": signature.hex(), "digest": derived, "time": time.time(), "settled": True}
+        self._added[signature] = line
+        with suppress(StoreError):  # a read-only store only means repeating this next time
+            self._log.append(line)
+        return derived
 
     def add(self, path: Path, index: VideoIndex, moment: int | None = None) -> None:
         """Cache an index that was built at time `moment` (nanoseconds; default: now)."""

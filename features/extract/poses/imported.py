@@ -14,6 +14,7 @@ from features.datasets.people import People, to_zero_based, validate_poses
 from features.errors import SourceError
 from features.extract.feature import VideoInput, precomputed_files
 from features.extract.frames.alignment import Coordinates, transform_for_points, upright_boxes
+from features.extract.poses._origin import clear_scored_origins
 from features.extract.poses.backend import FramePoses, PoseBackend, PoseBackendRecipe, sample_people
 from features.recipe import Context
 from features.registry import require_name
@@ -37,7 +38,9 @@ PROVENANCE = {
 
 
 class PoseImportRecipe(PoseBackendRecipe):
-    """Precomputed poses, from one file or one directory of CSV files per video. The values are unchanged.
+    """Precomputed poses, from one file or one directory of CSV files per video.
+
+    The values are unchanged, except that a joint at exactly (0, 0) is missing, and gets the score 0.
 
     format       name of the file format, or `auto` to detect it from the start of the file
     provenance   a description of how the poses were produced, or one of the known releases `gepc`, `stgnf`, `njust`,
@@ -105,7 +108,7 @@ class ImportedPoses(PoseBackend):
                 f"{path.name}: {file.permuted}; pad the keys, or set 'unpadded: sort' to sort them by number"
             )
         first = 0 if file.matched else self.recipe.first_frame
-        people = to_zero_based(file.people, first, path.name)
+        people = to_zero_based(clear_scored_origins(file.people), first, path.name)
         if self.recipe.axes == "yx":
             people = replace(people, keypoints=people.keypoints[..., [1, 0, 2]])
         index, warning = video.index, ""

@@ -11,6 +11,8 @@ import numpy as np
 
 from features.config.schema import Config
 from features.datasets.base import Recording, Video, files_of
+from features.errors import Transient
+from features.pipeline._state.pose_digests import POSES_ROLE, pose_input_digest
 from features.pipeline._state.recordings import build_index, index_rate
 from features.pipeline._state.videos import RunVideos
 from features.registry import find
@@ -56,6 +58,11 @@ def lookup_videos(scans: ScanCache, listed: Sequence[Video], roles: Sequence[str
     files = {role: [NO_FILE_DIGEST] * count for role in roles}
     for role, row, own in positions:
         files[role][row] = _combine_digests([cached.digests[position] for position in own])
+        if role == POSES_ROLE:
+            try:
+                files[role][row] = pose_input_digest(scans, listed[row], files[role][row])
+            except Transient:  # the video's `index` job tries again, and reports it
+                files[role][row] = ""
     videos = RunVideos(
         listed,
         list(cached.digests[:count]),
@@ -112,7 +119,10 @@ def file_digests(scans: ScanCache, video: Video, roles: Collection[str]) -> dict
     by_role = {
         role: [scans.digest(path) or scans.make_digest(path) for path in files_of(video.files, role)] for role in roles
     }
-    return {role: _combine_digests(digests) for role, digests in by_role.items()}
+    combined = {role: _combine_digests(digests) for role, digests in by_role.items()}
+    if POSES_ROLE in combined:
+        combined[POSES_ROLE] = pose_input_digest(scans, video, combined[POSES_ROLE])
+    return combined
 
 
 def has_digest(scans: ScanCache, video: Video, digest_: str) -> bool:

@@ -35,7 +35,7 @@ class IndexJob:
         index = (
             cached or try_provisional_index(self.plan, self.store, self.scans, video) or index_video(self.scans, video)
         )
-        files = file_digests(self.scans, video, _roles(video))
+        files = file_digests(self.scans, video, [*_roles(video), *self.plan.stages.roles])
         for remark in filter(None, (describe_defects(index), describe_gaps(index))):
             LOGGER.warning("%s: %s", video.id, remark)
         if index.correction and not cached and self.scans.former(video.path):

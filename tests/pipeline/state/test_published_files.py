@@ -3,12 +3,19 @@
 import json
 import shutil
 from typing import Any
+from unittest import mock
 
 import numpy as np
 import pytest
 from PIL import Image
 
 from features import registry
+from features.datasets.formats.base import PoseFormat
+from features.extract.poses import imported
+from features.extract.poses.table import read_people
+from features.pipeline._state import sources
+from features.store.library import Library
+from features.store.store import Store
 from tests.extract.clips.tiny import VIEW
 from tests.support.lab import Lab, computed, planned
 
@@ -119,3 +126,26 @@ def test_video_with_incomplete_flow_is_reported_and_the_others_continue(with_flo
     first = with_flow.run(**with_clips(with_flow))
     assert computed(first)["clips"] == sorted(set(VIDEOS) - {"test/läufer"})
     assert "flow image y 12 is missing" in (with_flow.folder / "work" / "summary.txt").read_text(encoding="utf-8")
+
+
+@pytest.mark.parametrize("axes", ["xy", "yx"])
+def test_a_joint_at_the_origin_is_missing_and_only_such_files_are_imported_again(posed: Lab, axes: str) -> None:
+    joints = [[0, 0, 0.37], [0, 9, 0.8], [7, 0, 0.8], [5, 6, 0.01], *[[20, 30, 0.9]] * 13]
+    track = {"0000": {"keypoints": np.ravel(joints).tolist(), "scores": 0.5}}
+    (posed.folder / "poses/test/läufer_alphapose_tracked_person.json").write_text(json.dumps({"1": track}))
+    entries = {"poses": {"backend": "import", "axes": axes}, "tracks": "import"}
+    config = pose_config(posed) | {"features": entries, "models": []}
+
+    with pytest.MonkeyPatch.context() as earlier_release:
+        earlier_release.setattr(imported, "clear_scored_origins", lambda people: people)
+        earlier_release.setattr(sources, "pose_input_digest", lambda scans, video, digest: digest)
+        posed.run(**config)
+
+    again = computed(posed.run(**config))
+    assert again["poses"] == again["tracks"] == ["test/läufer"]
+    with Library(Store(posed.folder / "store")).read("videos", "test/läufer", "poses") as artifact:
+        (stored,) = read_people(artifact).keypoints
+    assert stored[:, [0, 1, 2] if axes == "xy" else [1, 0, 2]].tolist() == [[0, 0, 0], *joints[1:]]
+
+    with mock.patch.object(PoseFormat, "load", side_effect=AssertionError("parsed again")):
+        assert planned(posed.plan(**config)) == {}

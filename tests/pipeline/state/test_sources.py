@@ -1,6 +1,5 @@
 """A video's identity: its frames or precomputed data, and its sidecar files."""
 
-import json
 from pathlib import Path
 
 import pytest
@@ -26,7 +25,7 @@ def scans(tmp_path: Path) -> ScanCache:
 
 def poses_file(tmp_path: Path, name: str = "01_0014.json", text: str = "{}") -> Path:
     path = tmp_path / name
-    path.write_text(json.dumps(text))
+    path.write_text(text)
     return path
 
 
