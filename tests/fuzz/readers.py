@@ -327,6 +327,16 @@ def _read_flow(root: Path) -> None:
     _exhaust(ImportedFlowBackend(recipe, Machine()).rows(flow.video(2, root)))
 
 
+def _flow_arrays(root: Path) -> None:
+    root.mkdir(parents=True, exist_ok=True)
+    np.save(root / "001.npy", np.ones((*flow.SIZE, 2), np.float32))
+
+
+def _read_flow_arrays(root: Path) -> None:
+    recipe = ImportedFlowRecipe(frames=FramesRecipe(), pairing="lbrspr")
+    _exhaust(ImportedFlowBackend(recipe, Machine()).rows(flow.video(1, root)))
+
+
 def _caffe2(path: Path) -> None:
     path.write_bytes(pickle.dumps({"blobs": {"conv1_w": np.ones((2, 3), np.float32)}}, protocol=2))
 
@@ -402,6 +412,7 @@ OTHERS: dict[str, Reader] = {
     "boxes": _file("boxes.npz", _boxes, read_clip_boxes),
     "boxes/rows": _file("b.npy", lambda path: save_boxes(path, [frame_boxes(n) for n in (1, 3, 0, 2)]), read_box_file),
     "flow": Reader(_flow, _read_flow),
+    "flow/arrays": Reader(_flow_arrays, _read_flow_arrays),
     "weights/torch": _file(
         "n.pth", lambda path: torch.save({"a": torch.ones(3)}, path), lambda path: load_state_dict(_weights(path))
     ),

@@ -1,22 +1,28 @@
-"""The note that imported flow images were resized. It covers reused artifacts too."""
+"""Notes on the files of imported flow, such as that they were resized. They cover reused artifacts too."""
 
 from collections import Counter
 from collections.abc import Iterator
 
 from features.datasets.annotations.folder_annotations import format_first_few
-from features.extract.flow.imported import _RESIZED_FROM, ImportedFlowRecipe
+from features.extract.flow.imported import _DOUBT, _RESIZED_FROM, ImportedFlowRecipe
 from features.pipeline._state.run import Run
-from features.utils.formatting import format_count
+from features.utils.formatting import format_count, printable
 
 
 def resized_flow_notes(run: Run) -> Iterator[str]:
-    """Yield a line for each imported flow whose images do not have the size of the frames."""
+    """Yield a line for each imported flow whose images were resized, or whose arrays have doubtful names."""
     for name in (name for name, recipe in run.stages.features.items() if isinstance(recipe, ImportedFlowRecipe)):
         sizes = Counter[str]()
+        doubts = Counter[str]()
         for row in run.present[name].nonzero()[0].tolist():
             with run.store.open("flow", run.keys[name][row]) as artifact:
                 if size := artifact.meta["statistics"].get(_RESIZED_FROM):
                     sizes[str(size)] += 1
+                if doubt := artifact.meta["statistics"].get(_DOUBT):
+                    doubts[str(doubt)] += 1
+
+        for doubt, count in doubts.items():
+            yield f"Imported {name}: the files of {format_count(count, 'video')} {printable(doubt)}."
         if sizes:
             yield (
                 f"Resized {name}: the images of {format_count(sizes.total(), 'video')} are "

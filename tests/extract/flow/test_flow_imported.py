@@ -167,7 +167,7 @@ def test_video_without_flow_images_is_rejected(tmp_path):
         ({}, {"every": 2}, "flow between consecutive frames, but frames policy 'every' skips frames"),
         ({}, {"fps": 5}, "frames policy 'fps' skips frames"),
         ({"bound": 0}, "native", "bound: expected greater than 0"),
-        ({"pairing": "lbrspr"}, "native", "pairing: expected 'forward'"),
+        ({"preset": "lbrspr", "bound": 32}, "native", "'bound' has no effect on .npy files"),
         ({"size": [64, 48]}, "native", "size: expected nothing"),
     ],
 )

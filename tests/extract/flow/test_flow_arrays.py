@@ -1,0 +1,104 @@
+"""Importing the `.npy` flow of LBR-SPR, VEC and HF2-VAD."""
+
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+import features
+from features.errors import SourceError
+from features.extract.feature import Machine
+from features.extract.flow._arrays import describe_doubt
+from features.extract.flow.recipe import FlowRecipe
+from features.extract.frames.recipe import FramesRecipe
+from features.recipe import Context
+from tests.extract.conformance import ArrayVideo
+from tests.support.typed_commands import typed as typed
+from tests.support.typed_commands import write_videos
+
+HEIGHT, WIDTH = 24, 40
+FIELDS = np.random.default_rng(0).normal(0, 9, (11, HEIGHT, WIDTH, 2)).astype(np.float32)
+
+
+def write_fields(folder, name="{:03d}.npy"):
+    for number, field in enumerate(FIELDS, start=1):
+        np.save(folder / name.format(number), field)
+
+
+def import_flow(folder, preset="lbrspr", dataset="ucsdped2"):
+    context = Context(dataset, (), {"frames": FramesRecipe()})
+    recipe = FlowRecipe.resolve({"preset": preset, "backend": "import"}, context)
+    video = ArrayVideo(np.zeros((len(FIELDS), HEIGHT, WIDTH, 3), np.uint8))
+    video.path = folder / "video.mp4"
+    video.files = {"flow": folder}
+    return np.concatenate([rows for rows, _ in recipe.load(Machine()).rows(video)])
+
+
+@pytest.mark.parametrize(
+    ("preset", "dataset", "name", "network_input"),
+    [
+        ("lbrspr", "ucsdped2", "{:03d}.npy", (512, 384)),
+        ("lbrspr", "avenue", "cam2_{}.npy", (512, 384)),
+        ("hf2vad", "ucsdped2", "{:03d}.tif.npy", (1024, 768)),
+        ("hf2vad", "shanghaitech", "{:04d}.jpg.npy", (1024, 640)),
+    ],
+)
+def test_vectors_are_converted_to_pixels_of_the_frame(tmp_path, preset, dataset, name, network_input):
+    write_fields(tmp_path, name)
+    expected = FIELDS / network_input * (WIDTH, HEIGHT)
+    np.testing.assert_allclose(import_flow(tmp_path, preset, dataset).transpose(0, 2, 3, 1), expected, rtol=1e-6)
+
+
+@pytest.mark.parametrize(
+    ("name", "damage", "message"),
+    [
+        ("011.npy", Path.unlink, "has 10 .npy files, expected one for each of the 11 frames"),
+        ("004.npy", lambda path: path.rename(path.with_stem("012")), "005.npy follows 003.npy"),
+        ("mean.npy", Path.touch, "mean.npy has no frame number"),
+        ("004.png", Path.touch, "has images"),
+        ("004.npy", lambda path: np.save(path, FIELDS[0].T), r"004.npy holds float32 \(2, 40, 24\)"),
+        ("004.npy", lambda path: np.save(path, FIELDS[0].astype(np.int8)), "004.npy holds int8"),
+        ("004.npy", lambda path: np.save(path, FIELDS[0] * np.nan), "004.npy has values that are not finite"),
+        ("004.npy", lambda path: np.save(path, FIELDS[0].astype(object)), "004.npy is not a valid npy"),
+        ("004.npy", lambda path: path.write_bytes(path.read_bytes()[:500]), "004.npy is not a valid npy"),
+    ],
+)
+def test_a_wrong_file_is_named(tmp_path, name, damage, message):
+    write_fields(tmp_path)
+    damage(tmp_path / name)
+    with pytest.raises(SourceError, match=message):
+        import_flow(tmp_path)
+
+
+def test_arrays_need_a_preset(tmp_path):
+    write_fields(tmp_path)
+    with pytest.raises(SourceError, match="preset: lbrspr, backend: import"):
+        import_flow(tmp_path, preset=None)
+
+
+def test_doubtful_names():
+    assert not describe_doubt([Path("09.npy"), Path("10.npy")], "lbrspr")
+    assert "unpadded" in describe_doubt([Path("9.npy"), Path("10.npy")], "lbrspr")
+    assert "set preset: hf2vad" in describe_doubt([Path("09.tif.npy")], "lbrspr")
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("preset", ["lbrspr", "hf2vad"])
+def test_exported_flow_is_imported_unchanged_from_beside_its_frames(typed, preset):
+    write_videos("videos/train/a", "videos/test/a")
+    start = f"dataset: folder\nroot: videos\nreport: table\nfeatures:\n  flow: {{preset: {preset}, size: [160, 48], "
+    Path("computed.yaml").write_text(start + "backend: dis}\n  boxes: motion\n")
+    Path("imported.yaml").write_text(start + "backend: import}\npublished: {flow: out}\nstore: other\n")
+
+    assert "computing flow (dis)" in typed("run --config-file computed.yaml")
+    for kind in ("flow", "frames"):
+        typed(f"export {kind} --layout {preset} --config-file computed.yaml --out out")
+    typed("run --config-file imported.yaml")
+
+    for video in ("train/a", "test/a"):
+        with (
+            features.open("store").read("videos", video, "flow") as computed,
+            features.open("other").read("videos", video, "flow") as imported,
+        ):
+            assert computed["flow"][:].any()
+            np.testing.assert_array_equal(imported["flow"][:], computed["flow"][:])
