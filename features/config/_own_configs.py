@@ -1,15 +1,18 @@
 """Which config files are the user's own. A manifest records its config, but anyone may have written the manifest."""
 
 import atexit
+import json
 import os
 import shutil
 import tempfile
+import zipfile
 from collections.abc import Iterator
 from contextlib import suppress
 from functools import cache
 from pathlib import Path, PurePath
 
-from features.config.schema import Config, load_config
+from features.config._data_digest import has_read_data_of
+from features.config.schema import Config, load_config, read_config
 from features.datasets.base import Dataset
 from features.errors import FeaturesError
 from features.registry import find
@@ -18,6 +21,7 @@ from features.store.manifest import Manifest, project_id
 
 # Subfolders of a project that hold its configs. Any other may be a dataset or a store from someone else.
 CONFIG_FOLDERS = ("config", "configs", "work")
+_WORK_FOLDERS = ("work", "work/*", "work/*/*")
 
 
 def own_project(manifest: Manifest) -> Path | None:
@@ -65,11 +69,28 @@ def _scratch_folder() -> Path:
     return Path(folder)
 
 
+def planned_config(manifest: Manifest) -> Config | None:
+    """Return the config of the user's latest plan on a manifest's data. It includes Snakemake's `--config`."""
+    project = own_project(manifest)
+    if project is None or not manifest.data_digest:
+        return None
+
+    plans = [file for folder in _WORK_FOLDERS for file in project.glob(f"{folder}/plans/*/plan.zip")]
+    for file in sorted(plans, key=lambda file: file.parent.name, reverse=True):
+        with suppress(FeaturesError, OSError, ValueError, KeyError, zipfile.BadZipFile), zipfile.ZipFile(file) as plan:
+            config = read_config(json.loads(plan.read("plan.json"))["config"], typed=False)
+            if has_read_data_of(manifest, config):
+                return config
+    return None
+
+
 def configs_of_manifest(manifest: Manifest) -> Iterator[Config]:
-    """Yield the configs that may list a manifest's videos: its config file, then the settings that it recorded."""
+    """Yield the configs that may list a manifest's videos: its config file, its plan's, and its own record."""
     file = Path(manifest.path, manifest.config or "")
     with suppress(FeaturesError, OSError):
         if file.is_file():
             yield load_config(file)
+    if planned := planned_config(manifest):
+        yield planned
     if "dataset" in manifest.asked:
         yield Config.model_validate({"dataset": manifest.asked["dataset"], "root": manifest.place or None})

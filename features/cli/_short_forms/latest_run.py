@@ -13,7 +13,7 @@ from features.cli._short_forms.next_commands import skipped_folder_commands
 from features.cli._short_forms.requested_runs import dataset_of, open_project, open_requested
 from features.cli.shared import configs, stores
 from features.cli.shared.arguments import DEFAULT_CONFIG
-from features.config._own_configs import own_config, own_project
+from features.config._own_configs import own_config, own_project, planned_config
 from features.config.schema import Config
 from features.errors import _FRAMES_NOT_STORED, ConfigError, FeaturesError
 from features.store.layout import _is_store
@@ -180,6 +180,8 @@ def _config_of(args: argparse.Namespace, run: Manifest) -> Config:
     """Load the config of a run. A manifest may name any file, so only the user's own is read."""
     if (file := own_config(run)) and own_project(run) == Path.cwd():
         config = configs.load_config_from_args(argparse.Namespace(**{**vars(args), "config_file": file}))
+        if config.root is None and (planned := planned_config(run)):  # as after `snakemake --config root=...`
+            config = config.model_copy(update={"root": planned.root})
         if dataset_of(config) in run.datasets:
             return config
     if (
@@ -187,6 +189,8 @@ def _config_of(args: argparse.Namespace, run: Manifest) -> Config:
         and dataset_of(config := configs.load_config_from_args(args)) in run.datasets
     ):
         return config
+    if own_project(run) == Path.cwd() and (planned := planned_config(run)):
+        return planned
     raise ConfigError(
         f"cannot list the videos of {', '.join(run.datasets)} from {run.config}; "
         "pass that run's --config-file and --config"

@@ -2,12 +2,13 @@
 
 import argparse
 import os
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from features.cli.shared.arguments import DEFAULT_CONFIG
 from features.cli.shared.configs import config_values, load_config_from_args, parse_overrides
-from features.errors import ConfigError, NotStored
+from features.errors import ConfigError, FeaturesError, NotStored
 from features.store._runs.names import data_overrides, run_name
 from features.store._runs.trials import is_trial
 from features.store.library import Library
@@ -111,21 +112,30 @@ def select_videos(library: Library, name: str) -> list[tuple[str, str]]:
 
 
 def find_source_video(args: argparse.Namespace, dataset: str, video: str) -> "Video":
-    """Find the source video: from --source, or in the dataset of a config. Raises ConfigError otherwise."""
-    from features.config._own_configs import for_listing_videos
-    from features.config.schema import load_config
+    """Find the source video: from --source, the options' config or the store's manifests. Raises ConfigError."""
     from features.datasets.base import Video
     from features.exchange.view.videos import find_listed_video
+    from features.pipeline._commands.source_videos import find_source_videos
 
     if args.source:
         return Video(video, args.source, "test")
-    if args.config_file.is_file() and (source := find_listed_video(load_config_from_args(args), dataset, video)):
-        return source
-    # The dataset may come from another config of this store, such as one that `features run` generated.
-    roots = [root for root in open_library(args).roots_of(dataset) if root.config]
-    for root in roots:
-        file = Path(root.path, str(root.config))
-        config = for_listing_videos(load_config(file), root) if file.is_file() else None
-        if config and (source := find_listed_video(config, dataset, video)):
-            return source
-    raise ConfigError(f"cannot find the source video of {dataset}/{video}; pass --source PATH or --config-file FILE")
+
+    library = open_library(args)
+    stated = parse_overrides(args.config).get("root")
+    folder = Path(expand_path(str(stated))) if stated else None
+    namesakes = []
+    for manifest in library.roots_of(dataset):
+        found = find_source_videos(library, manifest, dataset, [video], folder)
+        if not found.unconfirmed:
+            return found.videos[video]
+        namesakes += found.videos.values()
+
+    # No file is known to be the stored video, as after `features pull`, so the user's config comes first.
+    if args.config_file.is_file():
+        config = load_config_from_args(args)
+        with suppress(FeaturesError):  # it may leave its videos to the command line
+            if source := find_listed_video(config, dataset, video):
+                return source
+    if namesakes:
+        return namesakes[0]
+    raise ConfigError(f"cannot find the source video of {dataset}/{video}; pass --source PATH or --config root=FOLDER")

@@ -11,19 +11,16 @@ from typing import Any
 
 import numpy as np
 
-from features.config._own_configs import configs_of_manifest, for_listing_videos
 from features.config.resolve import resolve
 from features.config.schema import Config
 from features.datasets.base import Video
-from features.errors import FeaturesError, NotStored, SourceError, StoreError
+from features.errors import NotStored, SourceError, StoreError
 from features.pipeline._commands.compute_manifest import PROJECT as COMPUTE_PROJECT
-from features.pipeline._planning.run_loader import open_dataset
-from features.pipeline._state.validation_videos import listed_with_validation
+from features.pipeline._commands.source_videos import find_source_videos
 from features.report.footage import Footage
 from features.store._links import writable_path
 from features.store.library import Library
 from features.store.manifest import Manifest
-from features.store.naming import ALL_PROJECTS
 from features.store.store import Store
 from features.store.video_metadata import VideoMetadata
 from features.video.checksums import checksum_file, frame_checksums
@@ -86,7 +83,7 @@ def open_source_windows(
     cache = _checksum_folder(library, cache) if reader == "decord" else None
     scans = open_scan_cache(library.store) if is_local else None
     opened = []
-    for video in _find_videos(manifest, dataset, names, root):
+    for video in _find_videos(library, manifest, dataset, names, root):
         index = _matching_index(scans, video, library.source(dataset, video.id))
         if cache and index.reader != "images":
             _cache_checksums(video.path, index, cache)
@@ -106,13 +103,8 @@ def find_footage(
 
     The function raises StoreError for a video that is missing or has changed. `root` overrides the dataset's folder.
     """
-    # Only a generated config knows a `root` from the command line, so the project's other configs are asked too.
-    others = [each for each in Library(library.store, ALL_PROJECTS).roots if each.project == manifest.project]
-    sources, videos = manifest.datasets[dataset], dict[str, Video]()
-    for each in (manifest, *(each for each in others if each.datasets.get(dataset) == sources)):
-        for config in configs_of_manifest(each):
-            with suppress(FeaturesError):
-                videos = videos if videos.keys() >= set(sources) else _list_videos(config, each, root) | videos
+    sources = manifest.datasets[dataset]
+    videos = find_source_videos(library, manifest, dataset, sources, root).videos
     if videos and all(video.recording for video in videos.values()):
         return None
     scans = open_scan_cache(library.store) if isinstance(library.store, Store) else None
@@ -165,27 +157,21 @@ def _signature(path: Path) -> bytes:
     return signature.value if signature else b""
 
 
-def _find_videos(manifest: Manifest, dataset: str, names: Sequence[str], root: Path | None) -> list[Video]:
+def _find_videos(
+    library: Library, manifest: Manifest, dataset: str, names: Sequence[str], root: Path | None
+) -> list[Video]:
     """Locate the named source videos through the configs of a manifest; `root` overrides the dataset folder."""
     if manifest.project == COMPUTE_PROJECT:
         advice = 'store them with features.compute(..., frames="jpeg")'
         raise NotStored(f"the frames of {dataset} are not stored, and it has no config to find its videos; {advice}")
-    reason = "its config is unknown"
-    for config in configs_of_manifest(manifest):
-        folder = root or config._find_root(Path(manifest.path))
-        try:
-            listed = _list_videos(config, manifest, root)
-            return [replace(listed[name], path=listed[name].path.absolute()) for name in names]
-        except (FeaturesError, KeyError) as error:
-            reason = f"no video {error} in {folder}" if isinstance(error, KeyError) else error._problem
-    raise NotStored(
-        f"the frames of {dataset} are not stored, and its videos cannot be found ({reason}); pass root=FOLDER"
-    )
 
-
-def _list_videos(config: Config, manifest: Manifest, root: Path | None) -> dict[str, Video]:
-    located = for_listing_videos(config, manifest).model_copy(update={"root": root} if root else {})
-    return {video.id: video for video in listed_with_validation(located, open_dataset(located))}
+    found = find_source_videos(library, manifest, dataset, names, root)
+    if not found.videos.keys() >= set(names):
+        raise NotStored(
+            f"the frames of {dataset} are not stored, and its videos cannot be found ({found.problem}); "
+            "pass root=FOLDER"
+        )
+    return [found.videos[name] for name in names]
 
 
 def _matching_index(scans: ScanCache | None, video: Video, digest: str | None) -> VideoIndex:

@@ -1,0 +1,43 @@
+"""Commands find the videos of a run whose `root` was on Snakemake's command line."""
+
+import shutil
+from pathlib import Path
+
+import pytest
+
+from features.config.schema import load_config
+from features.pipeline._planning.planner import make_plan
+from tests.support.lab import do_all, write_video
+from tests.support.typed_commands import typed as typed
+
+pytestmark = pytest.mark.integration
+
+
+def run_with_root(text, root):
+    Path("my.yaml").write_text(f"{text}\nreport: table\nfeatures: {{flow: {{backend: dis, pairing: lbrspr}}}}\n")
+    do_all(make_plan(load_config(Path("my.yaml"), root=root), cores=1, named="my.yaml"))
+
+
+@pytest.mark.parametrize("stated", ["", "root: old/videos"])
+def test_view_reads_the_folder_of_the_run(typed, stated):
+    write_video(Path("old/videos/fall.mp4"), seed=1)
+    write_video(Path("videos/fall.mp4"), seed=2)
+    run_with_root(f"dataset: folder\n{stated}", "videos")
+    shutil.rmtree("work")
+
+    typed("view fall.mp4 --out a.mp4")
+    typed("view fall.mp4 --config-file my.yaml --out b.mp4")
+
+    Path("videos").rename("moved")
+    typed("view videos/fall --out c.mp4", status=2)
+    typed("view videos/fall --config root=moved --out c.mp4")
+
+
+def test_a_benchmarks_folder_comes_from_the_plan(typed):
+    write_video(Path("copy/training_videos/01.avi"), seed=1)
+    write_video(Path("copy/testing_videos/01.avi"), seed=2)
+    run_with_root("dataset: {name: avenue, labels: none}", "copy")
+
+    typed("view avenue/testing/01 --out a.mp4")
+    typed("export flow --layout lbrspr --out out")
+    assert Path("out/optical_flow/avenue/testing/frames/01/000000.npy").exists()
