@@ -16,7 +16,6 @@ from features.datasets._notes import HOLDOUT_IS_UNUSED
 from features.datasets._splits import VALIDATION
 from features.datasets.annotations.labels import FrameLabels
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, Dataset, DatasetOptions, Split, Video
-from features.datasets.discovery.videos import LABELS_FOLDER
 from features.errors import ConfigError, DatasetError
 from features.store.digest import digest
 from features.utils.formatting import format_count
@@ -140,7 +139,8 @@ class HoldOut(Dataset):
         chosen = choose_held_out(categories, self.fraction, self.holdout.holdout_seed)
         if len({known[video].abnormal for video in chosen}) < (2 if self.needs_auc else 1):
             abnormal = sum(annotation.abnormal for annotation in known.values())
-            advice = "; ".join(self.whole._ignored_labels()) or (
+            advice = "; ".join(self.whole._ignored_labels()) or self.whole._video_label_advice()
+            advice = advice or (
                 "put labelled videos into train/normal/ and train/abnormal/, or into val/ without 'holdout'"
                 if self.own
                 else "tune on a dataset that has them, such as shanghaitech-weak, or on ubnormal's validation videos"
@@ -231,7 +231,7 @@ class HoldOut(Dataset):
             return self.whole.labelling()
         if self.own:
             first = next(video for video, annotation in self.held_out.items() if annotation.abnormal)
-            return f"label the frames of each abnormal validation video, in files such as {LABELS_FOLDER}/{first}.csv"
+            return f"label the frames of each abnormal validation video: {self.whole._frame_label_advice(first)}"
         return "choose a model by these results, and remove scored: validation from the config"
 
     def truth_digest(self, video_id: str) -> str:

@@ -7,14 +7,14 @@ from pathlib import Path
 
 from features.datasets._folder.files import list_tables
 from features.datasets._folder.intervals_file import read_video_intervals
-from features.datasets._folder.label_archives import read_label_archives
+from features.datasets._folder.label_archives import ArrayLabels, read_label_archives
 from features.datasets._folder.range_labels import RangeLabels, label_videos
 from features.datasets._folder.range_table import COLUMNS, RangeTable, open_range_table
 from features.datasets._folder.split import FolderSplit
 from features.datasets._folder.video_names import ids_by_name
 from features.datasets._timeline import Timelines
 from features.datasets.annotations.folder_annotations import format_first_few
-from features.datasets.annotations.folder_labels import INTERVALS_FILE, find_label_files, open_labels
+from features.datasets.annotations.folder_labels import INTERVALS_FILE, LABEL_SUFFIXES, find_label_files, open_labels
 from features.datasets.annotations.labels import FrameLabels
 from features.datasets.discovery.videos import LABELS_FOLDER
 from features.errors import DatasetError
@@ -31,11 +31,13 @@ class FolderFrameLabels:
 
     unreadable  video ID -> what is wrong
     notes       how a table of ranges or times in seconds were read, or why they were not
+    table_name  the file name of the table of ranges, if one is used
     """
 
     def __init__(self, split: FolderSplit, unreadable: dict[str, str], timelines: Timelines) -> None:
         self.split, self.files, self.unreadable, self._timelines = split, split.files, unreadable, timelines
         self.notes: list[str] = []
+        self.table_name = ""
         self._opened: dict[str, FrameLabels | None] = {}
 
     @cached_property
@@ -72,6 +74,7 @@ class FolderFrameLabels:
         if isinstance(sheet, DatasetError):
             raise sheet
         labels = label_videos(RangeTable(sheet), self.split, self._timelines)
+        self.table_name = sheet.path.name
         self.notes += labels.notes
         self.unreadable.update(labels.unusable)
         return labels
@@ -169,6 +172,21 @@ class FolderFrameLabels:
             return bool(open_labels(path, self.files.work / "mask_labels"))
         except DatasetError:
             return False
+
+    def advice(self, video_id: str) -> str:
+        """Return how to label a video's frames in the form that the folder uses, since a file switches off a table."""
+        if self.table:
+            return f"add a row for each anomaly of {video_id} to {self.table_name}"
+        if not self.sources:
+            return TABLE_ADVICE
+
+        example = next(iter(self.sources.values()))
+        if isinstance(example, Path):
+            suffix = example.suffix if example.suffix in LABEL_SUFFIXES else ".txt"
+            return f"write a 0 or 1 for each frame into {LABELS_FOLDER}/{video_id}{suffix}"
+        if isinstance(example, ArrayLabels):
+            return f"add an array {video_id}, with a 0 or 1 for each frame, to the npz file in {LABELS_FOLDER}/"
+        return f"add the intervals of {video_id} to {LABELS_FOLDER}/{INTERVALS_FILE}"
 
     def open(self, video_id: str) -> FrameLabels | None:
         """Return a video's labels from `labels/`. An unreadable file gives None."""

@@ -28,6 +28,8 @@ def layout_notes(labels: FolderFrameLabels) -> list[str]:
     files = labels.files
     beside = format_first_few(_labels_beside_videos(labels)) if files.options.labels != "none" else ""
     advice = f"frame labels belong in {LABELS_FOLDER}/ID.npy, .csv or .txt"
+    if beside and labels.table:
+        advice = f"anomalies belong in {labels.table_name}"
     return [
         *files.notes,
         *([f"files beside the videos are ignored: {beside}; {advice}"] if beside else []),

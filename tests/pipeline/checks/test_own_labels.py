@@ -1,8 +1,10 @@
 """A user's labels reach training, and models that cannot be trained are detected during planning."""
 
+import json
 from pathlib import Path
 from typing import Any
 
+import numpy as np
 import pytest
 
 from features import registry
@@ -82,7 +84,7 @@ def test_all_models_without_labels_are_rejected_in_one_message_or_skipped(lab: L
 
 
 def test_lad_needs_frame_labels_unless_configured_otherwise(lab: Lab) -> None:
-    with pytest.raises(ConfigError, match=r"'lad' needs frame labels.*labels/train/abnormal/b.txt.*unknown: abnormal"):
+    with pytest.raises(ConfigError, match=r"'lad' needs frame labels.*labels/anomalies.csv.*unknown: abnormal"):
         open_stub_run(lab, LABELLED, "lad")
     assert open_stub_run(lab, LABELLED, {"name": "lad", "unknown": "abnormal", "preset": "avenue"}).stages.models
 
@@ -131,3 +133,52 @@ def test_abnormal_frames_are_counted_in_the_sampled_frames(lab: Lab) -> None:
     lab.run(features={}, models=[])
     run = open_run(lab.config(features={"frames": {"every": 2}, **CLIPS}, models=["lad"]))
     assert run.annotation(run.stages.models[0], 0) == Annotation(ABNORMAL, ((2, 4),))
+
+
+def write_labels(lab: Lab, form: str, *videos: str) -> None:
+    """Label the second half of these videos of 14 frames as abnormal."""
+    folder = lab.videos / "labels"
+    frames = np.arange(14) // 7
+    for video in videos:
+        (folder / video).parent.mkdir(parents=True, exist_ok=True)
+        if form == ".npy":
+            np.save(folder / video, frames)
+
+    if form == "npz":
+        np.savez(folder / "all.npz", **dict.fromkeys(videos, frames))
+    elif form == "intervals.json":
+        intervals = {video: {"abnormal": [[7, 13]]} for video in videos}
+        (folder / form).write_text(json.dumps({"first_frame": 0, "last_included": True, "videos": intervals}))
+    elif form.endswith(".csv"):
+        (folder / form).write_text("Video,Start,End\n" + "".join(f"{video},0:00.3,0:00.5\n" for video in videos))
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(
+    ("form", "is_used"),
+    [("events.csv", True), (".npy", True), ("npz", True), ("intervals.json", True), ("anomalies.csv", False)],
+)
+def test_advice_on_frame_labels_names_the_form_in_use(lab: Lab, form: str, is_used: bool) -> None:
+    for seed, video in enumerate(LABELLED.split()):
+        write_video(lab.videos / f"{video}.mp4", seed=seed)
+    if is_used:
+        write_labels(lab, form, "test/c")
+    config = lab.config(features=CLIPS, models=[{"name": "lad"}], missing_labels="skip")
+    assert form in open_run(config).stages.skipped["lad"]
+
+    write_labels(lab, form, "test/c", "train/abnormal/b")
+    followed = open_run(config)
+    assert not followed.stages.skipped
+    assert followed.dataset.labels("test/c").any()
+
+
+@pytest.mark.integration
+def test_a_row_in_the_table_makes_a_training_video_abnormal(lab: Lab) -> None:
+    for seed, video in enumerate(["train/a", "train/b", "test/c"]):
+        write_video(lab.videos / f"{video}.mp4", seed=seed)
+    write_labels(lab, "events.csv", "test/c")
+    config = lab.config(features=CLIPS, models=[ARNET], missing_labels="skip")
+    assert "a row in events.csv" in open_run(config).stages.skipped["arnet"]
+
+    write_labels(lab, "events.csv", "test/c", "train/b")
+    assert not open_run(config).stages.skipped
