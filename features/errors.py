@@ -24,12 +24,15 @@ FeaturesError
 A message is one line that states what is wrong, where, and what to do. Only lists of errors or files span several.
 """
 
+import re
 from typing import Self
 
 from features.utils.urls import redact
 
 # Maximum message length in characters. Messages can quote file contents of any length.
 LONGEST = 480
+# The words that introduce a list of valid choices, which does not count towards that length.
+_BEFORE_CHOICES = re.compile(r"; available: |\bone of:? ")
 # Every config has a recipe for frames, but by default they are decoded again whenever they are needed.
 _FRAMES_NOT_STORED = "frames are not stored; set frames: lossless or frames: jpeg under 'features' in the config"
 
@@ -38,7 +41,7 @@ class FeaturesError(Exception):
     """Base class of errors that the user can act on.
 
     The message is one line, with credentials in URLs redacted. A very long message is shortened in the middle, which
-    keeps the problem at its start and the remedy at its end.
+    keeps the problem at its start and the remedy at its end. A list of valid choices is never cut.
     """
 
     _stated_problem = ""
@@ -57,8 +60,17 @@ class FeaturesError(Exception):
 
     def __str__(self) -> str:
         text = " ".join(redact(super().__str__()).split())
-        half = LONGEST // 2 - 3
-        return text if len(text) <= LONGEST else f"{text[:half]} ... {text[-half:]}"
+        introduction = _BEFORE_CHOICES.search(text)
+        if introduction is None:
+            return _shorten(text)
+
+        choices = text[introduction.end() :].split(", ")
+        return _shorten(text[: introduction.end()]) + ", ".join(map(_shorten, choices))
+
+
+def _shorten(text: str) -> str:
+    half = LONGEST // 2 - 3
+    return text if len(text) <= LONGEST else f"{text[:half]} ... {text[-half:]}"
 
 
 class ConfigError(FeaturesError):

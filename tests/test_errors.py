@@ -39,3 +39,12 @@ def test_compute_advises_an_argument_for_a_missing_feature(tmp_path: Path, monke
     write_video(tmp_path / "a.mp4")
     with pytest.raises(ConfigError, match=r"'cells' needs 'flow'; add it as an argument of features\.compute$"):
         features.compute("a.mp4", cells={})
+
+
+@pytest.mark.parametrize("introduction", ["; available: ", "; choose one of: "])
+def test_a_list_of_choices_is_never_cut(introduction: str) -> None:
+    choices = ", ".join(f"class {number}" for number in range(1200))
+    inner = ConfigError(f"no class {'x' * 5000}{introduction}{choices}")
+    problem, _, listed = str(ConfigError(f"boxes: {inner}")).partition(introduction)
+    assert listed == choices
+    assert len(problem) < 500
