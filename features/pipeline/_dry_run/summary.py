@@ -1,7 +1,7 @@
 """The text of a plan: in full for a dry run, and in brief for the start of a real one."""
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 
@@ -15,6 +15,7 @@ from features.pipeline._dry_run.table import Row, forecast_rows, format_rows, fo
 from features.pipeline._notices.code_changes import code_notices
 from features.pipeline._planning.moved_folders import folder_notices
 from features.pipeline._planning.split_folder import split_folder_notices
+from features.pipeline._state.backend_names import backend_label
 from features.pipeline._state.run import Run
 from features.pipeline._state.validation_notes import without_unused_notes
 from features.pipeline.checks._label_lengths import label_warnings
@@ -118,13 +119,27 @@ def _repeated_step(reason: Reason) -> list[str]:
 
 
 def root_causes(reasons: Sequence[Reason]) -> list[str]:
-    """Return one line that names each cause once, without the work that merely follows from it; none if none."""
+    """Return one line for each of the first few causes, without the work that merely follows from it."""
     groups = _group_causes(reasons)
     phrases = [f"{format_first_few([reason.name for reason in group.reasons])}: {group.text}" for group in groups]
-    line = ". ".join(phrases[:MAX_ROOT_CAUSES])
+    lines = [printable(phrase) for phrase in phrases[:MAX_ROOT_CAUSES]]
     if len(phrases) > MAX_ROOT_CAUSES:
-        line += ". `features plan` shows the other reasons"
-    return [printable(line)] if line else []
+        lines.append("`features plan` shows the other reasons")
+    return lines
+
+
+def describe_computation(run: Run, names: Sequence[str]) -> str:
+    """Name these features with their backends: "computing flow (dis), boxes (yolox_s)"."""
+    labels = {name: backend_label(run.stages.feature(name)) for name in names}
+    parts = [name if label == name else f"{name} ({label})" for name, label in labels.items()]
+    return printable(f"computing {', '.join(parts)}")
+
+
+def opening_lines(run: Run, rules: Collection[str]) -> list[str]:
+    """Return what Snakemake says before it starts the jobs of these rules: the features' backends, and the causes."""
+    causes = root_causes(find_reasons(run))
+    computed = [name for name in run.stages.features if name in rules]
+    return [describe_computation(run, computed), *causes] if computed else causes
 
 
 def cost_notes(forecast: Forecast, rows: Sequence[Row]) -> Iterator[str]:
@@ -160,7 +175,7 @@ def full_summary(forecast: Forecast, reasons: Sequence[Reason]) -> str:
 
 
 def brief_summary(forecast: Forecast) -> str:
-    """Summarise a plan in one line, and its root causes in a second. Advice and warnings add lines."""
+    """Summarise a plan in one line. Its root causes, advice and warnings add lines."""
     run = forecast.run
     rows = [row for row in forecast_rows(forecast) if row["to_do"]]
     steps = estimate_steps(forecast)
@@ -168,7 +183,7 @@ def brief_summary(forecast: Forecast) -> str:
     cost = f"about {format_rough_duration(seconds)} of work{_untimed(steps)}"
     if rows:
         size = format_total_size(rows)
-        work = f"computing {', '.join(row['feature'] for row in rows)} ({cost}, {size})"
+        work = f"{describe_computation(run, [row['feature'] for row in rows])}; {cost}, {size}"
     else:
         work = f"no features to compute ({cost})" if steps.seconds else "no features to compute"
     first = printable(f"{run.called}: {format_count(len(run.videos), 'video')}, {work}")
