@@ -77,3 +77,31 @@ def test_guide(tmp_path, monkeypatch):
         np.testing.assert_array_equal(stored.frames(video.source)[::8], scores.detach().ravel())
     history = store.read_named("plaza/weak", "model").meta["statistics"]["history"]
     assert [entry["epoch"] for entry in history] == [*range(50)] and history[-1]["loss"] < history[0]["loss"]
+
+
+SUPERVISED = """
+class Copy:
+    reads = ("frames",)
+    supervision = "frames"
+
+    def fit(self, videos):
+        return {"labels": sum(video.annotation.labels(video.frames) for video in videos)}
+
+    def score(self, state, video):
+        return state["labels"]
+"""
+
+
+def test_a_row_of_the_spreadsheet_reaches_fit_as_the_reference_says(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.delenv("FEATURES_PLAN", raising=False)
+    monkeypatch.setattr(launcher, "run_workflow", in_this_process)
+    for seed, name in enumerate(("train/a", "train/b", "test/c")):
+        write_video(Path(f"videos/{name}.mp4"), frames=6, seed=seed)
+    Path("videos/labels").mkdir()
+    Path("videos/labels/anomalies.csv").write_text("Video,Start frame,End frame\nb.mp4,1,3\n")
+    Path("idea.py").write_text(SUPERVISED)
+
+    assert features.run(cores=1, root="videos", models=["idea.py:Copy"], report="table").failed == {}
+    with features.open("store").read_named("videos/copy", "scores") as artifact:
+        assert artifact["scores"][:].tolist() == [0, 1, 1, 1, 0, 0]
