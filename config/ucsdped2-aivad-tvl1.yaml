@@ -9,7 +9,7 @@ work: work/ucsdped2-aivad-tvl1
 
 features:
   flow: {backend: tvl1, variant: tsn}
-  boxes: {preset: yolo-nano, motion: gradient}
+  boxes: {preset: yolo-nano, motion: gradient, per_class: false, best_class: false}
   objects: {look: {preset: mobilenet, weights: mobilenet_v2-b0353104.pth, side: 128}}  # torchvision's weights
   motion: {backend: dis, noise_gate: true, thumbnails: 120}  # for the strongest baselines
 

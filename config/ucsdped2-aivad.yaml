@@ -9,7 +9,7 @@ work: work/ucsdped2-aivad
 
 features:
   flow: dis
-  boxes: {preset: yolo-nano, tile: 160, motion: gradient}
+  boxes: {preset: yolo-nano, tile: 160, motion: gradient, per_class: false, best_class: false}
   objects: {look: {preset: mobilenet, weights: mobilenet_v2-b0353104.pth, side: 128}}  # torchvision's weights
 
 models:

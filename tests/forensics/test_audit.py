@@ -364,7 +364,7 @@ def test_scores_may_not_have_the_name_of_a_baseline(labels: Scores, sound: Score
         audit(sound, labels, name="video length")
 
 
-@pytest.mark.parametrize(("scale", "ranges"), [(1, []), (7, ["0..7"])])
+@pytest.mark.parametrize(("scale", "ranges"), [(1, set()), (7, {"0..7"})])
 def test_notes_on_undefined_metrics_are_about_the_audited_scores(labels, scale, ranges):
     result = audit({video: np.linspace(0, scale, len(row)) for video, row in labels.items()}, labels)
-    assert re.findall(r"range over (\S+),", " ".join(undefined_reasons(result))) == ranges
+    assert set(re.findall(r"range over (\S+),", " ".join(undefined_reasons(result)))) == ranges

@@ -34,9 +34,9 @@ KEPT = {
         for name in (
             *("chain", "chain-small", "chain-hub", "falls", "folder-poses", "wide-view", "stgnf", "lbrspr"),
             *("lbrspr-released", "shanghaitech", "ucsdped2", "ucsdped2-merge", "ucsdped2-places"),
+            *("ucsdped2-aivad", "ucsdped2-aivad-tvl1"),
         )
     },
-    **{name: (name, BENCHMARKS) for name in ("ucsdped2-aivad", "ucsdped2-aivad-tvl1")},
     **{
         f"preset {name}": ({"flow": "dis", "boxes": {"preset": name, "detector": NANO}}, EVERYWHERE)
         for name in ("lbrspr", "vec", "hf2vad")
@@ -68,6 +68,11 @@ def boxes_recipe(features, dataset="lobby"):
 
 def digests(features, datasets):
     return " ".join(boxes_recipe(features, dataset).digest[:12] for dataset in datasets)
+
+
+@pytest.fixture(autouse=True)
+def _no_downloaded_weights(monkeypatch, tmp_path):
+    monkeypatch.setattr("features.installation.SHARED_WEIGHTS_DIR", tmp_path)
 
 
 @pytest.fixture(scope="module")
