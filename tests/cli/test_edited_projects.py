@@ -14,6 +14,7 @@ import pytest
 
 import features
 from features.pipeline._commands import launcher
+from features.pipeline._state.report_outputs import read_page_digest
 from features.torch import Bags
 from tests.support.commands import commands
 from tests.support.edited_project import CURATION, OTHER_EDITS, EditedProject
@@ -183,11 +184,13 @@ def test_config_chosen_by_name_gives_what_it_gave_after_its_run(seed, tmp_path, 
 FIXED_MOVES = {
     "move": (Habits("run", "folder", "file"), ["limit", "move", "subset"]),
     "subset": (Habits("python", "ucsd", "override"), ["limit", "subset", "delete_others"]),
+    "sample": (Habits("run", "folder", "file"), ["unplug", "sample", "limit_on_sample", "plug_in"]),
 }
 SLOW_MOVES = {
     "upgrade": (Habits("snakemake", "ucsd", "override", "243e31c1"), ["edit", "limit"]),
     "default-folder": (Habits("snakemake", "ucsd", "default", "5063933d"), ["move"]),
     "node-disk": (Habits("snakemake", "folder", "file"), ["copy", "move"]),
+    "unplugged": (Habits("snakemake", "ucsd", "override"), ["unplug", "sample", "plug_in"]),
 }
 
 
@@ -207,18 +210,44 @@ def test_usual_command_replaces_its_own_row_and_no_other(seed, tmp_path, tmp_pat
     for step in steps:
         assert getattr(project, step)(), (habits, step)
         assert observe(project.name) == project.expected(), (habits, step)
+        check_gc_keeps_each_row(project, run, shutil.copytree("store", tmp_path_factory.mktemp("copy") / "store"))
         if len(project.rows) == 1:
             assert sorted(Path(each).name for each in features.open("store").videos(project.name)) == sorted(
                 project.own_row.videos
             )
 
-    assert run("gc", "--changed", "--days", 0, "--delete")[0] == 0
+    check_gc_keeps_each_row(project, run, "store")
+    check_report_returns_after_limit(project)
     for folder in project.rows:
-        library = features.open("store", config=f"idea.yaml root={folder}")
-        for video in library.videos(project.name):
-            library.read(project.name, video, "clips").close()
         shutil.rmtree(folder)  # readers must not look for folders
     assert observe(project.name) == project.expected(), habits
+
+
+def check_gc_keeps_each_row(project, run, store):
+    assert run("gc", "--changed", "--days", 0, "--delete", "--store", store)[0] == 0
+    for folder, row in project.rows.items():
+        library = features.open(store, config=f"idea.yaml root={folder}")
+        assert len(library.videos(project.name)) == len(row.videos)
+        for video in library.videos(project.name):
+            library.read(project.name, video, "clips").close()
+        for kind in ("model", "scores"):
+            library.read_named(f"{project.name}/change", kind).close()
+
+
+def check_report_returns_after_limit(project):
+    def outputs():
+        page = read_page_digest(Path("work/report.html"))
+        return page, Path("work/events.json").read_text(), Path("work/events.csv").read_text()
+
+    def artifacts():
+        return {each.path: each.path.stat().st_mtime_ns for each in features.open("store").store.artifacts()}
+
+    project.report = "page"
+    assert project.usual()
+    full = outputs()
+    assert project.limit_unchanged() and outputs() != full
+    stored = artifacts()
+    assert project.usual() and outputs() == full and artifacts() == stored
 
 
 @pytest.mark.slow

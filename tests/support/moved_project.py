@@ -73,14 +73,18 @@ def draw_sequence(seed):
     rng = random.Random(seed)
     dataset = rng.choice(["ucsd", "folder"])
     root = rng.choice(["file", "override", "default"] if dataset == "ucsd" else ["file", "override"])
-    habits = Habits(rng.choice(["run", "python", "snakemake"]), dataset, root, rng.choice(["", "243e31c1", "5063933d"]))
+    habits = Habits(
+        rng.choice(["run", "python", "snakemake"]), dataset, root, rng.choice(["", "243e31c1", "5063933d", "5706b654"])
+    )
     steps = ["move", "limit", rng.choice(["subset", "subset", "copy", "add"])]
     rng.shuffle(steps)
+    position = rng.randint(0, len(steps))
+    steps[position:position] = ["unplug", *rng.sample(["sample", "limit_on_sample"], 2), "plug_in"]
     return habits, [rng.choice(["edit", "move"]), *steps, rng.choice(["edit", "delete_others", "limit"])]
 
 
 class MovedProject:
-    """Works in the current folder. Each step ends with a run, and returns whether that was accepted.
+    """Works in the current folder. Each step returns whether its run, if it has one, was accepted.
 
     rows  folder -> its last run, the latest last
     """
@@ -90,6 +94,7 @@ class MovedProject:
         self.name = "ucsdped2" if habits.dataset == "ucsd" else "v"
         self.source = TODAY  # of the code that runs
         self.version, self.every = 0, 1
+        self.report = "table"
         self.folder = self.first_folder = Path("data/ucsd" if habits.dataset == "ucsd" else "data/v")
         self.rows: dict[Path, Row] = {}
         self.unused = list(PED2_FRAMES)
@@ -139,7 +144,24 @@ class MovedProject:
     def limit(self):
         """Try a new version on a few videos."""
         self.version += 1
+        return self.limit_unchanged()
+
+    def unplug(self):
+        """Copy a sample of the folder, which then disappears."""
+        self.sample_folder = shutil.copytree(self.folder, self._new_folder(), ignore=shutil.ignore_patterns("*002*"))
+        return self.folder.rename("unplugged")
+
+    def sample(self):
+        return self._run_on(self.sample_folder)
+
+    def limit_on_sample(self):
+        return self._execute({"root": str(self.sample_folder), "limit": 1})
+
+    def limit_unchanged(self):
         return self._execute(self._root_override(self.folder) | {"limit": 1})
+
+    def plug_in(self):
+        return Path("unplugged").rename(self.folder)
 
     def _new_folder(self):
         parent = Path(f"disk{next(self.numbers)}")
@@ -164,8 +186,12 @@ class MovedProject:
     def _run_on(self, folder):
         if not self._execute(self._root_override(folder)):
             return False
-        self.rows = {other: row for other, row in self.rows.items() if other.exists() and other != folder}
-        self.rows[folder] = Row(self.version, tuple(path.stem for path in folder.rglob("*.avi")))
+        videos = tuple(path.stem for path in folder.rglob("*.avi"))
+        self.rows.pop(folder, None)
+        self.rows = {
+            other: row for other, row in self.rows.items() if other.exists() or len(videos) < 0.9 * len(row.videos)
+        }
+        self.rows[folder] = Row(self.version, videos)
         return True
 
     def _write_config(self):
@@ -174,7 +200,7 @@ class MovedProject:
         config = {
             "dataset": {"name": self.habits.dataset, **options},
             "device": "cpu",
-            "report": "table",
+            "report": self.report,
             "features": {"frames": sampling, "clips": {"backend": "idea.py:embed", "length": 4}},
             "models": [{"name": "idea.py:Change", "version": self.version}],
         }

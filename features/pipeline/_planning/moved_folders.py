@@ -6,7 +6,6 @@ from pathlib import Path
 
 from features.config._data_digest import has_read_data_of
 from features.config.schema import expand_paths, read_config_keys
-from features.datasets.annotations.folder_annotations import format_first_few
 from features.errors import ConfigError
 from features.pipeline._state.run import Run
 from features.pipeline._state.samples import count_listed_videos, count_videos, is_sample_of, recorded_folder
@@ -17,6 +16,7 @@ from features.store._runs.data import dataset_kind, dataset_options
 from features.store._runs.moves import records_replacement
 from features.store._runs.names import RunName, name_of, parse_name
 from features.store.manifest import Manifest, project_id, project_of
+from features.utils._text import join_first
 from features.utils.formatting import format_count
 from features.utils.quoting import quote_shell
 
@@ -42,7 +42,7 @@ def _replacement_notices(standing: list[Manifest], run: Run) -> list[str]:
     if not moved:
         return []
 
-    folders = format_first_few([_folder_of(each, run) for each in moved])
+    folders = join_first([_folder_of(each, run) for each in moved])
     notice = f"this run replaces the config's earlier run on a folder that is gone: {folders}"
     if any(run.called in each.datasets for each in moved):
         return [notice]
