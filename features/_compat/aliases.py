@@ -115,6 +115,7 @@ MODULES: dict[str, str] = {
     "features.models.unusual.rarity": "features.models.unusual.return_period",
     "features.paths": "features.utils.paths",
     "features.patience": "features.utils.timeout",
+    "features.pipeline._training.lazy_inputs": "features.pipeline._state.lazy_inputs",  # named in pickles
     "features.pipeline.alarm_command": "features.live.alarm_hook",
     "features.pipeline.alarm_folder": "features.live.alarm_archive",
     "features.pipeline.artifact_wait": "features.pipeline._jobs.artifact_wait",
@@ -392,11 +393,16 @@ NAMES: dict[str, dict[str, str]] = {
     },
     "features.cluster.slurm_executor": {
         "ARRAY": "ARRAY_REJECTED",
+        "GPU_ONLY": "features._compat.unused.placement:GPU_ONLY",
         "LATER": "TEMPORARY_ERRORS",
         "LONGEST_PAUSE": "MAX_POLL_SECONDS",
         "PERMANENT": "features.cluster._site.reasons:PERMANENT",
         "Sbatch": "features.cluster._site.sbatch:Sbatch",
         "USUAL": "NORMAL_PENDING_REASONS",
+        "destination": "features._compat.unused.placement:destination",
+        "gpu_only_note": "features._compat.unused.placement:gpu_only_note",
+        "requests_gpu": "features.cluster._site.sbatch:requests_gpu",
+        "user_has_jobs": "features.cluster.slurm_jobs:user_has_jobs",
     },
     "features.cluster.slurm_jobs": {
         "FAILED": "FAILED_STATES",
@@ -571,6 +577,7 @@ NAMES: dict[str, dict[str, str]] = {
         "BEFORE": "ID_PREFIXES",
         "Part": "UBnormalSplit",
         "Scenes": "SceneFiles",
+        "abnormal_object_ids": "features.datasets.annotations.object_masks:abnormal_object_ids",
         "scenes_in": "find_scene_files",
     },
     "features.datasets.benchmarks.ucf_crime": {
@@ -970,6 +977,7 @@ NAMES: dict[str, dict[str, str]] = {
         "EVERYTHING": "CONSTANT_BASELINE",
         "FLOW_ROWS": "FLOW_CHUNK_FRAMES",
         "MOTION_ROWS": "MOTION_CHUNK_FRAMES",
+        "NO_TRACK_ID": "features.datasets.people:NO_TRACK_ID",
         "ORACLES": "features.evaluate.oracles:ORACLES",
         "Oracle": "features.evaluate.oracles:Oracle",
         "SECOND": "NOMINAL_FPS",
@@ -977,6 +985,7 @@ NAMES: dict[str, dict[str, str]] = {
         "everything": "constant_score",
         "perfect_label_in_the_middle": "features.evaluate.oracles:perfect_label_in_the_middle",
         "perfect_video_label": "features.evaluate.oracles:perfect_video_label",
+        "read_people": "features.extract.poses.table:read_people",
         "window_speed_by_place": "relative_window_speed",
     },
     "features.evaluate.cells": {
@@ -2981,6 +2990,7 @@ NAMES: dict[str, dict[str, str]] = {
         "BATCH": "SCORING_BATCH_SIZE",
         "Scored": "PersonScores",
         "calibrated": "calibrate_threshold",
+        "read_pose_tracks": "features.models.stgnf.samples:read_pose_tracks",
         "with_nobody": "fill_empty_frames",
     },
     "features.models.stgnf.network": {
@@ -3023,6 +3033,7 @@ NAMES: dict[str, dict[str, str]] = {
         "labels_of": "label_windows",
         "load": "load_samples",
         "named": "errors_for_video",
+        "read_people": "features.extract.poses.table:read_people",
         "read_persons": "read_pose_tracks",
         "rule_of": "window_rule",
     },
@@ -3094,6 +3105,9 @@ NAMES: dict[str, dict[str, str]] = {
         "save_training": "save_checkpoint",
         "saved_training": "load_checkpoint",
         "seeded": "build_seeded",
+    },
+    "features.models.unusual.blocks": {
+        "read_people": "features.extract.poses.table:read_people",
     },
     "features.models.unusual.camera_model": {
         "ALIKE": "features.models.unusual.camera_signature:MIN_SIMILARITY",
@@ -3315,6 +3329,7 @@ NAMES: dict[str, dict[str, str]] = {
         "run_of": "open_job_run",
         "transient": "features._compat.unused.planning:transient_failures",
         "transient_failures": "features._compat.unused.planning:transient_failures",
+        "with_frame_offsets": "features.datasets.precomputed.boxes:with_frame_offsets",
     },
     "features.pipeline._state.evaluation_key": {
         "JUDGED": "EVALUATED_SPLITS",
@@ -3511,6 +3526,8 @@ NAMES: dict[str, dict[str, str]] = {
         "open_scorers": "features.pipeline.steps.scored_events:open_scorers",
         "overview": "overview_frames",
         "people_of": "read_model_people",
+        "read_people": "features.extract.poses.table:read_people",
+        "tracks_match_poses": "features.extract.poses.table:tracks_match_poses",
         "with_moments": "features.pipeline.steps.scored_events:with_events",
     },
     "features.pipeline.steps.report": {
@@ -4006,6 +4023,7 @@ NAMES: dict[str, dict[str, str]] = {
         "Run": "StoredRun",
         "best_first": "sort_entries",
         "entries": "run_entries",
+        "is_trial": "features.store._runs.trials:is_trial",
         "matrix": "features.report.matrix:build_matrix",
         "stored_runs": "list_runs",
     },

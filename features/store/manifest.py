@@ -31,6 +31,7 @@ from typing import Any
 
 from features.errors import Newer, StoreError
 from features.store.layout import _check_address, kind_of
+from features.utils._pickles import restore_dataclass
 from features.utils.safe_read import from_record, read_each
 
 VERSION = 1
@@ -178,8 +179,7 @@ class Manifest:
     # When the config last ran with nothing to do. It is not in the file, see `features.store._run_times`.
     _idle_time: float = field(default=0.0, compare=False, repr=False, kw_only=True)
 
-    def __setstate__(self, state: dict[str, Any]) -> None:
-        vars(self).update({"replaces": {}, **state})  # pickles before 0.9.0 lack it
+    __setstate__ = restore_dataclass
 
     @property
     def name(self) -> str:

@@ -53,3 +53,9 @@ def install_sample(sample: Path, folder: Path) -> Path:
 def computed(work: str) -> set[str]:
     """The rules whose jobs computed something in the last run."""
     return {receipt.rule for receipt in read_receipts(max(Path("work", work, "plans").iterdir())) if receipt.computed}
+
+
+def releases_since(*version: int) -> list[str]:
+    """Return the commits of the recorded releases with at least this package version."""
+    files = sorted(RELEASES.glob("*/version.txt"))
+    return [file.parent.name for file in files if tuple(map(int, file.read_text().split("."))) >= version]

@@ -15,15 +15,12 @@ from pathlib import Path
 import pytest
 
 from tests.support.paths import PROJECT, SHARED
+from tests.support.releases import git
 
 RELEASES = tomllib.loads(Path(__file__).with_name("behaviour.toml").read_text(encoding="utf-8"))
 # What a user wrote against the release. Everything else, such as the workflow, is today's.
 FROM_RELEASE = ("tests", "examples", "pyproject.toml")
 KINDS = ("wording", "corrected result", "addition", "internal")
-
-
-def git(*words):
-    return subprocess.run(["git", "-C", PROJECT, *words], capture_output=True, check=True).stdout
 
 
 def selected_files(commit):

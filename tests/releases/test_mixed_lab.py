@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.releases.test_behaviour import git
+from tests.support.releases import git
 from tests.support.typed_commands import typed as typed
 from tests.support.typed_commands import write_videos
 

@@ -6,9 +6,13 @@ import tarfile
 
 import pytest
 
-from tests.releases.test_behaviour import git
+from tests.support.paths import PROJECT
 
 PARTS = ("features", "config.yaml", "config", "Snakefile", "rules", "scripts", "profiles", "envs")
+
+
+def git(*words):
+    return subprocess.run(["git", "-C", PROJECT, *words], capture_output=True, check=True).stdout
 
 
 def unpack_release(commit, folder):

@@ -28,6 +28,7 @@ from features.datasets.base import Annotation, Recording, Split, Video
 from features.datasets.discovery.videos import NO_MEDIA
 from features.errors import ConfigError
 from features.store._garbage.active_runs import announce_run
+from features.utils._pickles import restore_dataclass
 from features.utils.atomic import atomic_write, make_folder
 
 SHARD_SIZE = 1000
@@ -113,6 +114,8 @@ class Plan:
     _left_out: Mapping[str, Any] = field(default_factory=dict, repr=False, kw_only=True)
     # Whether a scheduler runs the jobs, on nodes that they share with other users.
     _on_cluster: bool = field(default=False, repr=False, kw_only=True)
+
+    __setstate__ = restore_dataclass
 
     def device(self, rule: str) -> str:
         """Return the device of a rule's jobs."""

@@ -32,6 +32,7 @@ from features.pipeline._state.videos import RunVideos, complete_rows
 from features.store._manifest_cache import ManifestCache
 from features.store.digest import artifact_key, digest
 from features.store.store import Failure, Store
+from features.utils._pickles import restore_dataclass
 from features.video.confirmation import has_same_frames
 from features.video.index import VideoIndex
 from features.video.sampling import exact_seconds, frame_size, sampled_frames
@@ -99,6 +100,8 @@ class Run:
     _model_keys: dict[tuple[str, str], str] = field(default_factory=dict, init=False, repr=False)
     # Row -> final index. A step asks for each video's index many times, and parsing it costs more than using it.
     _indexes: dict[int, VideoIndex] = field(default_factory=dict, init=False, repr=False)
+
+    __setstate__ = restore_dataclass
 
     @property
     def called(self) -> str:
