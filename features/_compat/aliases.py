@@ -416,6 +416,7 @@ NAMES: dict[str, dict[str, str]] = {
         "NEEDS": "OPTIONAL_ANALYSES",
         "POSES": "POSE_ESTIMATORS",
         "SEARCHING": "SEARCH_MODELS",
+        "find_weights": "features.extract.pretrained.weights:find_weights",
         "how_to_see_more": "person_detection_advice",
         "is_own": "features.config.writer:is_generated_config",
         "marks_in": "read_marks",
