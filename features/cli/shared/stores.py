@@ -138,4 +138,7 @@ def find_source_video(args: argparse.Namespace, dataset: str, video: str) -> "Vi
                 return source
     if namesakes:
         return namesakes[0]
-    raise ConfigError(f"cannot find the source video of {dataset}/{video}; pass --source PATH or --config root=FOLDER")
+    raise ConfigError(
+        f"cannot find the source video of {dataset}/{video}; "
+        "pass --source PATH or --config-file FILE, or name its folder with --config root=FOLDER"
+    )

@@ -102,3 +102,21 @@ def test_exported_flow_is_imported_unchanged_from_beside_its_frames(typed, prese
         ):
             assert computed["flow"][:].any()
             np.testing.assert_array_equal(imported["flow"][:], computed["flow"][:])
+
+
+@pytest.mark.integration
+def test_other_videos_continue_after_a_wrong_file(typed):
+    write_videos("videos/bad", "videos/good", size=(48, 48))
+    for video in ("bad", "good"):
+        Path("flow", video).mkdir(parents=True)
+        for frame in range(16):
+            np.save(f"flow/{video}/{frame:02d}.jpg.npy", np.full((48, 48, 2), 64, np.float32))
+    np.save("flow/bad/07.jpg.npy", np.zeros(3))
+    entries = "{frames: {max_side: 24}, flow: {preset: lbrspr, backend: import}}"
+    Path("my.yaml").write_text(f"dataset: folder\nroot: videos\npublished: {{flow: flow}}\nfeatures: {entries}\n")
+
+    screen = " ".join(typed("run --config-file my.yaml --config report=table", status=1).split())
+    assert "bad/07.jpg.npy holds" in screen
+    assert "set preset: hf2vad" in screen
+    with features.open("store").read("videos", "good", "flow") as artifact:
+        assert artifact["flow"][5][:, 9, 9].tolist() == [64 * 24 / 512, 64 * 24 / 384]
