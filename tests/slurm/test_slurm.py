@@ -1,6 +1,7 @@
 """Full runs on a two-node SLURM cluster. Whatever happens to a job, the resulting store is the same."""
 
 import os
+import pwd
 import re
 import shlex
 import signal
@@ -28,6 +29,7 @@ from features.cluster._site.sbatch import Sbatch
 from features.cluster._site.stuck_jobs import CONFIRM_SECONDS
 from features.cluster.options import SubmissionOptions
 from features.cluster.slurm_executor import MAX_POLL_SECONDS
+from features.cluster.slurm_jobs import query_statuses
 from features.extract.flow.raft_network import Raft
 from features.pipeline._state.receipts import read_receipts
 from features.store.store import Store
@@ -438,9 +440,26 @@ def test_jobs_in_several_partitions_are_awaited_with_one_query_per_poll(waiting,
             process.kill()
             process.wait()
 
-    assert [name for name in requests if "JOB" in name] == ["REQUEST_JOB_USER_INFO"]
-    assert max(requests.values()) <= 3, "at most three polls fit into that time"
+    about_jobs = sum(count for name, count in requests.items() if "JOB" in name)
+    assert 0 < about_jobs <= 3 and max(requests.values()) <= 3, "at most three polls fit into that time"
     assert len(re.findall("QOSMaxWallDurationPerJobLimit; the run keeps waiting.*runtime: MINUTES", run.log())) == 1
+
+
+def test_a_poll_fetches_only_the_users_jobs(shared, monkeypatch):
+    """The other tests run as root, whose ID 0 `squeue` takes for no user at all."""
+    manage("add", "user", "nobody", "account=lab")
+    submit = ["sbatch", "--parsable", "--uid=nobody", "--hold", "--chdir=/", "--mem=10", "--wrap=true"]
+    jobs = [output_of(*submit, f"--partition={names}") for names in ("day", "main,day")]
+    monkeypatch.setattr(os, "getuid", lambda: pwd.getpwnam("nobody").pw_uid)
+
+    before = count_requests()
+    statuses = query_statuses(jobs)
+    requests = count_requests() - before
+    output_of("scancel", *jobs)
+
+    assert {name: count for name, count in requests.items() if "JOB" in name} == {"REQUEST_JOB_USER_INFO": 1}
+    assert [statuses[job].state for job in jobs] == ["PENDING", "PENDING"]
+    assert [statuses[job]._has_alternatives for job in jobs] == [False, True]
 
 
 def in_a_job(run: Run, words: list[str]) -> int:
