@@ -2,7 +2,7 @@
 # AI-VAD on UCSD Ped2 from raw frames, with tiles and frame-difference boxes (docs/models/attributes.md).
 #   features run --config-file ucsdped2-aivad --config root=/data/UCSD_Anomaly_Dataset.v1p2 --get-weights
 # The tiles and the options of `scene` were chosen on Ped2, test clips included, so its results are optimistic.
-# The documented results were measured with weights: mobilenet_v2_imagenet.pt.
+# The results in bench/results were measured with weights: mobilenet_v2_imagenet.pt.
 dataset: {name: ucsd, part: ped2}
 store: store
 work: work/ucsdped2-aivad
