@@ -21,9 +21,10 @@ from features.extract.pretrained.weights import allow_missing_weights
 from features.pipeline._dry_run.comparison import Reason
 from features.pipeline._dry_run.reasons import find_reasons
 from features.pipeline._dry_run.settings import feature_differences, model_differences
-from features.pipeline._dry_run.summary import reason_lines, root_causes
+from features.pipeline._dry_run.summary import opening_lines, reason_lines, root_causes
 from features.pipeline._planning.inspection import inspect_run
 from features.pipeline._planning.planner import make_plan
+from features.pipeline._planning.run_loader import open_run
 from tests.support.finished_project import edit_code, set_keys, write_labels, write_project
 from tests.support.lab import computed, do_all, write_video
 from tests.support.paths import PROJECT
@@ -467,3 +468,9 @@ def test_a_shared_cause_has_one_line_with_every_feature():
 
 def test_the_first_run_has_no_reasons(lab):
     assert "reads" not in format_plan(state := inspect_run(lab.config())) and not find_reasons(state)
+
+
+def test_the_opening_lines_name_the_backends_of_the_planned_features(lab):
+    run = open_run(lab.config(models=[]))
+    assert opening_lines(run, {"index", "flow", "report"}) == ["computing flow (dis)"]
+    assert opening_lines(run, {"report"}) == []
