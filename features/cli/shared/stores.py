@@ -123,7 +123,7 @@ def find_source_video(args: argparse.Namespace, dataset: str, video: str) -> "Vi
     library = open_library(args)
     stated = parse_overrides(args.config).get("root")
     folder = Path(expand_path(str(stated))) if stated else None
-    namesakes = []
+    namesakes: list[Video] = []
     for manifest in library.roots_of(dataset):
         found = find_source_videos(library, manifest, dataset, [video], folder)
         if not found.unconfirmed:
