@@ -3556,9 +3556,11 @@ NAMES: dict[str, dict[str, str]] = {
         "PINS_ALONE": "PIP_NO_DEPS_ENV",
         "as_typed": "features.pipeline._snakemake.snakemake_config:reparse_config",
         "default_file": "default_config_file",
+        "find_reasons": "features.pipeline._dry_run.reasons:find_reasons",
         "page_digest": "features._compat.unused.workflow:read_report_digest",
         "read_page_digest": "features.pipeline._state.report_outputs:read_page_digest",
         "read_report_digest": "features._compat.unused.workflow:read_report_digest",
+        "root_causes": "features.pipeline._dry_run.summary:root_causes",
         "workflow_of": "load_workflow",
     },
     "features.plan.config": {
