@@ -348,3 +348,11 @@ def test_days_of_grace_count_from_the_replacement(typed, monkeypatch, first):
     assert not json.loads(typed("gc --changed --json"))["kinds"]
     go_to(45)
     assert json.loads(typed("gc --changed --json"))["kinds"]
+
+
+def test_the_usual_run_says_that_it_replaces_one_on_a_deleted_copy(typed):
+    typed(RUN)
+    typed(f"{RUN} --config root={shutil.copytree('v', 'copy/v')}")
+    shutil.rmtree("copy")
+    assert "a folder that is gone: copy/v" in typed(RUN)
+    assert row_sizes(typed) == [5]

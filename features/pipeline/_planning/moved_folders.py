@@ -7,6 +7,7 @@ from pathlib import Path
 from features.config._data_digest import has_read_data_of
 from features.config.schema import expand_paths, read_config_keys
 from features.errors import ConfigError
+from features.pipeline._state.manifest import stored_manifest
 from features.pipeline._state.run import Run
 from features.pipeline._state.samples import count_listed_videos, count_videos, is_sample_of, recorded_folder
 from features.store._retention.roles import Role, role_of
@@ -30,10 +31,18 @@ def runs_on_lost_folders(run: Run) -> list[Manifest]:
 
 def folder_notices(run: Run) -> list[str]:
     """Say what becomes of the config's runs on other folders. Repeating the command does not repeat it."""
-    if run.config._find_root() is None:
+    if run.config._find_root() is None or _is_on_usual_folder(run):
         return []
     standing = trials.latest_versions(_runs_of_same_command(run))
     return [*_replacement_notices(standing, run), *_retention_notices(standing, run)]
+
+
+def _is_on_usual_folder(run: Run) -> bool:
+    """Return whether a file runs where it last did, and replaces nothing. Its plan then reads no other manifest."""
+    if _name(run).root or run._replaces:
+        return False
+    former = stored_manifest(run)
+    return former is not None and name_of(former) == _name(run) and has_read_data_of(former, run.config)
 
 
 def _replacement_notices(standing: list[Manifest], run: Run) -> list[str]:
