@@ -361,7 +361,7 @@ def _describe_threshold(test: AlarmEvaluator, labels: ByVideo, terms: AlarmOptio
     reason = "an anomaly" if all(1 in each for each in labels.values()) else "abnormal, unlabelled or unscored frames"
     where = "normal test videos" if test.has_normal_videos else f"normal frames (every test video has {reason})"
     normal_footage = f"{format_duration(3600 * test.hours)} of {where}"
-    fps_note = "" if terms.fps else f". The frame rate is unknown, so {ASSUMED_FPS:g} fps is assumed"
+    fps_note = "" if terms.fps else f". The frame rate is unknown, so {ASSUMED_FPS:g} fps is assumed (see --fps)"
     if terms.threshold is not None:
         return f"the system's own. The other scorers are allowed as many false alarms in {normal_footage}{fps_note}"
     allowed = format_count(int(terms.per_hour * test.hours + 1e-6), "false alarm")

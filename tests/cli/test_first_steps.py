@@ -171,3 +171,12 @@ def test_no_label_has_the_path_of_a_bundled_config(typed):
     assert str(workflow_folder()) not in Path("runs.html").read_text()
     assert "unusual (unusual " in typed("runs --config-file unusual --latex --wide")
     assert shown_config("/env/features/workflow/config/lad.yaml, a.yaml root=x") == "lad, a.yaml root=x"
+
+
+def test_a_named_default_config_that_is_missing_gets_one_warning(typed):
+    Path("config.yaml").unlink()
+    write_videos("few/a")
+    assert "config.yaml" not in typed("plan --config root=few flow=dis")
+    for command in ("plan", "run --cores 1"):
+        screen = typed(f"{command} --config-file config.yaml --config root=few flow=dis report=table")
+        assert screen.count("config.yaml is not in this folder") == 1
