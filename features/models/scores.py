@@ -1,11 +1,13 @@
 """Writers for `scores` artifacts. `features.evaluate.scores` reads them."""
 
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from types import MappingProxyType
 from typing import Any
 
 import numpy as np
 
+from features.errors import UserCodeError
 from features.store.arrays import ArraySpec
 from features.store.artifact import ArtifactWriter
 
@@ -33,6 +35,12 @@ def _frame_order(objects: np.ndarray) -> np.ndarray | slice:
     """Return the index that sorts objects (n, 6) by frame. Those of one frame keep their order."""
     frames = np.asarray(objects)[:, 0] if np.ndim(objects) == 2 else np.empty(0)  # the writer rejects other shapes
     return np.argsort(frames, kind="stable") if (np.diff(frames) < 0).any() else slice(None)
+
+
+def _check_rows(name: str, rows: np.ndarray, count: int, unit: str) -> None:
+    """Raise ValueError unless there are `count` rows. Any other number would shift the rows of all later videos."""
+    if len(rows) != count:
+        raise ValueError(f"{name} has {len(rows)} rows for {count} {unit}s; pass one per {unit}")
 
 
 class ScoresWriter:
@@ -145,7 +153,8 @@ class ScoresWriter:
                 from the start of this video, and may be in the recordings before or after it.
 
         Raises:
-            ValueError: An array of the objects has another length than `objects`.
+            ValueError: An enabled array does not have one row per object or frame, or the `cells` differ in their grid.
+                An omitted array has no rows.
         """
         object_rows = np.zeros((0, 6), np.float32) if objects is None else objects
         if ids is not None and OBJECT_IDS in self._no_objects:
@@ -162,12 +171,9 @@ class ScoresWriter:
             },
         )
         if self._snapshots:
-            assert snapshots is not None
-            self._out.append(SNAPSHOT_SCORES, snapshots)
-        for name in self._cells:
-            self._out.append(name, cells[name].astype(np.float16).ravel())
+            self._append_snapshots(snapshots, len(scores))
         if self._cells:
-            self._out.append(CELL_GRIDS, np.array([cells[CELL_SCORES].shape[1:]], np.int64))
+            self._append_cells(cells, len(scores))
         self._sources.append(source)
         self._frames.append(self._frames[-1] + len(scores))
         self._objects.append(self._objects[-1] + len(object_rows))
@@ -178,9 +184,28 @@ class ScoresWriter:
         self._out.append(OBJECT_SCORES, np.asarray(objects)[order])
         for name, empty in self._no_objects.items():
             rows = arrays[name]
-            if rows is not None and len(rows) != len(objects):
-                raise ValueError(f"{name} has {len(rows)} rows for {len(objects)} objects; pass one per object")
-            self._out.append(name, empty if rows is None else np.asarray(rows)[order])
+            if rows is None:
+                rows = empty
+            _check_rows(name, rows, len(objects), "object")
+            self._out.append(name, np.asarray(rows)[order])
+
+    def _append_snapshots(self, snapshots: np.ndarray | None, frames: int) -> None:
+        if snapshots is None:
+            snapshots = np.empty((0, self._snapshots))
+        _check_rows(SNAPSHOT_SCORES, snapshots, frames, "frame")
+        self._out.append(SNAPSHOT_SCORES, snapshots)
+
+    def _append_cells(self, cells: Mapping[str, np.ndarray], frames: int) -> None:
+        """Append a video's enabled maps, and the grid that they share."""
+        omitted = np.empty((0, 0, 0))
+        grid = cells.get(CELL_SCORES, omitted).shape[1:]
+        for name in self._cells:
+            maps = cells.get(name, omitted)
+            _check_rows(name, maps, frames, "frame")
+            if maps.size != frames * np.prod(grid):
+                raise ValueError(f"{name} has the grid {maps.shape[1:]}; pass that of {CELL_SCORES}, {grid}")
+            self._out.append(name, maps.astype(np.float16).ravel())
+        self._out.append(CELL_GRIDS, np.array([grid], np.int64))
 
     def close(self) -> None:
         """Finish the artifact by writing the offsets and the list of videos."""
@@ -198,6 +223,7 @@ class ConcatScoresWriter:
     def __init__(self, out: ArtifactWriter) -> None:
         self._out = out
         self._arrays: set[str] = set()
+        self._rows: Counter[str] = Counter()
         self._ends = {VIDEO_OFFSETS: 0, OBJECT_OFFSETS: 0}
         self._sources: list[str] = []
         self._remarks: list[str] = []
@@ -217,6 +243,7 @@ class ConcatScoresWriter:
 
     def append(self, name: str, rows: np.ndarray) -> None:
         """Append rows, shifting offsets so that they continue from those of the previous model."""
+        self._rows[name] += len(rows)
         if name in self._ends:
             rows = rows[1:] + self._ends[name]
             self._ends[name] = int(rows[-1])
@@ -251,8 +278,23 @@ class ConcatScoresWriter:
         """Record the software and the code that a model ran, as `ArtifactWriter.credit` does."""
         self._out.credit(meta)
 
+    def _check_complete(self) -> None:
+        """Raise UserCodeError if a model omitted an array, because its videos would get the rows of the next model."""
+        per_object = (OBJECT_IDS, OBJECT_REASONS, OBJECT_TIMES, OBJECT_VALUES, OBJECT_STAYS)
+        expected = dict.fromkeys(per_object, self._rows[OBJECT_SCORES])
+        expected[SNAPSHOT_SCORES] = self._rows[SCORES]
+        expected[CELL_GRIDS] = len(self._sources)
+        expected[CELL_ATTENTION] = self._rows[CELL_SCORES]
+
+        for name, count in expected.items():
+            if name in self._arrays and self._rows[name] != count:
+                raise UserCodeError(
+                    f"the scores of only some folds have {name}; return the same kind of result for all videos"
+                )
+
     def close(self, *remarks: str) -> None:
         """Record the sources of all models, and `remarks` followed by the models' own remarks."""
+        self._check_complete()
         if self._empty_frames:
             scores = np.concatenate(self._scores)
             scores[np.concatenate(self._empty_frames)] = lowest = float(scores[np.isfinite(scores)].min(initial=0))

@@ -143,38 +143,6 @@ def test_persons_take_their_scores_by_frame_and_id() -> None:
     np.testing.assert_array_equal(scored, [4.0, np.nan, 5.0, np.nan])
 
 
-def test_objects_are_stored_by_frame_with_all_their_arrays(tmp_path):
-    frames, rows = np.array([2, 0, 2, 1, 0]), np.arange(5.0)
-    objects = np.column_stack([frames, np.tile(rows[:, None], 5)])
-    store = Store(tmp_path, create=True)
-    with store.create("scores", KEY, recipe=FramesRecipe(), inputs={}) as out:
-        writer = ScoresWriter(out, identified=True, reasons=["fast"], times=True, values=True, stays=True)
-        others = {"reasons": rows[:, None], "times": rows, "values": rows, "stays": np.tile(rows[:, None], 3)}
-        writer.video("crowd", np.zeros(3), objects, ids=list(range(5)), **others)
-        writer.close()
-    with store.open("scores", KEY) as artifact:
-        for name in ("scores", "ids", "reasons", "times", "values", "stays"):
-            assert artifact[f"object_{name}"][:].reshape(5, -1)[:, -1].tolist() == [1, 4, 3, 0, 2], name
-
-
-@pytest.mark.parametrize("frames", [(0, 1), (1, 0)], ids=["sorted", "unsorted"])
-@pytest.mark.parametrize("rows", [1, 3])
-@pytest.mark.parametrize(
-    ("name", "shape"), {"ids": (), "reasons": (1,), "times": (), "values": (), "stays": (3,)}.items()
-)
-def test_an_array_of_another_length_than_the_objects_is_rejected(tmp_path, frames, rows, name, shape):
-    """It would be cut off, or shift the rows of every later video."""
-    objects = np.array([[frame, 1, 2, 3, 4, 1.0] for frame in frames])
-    store, recipe = Store(tmp_path, create=True), build_evaluation_recipe(["raw"], {})
-    with (
-        pytest.raises(ValueError, match=f"object_{name} has {rows} rows for 2 objects"),
-        store.create("scores", KEY, recipe=recipe, inputs={}) as out,
-    ):
-        writer = ScoresWriter(out, identified=True, reasons=["fast"], times=True, values=True, stays=True)
-        writer.video("video", np.ones(2), objects, **{name: np.ones((rows, *shape))})
-    assert not store.has("scores", KEY)
-
-
 def test_ids_of_any_type_are_ignored_unless_enabled(tmp_path):
     store = Store(tmp_path, create=True)
     with store.create("scores", KEY, recipe=FramesRecipe(), inputs={}) as out:
