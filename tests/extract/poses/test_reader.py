@@ -9,7 +9,7 @@ from features.datasets.people import make_people
 from features.extract.poses import _reader
 from features.extract.poses.table import read_people
 from features.store.store import Store
-from tests.models.stgnf.conftest import write
+from tests.support.stored_poses import write_poses
 
 KEY, FRAMES = "a" * 64, 40
 
@@ -21,7 +21,7 @@ def stored(request, tmp_path, monkeypatch):
     draw, count = np.random.default_rng(0), request.param
     people = make_people(draw.integers(3, FRAMES - 2, count), draw.integers(-1, 12, count), draw.random((count, 17, 3)))
     store = Store(tmp_path, create=True)
-    write(store, KEY, people, FRAMES)
+    write_poses(store, KEY, people, FRAMES)
     with store.open("poses", KEY) as poses, store.open("tracks", KEY) as tracks:
         yield _reader.PoseReader(poses, tracks), read_people(poses, tracks)
 

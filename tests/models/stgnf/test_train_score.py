@@ -21,8 +21,8 @@ from features.models.stgnf.train import iter_batches, learning_rate
 from features.store.store import Store
 from tests.models import training
 from tests.models.stgnf.checkpoints import parameters, prior, write
-from tests.models.stgnf.conftest import SyntheticRecipe
 from tests.models.training import Stop, assert_equal
+from tests.support.stored_poses import SyntheticRecipe
 
 pytestmark = pytest.mark.integration
 
