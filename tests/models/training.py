@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 import numpy as np
 
@@ -47,6 +48,12 @@ def score(
     with store.create("scores", key * 64, recipe=recipe, inputs={}) as out:
         recipe.load(machine).score(trained, videos, out, lambda line: None)
     return store.open("scores", key * 64)
+
+
+def score_arrays(trained: Artifact, recipe: ModelRecipe, videos: Sequence[Features]) -> dict[str, np.ndarray]:
+    """Score into a new store, and return all arrays by name."""
+    with TemporaryDirectory() as folder, score(Store(folder, create=True), "b", trained, recipe, videos) as scores:
+        return {name: scores[name][:] for name in scores.names}
 
 
 def assert_equal(one: Artifact, other: Artifact) -> None:

@@ -2,9 +2,11 @@
 
 import json
 import pickle
+from itertools import product
 from pathlib import Path
 from typing import Any
 
+import numpy as np
 import pytest
 
 from features.datasets.formats import detect, pose_format
@@ -135,6 +137,25 @@ def test_trajectories(name: str, data: bytes, message: str, tmp_path: Path) -> N
     with pytest.raises(SourceError, match=message) as error:
         pose_format("trajectories").load(tmp_path)
     assert_one_line(error, tmp_path / name)
+
+
+@pytest.mark.parametrize("row", [1, 2], ids=["middle", "last"])
+@pytest.mark.parametrize(
+    ("columns", "values", "message"),
+    [
+        ([1, 2, 34], [1e9, -1e9], "person 1, frame {frame} contains .* beyond the limit"),
+        ([0, 1, 34], [np.nan, np.inf, -np.inf], "row {line} contains a number that is not finite"),
+        ([0], [-1, 0.5, 1e7], "not frame numbers"),
+        ([0], [10], "lists a frame twice"),
+    ],
+)
+def test_a_bad_value_is_found_anywhere_in_a_trajectory(tmp_path, row, columns, values, message):
+    for column, value in product(columns, values):
+        table = np.column_stack([[10, 11, 12], np.full((3, 34), 50.0)])
+        table[row, column] = value
+        np.savetxt(tmp_path / "0001.csv", table, delimiter=",")
+        with pytest.raises(SourceError, match=message.format(frame=10 + row, line=row + 1)):
+            pose_format("trajectories").load(tmp_path)
 
 
 def test_two_trajectories_of_one_person(tmp_path: Path) -> None:

@@ -21,6 +21,7 @@ from features.store.artifact import Artifact
 from features.store.store import Store
 from tests.extract.conformance import ArrayVideo, panned
 from tests.support.hub_folders import saved
+from tests.support.parts import assert_same_in_parts
 
 FRAMES = panned(55, 48, 64, (1, 0))  # at 25 frames per second
 
@@ -60,6 +61,15 @@ def test_tokens_are_those_of_the_network_for_one_thumbnail_per_second(tmp_path: 
     assert read_patches(patches, slice(1, 50))[0].tolist() == [25]
     for frames_without in (slice(1, 25), slice(51, 55)):
         assert read_patches(patches, frames_without)[1].shape == (0, *tokens.shape[1:])
+
+
+def test_tokens_do_not_depend_on_the_blocks(tmp_path_factory, weights):
+    def compute():
+        _, patches = extract(tmp_path_factory.mktemp("store"), resolve(weights))
+        frames, tokens = read_patches(patches)
+        return {"frames": frames, "tokens": tokens}
+
+    assert_same_in_parts(compute, {"extract.patches.recipe.FRAMES_PER_READ": 2})
 
 
 def test_projected_tokens_roughly_keep_their_angles(tmp_path: Path, weights: Path) -> None:

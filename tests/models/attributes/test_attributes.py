@@ -19,7 +19,8 @@ from features.recipe import Context
 from features.store.arrays import ArraySpec
 from features.store.store import Store
 from features.store.table import TableWriter
-from tests.models.training import assert_equal, score, train
+from tests.models.training import assert_equal, score, score_arrays, train
+from tests.support.parts import assert_same_in_parts
 
 pytestmark = pytest.mark.integration
 
@@ -106,6 +107,14 @@ def test_outlier_is_detected_with_its_reason(
     np.testing.assert_allclose(result.object_reasons(new.source).sum(axis=1), objects[:, 5], rtol=1e-5)
     assert frames[-1] == 0  # empty frame
     assert result.threshold is not None and frames[20] > result.threshold.value
+
+
+def test_scores_do_not_depend_on_the_batches(store, tmp_path, video):
+    normal = video(0)  # each of its parts is scored against the others
+    new = video(9, "test", seen=range(3, FRAMES, 2))
+    model = train(store, "a", recipe(), [normal], tmp_path / "resume")
+    sizes = {"models.attributes.model.BATCH_SIZE": 7}
+    assert_same_in_parts(lambda: score_arrays(model, recipe(), [normal, new]), sizes, tolerance=1e-4)
 
 
 def test_missing_attributes_are_reported(store: Store, tmp_path: Path, video: Callable[..., Features]) -> None:

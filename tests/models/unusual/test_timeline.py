@@ -20,7 +20,8 @@ from features.models.unusual.smoothing import StreamSmoother, smooth_measurement
 from features.models.unusual.timeline import Timeline, find_timelines
 from features.store.arrays import ArraySpec
 from features.store.store import Store
-from tests.models.training import score, train
+from tests.models.training import score, score_arrays, train
+from tests.support.parts import assert_same_in_parts
 
 FPS, GRID, SHAPE = 10, (32, 48), (64, 96)
 RECIPE = UnusualRecipe(use=tuple(name for name, cue in CUES.items() if cue.features == ("motion",)))
@@ -83,6 +84,19 @@ def test_scores_do_not_depend_on_the_cuts(store, trained, monkeypatch, seed):
     shifts = np.outer([0, *cuts], [1, 0, 0, 0, 0, 0])
     objects = np.concatenate([found.objects(file.source) + shift for file, shift in zip(files, shifts, strict=True)])
     np.testing.assert_allclose(objects, expected.objects(whole.source), rtol=1e-5, atol=1e-4)
+
+
+@pytest.mark.integration
+def test_training_does_not_depend_on_the_blocks(store, tmp_path):
+    normal = list(write_files(store, *recording(0, 12, False), [], "train"))
+    new = list(write_files(store, *recording(1, 12, True), [], "test"))
+    keys = iter("ab")
+
+    def train_and_score():
+        model = train(store, next(keys), RECIPE, normal, tmp_path / "resume")
+        return {name: model[name][:] for name in model.names} | score_arrays(model, RECIPE, new)
+
+    assert_same_in_parts(train_and_score, {"models.unusual.blocks.BLOCK_FRAMES": 17}, tolerance=1e-4)
 
 
 @pytest.mark.integration

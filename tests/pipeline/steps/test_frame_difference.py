@@ -52,6 +52,12 @@ def test_it_is_measured_while_a_feature_reads_the_video(lab, monkeypatch, codec)
     assert not list((lab.folder / "work" / frame_differences.CACHE_FOLDER).iterdir())
 
 
+def test_it_is_the_same_in_blocks_of_one_frame(lab, monkeypatch):
+    monkeypatch.setattr("features.extract.feature.BLOCK_BYTES", 1)
+    scores, _ = run(lab, monkeypatch, features={"boxes": "motion"})
+    assert scores == pytest.approx(expected(lab))
+
+
 def test_it_is_the_same_without_the_work_folder(lab, monkeypatch):
     cache = lab.folder / "work" / frame_differences.CACHE_FOLDER
     scores, reads = run(lab, monkeypatch, lambda: shutil.rmtree(cache), features={"boxes": "motion"})

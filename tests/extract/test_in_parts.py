@@ -1,0 +1,98 @@
+"""Features do not depend on the size of the blocks in which frames are read and boxes are compared."""
+
+import numpy as np
+import pytest
+
+from features import registry
+from features.config.resolve import resolve
+from features.config.schema import read_config
+from features.datasets.base import Video
+from features.extract.boxes.select import DetectionFilter
+from features.extract.frames.recipe import FramesRecipe
+from features.extract.motion.thumbnails import ThumbnailWriter, join_thumbnails
+from features.pipeline.steps.extract_video import Extraction
+from features.store.store import Store
+from tests.extract.clips.tiny import VIEW
+from tests.extract.poses.nets import heatmap_net
+from tests.support.lab import write_video
+from tests.support.parts import assert_same_in_parts
+
+WIDTH, HEIGHT = 96, 72
+FEATURES = {
+    "flow": {"backend": "dis", "quality": "ultrafast"},
+    "motion": {"quality": "ultrafast", "size": 32, "thumbnails": 24, "noise_gate": True},
+    "boxes": {"motion": {"backend": "gradient", "threshold": 9, "min_area": 4}},
+    "poses": {"backend": "onnx", "weights": "net.onnx", "origins": "motion", "mean": (0, 0, 0), "std": (1, 1, 1)},
+    "tracks": {"backend": "botsort", "of": "boxes"},
+    "cubes": {"patch": 4},
+    "cells": "grid",
+    "objects": {"look": "look.py:colour"},
+    "clips": {"backend": "tiny", "weights": "random", **VIEW, "stride": 3, "stream": "both", "flow": {}},
+}
+
+
+def extract_all(folder, store, codec):
+    """Return every array of every feature of the folder's video."""
+    features = {"frames": {"codec": codec}, **FEATURES}
+    config = read_config({"root": folder, "store": store, "weights": folder, "device": "cpu", "features": features})
+    stages = resolve(config, "folder")
+    video = Video("video", folder / "video.mp4", "test")
+    for name in stages.features:
+        work = Extraction(config, stages, name, threads=1)
+        work.write(video, work.scans.index(video.path) or work.scans.make_index(video.path), work.store)
+
+    arrays = {}
+    for stored in work.store.artifacts():
+        with work.store.open(stored.kind, stored.key) as artifact:
+            arrays |= {f"{stored.kind}/{name}": artifact[name][:] for name in artifact.names}
+    return arrays
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(("codec", "frames"), [("none", 1), ("lossless", 2), ("jpeg", 3)])
+def test_features(tmp_path, tmp_path_factory, monkeypatch, codec, frames):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setitem(registry.BUILTIN["clips"], "tiny", "tests.extract.clips.tiny:TinyRecipe")
+    write_video(tmp_path / "video.mp4", frames=14, size=(WIDTH, HEIGHT))
+    heatmap_net(tmp_path / "net.onnx", size=(16, 12))
+    (tmp_path / "look.py").write_text("def colour(crops):\n    return [crop.mean((0, 1)) for crop in crops]\n")
+    pixels = frames * WIDTH * HEIGHT
+    sizes = {
+        "extract.feature.BLOCK_BYTES": 3 * pixels,
+        "extract.frames.recipe.BLOCK_BYTES": 3 * pixels,
+        "extract.clips.batches.BLOCK_BYTES": 3 * pixels,
+        "extract.motion.recipe.BLOCK_PIXELS": pixels,
+    }
+
+    arrays = assert_same_in_parts(lambda: extract_all(tmp_path, tmp_path_factory.mktemp("store"), codec), sizes)
+    assert {name.partition("/")[0] for name in arrays} >= set(FEATURES)
+    assert [name for name, values in arrays.items() if not values.size] == []
+
+
+@pytest.mark.parametrize("per_class", [False, True])
+@pytest.mark.parametrize("best_class", [False, True])
+def test_the_filter_of_boxes(per_class, best_class):
+    random = np.random.default_rng(0)
+    corners = random.uniform(0, 60, (20, 2))
+    objects = np.hstack([corners, corners + random.uniform(10, 30, (20, 2))])
+    twice = np.repeat(objects, 2, axis=0) + random.normal(0, 0.1, (40, 4))
+    boxes = np.column_stack([twice, random.uniform(0.5, 1, 40), random.integers(3, size=40)])
+    keep = DetectionFilter(score=0.2, min_area=1, per_class=per_class, best_class=best_class)
+
+    kept = assert_same_in_parts(lambda: keep.choose(boxes, 100, 120), {"extract.boxes.select._BLOCK_ROWS": 3})
+    assert 5 < len(kept) < 35
+
+
+def test_joining_copies_every_thumbnail_of_a_long_segment(tmp_path):
+    store = Store(tmp_path, create=True)
+    with store.create("motion", "a" * 64, recipe=FramesRecipe(), inputs={}) as out:
+        writer = ThumbnailWriter(out)
+        for number in range(520):
+            writer.append(5 * number, np.full(1 + number % 7, number % 251, np.uint8))
+
+    with store.open("motion", "a" * 64) as segment:
+        with store.create("motion", "b" * 64, recipe=FramesRecipe(), inputs={}) as out:
+            join_thumbnails([segment], out)
+        with store.open("motion", "b" * 64) as joined:
+            for name in segment.names:
+                np.testing.assert_array_equal(joined[name][:], segment[name][:], err_msg=name)
