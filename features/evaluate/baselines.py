@@ -242,7 +242,7 @@ BASELINES: dict[str, Baseline] = {
         ),
         Baseline(
             BY_PLACE_BASELINE,
-            2,
+            3,
             ("motion",),
             "highest ratio of a window's mean speed to the usual speed at that location in the training footage",
             relative_window_speed,

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
+from math import ceil
 from typing import Any
 
 import numpy as np
@@ -75,10 +76,23 @@ def fit_usual_speeds(videos: Iterable[Any], fps: float) -> np.ndarray | None:
     """Estimate the usual speeds (rows, columns) from `motion` arrays. Returns None if they have no frames."""
     histograms = SpeedHistograms.none()
     for motion in videos:
-        for speeds in iter_window_speeds(motion):
+        for speeds in _per_second_maxima(motion, fps):
             grid = histograms.places.shape[:2] if histograms.rows.size else speeds.shape[1:]
-            histograms += SpeedHistograms.of(_on_grid(speeds, grid), fps)
+            histograms += SpeedHistograms.of(_on_grid(speeds, grid), fps=1)
     return usual_speeds(histograms) if histograms.rows.size else None
+
+
+def _per_second_maxima(motion: Any, fps: float) -> Iterator[np.ndarray]:
+    """Yield the highest window speeds of each second, (seconds, rows, columns), in chunks that split no second."""
+    frames = motion.shape[0]
+    _, starts = np.unique((np.arange(frames) / fps).astype(np.int64), return_index=True)
+    bounds = np.append(starts, frames)
+    seconds_per_chunk = max(1, MOTION_CHUNK_FRAMES // ceil(fps))
+
+    for first in range(0, len(starts), seconds_per_chunk):
+        edges = bounds[first : first + seconds_per_chunk + 1]
+        speeds, _ = next(window_speeds([motion[int(edges[0]) : int(edges[-1])]]))
+        yield np.maximum.reduceat(speeds, edges[:-1] - edges[0], axis=0)
 
 
 def speed_ratios(motion: Any, usual: np.ndarray | None) -> np.ndarray:
