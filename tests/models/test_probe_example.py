@@ -5,9 +5,9 @@ import pytest
 
 from features.config.schema import load_config
 from features.pipeline._planning.planner import make_plan
-from tests.pipeline.end_to_end.test_publishable_results import table
 from tests.support.lab import do_all
 from tests.support.paths import PROJECT
+from tests.support.runs_output import table
 from tests.support.segment_dataset import write_segments
 
 

@@ -20,8 +20,8 @@ from features.cli import main
 from features.report._results.wide import STRUT
 from features.store.library import Library
 from tests.datasets.weak_layouts import lines, pickled
-from tests.pipeline.end_to_end.test_publishable_results import runs
 from tests.support.lab import Lab
+from tests.support.runs_output import runs
 
 pytestmark = pytest.mark.integration
 

@@ -1,7 +1,5 @@
 """Caveats, video-level results and exports, from a run to the output of the commands."""
 
-import csv
-import io
 import json
 import shutil
 from contextlib import chdir
@@ -14,6 +12,7 @@ from features.cli import main
 from features.models.lad.recipe import LadRecipe
 from tests.releases.samples import RELEASES, install_sample
 from tests.support.lab import Lab, write_video
+from tests.support.runs_output import runs, table
 
 pytestmark = pytest.mark.integration
 FIGURES = True
@@ -41,16 +40,6 @@ def lab(by_video, tmp_path, monkeypatch):
     shutil.copytree(by_video.folder, tmp_path, dirs_exist_ok=True)
     monkeypatch.chdir(tmp_path)
     return Lab(tmp_path)
-
-
-def runs(capsys, *words):
-    capsys.readouterr()
-    assert main(["runs", *words]) == 0
-    return capsys.readouterr().out
-
-
-def table(capsys):
-    return {row["model"]: row for row in csv.DictReader(io.StringIO(runs(capsys, "--csv")))}
 
 
 def test_one_label_per_video_gives_results(by_video, capsys):

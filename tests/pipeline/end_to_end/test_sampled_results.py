@@ -17,8 +17,8 @@ import features
 from features.cli import main
 from features.errors import ConfigError
 from features.torch import Bags, Windows
-from tests.pipeline.end_to_end.test_publishable_results import runs
 from tests.support.lab import Lab
+from tests.support.runs_output import runs
 
 pytestmark = pytest.mark.integration
 IDEA = """

@@ -9,8 +9,8 @@ from sklearn.metrics import roc_auc_score
 
 from features.config.schema import read_config
 from features.pipeline._planning.planner import make_plan
-from tests.pipeline.end_to_end.test_publishable_results import runs, table
 from tests.support.lab import Lab, do_all
+from tests.support.runs_output import runs, table
 from tests.support.segment_dataset import CHANNEL, CLIPS, write_segments
 
 pytestmark = pytest.mark.integration

@@ -10,8 +10,8 @@ from sklearn.metrics import roc_auc_score
 
 from features import Scores
 from features.store.library import Library
-from tests.pipeline.end_to_end.test_publishable_results import runs
 from tests.support.lab import Lab, narrow_network, planned, write_video  # noqa: F401 (a fixture)
+from tests.support.runs_output import runs
 
 pytestmark = pytest.mark.integration
 
