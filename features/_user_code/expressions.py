@@ -50,7 +50,11 @@ class Scope:
     def dotted(self, node: ast.AST) -> str:
         """Return the full name of an imported or built-in function, such as `os.path.join` for `osp.join`; or ""."""
         found = self.value(node)
-        return found.name.removeprefix("os.") if _is_sys(found) else found.name if isinstance(found, Imported) else ""
+        if _is_sys(found):
+            return str(found.name).removeprefix("os.")
+        if isinstance(found, Imported):
+            return found.name
+        return ""
 
     def _known(self, node: ast.AST) -> Any:
         if (value := self._value(node)) is None or isinstance(value, Imported):

@@ -112,7 +112,8 @@ class Difference:
                 self._pair(fitted, fresh, place)
             if equal and _may_differ_inside(fitted, fresh):
                 self.opaque.append(place)
-            yield from () if equal else [("fill" if in_place else "set", place, fitted)]
+            if not equal:
+                yield "fill" if in_place else "set", place, fitted
         elif not alike or id(fresh) in self._paired or not _keeps_order(fitted, ours, theirs):
             yield "set", place, fitted
         else:
@@ -128,9 +129,11 @@ class Difference:
         yield from (("delete", (*place, step), None) for step in theirs if step not in ours)
         for step, value in ours.items():
             if step not in theirs:
-                yield from () if isinstance(value, ModuleType) else [("set", (*place, step), value)]
+                if not isinstance(value, ModuleType):
+                    yield "set", (*place, step), value
             elif is_network(fitted) and step[1] in _hook_tables() and theirs[step]:
-                yield from () if _has_same_hooks(value, theirs[step]) else [("set", (*place, step), value)]
+                if not _has_same_hooks(value, theirs[step]):
+                    yield "set", (*place, step), value
             elif not module or (module, step[1]) not in self._skipped:
                 yield from self._compare(value, theirs[step], (*place, step))
 

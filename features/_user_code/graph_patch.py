@@ -111,7 +111,9 @@ class Patch:
         if "array" in data:
             array = self._blobs[data["array"]].copy().view(np.lib.format.descr_to_dtype(_descr(data["dtype"])))
             array = array.reshape(data["shape"])
-            return array.dtype if data.get("only_dtype") else array[()] if data["scalar"] else array
+            if data.get("only_dtype"):
+                return array.dtype
+            return array[()] if data["scalar"] else array
         if "tensor" in data or "torch" in data:
             return self._from_torch(data)
         if "container" in data:
@@ -212,9 +214,15 @@ def _fill(target: Any, value: Any) -> None:
 
 def _assign(parent: Any, kind: str, key: Any, value: Any, delete: bool) -> None:
     if kind == "." and isinstance(parent, type):
-        delattr(parent, key) if delete else setattr(parent, key, value)
+        if delete:
+            delattr(parent, key)
+        else:
+            setattr(parent, key, value)
     elif kind == "." and hasattr(type(parent), "__slots__") and hasattr(type(parent), key):
-        object.__delattr__(parent, key) if delete else object.__setattr__(parent, key, value)
+        if delete:
+            object.__delattr__(parent, key)
+        else:
+            object.__setattr__(parent, key, value)
     elif delete:
         del (vars(parent) if kind == "." else parent)[key]
     elif isinstance(parent, list) and key == len(parent):

@@ -163,7 +163,9 @@ class _Trace:
             return False
         added = isinstance(node.value, ast.BinOp)
         last = isinstance(node, ast.AugAssign) or (added and scope.dotted(node.value.left) == "sys.path")
-        folders = (node.value.right if last else node.value.left) if added else node.value
+        folders = node.value
+        if added:
+            folders = node.value.right if last else node.value.left
         self._add_folders(module, folders, names, None if last else 0)
         return True
 
@@ -180,7 +182,10 @@ class _Trace:
             self._add_folders(module, call.args[0], names, None)
         elif dotted == "sys.path.pop" or (dotted == "sys.path.remove" and paths):
             with suppress(LookupError, ValueError, TypeError):
-                self._program.path.remove(paths[0].resolve()) if paths else self._program.path.pop(*values)
+                if paths:
+                    self._program.path.remove(paths[0].resolve())
+                else:
+                    self._program.path.pop(*values)
         elif dotted in ("os.chdir", "contextlib.chdir") and paths:
             self._program.folder = paths[0]
         elif dotted.endswith(("import_module", "__import__")) and values and isinstance(values[0], str):
@@ -221,7 +226,8 @@ class _Trace:
         defaults += [(each.arg, node) for each, node in zip(arguments.kwonlyargs, arguments.kw_defaults, strict=True)]  # type: ignore[misc]
         given = dict.fromkeys(positional) | {name: node and self._scope(outer).value(node) for name, node in defaults}
         given |= dict(zip(positional, values, strict=False)) | {k: v for k, v in keywords.items() if k in given}
-        given |= {arguments.kwarg.arg: dict(keywords)} if arguments.kwarg else {}
+        if arguments.kwarg:
+            given[arguments.kwarg.arg] = dict(keywords)
         identity = id(function.node), repr([each for each in given.values() if isinstance(each, str | Path | dict)])
         if identity not in self._called and self._depth < _MAX_DEPTH:
             self._called.add(identity)

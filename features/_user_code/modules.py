@@ -134,14 +134,16 @@ class Program:
         if self.only and top != self.only:
             return None
         if (location := self._locate(name)) is None:
-            self.foreign |= set() if self._locate(top) else {top}
+            if not self._locate(top):
+                self.foreign.add(top)
             return None
         file = location.file
         itself = top in sys.stdlib_module_names and file == self.entry.path  # as in `import random` in random.py
         if file and not self.only and (itself or not is_own(top, file)):
             self.foreign.add(top)
             return None
-        self.foreign -= {top} if file else set()
+        if file:
+            self.foreign.discard(top)
         return file
 
     def _locate(self, name: str) -> _Location | None:

@@ -124,8 +124,10 @@ def set_generator_state(generator: Any, state: Any) -> None:
     """Set the state of a random generator."""
     if isinstance(generator, np.random.Generator):
         generator.bit_generator.state = state
+    elif isinstance(generator, random.Random):
+        generator.setstate(state)
     else:
-        generator.setstate(state) if isinstance(generator, random.Random) else generator.set_state(state)
+        generator.set_state(state)
 
 
 def children(value: Any, own: Mapping[str, ModuleType]) -> dict[tuple[str, Any], Any] | None:
@@ -135,9 +137,11 @@ def children(value: Any, own: Mapping[str, ModuleType]) -> dict[tuple[str, Any],
         return _attributes(value) if name in own else None
     if isinstance(value, np.ndarray | enum.Enum | NotCarried) or is_tensor(value) or is_generator(value):
         return None
-    items: Any = (
-        value.items() if isinstance(value, dict) else enumerate(value) if type(value) in (list, tuple) else None
-    )
+    items: Any = None
+    if isinstance(value, dict):
+        items = value.items()
+    elif type(value) in (list, tuple):
+        items = enumerate(value)
     if items is None:
         if not (type(value).__module__ in own or is_network(value) or _is_library(*type_name(value))):
             return None  # the insides of a file, a thread or a connection mean nothing in another process

@@ -142,7 +142,8 @@ def _format_import_summary(imported: Sequence["ImportResult"], remarks: Sequence
     lines = [output.format_table(head, rows)]
     reasons = [f"{video}: {_as_options(reason)}" for video, reason in failed.items()]
     for title, entries in (("failed", reasons), ("remarks", remarks)):
-        lines += ["", title, *(f"  {printable(line)}" for line in entries)] if entries else []
+        if entries:
+            lines += ["", title, *(f"  {printable(line)}" for line in entries)]
     return "\n".join(lines)
 
 

@@ -98,7 +98,8 @@ def _run_on_set(args: argparse.Namespace) -> int:
         for pair in zip(published, compared, strict=True)
         for line in _format_published_feature(*pair, str(args.config_file))
     ]
-    lines += [f"not compared with {args.config_file}: {printable(problem)}"] if problem else []
+    if problem:
+        lines.append(f"not compared with {args.config_file}: {printable(problem)}")
     result = {"published": redact(args.published), "features": features, "not_compared": problem}
     output.print_result(args, result, lambda: "\n".join(lines))
     return 1 if any(feature.problems for feature in published) else 0

@@ -74,7 +74,8 @@ def _format_publish_summary(copied: CopyResult, destination: str) -> str:
         f"{format_count(copied.copied + copied.there, 'artifact')} in {destination}, {format_size(copied.bytes)} copied"
     )
     lines = [f"{totals}; read its README.md" if not copied.damaged else totals]
-    lines += [f"{copied.absent:,} not included: not computed, or failed"] if copied.absent else []
+    if copied.absent:
+        lines.append(f"{copied.absent:,} not included: not computed, or failed")
     if copied.damaged:
         advice = "delete them, run the pipeline, and publish again; until then the set has no dataset card"
         lines += ["damaged and not included:", *map(printable, copied.damaged), advice]

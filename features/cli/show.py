@@ -58,8 +58,13 @@ def _format_artifact(result: dict[str, Any]) -> str:
 
 
 def _format_array_notes(array: dict[str, Any]) -> str:
-    notes = [f"x {array['scale_factor']}"] if array.get("scale_factor") is not None else []
-    notes += [str(array["units"])] if array.get("units") else []
-    notes += ["resized to {} x {} on reading".format(*array["read_size"])] if "read_size" in array else []
-    notes += [", ".join(array["columns"])] if array["columns"] else []
+    notes = []
+    if array.get("scale_factor") is not None:
+        notes.append(f"x {array['scale_factor']}")
+    if array.get("units"):
+        notes.append(str(array["units"]))
+    if "read_size" in array:
+        notes.append("resized to {} x {} on reading".format(*array["read_size"]))
+    if array["columns"]:
+        notes.append(", ".join(array["columns"]))
     return " · ".join(notes)

@@ -101,8 +101,11 @@ def common_limits(known: Sequence[Partition], names: Sequence[str] = ()) -> Part
 
     Raises ConfigError for an unknown partition name.
     """
+    if not known:
+        return None
+
     by_name = {each.name: each for each in known}
-    for name in names if known else ():
+    for name in names:
         if name not in by_name:
             listed = ", ".join(by_name)
             raise ConfigError(f"slurm_partition: no partition {name!r}{nearest(name, by_name)}; available: {listed}")

@@ -94,7 +94,12 @@ def _uses_cluster(settings: Any, sent: SubmissionOptions) -> bool:
 def _on_this_host(device: str, cores: int) -> Resources:
     """Return the resources of a run without a cluster, whose GPUs share the cores."""
     # `cuda:N` is one GPU. A requested GPU counts even if it is missing, so that its job reports the error.
-    count = 0 if device == "cpu" else 1 if ":" in device else len(gpu_files()) or int(device == "cuda")
+    if device == "cpu":
+        count = 0
+    elif ":" in device:
+        count = 1
+    else:
+        count = len(gpu_files()) or int(device == "cuda")
     return Resources(device, cores, min(MAX_BATCH_CORES, max(1, cores // max(1, count))), count, groups=cores)
 
 

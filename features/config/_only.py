@@ -23,7 +23,9 @@ def merge_features(own: Mapping[str, Any], defaults: Mapping[str, Any], forced: 
 
 def list_models(models: Any) -> list[Any]:
     """Return the value of `models`, which may be a single model, as a list."""
-    return list(models) if isinstance(models, list | tuple) else [models] if models else []
+    if isinstance(models, list | tuple):
+        return list(models)
+    return [models] if models else []
 
 
 def model_labels(models: Any) -> list[str]:

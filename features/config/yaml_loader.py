@@ -152,16 +152,22 @@ def _duplicate_keys(node: yaml.Node | None) -> Iterator[tuple[str, int, int]]:
 
 def _misread(node: yaml.Node, read: Callable[[yaml.Node], Any], key: str) -> Iterator[tuple[int, str]]:
     """Yield (line, advice) for each value that YAML would misinterpret. `read` constructs a node's value."""
-    line = node.start_mark.line + 1
     if isinstance(node, yaml.MappingNode):
         if node.flow_style:
             yield from _valueless_keys(node)
         for name, value in node.value:
             yield from _misread(value, read, str(name.value))
-    elif not _is_plain(node):
-        for inside in _child_nodes(node) if isinstance(node, yaml.SequenceNode) else ():
+    elif isinstance(node, yaml.SequenceNode):
+        for inside in _child_nodes(node):
             yield from _misread(inside, read, key)
-    elif node.tag == _STR_TAG:
+    elif _is_plain(node):
+        yield from _misread_scalar(node, read, key)
+
+
+def _misread_scalar(node: yaml.Node, read: Callable[[yaml.Node], Any], key: str) -> Iterator[tuple[int, str]]:
+    """Yield (line, advice) if YAML would misinterpret an unquoted scalar."""
+    line = node.start_mark.line + 1
+    if node.tag == _STR_TAG:
         begin = node.start_mark
         word = _UNSPACED.match(begin.buffer or "", begin.pointer - begin.column)
         if word and not (key and begin.pointer == 0):  # as in `--config device=cuda:0`

@@ -47,7 +47,8 @@ def create_dataset(kind: type[Dataset], root: Path | None, work: Path, values: M
     own = getattr(kind, "offers", DatasetOptions).model_fields  # a plug-in may be a function or a proxy
     # A plug-in keeps its own options of these names. A dataset with a validation split handles `scored` itself.
     names = HoldOutOptions.model_fields.keys() - own.keys()
-    names |= {"scored"} if "holdout" in names and values.get("holdout") is not None else set()
+    if "holdout" in names and values.get("holdout") is not None:
+        names.add("scored")
     dataset = kind(root, work, **{name: value for name, value in values.items() if name not in names})
     if Dataset not in type(dataset).__mro__:  # a proxy would pass these on, and its own members would go unread
         for name in (name for name in vars(Dataset) if name.startswith("_checked_")):

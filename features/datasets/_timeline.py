@@ -113,7 +113,9 @@ class Timelines:
                     fps = (self._known_index(video.path) or read_header(video.path)).fps
                     if abs(rate - fps) > RATE_TOLERANCE * fps:
                         found.append(f"{where} states {rate:g} fps, but {video.id} has {fps:.4g} fps")
-        return [f"{first}{and_more(found, 1)}; {advice}" for first in found[:1]]
+        if not found:
+            return []
+        return [f"{found[0]}{and_more(found, 1)}; {advice}"]
 
     @cached_property
     def _scans(self) -> ScanCache:

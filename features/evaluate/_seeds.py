@@ -14,8 +14,11 @@ REMEDY = "if your code sets its own seed, give `fit` a parameter `seed` and use 
 
 def with_seed_caveats(evaluation: Evaluation, systems: Sequence[System]) -> Evaluation:
     """Add a caveat to every seed of a model if any two scored all evaluated frames alike, and warn once."""
+    if not evaluation.rows:
+        return evaluation
+
     caveats: dict[str, list[str]] = {}
-    for seeds in _seed_families(systems) if evaluation.rows else ():
+    for seeds in _seed_families(systems):
         counts = Counter(content_key([seed.scores[video] for video in evaluation.videos]) for seed in seeds)
         if identical := sum(count for count in counts.values() if count > 1):
             caveats |= {seed.name: [identical_seeds(identical, len(seeds))] for seed in seeds}

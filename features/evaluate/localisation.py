@@ -319,10 +319,11 @@ def link_regions(regions: np.ndarray) -> np.ndarray:
         if not len(rows):
             continue
         video, frame = regions[rows[0], :2].tolist()
-        for row in rows.tolist() if previous_frame == (video, frame - 1) else []:
-            overlap = inclusive_iou(regions[row, 2:], regions[previous_rows, 2:])
-            if overlap.max() > 0:
-                tracks[row] = tracks[previous_rows[overlap.argmax()]]
+        if previous_frame == (video, frame - 1):
+            for row in rows.tolist():
+                overlap = inclusive_iou(regions[row, 2:], regions[previous_rows, 2:])
+                if overlap.max() > 0:
+                    tracks[row] = tracks[previous_rows[overlap.argmax()]]
         previous_rows, previous_frame = rows, (video, frame)
     return tracks
 

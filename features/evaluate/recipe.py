@@ -86,7 +86,8 @@ def build_evaluation_recipe(
     # Baselines need pose tracks. Box tracks do not assign IDs to poses.
     kinds = [kind for kind, recipe in features.items() if not _is_box_tracks(recipe)]
     pixels = frames.pixels() if frames and not has_motion_baseline(features) else None
-    kinds += [PIXELS] if pixels else []
+    if pixels:
+        kinds.append(PIXELS)
     return EvaluationRecipe(
         protocols={protocol.name: protocol.version for protocol in find_protocols(protocols)},
         baselines={baseline.name: baseline.version for baseline in available_baselines(kinds)},

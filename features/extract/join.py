@@ -48,9 +48,8 @@ class SegmentWriter(ArtifactWriter):
         if scaled and _lost_value_counts(self._writer.statistics(name)) != before:
             for number, row in enumerate(np.asarray(rows), self._rows[name]):
                 to_stored(self._specs[name], row[None], counted := ValueStatistics())
-                self._losses[name] += (
-                    [[number, *_lost_value_counts(counted)]] if any(_lost_value_counts(counted)) else []
-                )
+                if any(_lost_value_counts(counted)):
+                    self._losses[name].append([number, *_lost_value_counts(counted)])
         self._rows[name] += len(rows)
 
     def note(self, **facts: Any) -> None:

@@ -92,8 +92,10 @@ def check_frame_coverage(
         (end, "last", [labels[video][len(labels[video]) - end :] for video in counts]),
     ):
         abnormal = sum(int((row == 1).sum()) for row in rows)
-        parts += [f"the {which} {count} of each video, {abnormal:,} of them abnormal, have no score"] if count else []
-    parts += [f"{beyond:,} evaluated frames are past the end of their videos"] if beyond else []
+        if count:
+            parts.append(f"the {which} {count} of each video, {abnormal:,} of them abnormal, have no score")
+    if beyond:
+        parts.append(f"{beyond:,} evaluated frames are past the end of their videos")
     return AuditCheck("every frame", "note", f"{fit.text}: {'; '.join(parts)}")
 
 

@@ -76,8 +76,9 @@ def read_values(path: Path, kind: ColumnKind = SCORE, column: str = "", alone: b
     unused: dict[Path, list[str]] = defaultdict(list)
     values = _read_path(path, kind, column, alone, unused)
     others = {file: [name for name in names if not (SCORE | PREDICTED).fits(name)] for file, names in unused.items()}
-    for note in unused_column_notes(others) if kind is LABEL else ():
-        LOGGER.warning("%s", note)
+    if kind is LABEL:
+        for note in unused_column_notes(others):
+            LOGGER.warning("%s", note)
     return values
 
 

@@ -30,11 +30,12 @@ class TrainingLog:
         self._progress, self._file = progress, file
         self._entries: list[Entry] = []
         self._earlier: dict[str, list[int]] = {}  # the entries of earlier attempts, which this one may repeat
-        for line in file.read_bytes().splitlines() if file and file.exists() else ():
-            with suppress(ValueError):  # an attempt's first line, or one that was cut short
-                self._add(json.loads(line))
-            if not line:
-                self._start_attempt()
+        if file and file.exists():
+            for line in file.read_bytes().splitlines():
+                with suppress(ValueError):  # an attempt's first line, or one that was cut short
+                    self._add(json.loads(line))
+                if not line:
+                    self._start_attempt()
         self._start_attempt()
         self._append("\n\n")
 

@@ -198,7 +198,8 @@ class PlazaClip:
         travelled = SPEED[role] * onset / FPS
         edge = self.camera.half_width(y) + (1.1 if role == "cyclist" else 0.5)
         inside = 0.5 * edge * (rng.random() - 0.5)
-        onset_x = inside if role == "fall" else (-edge if rightwards else edge)
+        entrance = -edge if rightwards else edge
+        onset_x = inside if role == "fall" else entrance
         return StraightPath(
             onset_x - travelled * np.cos(heading), y - travelled * np.sin(heading), heading, SPEED[role]
         )

@@ -148,9 +148,12 @@ def _descending_score(alarm: ListedEvent) -> float:
 def _listed_outages(outages: Sequence[ListedOutage]) -> list[ListedOutage]:
     """Return the outages, with those of a general cause merged into one."""
     general = [outage for outage in outages if outage.is_general]
+    if not general:
+        return list(outages)
+
     stretches = [stretch for outage in general for stretch in outage.span.stretches]
-    merged = [ListedOutage(Span(stretches), outage.state) for outage in general[:1]]
-    return [*merged, *(outage for outage in outages if not outage.is_general)]
+    merged = ListedOutage(Span(stretches), general[0].state)
+    return [merged, *(outage for outage in outages if not outage.is_general)]
 
 
 def _alarm_entry(axis: TimeAxis, alarm: ListedEvent) -> TimelineEntry:

@@ -38,6 +38,11 @@ def evaluation_from_legacy(protocols: Sequence[LegacyProtocol], results: Sequenc
 
 
 def _to_result_row(result: LegacyResult) -> ResultRow:
-    role: Role = "oracle" if result.uses_labels else "baseline" if result.is_baseline else "model"
+    role: Role = "model"
+    if result.uses_labels:
+        role = "oracle"
+    elif result.is_baseline:
+        role = "baseline"
+
     metrics = {name: MetricValue(value) for name, value in result.metrics.items()}
     return ResultRow(result.name, role, result.protocol, metrics, notes=result.notes)

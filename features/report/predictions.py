@@ -90,7 +90,7 @@ class VideoPredictions:
         """Return whether a frame is part of an alarm or, in a video without alarms, of the top event."""
         if self.alarms.any():
             return bool(self.alarms[frame])
-        return any(_distance(each, frame) == 0 for each in self.moments[:1])
+        return bool(self.moments and _distance(self.moments[0], frame) == 0)
 
     def reason(self, frame: int) -> str:
         """Describe the anomaly or outage in a frame. Returns "" for normal frames and for alarms without a reason."""

@@ -241,8 +241,11 @@ def remove_unused_previews(folder: Path, paths: Collection[str]) -> None:
 
     Files from the last day are kept, because a concurrent run may be using them.
     """
+    if not folder.exists():
+        return
+
     used = {Path(path).name for path in paths}
-    for entry in folder.iterdir() if folder.exists() else ():
+    for entry in folder.iterdir():
         if re.fullmatch(r"[0-9a-f]{32}\.(mp4|jpg)", entry.name) and entry.name not in used:
             with suppress(OSError):  # another run deleted it first, or it belongs to another user
                 if time.time() - entry.stat().st_mtime > ABANDONED_SECONDS:

@@ -223,7 +223,8 @@ def contact_sheet(
         _cell(_upscale(strip, zoom), captions[row] if row < len(captions) else "") for row, strip in enumerate(strips)
     ]
     blank = np.full(cells[0].shape if cells else (size * zoom, length * size * zoom, 3), 255, np.uint8)
-    cells += [blank] * (-len(cells) % columns or (0 if cells else columns))
+    padding = -len(cells) % columns if cells else columns
+    cells += [blank] * padding
     rows = [np.concatenate(cells[start : start + columns], axis=1) for start in range(0, len(cells), columns)]
     return np.concatenate(rows)
 

@@ -39,7 +39,8 @@ def trace_provenance(store: Store, kind: str, key: str, everything: bool = True)
         if key not in records:
             meta = read_metadata(store, kind, key)
             records[key] = {name: meta[name] for name in PROVENANCE_FIELDS}
-            records[key] |= {"user_code": meta["user_code"]} if "user_code" in meta else {}
+            if "user_code" in meta:
+                records[key]["user_code"] = meta["user_code"]
             stack += _stored_inputs(store, meta["inputs"], everything or "members" in meta["inputs"])
     return records
 

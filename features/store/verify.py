@@ -98,7 +98,10 @@ def find_damaged_records(store: Path) -> list[IntegrityProblem]:
     for path in [*(store / "roots").glob("[!.]*.json"), *(store / "failed").glob("*/[!.]*.json")]:
         try:
             text = path.read_bytes()
-            parse_manifest(text, str(path)) if path.parent.name == "roots" else parse_failure(text, "", str(path))
+            if path.parent.name == "roots":
+                parse_manifest(text, str(path))
+            else:
+                parse_failure(text, "", str(path))
         except Newer:
             continue
         except (FeaturesError, OSError) as error:

@@ -58,7 +58,11 @@ def word_meaning(name: str) -> Meaning | None:
     word = "" if any(map(str.isdigit, name)) else "".join(name_words(name))
     if word in NORMAL_WORDS:
         return "normal"
-    return "abnormal" if word in ABNORMAL_WORDS else "unknown" if word in UNKNOWN_WORDS else None
+    if word in ABNORMAL_WORDS:
+        return "abnormal"
+    if word in UNKNOWN_WORDS:
+        return "unknown"
+    return None
 
 
 def cell_meanings(cells: Collection[str]) -> dict[str, Meaning]:

@@ -19,7 +19,10 @@ class OperatorDeclarer:
         if name != "torchvision._meta_registrations" or "torchvision.extension" not in sys.modules:
             return
         torch = sys.modules["torch"]
-        for operator in () if hasattr(torch.ops.torchvision, "nms") else ("nms", "qnms"):
+        if hasattr(torch.ops.torchvision, "nms"):
+            return
+
+        for operator in ("nms", "qnms"):
             schema = "(Tensor dets, Tensor scores, float iou_threshold) -> Tensor"
             torch.library.define(f"torchvision::{operator}", schema)
 

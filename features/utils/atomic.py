@@ -189,7 +189,9 @@ def find_abandoned(folder: Path, older: float = ABANDONED_SECONDS) -> list[Path]
         writer = _TEMPORARY.fullmatch(path.name)
         with suppress(OSError):  # its writer renamed it in the meantime
             if writer and time.time() - path.lstat().st_mtime > older:
-                paths += [] if writer[1] == _HOST and is_alive(writer[2]) else [path]
+                is_being_written = writer[1] == _HOST and is_alive(writer[2])
+                if not is_being_written:
+                    paths.append(path)
     return paths
 
 

@@ -44,7 +44,11 @@ def _detect_utf16(data: bytes) -> str:
     head = data[:64]
     if len(data) % 2 or b"\0" not in head:
         return ""
-    return "utf-16-le" if not any(head[1::2]) else "" if any(head[::2]) else "utf-16-be"
+    if not any(head[1::2]):
+        return "utf-16-le"
+    if not any(head[::2]):
+        return "utf-16-be"
+    return ""
 
 
 def parse_json(text: str, nan: bool = False) -> Any:

@@ -37,7 +37,9 @@ class Orientation(NamedTuple):
     def clockwise(self) -> int:
         """The clockwise rotation of the stored frame in degrees. If `mirrored`, a horizontal flip follows."""
         left_right = self.left_right ^ self.mirrored
-        return (90 if left_right else 270) if self.swapped else (180 if left_right else 0)
+        if self.swapped:
+            return 90 if left_right else 270
+        return 180 if left_right else 0
 
     def orient(self, image: np.ndarray) -> np.ndarray:
         """Return an upright view of a stored image (height, width, ...)."""

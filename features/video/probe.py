@@ -60,6 +60,12 @@ def index_images(folder: Path, digest: str, beat: Callable[[], None]) -> VideoIn
     if first is None:
         raise SourceError(f"{folder} has no frames: {problem}; replace or remove it")
     missing = sorted(set(range(numbers[-1])).difference(numbers))
+    correction = ""
+    if missing:
+        correction = "gaps between images were closed"
+    elif listing.moved:
+        correction = "images had another order"
+
     index = VideoIndex(
         digest=corrected_digest(digest) if missing or listing.moved else digest,
         reader="images",
@@ -74,11 +80,7 @@ def index_images(folder: Path, digest: str, beat: Callable[[], None]) -> VideoIn
         time_base=IMAGE_TIME_BASE,
         missing=tuple(missing),
         start=PlayerStart(),
-        correction="gaps between images were closed"
-        if missing
-        else "images had another order"
-        if listing.moved
-        else "",
+        correction=correction,
     )
     display = DisplayAdjustments(() if orientations == {1} else tuple(sorted(orientations)), levels=meter.levels())
     return index.with_display(display, *_upright_size(first))

@@ -38,8 +38,10 @@ def show_copy_progress(copied: CopyResult) -> None:
 
 def _format_copy_summary(copied: CopyResult, library: Library, target: Store | RemoteStore) -> str:
     lines = [f"{format_count(copied.copied, 'artifact')} copied to {target}, {format_size(copied.bytes)}"]
-    lines += [format_count(copied.there, "was already present", "were already present")] if copied.there else []
-    lines += [f"{copied.absent:,} not found in {library.store}"] if copied.absent else []
+    if copied.there:
+        lines.append(format_count(copied.there, "was already present", "were already present"))
+    if copied.absent:
+        lines.append(f"{copied.absent:,} not found in {library.store}")
     lines += [f"not copied: {printable(line)}" for line in copied.damaged]
     seen = {root.path for root in Library(target).roots}
     lines += [f"see them with --project {quote_shell(project)}" for project in copied.projects if project not in seen]

@@ -62,12 +62,12 @@ class FolderFrameLabels:
             self.notes.append(f"several tables of ranges are ignored: {listed}; keep one, or set the option labels")
         elif named:
             return self._use_table(_open_table(named))
-        else:
-            for path in tables or [*found][:1]:
-                try:
-                    return self._use_table(found[path])
-                except DatasetError as error:
-                    self.notes.append(f"{path.name} is ignored: {error}")
+        elif found:
+            path = next(iter(tables or found))
+            try:
+                return self._use_table(found[path])
+            except DatasetError as error:
+                self.notes.append(f"{path.name} is ignored: {error}")
         return None
 
     def _use_table(self, sheet: Sheet | DatasetError) -> RangeLabels:

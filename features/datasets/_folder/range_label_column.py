@@ -167,7 +167,10 @@ class LabelColumn:
         A cell `normal` may also be an anomaly's speed or priority, which only gets a warning. It is probably a label
         in one of the rows `segments`, which divide a video into parts, or under a name such as `Activity type`.
         """
-        for column in self._columns if self._deciding is None else ():
+        if self._deciding is not None:
+            return
+
+        for column in self._columns:
             normal = {cell for cell in column.values if stated_meanings([cell]).get(cell) == "normal"}
             is_named = all(map((CATEGORY | _TYPE).fits, name_words(column.name)))
             for row in self._ranges:

@@ -86,6 +86,14 @@ def reject_unread_interval(sheet: Sheet, row: int, pair: Pair) -> None:
             )
 
 
+def _reject_values_per_interval(sheet: Sheet, pairs: Sequence[Pair]) -> None:
+    """Raise DatasetError for a numbered column of labels or scores, such as `label2`."""
+    for name in sheet.head:
+        if not (LABEL | SCORE).fits(name) and (LABEL | SCORE).fits(without_ordinal(name)) and name[0] not in "yY":
+            bounds = ", ".join(sheet.head[column] for pair in pairs for column in pair)
+            raise DatasetError(f"{sheet.path}: {name!r} belongs to only some of {bounds}; {ONE_ROW_EACH}")
+
+
 def stack_pairs(
     sheet: Sheet, videos: Mapping[str, np.ndarray], pairs: Sequence[Pair]
 ) -> tuple[Sheet, dict[str, np.ndarray]]:
@@ -93,10 +101,9 @@ def stack_pairs(
 
     The columns of the other pairs lose their names. Raises DatasetError if the intervals have values of their own.
     """
-    for name in sheet.head if pairs[1:] else ():
-        if not (LABEL | SCORE).fits(name) and (LABEL | SCORE).fits(without_ordinal(name)) and name[0] not in "yY":
-            bounds = ", ".join(sheet.head[column] for pair in pairs for column in pair)
-            raise DatasetError(f"{sheet.path}: {name!r} belongs to only some of {bounds}; {ONE_ROW_EACH}")
+    if len(pairs) > 1:
+        _reject_values_per_interval(sheet, pairs)
+
     (start, end), others = pairs[0], {column for pair in pairs[1:] for column in pair}
     rows, lines, stacked = list[list[str]](), list[int](), {}
     for video, numbers in videos.items():

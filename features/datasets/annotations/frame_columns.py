@@ -152,7 +152,9 @@ def frame_column(sheet: Sheet, videos: Sequence[np.ndarray]) -> int | None:
             for column in candidates
             if any(len({sheet.rows[row][column] for row in rows}) > 1 for rows in videos)
         ]
-    return candidates[0] if len(candidates) == 1 else sheet.column(FRAME) if candidates else None
+    if not candidates:
+        return None
+    return candidates[0] if len(candidates) == 1 else sheet.column(FRAME)
 
 
 def split_image_paths(sheet: Sheet) -> Sheet:
@@ -200,12 +202,13 @@ def reject_ambiguous_columns(
         and not any(kind.fits(name) for kind in (SCORE, LABEL, ABNORMAL, NORMAL, SPLIT))
         and len({*sheet.texts(column)}) > 1
     ]
-    for column in rest if video is None and not alone else ():
-        if not (FRAMES | FRAME | TIME).fits(sheet.head[column]) and _may_identify_videos(sheet, column, frame):
-            raise DatasetError(
-                f"{sheet.path}: {_describe_column(sheet, column)} may identify the videos; rename it to 'video', or "
-                "remove it if all rows belong to one video"
-            )
+    if video is None and not alone:
+        for column in rest:
+            if not (FRAMES | FRAME | TIME).fits(sheet.head[column]) and _may_identify_videos(sheet, column, frame):
+                raise DatasetError(
+                    f"{sheet.path}: {_describe_column(sheet, column)} may identify the videos; rename it to 'video', "
+                    "or remove it if all rows belong to one video"
+                )
     if frame is not None:
         return
     values = sheet.numbers(value)

@@ -116,8 +116,12 @@ def _stated_labels(names: Collection[str]) -> dict[str, str]:
     """
     stated: dict[str, str] = {**stated_meanings(names)}
     words = {name: word_meaning(name) for name in names if name not in stated}
-    is_pair = not stated and {NORMAL, ABNORMAL} <= set(words.values())
-    meant = (NORMAL, ABNORMAL) if is_pair else (NORMAL,) if stated else ()
+
+    meant = []
+    if stated:
+        meant = [NORMAL]
+    elif {NORMAL, ABNORMAL} <= set(words.values()):
+        meant = [NORMAL, ABNORMAL]
     return stated | {name: meaning for name, meaning in words.items() if meaning and meaning in meant}
 
 

@@ -108,7 +108,12 @@ class UcfCrime(WeakDataset):
 
     def data_sources(self) -> Sequence[DataSource]:
         """Return the archive, a page of features, and those lists of which the user has no variant."""
-        folders = [self.options.lists] if self.options.lists else self.list_folders(self.root) if self.root else ()
+        folders: Sequence[Path] = ()
+        if self.options.lists:
+            folders = [self.options.lists]
+        elif self.root:
+            folders = self.list_folders(self.root)
+
         name_is_taken = self.root is not None and _TRAIN_LIST._is_in(self.root)
         train_list = replace(_TRAIN_LIST, name=_SPARE_TRAIN_LIST) if name_is_taken else _TRAIN_LIST
         # The annotation is last: without the training list, it would pass for a dataset of test videos.

@@ -147,5 +147,6 @@ def _file_shows_masks(path: Path) -> bool:
     for number in range(SAMPLE_SIZE):
         video.set(cv2.CAP_PROP_POS_FRAMES, number * frames // SAMPLE_SIZE)
         ok, frame = video.read()
-        results += [is_mask(frame)] if ok else []
+        if ok:
+            results.append(is_mask(frame))
     return bool(results) and all(results)

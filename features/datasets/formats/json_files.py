@@ -105,8 +105,11 @@ def to_entries(found: People, images: Sequence[Any], box: str, person: str, rema
     for row, score in enumerate(person_scores(found, remarks)):
         entry: dict[str, Any] = {"image_id": images[row], "category_id": 1}
         entry |= {"keypoints": found.keypoints[row].ravel().tolist(), "score": score}
-        entry |= {box: xyxy_to_xywh(found.boxes[row])} if has_box[row] else {}
-        listed.append(entry | ({person: int(found.ids[row])} if found.ids[row] != NO_TRACK_ID else {}))
+        if has_box[row]:
+            entry[box] = xyxy_to_xywh(found.boxes[row])
+        if found.ids[row] != NO_TRACK_ID:
+            entry[person] = int(found.ids[row])
+        listed.append(entry)
     return listed
 
 

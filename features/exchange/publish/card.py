@@ -131,12 +131,12 @@ def describe_readers(kinds: Mapping[str, FeatureSummary]) -> str:
     """Describe which third-party readers can open each feature's files."""
     portable = [kind for kind, summary in kinds.items() if {*summary.packages} == ZARR]
     packed = [kind for kind, summary in kinds.items() if "pcodec" in summary.packages]
-    lines = [f"{_code_list(portable)}: readable by any Zarr 3 implementation, e.g. TensorStore."] if portable else []
-    lines += (
-        [f"{_code_list(packed)}: compressed with pcodec, which TensorStore and others do not support."]
-        if packed
-        else []
-    )
+
+    lines = []
+    if portable:
+        lines.append(f"{_code_list(portable)}: readable by any Zarr 3 implementation, e.g. TensorStore.")
+    if packed:
+        lines.append(f"{_code_list(packed)}: compressed with pcodec, which TensorStore and others do not support.")
     return "\n".join(f"- {line}" for line in lines)
 
 

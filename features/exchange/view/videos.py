@@ -118,7 +118,8 @@ def scoring_models(library: Library, dataset: str, video: str) -> list[str]:
     for name, key in keys.items():
         if key and library.store.has("scores", key):
             with library.store.open("scores", key) as artifact:
-                models += [name] if source in Scores(artifact).sources else []
+                if source in Scores(artifact).sources:
+                    models.append(name)
     return models
 
 

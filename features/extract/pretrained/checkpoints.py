@@ -26,10 +26,13 @@ def find_state_dicts(content: Any, depth: int = MAX_DEPTH) -> dict[str, Mapping[
         return {}
     if content and all(isinstance(value, torch.Tensor) for value in content.values()):
         return {"": content}
+    if not depth:
+        return {}
+
     candidates: dict[str, Mapping[Any, Any]] = {}
     standard = [key for key in STATE_KEYS if key in content]
     others = [key for key in content if key not in standard and not TRAINING_STATE.search(str(key))]
-    for key in [*standard, *others] if depth else []:
+    for key in [*standard, *others]:
         nested = find_state_dicts(content[key], depth - 1)
         children = {f"{key}/{path}".rstrip("/"): state for path, state in nested.items()}
         if children and key in standard:

@@ -102,7 +102,10 @@ def _may_open(device: Path) -> bool:
 
 def _file_of_uuid(name: str, devices: Path) -> Path | None:
     """Return the device file of the GPU whose UUID starts with `name`, according to the driver."""
-    for information in DRIVER_GPUS.glob("*/information") if name.startswith("GPU-") else ():
+    if not name.startswith("GPU-"):
+        return None
+
+    for information in DRIVER_GPUS.glob("*/information"):
         text = information.read_text(encoding="utf-8", errors="replace")
         if name in text and (minor := re.search(r"Device Minor:\s*(\d+)", text)):
             return devices / f"nvidia{minor[1]}"

@@ -70,8 +70,11 @@ def _stamp(path: str, strict: bool) -> str:
 
 def read_journal(file: Path, code_folder: Path) -> dict[str, Entry]:
     """Return absolute path -> entry. Empty if there is no journal."""
+    if not file.exists():
+        return {}
+
     entries = {}
-    for line in file.read_bytes().splitlines() if file.exists() else ():
+    for line in file.read_bytes().splitlines():
         with suppress(ValueError, TypeError):  # a line that was cut short
             entry = Entry(*json.loads(line))
             entries[os.path.abspath(locate_recorded(entry.name, code_folder))] = entry

@@ -43,7 +43,9 @@ def split_state(result: Any) -> tuple[dict[str, np.ndarray], Any]:
 
 def join_state(arrays: Mapping[str, np.ndarray], rest: Any) -> Any:
     """Undo `split_state`."""
-    return arrays if rest is None else rest | dict(arrays) if arrays else rest
+    if rest is None:
+        return arrays
+    return rest | dict(arrays) if arrays else rest
 
 
 @dataclass(frozen=True)

@@ -174,7 +174,9 @@ def _validation_parameter(source: Source, declared: Declaration) -> str:
         positional[2:] + signature.kwonlyargs, defaults[2:] + signature.kw_defaults, strict=True
     ):
         if parameter.arg == "validation":
-            return "required" if default is None else "optional" if ast.unparse(default) == "None" else ""
+            if default is None:
+                return "required"
+            return "optional" if ast.unparse(default) == "None" else ""
     return ""
 
 

@@ -40,7 +40,8 @@ def write_camera_models(out: ArtifactWriter, places: Sequence[CameraModel]) -> N
     entries = []
     for index, model in enumerate(places):
         arrays = {f"{cue}-{name}": values for cue, each in model.statistics.items() for name, values in each.items()}
-        arrays |= {} if model.camera.view is None else {"view": model.camera.view}
+        if model.camera.view is not None:
+            arrays["view"] = model.camera.view
         for name, values in arrays.items():
             out.add(ArraySpec(f"{index}-{name}", values.dtype.name, values.shape[1:], max(1, len(values))))
             out.append(f"{index}-{name}", values)

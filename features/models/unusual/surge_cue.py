@@ -42,8 +42,9 @@ class SurgeCue(Cue):
     def learn(cls, blocks: Sequence[Block], normal: bool) -> Statistics:
         """Count the seconds of normal footage by motion energy."""
         seconds = np.zeros(len(ENERGY_BINS))
-        for block in blocks if normal else ():
-            np.add.at(seconds, np.searchsorted(ENERGY_BINS[:-1], _motion_energy(block)), 1 / block.fps)
+        if normal:
+            for block in blocks:
+                np.add.at(seconds, np.searchsorted(ENERGY_BINS[:-1], _motion_energy(block)), 1 / block.fps)
         return {"energies": seconds}
 
     def measure(self, block: Block) -> Measurements:

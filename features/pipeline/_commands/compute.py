@@ -263,8 +263,10 @@ def _restored_threads() -> Iterator[None]:
         yield
     finally:
         for name, value in variables.items():
-            os.environ.pop(name, None)
-            os.environ.update({} if value is None else {name: value})
+            if value is None:
+                os.environ.pop(name, None)
+            else:
+                os.environ[name] = value
         cv2.setNumThreads(opencv_threads)
         if torch:
             torch.set_num_threads(torch_threads)

@@ -21,7 +21,8 @@ def describe_exit(status: int, rule: str) -> str:
     if status >= 0:
         return f"its process ended with status {status} before it had a result"
     name = next((each.name for each in signal.Signals if each == -status), f"signal {-status}")
-    name += f" in the {rule} job" if rule in ("train", "score") else ""  # a model's failure is listed by its label
+    if rule in ("train", "score"):  # a model's failure is listed by its label
+        name += f" in the {rule} job"
     if -status in (signal.SIGKILL, signal.SIGTERM):
         advice = f"{memory_setting_advice(kind_of(rule))}, or {memory_advice()}"
         return f"its process was killed by {name}, for example for lack of memory; {advice}"

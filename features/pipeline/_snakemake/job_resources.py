@@ -249,7 +249,10 @@ class JobResources:
 
 def _own_code_imports_torch(recipe: FeatureRecipe | None) -> bool:
     """Return whether a feature runs a function of the user's that needs a library for networks."""
-    for backend in (recipe, *recipe.backends) if recipe else ():
+    if not recipe:
+        return False
+
+    for backend in (recipe, *recipe.backends):
         if isinstance(backend, UserCodeRecipe) and backend.file:
             try:
                 source = read_source(f"{backend.file}:{split_reference(backend.backend)[1]}", backend.options)

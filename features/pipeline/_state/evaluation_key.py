@@ -66,7 +66,8 @@ def _results_input(run: Run, videos: Sequence[Video], sources: Sequence[str]) ->
     families = [seed_family(stage) for stage in run.stages.models]
     content = [_RESULTS_VERSION, abnormal, sources, declared_caveats(run), families, run.dataset._ranks_by_ap]
     content += [[video, each.filed_as] for video, each in annotations.items() if each and each.filed_as]
-    content += [] if run.stages.sampling.policy == "native" else [run.stages.recipes["frames"].digest]
+    if run.stages.sampling.policy != "native":
+        content.append(run.stages.recipes["frames"].digest)
     return {RESULTS_ROLE: [digest("results", content)]}
 
 
@@ -100,7 +101,13 @@ def evaluation_key(run: Run) -> str:
 def report_digest(run: Run) -> str:
     """Compute the digest of a report's content: the evaluation, the videos' features and the event labeler."""
     detector = run._labeler
-    names = detector.digest if detector else digest("names", run.config.names) if run.config.names else ""
+    if detector:
+        names = detector.digest
+    elif run.config.names:
+        names = digest("names", run.config.names)
+    else:
+        names = ""
+
     recipes = [recipe.digest for recipe in run.stages.features.values()]
     skipped = digest("skipped", dict(run.stages.skipped))
     return artifact_key(evaluation_key(run), filter(None, [*recipes, names, skipped, *run.videos.digests]))

@@ -50,12 +50,15 @@ class BaselineSystems:
         return [*plain, *self._smoothed([system for system in plain if BASELINES[system.name].reads])]
 
     def _smoothed(self, systems: Sequence[System]) -> Iterator[System]:
+        if not systems:
+            return
+
         smoothings = {
             smoothing_name(stage): (each, stage)
             for stage in self._run.stages.models
             if (each := stage.recipe.smoothing)
         }
-        for smoothing, stage in smoothings.values() if systems else ():
+        for smoothing, stage in smoothings.values():
             videos = {video: open_features(self._run, row, stage) for video, row in self._rows.items()}
             for system in systems:
                 scores = {video: smoothing.apply(values, videos[video]) for video, values in system.scores.items()}

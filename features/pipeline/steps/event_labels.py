@@ -136,13 +136,18 @@ def _described_events(
     videos: Sequence[ReportVideo], scorers: Sequence[str], threshold: float
 ) -> Iterator[tuple[ReportVideo, DescribedEvent]]:
     """Yield the (video, event) pairs that the report shows: the highlighted events, other alarms, then the cards."""
+    if not scorers:
+        return
+
     for scorer in scorers:
         yield from highlighted_events(videos, scorer)
-    events = [(video, event) for video in videos for name in scorers[:1] for event in video.moments.get(name, ())]
+
+    events = [(video, event) for video in videos for event in video.moments.get(scorers[0], ())]
     alarms = [(video, event) for video, event in events if event.moment.score > threshold and not event.continued]
     yield from sorted(alarms, key=lambda alarm: -alarm[1].moment.score)
+
     seconds = 0.0
-    for video in videos_with_cards(videos, scorers[0]) if scorers else ():
+    for video in videos_with_cards(videos, scorers[0]):
         if seconds <= MAX_PREVIEW_SECONDS:
             yield from ((video, event) for event in video.moments.get(scorers[0], ())[:MAX_EVENTS_PER_CARD])
         seconds += video.seconds or 0.0

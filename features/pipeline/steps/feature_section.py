@@ -82,10 +82,20 @@ def _feature_origin(run: Run, name: str, has_weights: bool) -> Origin:
 def model_node(run: Run, stage: ModelStage, trained: bool) -> FeatureNode:
     """Build the graph node of a model. It counts as untrained if one of its inputs is."""
     inputs, weights = tuple(run.stages.model_features(stage)), tuple(weight_files(stage.recipe))
-    origin: Origin = "untrained" if untrained_features(run, inputs) else "pretrained" if weights else "model"
-    status = "reused" if not trained else "loaded" if weights else "trained"
+    origin: Origin = "model"
+    if untrained_features(run, inputs):
+        origin = "untrained"
+    elif weights:
+        origin = "pretrained"
+
     if not stage.recipe.trains_on:
         status = "needs no training"
+    elif not trained:
+        status = "reused"
+    elif weights:
+        status = "loaded"
+    else:
+        status = "trained"
     return FeatureNode(stage.label, stage.recipe.backend, origin, status, inputs, weights, is_model=True)
 
 

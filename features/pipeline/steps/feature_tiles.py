@@ -248,7 +248,8 @@ def _preview_tracks(sample: TileSource, name: str) -> FeaturePreview:
     statistics, total, rows = tracks.meta["statistics"], len(tracks[IDS]) - weak, sample.rows(tracks)
     kind, untracked = sample.run.stages.recipes[table].kind, statistics.get("rows_without_track", 0) - weak
     health = f"{format_count(statistics.get('tracks', 0), 'track')}; {untracked:,} of {total:,} {kind} without a track"
-    health += f", not counting {format_count(weak, 'weak one')}" if weak else ""
+    if weak:
+        health += f", not counting {format_count(weak, 'weak one')}"
     draw = (_preview_poses if kind == POSES else _boxes)(sample, table, name).draw if table in sample.opened else None
     return FeaturePreview(
         f'{{}}["{IDS}"][{rows.start}:{rows.stop}]', health, untracked >= MAX_UNTRACKED_FRACTION * total > 0, draw

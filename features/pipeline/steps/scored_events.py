@@ -73,7 +73,7 @@ def with_events(run: Run, videos: Sequence[ReportVideo], scorers: Sequence[Model
         remarks = _video_remarks(run, scored_by[0].scores, file.source) if scored_by else ()
         outages = {scorer.name: scorer.scores.outages(file.source) for scorer in scored_by}
         shown = replace(video, curves=curves, moments=events, persons=persons, remarks=remarks, outages=outages)
-        lead = next((scorer for scorer in scorers[:1] if scorer.name in own), None)
+        lead = scorers[0] if scorers and scorers[0].name in own else None
         updated.append(_with_camera(shown, lead.scores, own[lead.name], file) if lead else shown)
     return updated
 

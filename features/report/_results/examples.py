@@ -78,8 +78,11 @@ def find_examples(videos: Mapping[str, tuple[np.ndarray, np.ndarray]]) -> list[E
 def _ranks(videos: Mapping[str, tuple[np.ndarray, np.ndarray]], label: int, kind: str) -> list[Example]:
     """Rank each video's frames with this label among all frames of the other class. A tie counts half."""
     others = np.sort(np.concatenate([[], *(scores[labels == 1 - label] for labels, scores in videos.values())]))
+    if not others.size:
+        return []
+
     examples = []
-    for video, (labels, scores) in videos.items() if len(others) else ():
+    for video, (labels, scores) in videos.items():
         if len(frames := np.flatnonzero(labels == label)):
             below = np.mean([np.searchsorted(others, scores[frames], side) for side in ("left", "right")], axis=0)
             ranks = below / len(others)

@@ -101,8 +101,9 @@ class ScoreFigures:
         """Replace the content of the axes with a video's raw scores, and shade its anomalies."""
         for artist in (*axes.lines, *axes.patches):
             artist.remove()
-        for start, stop in _find_runs(video.labels == 1) if video.labels is not None else ():
-            axes.axvspan(start - 0.5, stop - 0.5, color=qualitative.ANOMALY_SHADE, linewidth=0)
+        if video.labels is not None:
+            for start, stop in _find_runs(video.labels == 1):
+                axes.axvspan(start - 0.5, stop - 0.5, color=qualitative.ANOMALY_SHADE, linewidth=0)
         axes.plot(video.scores[self._row.system], color=charts.PALETTE["blue"])
         axes.set(title=wrap(title, 40), xlim=(-0.5, video.frames - 0.5))
 

@@ -44,7 +44,8 @@ def format_wide(rows: Sequence[Row], metrics: Mapping[Column, MetricColumn]) -> 
 
     def heading(dataset: str, videos: str, _: str, labels: str) -> str:
         mark = rf"\textsuperscript{{{_letter(notes.setdefault(labels, len(notes)))}}}{STRUT}" if labels else ""
-        return escape(dataset) + ", validation videos" * bool(videos) + mark
+        title = f"{escape(dataset)}, validation videos" if videos else escape(dataset)
+        return title + mark
 
     lines = [
         rf"\begin{{tabular}}{{l{'c' * len(metrics)}}}",
