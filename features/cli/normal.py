@@ -82,24 +82,37 @@ def _add_mark(args: argparse.Namespace, library: Library) -> None:
 
 def _undo(args: argparse.Namespace, library: Library) -> None:
     """Remove the mark at the given moment, or else the latest one."""
-    from features.pipeline._commands.feedback import feedback_models
     from features.pipeline._commands.feedback_marks import describe_mark
 
-    marks = [(learned, mark) for learned in feedback_models(library, args.model) for mark in learned.recipe.normal]
+    marks = _matching_marks(args, library)
+    _require_one_model(marks, args.moment)
+
+    model, latest = marks[-1]
+    _save_marks(args, model, [mark for mark in model.recipe.normal if mark != latest])
+    print(printable(f"{describe_mark(library, model, latest)}  no longer marked as normal"))
+
+
+def _matching_marks(args: argparse.Namespace, library: Library) -> list[tuple["FeedbackModel", "Mark"]]:
+    """Return the marks of the given alarm file or time, or else all marks, each with its model."""
+    from features.pipeline._commands.feedback import feedback_models
+
+    marks = [(model, mark) for model in feedback_models(library, args.model) for mark in model.recipe.normal]
     if file := _alarm_file(args.moment):
-        marks = [(learned, mark) for learned, mark in marks if mark.name == file.stem]
-    elif args.moment:
+        return [(model, mark) for model, mark in marks if mark.name == file.stem]
+    if args.moment:
         video, seconds = _video_and_seconds(args, library)
-        marks = [(learned, mark) for learned, mark in marks if mark.is_of(video, seconds)]
-    if not marks:
-        subject = f"{' '.join(args.moment)} is not" if args.moment else "nothing is"
+        return [(model, mark) for model, mark in marks if mark.is_of(video, seconds)]
+    return marks
+
+
+def _require_one_model(marks: Sequence[tuple["FeedbackModel", "Mark"]], event: Sequence[str]) -> None:
+    """Raise ConfigError unless exactly one model has marks that match the `event`, as the user typed it."""
+    names = sorted({model.name for model, _ in marks})
+    if not names:
+        subject = f"{' '.join(event)} is not" if event else "nothing is"
         raise ConfigError(f"{subject} marked as normal; `features normal` lists all marks")
-    if len({learned.name for learned, _ in marks}) > 1:
-        names = ", ".join(sorted({learned.name for learned, _ in marks}))
-        raise ConfigError(f"several models have matching marks: {names}; choose one with --model NAME")
-    learned, last = marks[-1]
-    _save_marks(args, learned, [mark for mark in learned.recipe.normal if mark != last])
-    print(printable(f"{describe_mark(library, learned, last)}  no longer marked as normal"))
+    if len(names) > 1:
+        raise ConfigError(f"several models have matching marks: {', '.join(names)}; choose one with --model NAME")
 
 
 def _list_marks(args: argparse.Namespace, library: Library) -> None:

@@ -92,34 +92,60 @@ def run(args: argparse.Namespace) -> int:
     with _rare_collections(), text_output(args.json):
         file, values = prepare_config(args)
         changes = configs.parse_overrides(args.config)
-        if not (args.videos or args.test or args.store) and "store" not in changes:
-            _check_store_variable(file, values)
-        if args.json:
-            _require_events(file, values)
+        _check_request(args, file, values, changes)
+
         requested = _requested_features(args)
-        tip = _export_tip(values) if requested and values and not values.get("models") else ""
-        origin = _origin(args, changes)
-        get_data = getattr(args, "get_data", False)  # a program's namespace may lack it
-        origin_read = "no" if uses_defaults(args) else "yes"
-        with finished_run(
-            file,
-            values,
-            args.cores,
-            args.get_weights,
-            origin,
-            brief=True,
-            get_data=get_data,
-            origin_read=origin_read,
-            is_trial=not (args.videos or args.test) and args.config_file.exists(),
-        ) as status:
-            events = read_events(file) if args.json else None
-        if requested:
-            print(end="" if status else tip)
-        elif uses_defaults(args) and values and "features" not in changes and not status:  # failures come last
-            print(end=_weights_tip(args.weights) if "motion" in values["features"] else "")
+        export_tip = ""
+        if requested and values and not values.get("models"):
+            export_tip = _export_tip(values)  # before the run, since it may reject the config
+
+        status, events = _run_config(args, file, values, changes)
+        if not status:  # failures come last
+            tip = export_tip if requested else _default_detector_tip(args, values, changes)
+            print(tip, end="")
+
     if args.json:
         print(json.dumps(events, indent=1))
     return status
+
+
+def _check_request(
+    args: argparse.Namespace, file: Path, values: dict[str, Any] | None, changes: Mapping[str, Any]
+) -> None:
+    """Check the config against the environment's store, and against `--json`."""
+    if not (args.videos or args.test or args.store) and "store" not in changes:
+        _check_store_variable(file, values)
+    if args.json:
+        _require_events(file, values)
+
+
+def _run_config(
+    args: argparse.Namespace, file: Path, values: dict[str, Any] | None, changes: Mapping[str, Any]
+) -> tuple[int, Any]:
+    """Run the pipeline. Returns its exit status, and its events if `--json` asks for them."""
+    with finished_run(
+        file,
+        values,
+        args.cores,
+        args.get_weights,
+        _origin(args, changes),
+        brief=True,
+        get_data=getattr(args, "get_data", False),  # a program's namespace may lack it
+        origin_read="no" if uses_defaults(args) else "yes",
+        is_trial=not (args.videos or args.test) and args.config_file.exists(),
+    ) as status:
+        events = read_events(file) if args.json else None
+    return status, events
+
+
+def _default_detector_tip(
+    args: argparse.Namespace, values: Mapping[str, Any] | None, changes: Mapping[str, Any]
+) -> str:
+    """Return the tip on optional weights if the default detector ran with its own features; otherwise ""."""
+    has_default_features = uses_defaults(args) and "features" not in changes
+    if has_default_features and values and "motion" in values["features"]:
+        return _weights_tip(args.weights)
+    return ""
 
 
 def _require_events(file: Path, values: Mapping[str, Any] | None) -> None:

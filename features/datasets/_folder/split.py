@@ -114,26 +114,42 @@ class FolderSplit:
         parts = self._duplicates.with_labelled_forms(parts)
         has_split = bool(sheet or parts)
         splits = splits_of(self._used_parts(parts if has_split else dict.fromkeys(paths, "test")))
+
         validation = [name for name, part in parts.items() if part == VALIDATION]
         self._scores_validation = any(name in splits for name in validation)
         dropped = self._drop_duplicates(splits)
-        if not has_split:
+
+        if has_split:
+            self._note_validation([name for name in validation if name not in dropped])
+            self._note_unlisted([name for name in paths if name not in parts and name not in dropped])
+        else:
             self.unsplit = self.options.normal is None
-            if len(splits) > 1 and self.unsplit:
-                self.files.notes.append(f"{NO_SPLIT}: using {format_count(len(splits), 'video')} for testing")
-            return splits
-        if (validation := [name for name in validation if name not in dropped]) and self.options.scored != VALIDATION:
-            count = format_count(len(validation), "validation video")
-            reason = HAS_TEST_SPLIT if self._lists_test_videos else "holdout is set"
-            self.files.notes.append(
-                f"there is no test split: using {count} for testing"
-                if self._scores_validation
-                else f"skipped {count}, since {reason}, e.g. {min(validation)}"
-            )
-        if ignored := [name for name in paths if name not in parts and name not in dropped]:
-            reason = f"not listed in {sheet.path.name}" if sheet else "outside train/ and test/"
-            self.files.notes.append(f"skipped {format_count(len(ignored), 'video')} {reason}, e.g. {min(ignored)}")
+            self._note_unsplit(len(splits))
         return splits
+
+    def _note_validation(self, videos: list[str]) -> None:
+        """Note whether the validation videos are tested or skipped, unless the user chose to score them."""
+        if not videos or self.options.scored == VALIDATION:
+            return
+
+        count = format_count(len(videos), "validation video")
+        if self._scores_validation:
+            self.files.notes.append(f"there is no test split: using {count} for testing")
+        else:
+            reason = HAS_TEST_SPLIT if self._lists_test_videos else "holdout is set"
+            self.files.notes.append(f"skipped {count}, since {reason}, e.g. {min(videos)}")
+
+    def _note_unlisted(self, videos: list[str]) -> None:
+        """Note the videos that are skipped because they belong to no split."""
+        if videos:
+            sheet = self.files.split_table
+            reason = f"not listed in {sheet.path.name}" if sheet else "outside train/ and test/"
+            self.files.notes.append(f"skipped {format_count(len(videos), 'video')} {reason}, e.g. {min(videos)}")
+
+    def _note_unsplit(self, count: int) -> None:
+        """Note that all videos are tested, if there are several and nothing defines a split."""
+        if self.unsplit and count > 1:
+            self.files.notes.append(f"{NO_SPLIT}: using {format_count(count, 'video')} for testing")
 
     def _used_parts(self, parts: Mapping[str, str]) -> dict[str, str]:
         """Leave out the test videos, under all their names, unless they are scored.

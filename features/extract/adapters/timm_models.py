@@ -109,32 +109,56 @@ def find_timm_model(name: str, weights: bool, folders: Sequence[Path]) -> tuple[
 
     Raises ConfigError if timm has no such model, and WeightsError if `weights` are required but missing.
     """
+    if found := _find_local_model(name, weights, folders):
+        return found
+    if weights and "/" in name and (snapshot := find_cached_model(name)):
+        return name, _read_config(snapshot / CONFIG)
+
+    repo = name if "/" in name else f"timm/{name}"
+    reject_branch(repo, folders)
+    if split_commit(name)[1]:
+        return _find_commit(repo, weights, folders)
+    return _find_registered_model(name, weights, folders)
+
+
+def _find_local_model(name: str, weights: bool, folders: Sequence[Path]) -> tuple[str, dict[str, Any]] | None:
+    """Find a folder of this name that has a config, and weights if they are required."""
     for repo in (name, f"timm/{name}"):
         for folder in candidate_paths(repo, (*folders, installation.SHARED_WEIGHTS_DIR)):
             has_weights = (folder / WEIGHTS).is_file() and is_of_one_commit(folder)
             if (folder / CONFIG).is_file() and (has_weights or not weights):
                 return repo, _read_config(folder / CONFIG)
-    if weights and "/" in name and (snapshot := find_cached_model(name)):
-        return name, _read_config(snapshot / CONFIG)
-    reject_branch(name if "/" in name else f"timm/{name}", folders)
-    if split_commit(name)[1]:
-        return _find_commit(name if "/" in name else f"timm/{name}", weights, folders)
+    return None
+
+
+def _find_registered_model(name: str, weights: bool, folders: Sequence[Path]) -> tuple[str, dict[str, Any]]:
+    """Ask timm for a model's repository, and find that in `folders` or in the Hub's cache."""
     config = _query_config(name)
     repo = config["pretrained_cfg"].get("hf_hub_id") or ""
-    if not weights or (repo and any((folder / repo / WEIGHTS).is_file() for folder in folders)):
+    if not weights:
         return repo, config
-    if repo and (snapshot := find_cached_model(repo)):
-        return repo, _read_config(snapshot / CONFIG)
-    if repo and missing_allowed():
-        return repo, config
+
+    if repo:
+        if any((folder / repo / WEIGHTS).is_file() for folder in folders):
+            return repo, config
+        if snapshot := find_cached_model(repo):
+            return repo, _read_config(snapshot / CONFIG)
+        if missing_allowed():
+            return repo, config
+    raise _missing_weights_error(name, repo, config, folders)
+
+
+def _missing_weights_error(name: str, repo: str, config: Mapping[str, Any], folders: Sequence[Path]) -> WeightsError:
+    """Explain how to get a model's weights. `repo` is "" if they are not on the Hub."""
     details = f"{config['size']} MB, {config['pretrained_cfg'].get('license') or 'licence not stated'}"
-    searched = ", ".join(map(str, folders)) or "."
     if not repo:
         url = config["pretrained_cfg"].get("url") or "an unknown URL"
-        raise WeightsError(
+        return WeightsError(
             f"timm: {name} is published at {url} ({details}); download it, and set 'weights' to the file"
         )
-    raise MissingWeights(
+
+    searched = ", ".join(map(str, folders)) or "."
+    return MissingWeights(
         f"timm: {repo} ({details}, from {hub_url(repo)}) not found in {searched}; run "
         f"{weights_get_command(HUB_PREFIX + repo, folders)}; or, for an untrained network, set weights: random",
         HUB_PREFIX + repo,

@@ -98,25 +98,41 @@ def _with_stored_labels(video: Features, stored: VideoMetadata) -> Features:
 
 
 def _reader(library: Library, dataset: str, model: str | None, supervision: Any, labelled: bool) -> _Reader:
-    """Combine the models of the newest config that has any in question: the named one, or else the user's classes."""
-    manifests = [each for each in library._current_roots(dataset) if not each.frozen.get("learned") or not labelled]
-    manifests = manifests or library._current_roots(dataset)
+    """Combine the inputs of the models in question. Raises ConfigError if they differ."""
+    manifest, recipes = _find_models(_candidate_manifests(library, dataset, labelled), dataset, model)
+    if not recipes:
+        return _Reader(manifest, supervision or "", None)
+
+    levels: set[Any] = {supervision or ""}
+    if labelled and supervision is None:
+        levels = {recipe.taught for recipe in recipes.values()}
+
+    reads = {(kind, manifest.feature(label, kind)) for label, recipe in recipes.items() for kind in recipe.reads}
+    variants = dict(sorted(reads))
+    if len(levels) > 1 or len(variants) < len(reads):
+        raise ConfigError(f"the models of {dataset} get different inputs; pass model=, one of: {', '.join(recipes)}")
+    return _Reader(manifest, levels.pop(), variants)
+
+
+def _candidate_manifests(library: Library, dataset: str, for_training: bool) -> Sequence[Manifest]:
+    """Return a dataset's manifests, newest first. For training, prefer those that trained their own models."""
+    manifests = library._current_roots(dataset)
+    if for_training:
+        return [each for each in manifests if not each.frozen.get("learned")] or manifests
+    return manifests
+
+
+def _find_models(manifests: Sequence[Manifest], dataset: str, model: str | None) -> tuple[Manifest, dict[str, Any]]:
+    """Return the first manifest with the named model, or else with the user's classes, and their recipes by label."""
     known = [label for each in manifests for label in each.frozen.get("models", {})]
     require_known(dataset, filter(None, [model]), known, "model")
+
     for manifest in manifests:
         frozen = manifest.frozen.get("models", {})
         labels = [label for label in frozen if label == model or (model is None and _is_class(frozen[label]))]
-        if recipes := {label: unfreeze_recipe(frozen[label]) for label in labels}:
-            break
-    else:
-        return _Reader(manifests[0], supervision or "", None)
-    levels: set[Any] = (
-        {recipe.taught for recipe in recipes.values()} if labelled and supervision is None else {supervision or ""}
-    )
-    reads = {(kind, manifest.feature(label, kind)) for label, recipe in recipes.items() for kind in recipe.reads}
-    if len(levels) > 1 or len(dict(reads)) < len(reads):
-        raise ConfigError(f"the models of {dataset} get different inputs; pass model=, one of: {', '.join(recipes)}")
-    return _Reader(manifest, levels.pop(), dict(sorted(reads)))
+        if labels:
+            return manifest, {label: unfreeze_recipe(frozen[label]) for label in labels}
+    return manifests[0], {}
 
 
 def _is_class(frozen: Mapping[str, Any]) -> bool:

@@ -17,7 +17,10 @@ UNTRAINED_ROW = ", untrained"  # follows the name of such a feature in the table
 
 def shared_caveats(rows: Sequence[ResultRow]) -> list[str]:
     """Return the caveats of every row. Those that decide a ranking or a verdict stay in their rows."""
-    common = (caveat for row in rows[:1] for caveat in row.caveats if all(caveat in each.caveats for each in rows))
+    if not rows:
+        return []
+
+    common = (caveat for caveat in rows[0].caveats if all(caveat in each.caveats for each in rows))
     return [caveat for caveat in common if not saw_test_labels([caveat]) and not has_identical_seeds([caveat])]
 
 
@@ -25,29 +28,60 @@ def state_once(data: ReportData, of_input: bool = True) -> tuple[ReportData, lis
     """Remove the shared caveats from a report's rows, and return sentences that state them."""
     rows = data.evaluation.rows
     of_all = shared_caveats(rows)
-    of_models = shared_caveats([row for row in rows if row.role == "model"]) if of_input else []
-    of_models = [caveat for caveat in of_models if OF_INPUT.fullmatch(caveat) and caveat not in of_all]
-    shared = {*of_all, *of_models}
+    of_models = _input_caveats(rows, of_all) if of_input else []
+    notices = []
+    if any(map(_is_ground_truth, of_models)):
+        notices = [notice for notice in data.caveats if notice.startswith(GROUND_TRUTH_NOTICE)]
+
+    sentences = _describe_caveats(rows, of_all, of_models, notices)
+    return _without_caveats(data, {*of_all, *of_models}, notices), sentences
+
+
+def _input_caveats(rows: Sequence[ResultRow], of_all: Sequence[str]) -> list[str]:
+    """Return the caveats on the input that all models share, except those of all rows."""
+    of_models = shared_caveats([row for row in rows if row.role == "model"])
+    return [caveat for caveat in of_models if OF_INPUT.fullmatch(caveat) and caveat not in of_all]
+
+
+def _is_ground_truth(caveat: str) -> bool:
+    return caveat.startswith("ground-truth")
+
+
+def _describe_caveats(
+    rows: Sequence[ResultRow], of_all: Sequence[str], of_models: Sequence[str], notices: Sequence[str]
+) -> list[str]:
+    """Word the shared caveats. The run's own `notices` replace the models' caveats on ground truth."""
     has_baselines = any(row.role != "model" and set(row.caveats).intersection(of_models) for row in rows)
-    exact = [caveat for caveat in of_models if caveat.startswith("ground-truth")]
-    notices = [notice for notice in data.caveats if exact and notice.startswith(GROUND_TRUTH_NOTICE)]
-    explained = [notice + " Baselines read them too." * has_baselines for notice in notices]
-    if explained:
-        of_models, has_baselines = [caveat for caveat in of_models if caveat not in exact], False
-    subjects = {"all results": of_all, "all models" + ", and baselines with the same input" * has_baselines: of_models}
+    sentences = list(notices)
+    subject = "all models"
+    if notices:
+        of_models = [caveat for caveat in of_models if not _is_ground_truth(caveat)]
+        if has_baselines:
+            sentences = [f"{notice} Baselines read them too." for notice in notices]
+    elif has_baselines:
+        subject = "all models, and baselines with the same input"
 
-    def without(info: ModelInfo) -> ModelInfo:
-        return replace(
-            info, ground_truth=tuple(name for name in info.ground_truth if ground_truth([name])[0] not in shared)
-        )
+    if of_all:
+        sentences.append(f"Caveat for all results: {'; '.join(of_all)}.")
+    if of_models:
+        sentences.append(f"Caveat for {subject}: {'; '.join(of_models)}.")
+    return sentences
 
-    kept = tuple(replace(row, caveats=tuple(each for each in row.caveats if each not in shared)) for row in rows)
-    data = replace(
+
+def _without_caveats(data: ReportData, shared: set[str], notices: Sequence[str]) -> ReportData:
+    """Remove caveats from a report's rows, models and baselines, and `notices` from the report itself."""
+
+    def strip_row(row: ResultRow) -> ResultRow:
+        return replace(row, caveats=tuple(caveat for caveat in row.caveats if caveat not in shared))
+
+    def strip_info(info: ModelInfo) -> ModelInfo:
+        kept = tuple(name for name in info.ground_truth if ground_truth([name])[0] not in shared)
+        return replace(info, ground_truth=kept)
+
+    return replace(
         data,
         caveats=[notice for notice in data.caveats if notice not in notices],
-        evaluation=replace(data.evaluation, rows=kept),
-        models=list(map(without, data.models)),
-        baselines=list(map(without, data.baselines)),
+        evaluation=replace(data.evaluation, rows=tuple(map(strip_row, data.evaluation.rows))),
+        models=list(map(strip_info, data.models)),
+        baselines=list(map(strip_info, data.baselines)),
     )
-    sentences = [f"Caveat for {subject}: {'; '.join(caveats)}." for subject, caveats in subjects.items() if caveats]
-    return data, [*explained, *sentences]
