@@ -17,8 +17,9 @@ import torch
 from torch import Tensor, nn
 
 from bench._support.machine import save
-from features.models.stgnf.network import EPSILON, JOINTS, FlowStep, NormalisingFlow, bits_per_dim
+from features.models.stgnf.network import EPSILON, FlowStep, NormalisingFlow, bits_per_dim
 from features.models.stgnf.train import FlatAdamax
+from features.models.stgnf.windows import JOINTS
 
 WINDOWS, BATCH, CENTRE = 2048, 256, 3.0
 TrainStep = Callable[[int], float]

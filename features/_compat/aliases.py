@@ -373,10 +373,12 @@ NAMES: dict[str, dict[str, str]] = {
         "PARTITION_FILE": "PARTITION_FILE_VARIABLE",
         "Sending": "SubmissionOptions",
         "UNKNOWN": "UNKNOWN_SUBMISSION",
+        "add_gpu_limits": "features._compat.unused.slurm:add_gpu_limits",
         "complete": "configure_slurm_executor",
         "offered": "configured_partitions",
+        "parse_partitions": "features.cluster._site.partition_file:parse_partitions",
         "sending": "read_submission_options",
-        "with_gpus": "add_gpu_limits",
+        "with_gpus": "features._compat.unused.slurm:add_gpu_limits",
     },
     "features.cluster.partitions": {
         "accounting": "has_accounting",
@@ -402,12 +404,13 @@ NAMES: dict[str, dict[str, str]] = {
         "destination": "features._compat.unused.placement:destination",
         "gpu_only_note": "features._compat.unused.placement:gpu_only_note",
         "requests_gpu": "features.cluster._site.sbatch:requests_gpu",
-        "user_has_jobs": "features.cluster.slurm_jobs:user_has_jobs",
+        "user_has_jobs": "features._compat.unused.slurm:user_has_jobs",
     },
     "features.cluster.slurm_jobs": {
         "FAILED": "FAILED_STATES",
         "Status": "SlurmStatus",
         "statuses": "query_statuses",
+        "user_has_jobs": "features._compat.unused.slurm:user_has_jobs",
     },
     "features.config.defaults": {
         "FOLDERS": "WEIGHT_SUBFOLDERS",
@@ -470,10 +473,13 @@ NAMES: dict[str, dict[str, str]] = {
         "seconds": "features.datasets.benchmarks.aihub:parse_seconds",
     },
     "features.datasets.annotations.clip_labels": {
+        "Annotation": "features.datasets.base:Annotation",
         "Counting": "IntervalConvention",
         "RULES": "DISTINCT_TAIL_RULES",
+        "clip_labels": "features._compat.unused.clip_labels:clip_labels",
         "expanded": "align_to_clips",
         "expanded_by": "align_by_tail_rule",
+        "ground_truth": "features._compat.unused.clip_labels:ground_truth",
         "rules_for": "matching_tail_rules",
         "runs_from": "to_half_open",
         "runs_of": "labels_to_intervals",
@@ -483,11 +489,15 @@ NAMES: dict[str, dict[str, str]] = {
         "some": "format_first_few",
     },
     "features.datasets.annotations.folder_labels": {
-        "EXPECTED": "INTERVALS_SCHEMA",
+        "EXPECTED": "features.datasets.annotations._interval_entries:INTERVALS_SCHEMA",
         "INTERVALS": "INTERVALS_FILE",
-        "IN_SECONDS": "SECONDS_HINT",
+        "INTERVALS_SCHEMA": "features.datasets.annotations._interval_entries:INTERVALS_SCHEMA",
+        "IN_SECONDS": "features.datasets.annotations._interval_entries:SECONDS_HINT",
+        "MIN_FPS": "features.datasets._seconds:MIN_FPS",
         "READABLE": "READABLE_SUFFIXES",
-        "SLOWEST": "MIN_FPS",
+        "SECONDS_HINT": "features.datasets.annotations._interval_entries:SECONDS_HINT",
+        "SLOWEST": "features.datasets._seconds:MIN_FPS",
+        "UNITS": "features.datasets.annotations._interval_entries:UNITS",
         "label_files": "find_label_files",
         "without_white": "map_255_to_1",
     },
@@ -506,6 +516,10 @@ NAMES: dict[str, dict[str, str]] = {
         "WHOLE": "INTEGER",
         "frame_values": "read_frame_values",
     },
+    "features.datasets.annotations.interval_tables": {
+        "END_TIME": "features.datasets.annotations._interval_columns:END_TIME",
+        "START_TIME": "features.datasets.annotations._interval_columns:START_TIME",
+    },
     "features.datasets.annotations.labels": {
         "WithMasks": "LabelsWithMasks",
         "array_names": "features.datasets.annotations.benchmark_labels:array_names",
@@ -516,6 +530,12 @@ NAMES: dict[str, dict[str, str]] = {
         "abnormal_at": "abnormal_object_ids",
         "instance_masks": "list_instance_masks",
         "picture_size": "read_mask_size",
+    },
+    "features.datasets.annotations.video_labels": {
+        "ABNORMAL_CELLS": "features._compat.unused.constants:ABNORMAL_CELLS",
+        "FILLER": "features.utils._label_words:FILLER",
+        "NORMAL_CELLS": "features._compat.unused.constants:NORMAL_CELLS",
+        "NORMAL_NAME": "features.utils._label_words:NORMAL_NAME",
     },
     "features.datasets.annotations.video_lists": {
         "ANNOTATED": "ANNOTATION_LINE",
@@ -729,7 +749,7 @@ NAMES: dict[str, dict[str, str]] = {
         "written_folder": "features.utils.atomic:atomic_folder",
     },
     "features.datasets.folder": {
-        "EXPECTED": "features.datasets.annotations.folder_labels:INTERVALS_SCHEMA",
+        "EXPECTED": "features.datasets.annotations._interval_entries:INTERVALS_SCHEMA",
         "INTERVALS": "features.datasets.annotations.folder_labels:INTERVALS_FILE",
         "LABEL_SUFFIXES": "features.datasets.annotations.folder_labels:LABEL_SUFFIXES",
         "LabelFile": "features.datasets.annotations.folder_labels:LabelFile",
@@ -785,6 +805,9 @@ NAMES: dict[str, dict[str, str]] = {
     },
     "features.datasets.formats.coco": {
         "PERSON": "features.datasets.formats.coco_categories:PERSON",
+    },
+    "features.datasets.formats.corrections": {
+        "was_misread": "features._compat.unused.pose_files:was_misread",
     },
     "features.datasets.formats.json_files": {
         "HEAD": "SNIFF_BYTES",
@@ -1195,7 +1218,7 @@ NAMES: dict[str, dict[str, str]] = {
         "check_scores": "features.evaluate.validation:check_scores",
     },
     "features.evaluate.keypoints": {
-        "PCK_SHARE": "features.forensics.compare.poses:PCK_THRESHOLD",
+        "PCK_SHARE": "features._compat.unused.keypoints:PCK_THRESHOLD",
         "oks": "features.forensics.compare.poses:oks",
         "pck": "features._compat.unused.keypoints:pck",
     },
@@ -1297,6 +1320,8 @@ NAMES: dict[str, dict[str, str]] = {
         "OF_PIXELS": "features.exchange.export.contents:PIXEL_AXES",
         "SPECIAL": "features.exchange.export.contents:CONTENT_READERS",
         "contents": "features.exchange.export.contents:read_contents",
+        "export_artifacts": "features._compat.unused.export:export_artifacts",
+        "score_table": "features._compat.unused.export:score_table",
     },
     "features.exchange.export.cube_files": {
         "CHUNKS": "HF2VAD_CHUNK_SIZES",
@@ -1400,7 +1425,7 @@ NAMES: dict[str, dict[str, str]] = {
         "videos": "video_rows",
     },
     "features.exchange.score_tables": {
-        "score_table": "features.exchange.export.artifacts:score_table",
+        "score_table": "features._compat.unused.export:score_table",
     },
     "features.exchange.search": {
         "Found": "SearchResult",
@@ -1432,10 +1457,12 @@ NAMES: dict[str, dict[str, str]] = {
     },
     "features.exchange.view.videos": {
         "KnownVideo": "StoredVideo",
+        "cached_index": "features.pipeline._state.sources:cached_index",
         "file_names": "features.exchange.export.output:file_names",
+        "find_video_index": "features._compat.unused.viewer:find_video_index",
         "footage_of": "open_footage",
         "index_of": "load_index",
-        "known_index": "find_video_index",
+        "known_index": "features._compat.unused.viewer:find_video_index",
         "listed_video": "find_listed_video",
         "read_facts": "read_annotations",
         "read_verdict": "read_predictions",
@@ -1458,6 +1485,8 @@ NAMES: dict[str, dict[str, str]] = {
         "package": "import_transformers",
         "picture_reader": "load_image_processor",
         "picture_rule": "read_preprocessor_config",
+        "read_commit": "features.extract.pretrained.hub_cache:read_commit",
+        "revision": "features._compat.unused.huggingface:revision",
         "stated": "read_model_config",
     },
     "features.extract.adapters.openmmlab": {
@@ -1894,6 +1923,8 @@ NAMES: dict[str, dict[str, str]] = {
         "working": "features.extract.flow.backend:flow_geometry",
     },
     "features.extract.flow.tvl1": {
+        "OPENCV": "features.utils._packages:OPENCV",
+        "PACKAGE": "features.utils._packages:OPENCV",
         "Tvl1": "Tvl1Backend",
     },
     "features.extract.frames.alignment": {
@@ -2206,6 +2237,8 @@ NAMES: dict[str, dict[str, str]] = {
     },
     "features.extract.runtime.onnx_session": {
         "EXACT": "DETERMINISTIC_CUDA_OPTIONS",
+        "INSTALL_GPU_BUILD": "features._compat.unused.constants:INSTALL_GPU_BUILD",
+        "REPLACE_ONNXRUNTIME": "features.utils._packages:REPLACE_ONNXRUNTIME",
         "header_of": "read_custom_header",
         "threads": "session_threads",
     },
@@ -2401,6 +2434,7 @@ NAMES: dict[str, dict[str, str]] = {
         "left_out": "leave_out_masks",
     },
     "features.forensics.compare.poses": {
+        "PCK_THRESHOLD": "features._compat.unused.keypoints:PCK_THRESHOLD",
         "joints": "table_keypoints",
         "pck": "features._compat.unused.keypoints:pck",
     },
@@ -2410,7 +2444,7 @@ NAMES: dict[str, dict[str, str]] = {
         "FEW": "MIN_MATCHED_FRACTION",
         "LEAST": "MIN_IOU",
         "LOOKED_AT": "SHIFT_SEARCH_FRAMES",
-        "PCK_SHARE": "features.forensics.compare.poses:PCK_THRESHOLD",
+        "PCK_SHARE": "features._compat.unused.keypoints:PCK_THRESHOLD",
         "compare_poses": "features.forensics.compare.poses:compare_poses",
         "joints": "features.forensics.compare.poses:table_keypoints",
         "mean_oks": "features.forensics.compare.poses:mean_oks",
@@ -2641,6 +2675,9 @@ NAMES: dict[str, dict[str, str]] = {
         "cut": "features.live.chunks:split_into_chunks",
         "pieces": "features.live.chunks:read_chunks",
     },
+    "features.live.stream_scorer": {
+        "IndependentChunks": "features._compat.unused.live:IndependentChunks",
+    },
     "features.models.arnet.losses": {
         "centre_loss": "features.models.arnet.model:centre_loss",
         "dynamic_loss": "features.models.arnet.model:dynamic_mil_loss",
@@ -2694,6 +2731,7 @@ NAMES: dict[str, dict[str, str]] = {
         "Groups": "HoldoutGroups",
         "LEAST_PARTS": "MIN_PARTS",
         "Objects": "ObjectAttributes",
+        "PERSON": "features._compat.unused.constants:PERSON",
         "drawn": "sample_bank_rows",
         "read": "read_attributes",
         "speeds": "convert_velocities",
@@ -2720,7 +2758,7 @@ NAMES: dict[str, dict[str, str]] = {
         "Mixture": "features.models.attributes.density:VelocityGmm",
         "Objects": "features.models.attributes.memory:ObjectAttributes",
         "PART_SECONDS": "features.models.attributes.memory:PART_SECONDS",
-        "PERSON": "features.models.attributes.memory:PERSON",
+        "PERSON": "features._compat.unused.constants:PERSON",
         "Scale": "features.models.attributes.density:ScoreScaler",
         "drawn": "features.models.attributes.memory:sample_bank_rows",
         "highest": "features.models.attributes.density:max_per_frame",
@@ -2823,6 +2861,7 @@ NAMES: dict[str, dict[str, str]] = {
         "highest": "features.models.lad.sampling:max_over_windows",
         "losses": "compute_losses",
         "read_labels": "features.models.lad.sampling:read_labels",
+        "score_frames": "features._compat.unused.lad:score_frames",
         "window_clips": "features.models.lad.sampling:window_clips",
     },
     "features.models.lad.network": {
@@ -2999,6 +3038,7 @@ NAMES: dict[str, dict[str, str]] = {
         "Checkpoint": "features.models.stgnf.weights:StgnfCheckpoint",
         "Fields": "ChannelPair",
         "Flow": "NormalisingFlow",
+        "JOINTS": "features.models.stgnf.windows:JOINTS",
         "LONGEST": "features.models.stgnf.weights:MAX_SEG_LEN",
         "PRIOR": "features.models.stgnf.weights:PRIOR_PREFIX",
         "Step": "FlowStep",
@@ -3177,8 +3217,9 @@ NAMES: dict[str, dict[str, str]] = {
         "persons_seen": "features._compat.unusual_v2.measure:measure_person_cue",
     },
     "features.models.unusual.recipe": {
+        "CUE_FEATURES": "features._compat.unused.constants:CUE_FEATURES",
         "Look": "CueName",
-        "READS": "CUE_FEATURES",
+        "READS": "features._compat.unused.constants:CUE_FEATURES",
     },
     "features.models.unusual.return_period": {
         "EXCESS": "PRIOR_EXCESS",
@@ -3229,7 +3270,8 @@ NAMES: dict[str, dict[str, str]] = {
         "STILL": "MIN_SPEED",
         "TILT_SECONDS": "SLOPE_PRIOR_SECONDS",
         "WINDOW": "WINDOW_CELLS",
-        "own_pace": "relative_pace",
+        "own_pace": "features._compat.unused.speeds:relative_pace",
+        "relative_pace": "features._compat.unused.speeds:relative_pace",
         "steadied": "features.models.unusual.camera_motion:remove_camera_motion",
     },
     "features.models.unusual.time_of_day": {
@@ -3410,6 +3452,14 @@ NAMES: dict[str, dict[str, str]] = {
         "LABEL_VIDEOS": "LABEL_VIDEOS_ADVICE",
         "OTHER_DATASET": "OTHER_DATASET_ADVICE",
     },
+    "features.pipeline.estimates.costs": {
+        "CLIP": "features.extract._costs:CLIP_SECONDS",
+        "DEFAULT_MEGABYTES": "features.extract._costs:DEFAULT_MEGABYTES",
+        "DETECTION": "features.extract._costs:DETECTION_SECONDS",
+        "PATCHES": "features.extract._costs:PATCHES_SECONDS",
+        "POSE": "features.extract._costs:POSE_SECONDS",
+        "WITHOUT_PIXELS": "features.extract._costs:TABLE_SECONDS",
+    },
     "features.pipeline.estimates.footage": {
         "Footage": "FootageEstimate",
         "UNKNOWN": "DEFAULT_HEADER",
@@ -3463,7 +3513,9 @@ NAMES: dict[str, dict[str, str]] = {
         "caveats": "collect_caveats",
     },
     "features.pipeline.steps.evaluate": {
-        "Reader": "ArtifactOpener",
+        "Artifact": "features.store.artifact:Artifact",
+        "ArtifactOpener": "features._compat.unused.constants:ArtifactOpener",
+        "Reader": "features._compat.unused.constants:ArtifactOpener",
     },
     "features.pipeline.steps.event_labels": {
         "APART": "MIN_GAP_SECONDS",
@@ -3519,6 +3571,8 @@ NAMES: dict[str, dict[str, str]] = {
         "HIGHEST": "features.pipeline.steps.scored_events:TOP_EVENTS",
         "MOST": "MAX_OVERVIEW_FRAMES",
         "MOST_MOMENTS": "features.report.predictions:MAX_EVENTS_PER_VIDEO",
+        "ModelStage": "features.config.stages:ModelStage",
+        "People": "features.datasets.people:People",
         "REACH_SECONDS": "MAX_PEAK_DISTANCE_SECONDS",
         "Scorer": "features.pipeline.steps.scored_events:ModelScores",
         "VERSION": "PREVIEW_VERSION",
@@ -3526,8 +3580,10 @@ NAMES: dict[str, dict[str, str]] = {
         "filmed": "render_previews",
         "open_scorers": "features.pipeline.steps.scored_events:open_scorers",
         "overview": "overview_frames",
-        "people_of": "read_model_people",
+        "people_of": "features._compat.unused.report_step:read_model_people",
+        "read_model_people": "features._compat.unused.report_step:read_model_people",
         "read_people": "features.extract.poses.table:read_people",
+        "read_people_between": "features.pipeline.steps._model_output:read_people_between",
         "tracks_match_poses": "features.extract.poses.table:tracks_match_poses",
         "with_moments": "features.pipeline.steps.scored_events:with_events",
     },

@@ -12,7 +12,7 @@ from typing import Any
 
 import yaml
 
-from features.cluster._site.partition_file import parse_partitions, read_partition_file
+from features.cluster._site.partition_file import read_partition_file
 from features.cluster._site.sbatch import Sbatch
 from features.cluster.partitions import Partition, list_partitions
 
@@ -74,11 +74,6 @@ def configure_slurm_executor(run: Any, folder: Path) -> None:
         partitions = read_partition_file(Path(file), list_partitions())
         patched.write_text(yaml.safe_dump({"partitions": partitions}), encoding="utf-8")
         settings.partition_config = patched
-
-
-def add_gpu_limits(text: str, known: Sequence[Partition]) -> str:
-    """Add GPU counts to the output of `generate-slurm-partition-config`, which omits them without GPU accounting."""
-    return yaml.safe_dump({"partitions": parse_partitions(text, known)})
 
 
 def configured_partitions(known: Sequence[Partition], file: Path) -> list[Partition]:

@@ -72,13 +72,11 @@ def _read_status(state: str, details: str) -> SlurmStatus:
     return SlurmStatus(state, reason, _has_alternatives=any("," in names for names in lists))
 
 
-def user_has_jobs() -> bool:
-    """Return whether the user has any pending or running job. False if the controller does not answer."""
-    return _user_has_jobs_besides("")
-
-
 def _user_has_jobs_besides(job: str) -> bool:
-    """Like `user_has_jobs`, but ignore one job, given as in SLURM_JOB_ID."""
+    """Return whether the user has a pending or running job other than `job`, which is given as in SLURM_JOB_ID.
+
+    False if the controller does not answer.
+    """
     queue = output_lines("squeue", f"--user={os.getuid()}", "--noheader", "--format=%A|%T|%r")
     return any(number != job for number, *_ in queue or ())
 

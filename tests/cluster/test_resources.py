@@ -8,13 +8,13 @@ from typing import Any
 from unittest.mock import Mock
 
 import pytest
-import yaml
 from snakemake.cli import parse_args
 from snakemake.settings.types import ResourceSettings
 from snakemake_executor_plugin_slurm.partitions import read_partition_file
 
 from features.cluster import resources
-from features.cluster.options import SubmissionOptions, add_gpu_limits, configure_slurm_executor
+from features.cluster._site.partition_file import parse_partitions
+from features.cluster.options import SubmissionOptions, configure_slurm_executor
 from features.cluster.partitions import Partition, common_limits, list_partitions, named_partitions
 from features.cluster.resources import Resources, resources_of_job, resources_of_rules, resources_of_run
 from features.cluster.slurm_executor import _choose_partition
@@ -197,7 +197,7 @@ def test_partitions_may_be_chosen_from_a_file(cluster: Path, tmp_path: Path, mon
     assert [(each.device, each.gpus, each.minutes, each.most) for each in allocation.values()] == [
         ("cuda", 8, 720, 10), ("cpu", 0, 1440, 64)
     ]  # fmt: skip
-    written = yaml.safe_load(add_gpu_limits(file.read_text(), list_partitions()))["partitions"]
+    written = parse_partitions(file.read_text(), list_partitions())
     assert {name: limits["max_gpu"] for name, limits in written.items()} == {"cpu": 0, "gpu": 8}
 
 

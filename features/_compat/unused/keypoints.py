@@ -2,7 +2,10 @@
 
 import numpy as np
 
-from features.forensics.compare.poses import PCK_THRESHOLD, _squared_distances
+from features.forensics.compare.poses import _squared_distances
+
+# Yang & Ramanan (PAMI 2013): a joint is correct if its error is at most 0.2 times the longer side of the person's box.
+PCK_THRESHOLD = 0.2
 
 
 def pck(

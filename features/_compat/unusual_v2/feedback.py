@@ -4,6 +4,7 @@ from collections.abc import Iterator
 
 import numpy as np
 
+from features._compat.unused.speeds import relative_pace
 from features._compat.unusual_v2.cameras import CameraModel
 from features._compat.unusual_v2.measure import (
     own_pace_weight,
@@ -17,7 +18,7 @@ from features.models.unusual.scorer import MARK_THRESHOLD_FRACTION
 from features.models.unusual.speed_cue import (
     CHUNK_FRAMES,
 )
-from features.models.unusual.speeds import relative_pace, usual_speeds, window_speeds
+from features.models.unusual.speeds import usual_speeds, window_speeds
 
 
 def build_mark(video: Features, place: CameraModel, normal: CameraFeedback, frames: slice, alarm: float) -> Mark | None:

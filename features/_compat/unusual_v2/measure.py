@@ -5,6 +5,7 @@ from dataclasses import dataclass, replace
 
 import numpy as np
 
+from features._compat.unused.speeds import relative_pace
 from features.extract.poses.table import read_people
 from features.models.base import Features
 from features.models.unusual.camera_motion import MIN_CAMERA_SPEED
@@ -21,7 +22,7 @@ from features.models.unusual.speed_cue import (
     iter_speeds,
     peak_region,
 )
-from features.models.unusual.speeds import SpeedHistograms, relative_pace, usual_speeds
+from features.models.unusual.speeds import SpeedHistograms, usual_speeds
 
 TOO_FAST_COLUMN = REASONS.index("too fast")
 PERSON_CUE_PENALTY = 1.0  # subtracted from the person cue's log return period when the speed cue is also used

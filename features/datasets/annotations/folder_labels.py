@@ -7,7 +7,6 @@ from pathlib import Path
 
 import numpy as np
 
-from features.datasets import _seconds
 from features.datasets.annotations import _interval_entries
 from features.datasets.annotations.frame_tables import read_frame_values
 from features.datasets.annotations.labels import FrameLabels, IntervalLabels, PixelMaskFile, open_mask
@@ -20,10 +19,6 @@ READABLE_SUFFIXES = (".npy", *TABLE_SUFFIXES, *WORKBOOK_SUFFIXES)
 # Files of these types are always read as labels. Other types may be the user's own notes.
 LABEL_SUFFIXES = (".npy", ".txt", ".csv")
 INTERVALS_FILE = "intervals.json"
-MIN_FPS = _seconds.MIN_FPS
-SECONDS_HINT = _interval_entries.SECONDS_HINT
-UNITS = _interval_entries.UNITS
-INTERVALS_SCHEMA = _interval_entries.INTERVALS_SCHEMA
 
 
 @dataclass(frozen=True)

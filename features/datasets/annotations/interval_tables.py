@@ -28,7 +28,6 @@ from features.utils.tables import FRAME, FRAMES, LABEL, SCORE, VIDEO, ColumnKind
 LOGGER = logging.getLogger("features")
 
 START, END = _interval_columns.START, _interval_columns.END
-START_TIME, END_TIME = _interval_columns.START_TIME, _interval_columns.END_TIME
 TIME_TOLERANCE = 0.1  # fraction of a row's duration by which rounded times may be off
 _USUAL_FPS = 25
 _FRAME_WORD = re.compile("frame|frm|image|img", re.IGNORECASE)

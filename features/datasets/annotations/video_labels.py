@@ -23,15 +23,13 @@ SPLIT_FOLDERS: dict[str, Split] = {"train": "train", "training": "train", "test"
 CATEGORY = ColumnKind(
     "category", "(video|anomaly|event)?(categor(y|ies)|class(es)?|classname)|(anomaly|event)type|event"
 )
-NORMAL_NAME, ABNORMAL_NAME, FILLER = _label_words.NORMAL_NAME, _label_words.ABNORMAL_NAME, _label_words.FILLER
+ABNORMAL_NAME = _label_words.ABNORMAL_NAME
 # Words in the names of folders that sort videos by something other than what happens in them.
 NOT_A_CATEGORY = re.compile(
     "cam(?:era)?s?|ch(?:annel)?|cctv|scenes?|sites?|views?|rooms?|day|night|batch|seq(?:uence)?|session|val(?:id|idation)?"
     "|eval|un(?:labell?ed|sorted|known|sure|used)|new|old|misc|others?|mixed|all|todo|review|raw|te?mp|backup|archive"
     "|output|results?|normal"
 )
-NORMAL_CELLS = _label_words.NORMAL_WORDS | {"0", "0.0"}
-ABNORMAL_CELLS = _label_words.ABNORMAL_WORDS | {"1", "1.0"}
 # Cells that count as empty, so that their videos are normal if only anomalies are labelled.
 EMPTY_CELLS = frozenset({"", "-", "-1", "-1.0", "?", "na", "n/a", "nan", "null", "unknown", "unlabeled", "unlabelled"})
 

@@ -19,11 +19,6 @@ _CVAT_TRACK = re.compile(r'"attributes"\s*:\s*\{[^{}]*"track_id"')
 _KEYPOINTS = re.compile(r'"keypoints"\s*:\s*\[\s*([-\d][^\]]*)\]')
 
 
-def was_misread(path: Path) -> bool:
-    """Return whether a pose file has extra joints, another joint order or person category, or CVAT track IDs."""
-    return _was_misread_cached(path, FileFacts(None))
-
-
 def _was_misread_cached(path: Path, facts: FileFacts) -> bool:
     try:
         return facts.get([path], lambda: _inspect(path))
@@ -32,7 +27,10 @@ def _was_misread_cached(path: Path, facts: FileFacts) -> bool:
 
 
 def _inspect(path: Path) -> bool:
-    """Implement `was_misread`. Raises OSError if the file cannot be read."""
+    """Return whether a pose file has extra joints, another joint order or person category, or CVAT track IDs.
+
+    Raises OSError if the file cannot be read.
+    """
     try:
         start = read_head(path)
         if not start.lstrip().startswith(("{", "[")):

@@ -16,7 +16,6 @@ from features.exchange.export._frames import _load_index
 from features.extract.poses.table import IDS, read_people
 from features.models.events import median_smooth
 from features.pipeline._planning.run_loader import open_dataset
-from features.pipeline._state.sources import cached_index
 from features.pipeline._state.validation_videos import listed_with_validation
 from features.report.footage import Footage
 from features.report.predictions import VideoInfo, VideoPredictions, custom_classes
@@ -40,11 +39,6 @@ def _listed_videos(config: Config, dataset: str) -> dict[str, Video]:
     if dataset not in (config.called(listing.name), config.given_name or listing.name):
         return {}
     return {video.id: video for video in listed_with_validation(config, listing)}
-
-
-def find_video_index(library: Library, video: Video) -> VideoIndex | None:
-    """Return a video's index from the store's scan cache, or None."""
-    return cached_index(open_scan_cache(library.store), video)
 
 
 def load_index(library: Library, video: Video) -> VideoIndex:

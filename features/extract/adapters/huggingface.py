@@ -25,7 +25,6 @@ from features.extract.pretrained.hub_cache import (
     PREPROCESSORS,
     SHARD_INDEX,
     SHARDED_MESSAGE,
-    read_commit,
 )
 from features.extract.pretrained.weights import (
     RANDOM_WEIGHTS,
@@ -210,11 +209,6 @@ def _find_model_weights(folder: Path, name: str, folders: Sequence[Path]) -> Wei
         return weights
     # An earlier folder has a file of this name but no config. The library reads the one next to the config.
     return find_weights(str((folder / WEIGHTS).absolute()), folders).model_copy(update={"name": weights.name})
-
-
-def revision(folder: Path) -> str:
-    """Return the Hub commit of a downloaded model; "" if it is unknown."""
-    return read_commit(folder)
 
 
 def read_model_config(model: Weights) -> dict[str, Any]:

@@ -18,9 +18,8 @@ from features.extract.feature import Machine
 from features.extract.flow.backend import GrayBackend
 from features.extract.flow.recipe import FlowRecipe
 from features.recipe import Context
-from features.utils._packages import OPENCV, TVL1, require_opencv
+from features.utils._packages import TVL1, require_opencv
 
-PACKAGE = OPENCV
 # CPU seconds per megapixel on videos from fixed cameras. `bench/tvl1.py` measures them.
 _OPENCV_SECONDS = 8.0
 _NUMBA_SECONDS = {"tsn": 0.4, "denseflow": 0.7}

@@ -17,7 +17,7 @@ from features.extract.runtime._precision import Float32Precision
 from features.extract.runtime.devices import INFERENCE_TIMER, fall_back_to_cpu
 from features.extract.runtime.onnx_header import OnnxHeader, read_onnx_header
 from features.recipe import Context, Weights
-from features.utils._packages import REPLACE_ONNXRUNTIME, import_onnxruntime, onnxruntime_remedy
+from features.utils._packages import import_onnxruntime, onnxruntime_remedy
 from features.utils.safe_read import reading
 from features.utils.system import usable_cores
 
@@ -25,7 +25,6 @@ Size = tuple[int, int]
 # Disable TF32 and benchmark-based algorithm selection, so that equal keys imply equal results.
 DETERMINISTIC_CUDA_OPTIONS = {"use_tf32": 0, "cudnn_conv_algo_search": "HEURISTIC"}
 FLOAT_INPUTS = {"tensor(float)": np.float32, "tensor(float16)": np.float16}
-INSTALL_GPU_BUILD = f"{REPLACE_ONNXRUNTIME} onnxruntime-gpu"
 # Sessions on a GPU, with their machine. A session opens even on a card that the build has no kernels for.
 _GPU_SESSIONS: WeakKeyDictionary[Any, Machine] = WeakKeyDictionary()
 

@@ -11,9 +11,6 @@ from features.forensics.compare.finding import DiffResult, Finding, format_numbe
 from features.forensics.compare.tables import compare_shapes, equal_tables, match_rows
 from features.store.table import Table
 
-# Yang & Ramanan (PAMI 2013): a joint is correct if its error is at most 0.2 times the longer side of the person's box.
-PCK_THRESHOLD = 0.2
-
 
 def oks(found: np.ndarray, truth: np.ndarray, visible: np.ndarray, areas: np.ndarray) -> np.ndarray:
     """Compute the object keypoint similarity (OKS) of n people, float64 (n,) from 0 to 1.

@@ -11,7 +11,7 @@ from features.store.artifact import Artifact
 
 PART_SECONDS = 60.0
 MIN_PARTS = 4
-PERSON, MOTION = 0, 1  # values of the `label` and `origin` columns of a boxes table
+MOTION = 1  # a value of the `origin` column of a boxes table
 
 
 @dataclass(frozen=True)

@@ -114,17 +114,6 @@ def compute_losses(logits: Tensor, scores: Tensor, classes: Tensor, labels: Tens
     return torch.stack([total, class_loss, score_loss])
 
 
-def score_frames(
-    networks: Sequence[LadNetwork], clips: Clips, frames: int, recipe: LadRecipe
-) -> tuple[int, np.ndarray]:
-    """Return the last network's predicted class index, and the frame scores, float64 (networks, frames).
-
-    A frame gets the maximum score over all windows that contain it.
-    """
-    probabilities, scores = _classify_and_score(networks, clips, frames, recipe)
-    return int(probabilities.mean(axis=0).argmax()), scores
-
-
 def _classify_and_score(
     networks: Sequence[LadNetwork], clips: Clips, frames: int, recipe: LadRecipe
 ) -> tuple[np.ndarray, np.ndarray]:

@@ -17,7 +17,6 @@ import torch
 import torch.nn.functional as F  # noqa: N812
 from torch import Tensor, nn
 
-JOINTS = 18
 EPSILON = 1e-6
 
 ChannelPair = tuple[Tensor, Tensor]

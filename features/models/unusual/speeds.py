@@ -166,12 +166,3 @@ def _weighted_quantile(values: np.ndarray, weights: np.ndarray, q: float) -> flo
     order = np.argsort(values, kind="stable")
     sums = np.cumsum(weights[order])
     return float(values[order][np.searchsorted(sums, sums[-1] * q)])
-
-
-def relative_pace(passages: SpeedHistograms, usual: np.ndarray) -> float:
-    """Return a video's typical speed relative to the `usual` speeds (rows, columns), or 1 if nothing moves."""
-    if not passages.rows.any():
-        return 1.0
-    by_row = np.log(usual).mean(axis=1)
-    residuals = _LOG_SPEEDS - by_row[:, None]
-    return float(np.exp(_weighted_quantile(residuals.ravel(), (passages.rows * _SPEEDS).ravel(), USUAL_SPEED_QUANTILE)))

@@ -7,7 +7,6 @@ declares its own cost.
 
 from typing import Any
 
-from features.extract import _costs
 from features.extract.feature import FeatureRecipe
 
 # Decoding, per megapixel of a source frame, by FFmpeg's codec name.
@@ -18,9 +17,6 @@ TO_RGB = 0.004  # per megapixel: converting and scaling a sampled frame
 READING_STORED = 0.008  # per megapixel of a stored frame
 # How much faster a network is assumed to run on a GPU. This has not been measured.
 GPU_SPEEDUP = 20.0
-# Released names of constants that the recipes now use.
-WITHOUT_PIXELS, CLIP, PATCHES = _costs.TABLE_SECONDS, _costs.CLIP_SECONDS, _costs.PATCHES_SECONDS
-DETECTION, POSE, DEFAULT_MEGABYTES = _costs.DETECTION_SECONDS, _costs.POSE_SECONDS, _costs.DEFAULT_MEGABYTES
 
 
 def decoding_seconds(codec: str, megapixels: Any) -> Any:

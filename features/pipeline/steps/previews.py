@@ -1,6 +1,5 @@
 """Preview videos for the report: an overview of each video, and a clip of each alarm and top event."""
 
-import sys
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
@@ -8,8 +7,6 @@ from pathlib import Path
 
 import numpy as np
 
-from features.config.stages import ModelStage
-from features.datasets.people import People
 from features.errors import FeaturesError, SourceError
 from features.evaluate.events import DescribedEvent
 from features.models.events import AnomalyEvent
@@ -17,7 +14,7 @@ from features.pipeline._jobs.job_logging import LOGGER
 from features.pipeline._jobs.progress import BatchProgress
 from features.pipeline._state.ground_truth import frame_masks
 from features.pipeline._state.run import Run
-from features.pipeline.steps._model_output import ModelOutput, read_people_between
+from features.pipeline.steps._model_output import ModelOutput
 from features.pipeline.steps.alarm_clips import ClipPart, plan_alarm_clips
 from features.pipeline.steps.scored_events import ModelScores
 from features.report import overlays
@@ -303,8 +300,3 @@ def event_frames(moment: AnomalyEvent, fps: float, count: int) -> range:
     margin, reach = (max(1, round(seconds * fps)) for seconds in (MARGIN_SECONDS, MAX_PEAK_DISTANCE_SECONDS))
     first = max(0, moment.first - margin, moment.peak - reach)
     return range(first, min(count, moment.last + margin + 1, moment.peak + reach + 1))
-
-
-def read_model_people(run: Run, row: int, stage: ModelStage) -> People:
-    """Read the people of a video as a model sees them. They have IDs if the tracks were built from poses."""
-    return read_people_between(run, row, stage, 0, sys.maxsize)

@@ -5,13 +5,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from features._compat.unused.clip_labels import clip_labels, ground_truth
 from features.datasets.annotations.clip_labels import (
     IntervalConvention,
     Pad,
     align_by_tail_rule,
     align_to_clips,
-    clip_labels,
-    ground_truth,
     labels_to_intervals,
     matching_tail_rules,
     to_half_open,

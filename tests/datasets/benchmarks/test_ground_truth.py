@@ -7,13 +7,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from features.datasets.annotations.clip_labels import (
-    align_by_tail_rule,
-    align_to_clips,
-    clip_labels,
-    ground_truth,
-    to_half_open,
-)
+from features._compat.unused.clip_labels import clip_labels, ground_truth
+from features.datasets.annotations.clip_labels import align_by_tail_rule, align_to_clips, to_half_open
 from features.datasets.base import ABNORMAL, NORMAL, Annotation
 from features.datasets.benchmarks.ucf_crime import DEEPMIL_WHOLE, Intervals, read_annotation, read_annotation_json
 from features.datasets.benchmarks.xd_violence import read_intervals

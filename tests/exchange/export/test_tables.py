@@ -10,10 +10,10 @@ import numpy as np
 import pandas as pd
 import pytest
 
+from features._compat.unused.export import score_table
 from features.errors import PackageMissing
 from features.exchange.export import contents, tables
 from features.exchange.export._source_columns import columns_by_frame, select_rows
-from features.exchange.export.artifacts import score_table
 from features.exchange.export.tables import write_table
 from features.forensics.audit_files import read_values
 from features.store.library import Library

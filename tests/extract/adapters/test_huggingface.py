@@ -17,6 +17,7 @@ from features.extract.adapters import huggingface
 from features.extract.boxes.transformers import TransformersDetectorRecipe
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
+from features.extract.pretrained.hub_cache import read_commit
 from features.recipe import Context
 from tests.support.hub_folders import saved
 from tests.support.model_hub import ModelHub, running_model_hub
@@ -58,7 +59,7 @@ def test_revision_selects_the_commit(hub: type[ModelHub], tmp_path: Path) -> Non
     old, new = (hub.add("owner/detr", source, README__md=text) for text in (b"old", b"new"))
     for suffix, commit in (("", new), (f"@{old}", old), (f"@{new[:9]}", new)):
         model_dir = download_one(f"hf-hub:owner/detr{suffix}", tmp_path / "weights")
-        assert huggingface.revision(model_dir) == commit
+        assert read_commit(model_dir) == commit
         assert (model_dir / "README.md").read_bytes() == (b"old" if commit == old else b"new")
 
 

@@ -11,10 +11,11 @@ import pytest
 from huggingface_hub import constants, snapshot_download
 
 from features.errors import ConfigError, MissingWeights, WeightsError
-from features.extract.adapters import huggingface, timm_models
+from features.extract.adapters import timm_models
 from features.extract.boxes.transformers import TransformersDetectorRecipe
 from features.extract.pretrained.catalog import HUB_MODELS, CatalogEntry
 from features.extract.pretrained.downloads import download_from_hub
+from features.extract.pretrained.hub_cache import read_commit
 from features.extract.pretrained.missing import missing_weights
 from features.extract.pretrained.weights import allow_missing_weights, find_weights
 from features.recipe import Context
@@ -95,8 +96,8 @@ def test_a_default_model_is_pinned_by_commit_and_digest(
     monkeypatch.setitem(
         HUB_MODELS, "owner/net", CatalogEntry(revision=old, sha256=hashlib.sha256(b"weights").hexdigest())
     )
-    assert huggingface.revision(download_from_hub("owner/net", tmp_path)) == old
-    assert huggingface.revision(download_from_hub("owner/net@main", tmp_path)) == new
+    assert read_commit(download_from_hub("owner/net", tmp_path)) == old
+    assert read_commit(download_from_hub("owner/net@main", tmp_path)) == new
     monkeypatch.setitem(HUB_MODELS, "owner/net", CatalogEntry(revision=old, sha256="0" * 64))
     with pytest.raises(WeightsError, match=r"model\.safetensors: its sha256 is"):
         download_from_hub("owner/net", tmp_path)

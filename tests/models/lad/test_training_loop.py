@@ -1,13 +1,13 @@
 """LAD's real training and scoring against a plain script. `test_golden.py` checks the network that both use."""
 
 from collections import Counter
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
 import torch
 
-from features.extract.clips.table import read_clips
-from features.models.lad.model import score_frames
+from features.evaluate.scores import Scores
 from features.models.lad.network import LadNetwork
 from features.models.lad.recipe import LadRecipe
 from tests.models.bags import clips_video
@@ -111,14 +111,18 @@ def test_training_and_scores_match_a_plain_script(store, tmp_path, limits, steps
 
 
 @torch.no_grad()
-def test_the_class_comes_from_the_last_snapshot_and_scores_from_each(store):
-    recipe = LadRecipe(**OPTIONS)
+def test_the_class_comes_from_the_last_snapshot_and_scores_from_each(store, monkeypatch):
+    recipe = LadRecipe(**OPTIONS, snapshots=3)
     video = clips_video(store, "new", 8, [5], split="test")
     torch.manual_seed(0)
     networks = [LadNetwork(16, 3, recipe) for _ in CLASSES]
     for network, predicted in zip(networks, [0, 2, 1], strict=True):
         network.cls_head.fc_2.weight[predicted] = 1
 
-    category, scores = score_frames(networks, read_clips(video.open("clips")), video.frames, recipe)
-    assert category == 1
-    np.testing.assert_allclose(scores, [predict_eight_clips(each, video)[1].numpy() for each in networks], rtol=1e-5)
+    monkeypatch.setattr("features.models.lad.model.load_networks", lambda *_: networks)
+    trained = SimpleNamespace(meta={"statistics": {"classes": CLASSES, "channels": 16}})
+
+    scores = score(store, "b", trained, recipe, [video])
+    assert scores.meta["statistics"]["categories"] == ["Fire"]
+    expected = [predict_eight_clips(each, video)[1].numpy() for each in networks]
+    np.testing.assert_allclose(Scores(scores).snapshots(video.source).T, expected, rtol=1e-5)

@@ -4,10 +4,11 @@ import cv2
 import numpy as np
 import pytest
 
+from features._compat.unused.speeds import relative_pace
 from features.models.unusual.camera_motion import remove_camera_motion
 from features.models.unusual.camera_signature import CameraSignature, match_camera
 from features.models.unusual.return_period import ReturnPeriodModel, per_second_maxima, return_period_threshold
-from features.models.unusual.speeds import SpeedHistograms, relative_pace, usual_speeds, window_speeds
+from features.models.unusual.speeds import SpeedHistograms, usual_speeds, window_speeds
 
 pytestmark = pytest.mark.integration
 
