@@ -3329,6 +3329,14 @@ NAMES: dict[str, dict[str, str]] = {
     "features.pipeline._commands.recompute": {
         "Difference": "RecomputeDifference",
     },
+    "features.pipeline._commands.source_windows": {
+        "ALL_PROJECTS": "features.store.naming:ALL_PROJECTS",
+        "FeaturesError": "features.errors:FeaturesError",
+        "configs_of_manifest": "features.config._own_configs:configs_of_manifest",
+        "for_listing_videos": "features.config._own_configs:for_listing_videos",
+        "listed_with_validation": "features.pipeline._state.validation_videos:listed_with_validation",
+        "open_dataset": "features.pipeline._planning.run_loader:open_dataset",
+    },
     "features.pipeline._jobs.artifact_wait": {
         "LATE_SECONDS": "MAX_LATENCY_SECONDS",
         "WAIT_SECONDS": "POLL_SECONDS",
