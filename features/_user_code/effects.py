@@ -56,7 +56,8 @@ class Purity:
 
     def allows(self, call: ast.Call) -> bool:
         """Return whether a call has no effect, apart from those of the calls in its arguments."""
-        function, name = call.func, self._library_name(call.func)
+        function = call.func
+        name = self._library_name(call.func)
         if ast.unparse(function).rpartition(".")[2] in self._decorators:
             return True
         keywords = {each.arg for each in call.keywords}

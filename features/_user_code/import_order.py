@@ -171,8 +171,10 @@ class _Trace:
 
     def _visit_call(self, module: Module, call: ast.Call, names: Names) -> None:
         scope = self._scope(names)
-        function, dotted = scope.value(call.func), scope.dotted(call.func)
-        values, keywords = list(map(scope.value, call.args)), {str(k.arg): scope.value(k.value) for k in call.keywords}
+        function = scope.value(call.func)
+        dotted = scope.dotted(call.func)
+        values = list(map(scope.value, call.args))
+        keywords = {str(k.arg): scope.value(k.value) for k in call.keywords}
         paths = [self._program.folder / each for each in (*values, *keywords.values()) if isinstance(each, str | Path)]
         if isinstance(function, _Function):
             self._call(function, values, keywords)
@@ -205,7 +207,8 @@ class _Trace:
                 self._program.named_files.add((module.name, call.lineno, file))
 
     def _add_folders(self, module: Module, node: ast.AST, names: Names, index: int | None) -> None:
-        program, value = self._program, self._scope(names).value(node)
+        program = self._program
+        value = self._scope(names).value(node)
         entries = value if isinstance(value, list | tuple) else [value]
         known = [each for each in entries if isinstance(each, str | Path)]
         place = len(program.path) if index is None else index

@@ -179,7 +179,8 @@ def locate_entry(file: Path) -> tuple[str, Path, list[Path]]:
     while root.name.isidentifier() and ((root / "__init__.py").is_file() or (relative and len(parts) == 1)):
         parts, root = [root.name, *parts], root.parent
     if "." in file.stem or parts[0] in ("features", "__main__", *sys.stdlib_module_names):
-        parts, root = [f"_user_{file.stem.replace('.', '_')}"], file.parent
+        parts = [f"_user_{file.stem.replace('.', '_')}"]
+        root = file.parent
     # In a package, a module named like the package must not hide it.
     hides = root != file.parent and _search(parts[0], [file.parent])
     return ".".join(parts), file, list(dict.fromkeys([root, file.parent] if hides else [file.parent, root]))

@@ -72,7 +72,8 @@ def changed_files(recorded: Any, code_folder: Path) -> list[str]:
 
 def merge_opened(statistics: Iterable[Mapping[str, Any]]) -> dict[str, Any]:
     """Merge what the segments of a video record. A file that was edited between them matches no digest afterwards."""
-    files, store = dict[str, str](), False
+    files = dict[str, str]()
+    store = False
     for each in statistics:
         store = store or bool(each.get(OPENED_STORE))
         for name, digest in each.get(OPENED_FILES, {}).items():
@@ -136,7 +137,8 @@ class FileWatch:
         elif event == "os.rename":
             self._note_file(os.fsdecode(arguments[1]), writes=True)
         elif not isinstance(arguments[0], int):
-            file, flags = os.fsdecode(arguments[0]), arguments[2]
+            file = os.fsdecode(arguments[0])
+            flags = arguments[2]
             if flags & os.O_RDWR and not flags & (os.O_TRUNC | os.O_EXCL):  # as in mode "r+", which reads too
                 self._note_file(file, writes=False)
             self._note_file(file, writes=bool(flags & (os.O_WRONLY | os.O_RDWR)))

@@ -139,7 +139,8 @@ def _flush() -> None:
 @contextmanager
 def _info_to_stderr() -> Iterator[None]:
     """Show log messages from level INFO. The root logger gets no handler, since that would disable `basicConfig`."""
-    root, handler = logging.getLogger(), logging.StreamHandler()
+    root = logging.getLogger()
+    handler = logging.StreamHandler()
     handler.setFormatter(logging.Formatter(logging.BASIC_FORMAT))
     lowered = root.level == logging.WARNING
     if lowered:

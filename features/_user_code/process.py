@@ -27,7 +27,8 @@ class ScriptState:
     @contextmanager
     def active(self) -> Iterator[None]:
         """Use them in the block, and restore the caller's afterwards."""
-        arguments, folder = sys.argv, Path.cwd()
+        arguments = sys.argv
+        folder = Path.cwd()
         os.chdir(self._folder)
         sys.argv = self._arguments
         _install_hook()
@@ -91,7 +92,8 @@ def _set_variables(values: Mapping[str, str | None]) -> None:
 @contextmanager
 def seeded(seed: int) -> Iterator[None]:
     """Seed the global generators of Python, NumPy and torch in the block, and restore the caller's afterwards."""
-    states, torch = (random.getstate(), np.random.get_state()), sys.modules.get("torch")
+    states = (random.getstate(), np.random.get_state())
+    torch = sys.modules.get("torch")
     gpus = range(torch.cuda.device_count()) if torch and torch.cuda.is_initialized() else ()
     with torch.random.fork_rng(devices=gpus) if torch else nullcontext():
         random.seed(seed)

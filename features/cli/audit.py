@@ -114,7 +114,8 @@ def _run_audit(args: argparse.Namespace) -> "Audit":
     video_list = read_listed_videos(args.list) if args.list else []
     scores = read_values(args.scores, column=args.column)
     if args.ground_truth:
-        dataset, called = _dataset_of_labels(args.ground_truth), args.ground_truth.name
+        dataset = _dataset_of_labels(args.ground_truth)
+        called = args.ground_truth.name
     else:
         from features.pipeline._planning.run_loader import open_dataset
 

@@ -293,7 +293,8 @@ def check_onnxruntime() -> DoctorCheck:
     from features.extract.runtime.onnx_session import open_session, run_session
 
     has_cuda = onnxruntime_has_cuda("the pipeline")
-    example, name = importlib.import_module("onnxruntime.datasets").get_example("mul_1.onnx"), "ONNX networks"
+    example = importlib.import_module("onnxruntime.datasets").get_example("mul_1.onnx")
+    name = "ONNX networks"
     gpus = gpu_count() if importlib.util.find_spec("torch") else 0
     targets = [f"cuda:{number}" for number in range(gpus)] or ["cpu"]
     try:
@@ -326,7 +327,8 @@ def check_disk(store: Path) -> Iterator[DoctorCheck]:
 
     folder = next(path for path in (store.absolute(), *store.absolute().parents) if path.is_dir())
     remark = "" if folder == store.absolute() else f" ({store} does not exist yet; checking its parent)"
-    free, files = shutil.disk_usage(folder).free, os.statvfs(folder)
+    free = shutil.disk_usage(folder).free
+    files = os.statvfs(folder)
     yield DoctorCheck("free space", "ok" if free > 10e9 else "note", f"{format_size(free)} in {folder}{remark}")
     if files.f_files:  # some file systems allocate inodes on demand
         yield DoctorCheck("free files", "ok" if files.f_favail > 100_000 else "note", f"{files.f_favail:,} free inodes")

@@ -90,7 +90,8 @@ def _deferred_notes(also_on_error: bool) -> Iterator[list[str]]:
     If the command has chosen the run, the notes are needed `also_on_error`, since that choice may be the cause.
     """
     notes: list[str] = []
-    logger, warnings = logging.getLogger("features"), BufferingHandler(sys.maxsize)
+    logger = logging.getLogger("features")
+    warnings = BufferingHandler(sys.maxsize)
     warnings.setLevel(logging.WARNING)
     logger.addHandler(warnings)
     try:

@@ -88,7 +88,8 @@ def video_rows(library: Library, store: Store, dataset: str) -> list[dict[str, A
     """Return each video with its files and its features' states: there, untrained, failed, missing or unplanned."""
     from features.video.scan import open_scan_cache
 
-    videos, unusable = library.videos(dataset), open_scan_cache(store).unusable()
+    videos = library.videos(dataset)
+    unusable = open_scan_cache(store).unusable()
     keys = {kind: [library.key(dataset, video, kind) or "" for video in videos] for kind in library.kinds(dataset)}
     paths = {kind: store._find_all(kind, [key for key in keys[kind] if key]) for kind in keys}
     states = {kind: _artifact_states(library, store, dataset, kind, keys[kind], set(paths[kind])) for kind in keys}

@@ -113,7 +113,8 @@ def write_cross_config(file: Path, learned: Path, name: str) -> Path:
     own = expand_paths(configs.config_values(file))
     own = {key: value for key, value in own.items() if key not in ("features", "models", "only")}
     own["published"] = {role: path for role, path in (own.get("published") or {}).items() if role in roles}
-    scored, work = load_config(file), MATRIX_FOLDER / name
+    scored = load_config(file)
+    work = MATRIX_FOLDER / name
     dataset = {"name": scored.dataset_name, **scored.dataset_options, "as": name}
     changes = {"dataset": dataset, "work": str(work), "learned": config_name([learned], {})}
     write_config(work / "config.yaml", {**own, **changes})

@@ -68,7 +68,8 @@ def configure_slurm_executor(run: Any, folder: Path) -> None:
     run.executor_plugin.executor = PatientExecutor
     settings.status_command = None  # the executor queries job states itself, so skip the plugin's check
     settings.logdir = settings.logdir or folder
-    file, patched = settings.partition_config or os.environ.get(PARTITION_FILE_VARIABLE), folder / "partitions.yaml"
+    file = settings.partition_config or os.environ.get(PARTITION_FILE_VARIABLE)
+    patched = folder / "partitions.yaml"
     if file and Path(file) != patched:
         folder.mkdir(parents=True, exist_ok=True)
         partitions = read_partition_file(Path(file), list_partitions())

@@ -234,7 +234,8 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
 
     def _adopt(self, job: Any, queue: dict[str, list[str]]) -> bool:
         """Watch a job if it is in the queue, under the name and comment that the plugin gives it."""
-        rule, wildcards = f"rule_{job.name}", plugin.get_job_wildcards(job)
+        rule = f"rule_{job.name}"
+        wildcards = plugin.get_job_wildcards(job)
         wanted = [self.run_uuid, f"{rule}_wildcards_{wildcards}" if wildcards else rule]
         number = next((each for each in queue if queue[each] == wanted and each not in self._submitted), None)
         if number:

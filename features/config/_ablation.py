@@ -128,7 +128,8 @@ class Ablation:
 
     def stages(self, row: ModelRow) -> Iterator[ModelStage]:
         """Yield a row's models with their final labels, their grid and their features' varied options."""
-        label, stem = self.label(row), self._stem(row)
+        label = self.label(row)
+        stem = self._stem(row)
         options = {
             f"{kind}.{option}": value
             for kind, position in self._varied(row.combinations).items()

@@ -20,7 +20,9 @@ def is_fusion(entry: Entry) -> bool:
 
 def fusion_rows(number: int, entry: Entry, others: Sequence[ModelRow], ablation: Ablation) -> Iterator[ModelRow]:
     """Yield the rows of an entry: one for each point of its grid and each choice among its members' rows."""
-    what, rows, count = f"model {entry['label']}", {ablation.label(row): row for row in others}, 0
+    what = f"model {entry['label']}"
+    rows = {ablation.label(row): row for row in others}
+    count = 0
     for point, values in grid_points(what, entry) if GRID in entry else [((), {})]:
         recipe = FusionRecipe.from_entry(what, with_options(what, entry, values))
         for labels, inherited, combinations in _selections(what, list(recipe.of), rows, ablation):

@@ -35,7 +35,8 @@ def has_grid(entry: Entry, resolve: Resolver, kind: str = "model") -> bool:
     """Return whether an entry's `grid` lists values to try. It does not if its code has an option of that name."""
     if GRID not in entry:
         return False
-    name, lists_values = str(entry.get("name" if kind == "model" else "backend")), looks_like_grid(entry[GRID])
+    name = str(entry.get("name" if kind == "model" else "backend"))
+    lists_values = looks_like_grid(entry[GRID])
     if is_reference(name):
         declared = _code_takes_grid(name, entry_parameters(entry, *([] if kind == "model" else ["backend"])))
     else:
@@ -59,7 +60,8 @@ def expand_grid(entry: Entry) -> list[Entry]:
     >>> expand_grid({"name": "gru", "label": "gru", "grid": {"lr": ["1e-4", 0.1]}})
     [{'name': 'gru', 'label': 'gru,lr=0.0001', 'lr': '1e-4'}, {'name': 'gru', 'label': 'gru,lr=0.1', 'lr': 0.1}]
     """
-    what, seeds = f"model {entry['label']}", entry.get("seeds", [0])
+    what = f"model {entry['label']}"
+    seeds = entry.get("seeds", [0])
     points = list(grid_points(what, entry))
     check_model_count(what, len(points) * len(seeds), MAX_SEEDED_MODELS)
     return [

@@ -142,7 +142,8 @@ def _duplicate_keys(node: yaml.Node | None) -> Iterator[tuple[str, int, int]]:
     if isinstance(node, yaml.MappingNode):
         seen: dict[tuple[str, str], int] = {}
         for key, _ in node.value:
-            line, name = key.start_mark.line + 1, (key.tag, str(key.value))
+            line = key.start_mark.line + 1
+            name = (key.tag, str(key.value))
             if name in seen:
                 yield name[1], seen[name], line
             seen[name] = line
@@ -185,7 +186,8 @@ def _valueless_keys(node: yaml.MappingNode) -> Iterator[tuple[int, str]]:
     """Yield (line, advice) for `{fps: 12,5}` and `{fps:12}`, where YAML sees `5` and `fps:12` as valueless keys."""
     before = ""
     for key, value in node.value:
-        line, part = key.start_mark.line + 1, str(key.value)
+        line = key.start_mark.line + 1
+        part = str(key.value)
         if value.tag == _NULL_TAG and not value.value:
             if re.fullmatch(r"[+-]?\d+", before) and part.isdecimal():
                 yield line, f"write {before}.{part} with a decimal point, or [{before}, {part}] for two numbers"

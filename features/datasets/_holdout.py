@@ -88,7 +88,8 @@ def choose_held_out(categories: Mapping[str, str], fraction: float, seed: int) -
     >>> sorted(choose_held_out({"a": "normal", "b": "normal", "c": "normal", "d": "Fire", "e": "Theft"}, 0.2, 0))
     ['b', 'e']
     """
-    sizes, strata = Counter(categories.values()), defaultdict(list)
+    sizes = Counter(categories.values())
+    strata = defaultdict(list)
     for video, category in categories.items():
         strata[category if sizes[category] > 1 or category == NORMAL else ABNORMAL].append(video)
     chosen: set[str] = set()
@@ -199,7 +200,8 @@ class HoldOut(Dataset):
         """Return the frame labels, int8 (frames,), if they count. A normal video has only normal frames."""
         if video_id in self._unframed:
             return None
-        labels, annotation = self.whole.labels_for(video_id, frames), self.held_out.get(video_id)
+        labels = self.whole.labels_for(video_id, frames)
+        annotation = self.held_out.get(video_id)
         return annotation.labels(frames) if labels is None and annotation else labels
 
     def masks(self, video_id: str) -> Iterator[np.ndarray] | None:
@@ -214,7 +216,8 @@ class HoldOut(Dataset):
 
     def notes(self) -> list[str]:
         """Add which videos are held out, and what can be measured on them."""
-        count, abnormal = len(self.held_out), sum(annotation.abnormal for annotation in self.held_out.values())
+        count = len(self.held_out)
+        abnormal = sum(annotation.abnormal for annotation in self.held_out.values())
         use = "abnormal, are the validation videos" if self._is_scored else HOLDOUT_IS_UNUSED
         notes = [*self.whole.notes(), f"{count:,} training videos ({self.description}), {abnormal:,} {use}"]
         if self._is_scored and self._unframed:

@@ -110,7 +110,8 @@ class _SeedMeans:
 
     def seed_half_widths(self) -> np.ndarray:
         """Return the half-widths of Welch's intervals over the seeds."""
-        errors, widths = np.sqrt(self.variance), np.zeros(len(self.variance))
+        errors = np.sqrt(self.variance)
+        widths = np.zeros(len(self.variance))
         varies = errors.round(DIGITS) > 0
         widths[varies] = _student_quantile(errors[varies] ** 4 / self.welch[varies]) * errors[varies]
         return widths
@@ -155,20 +156,23 @@ class ProtocolIntervals:
         headline = self._headline.of(systems, rivals) if self._headline else None
         if self._reason:
             return Uncertainty(self._metric, tuple(systems), None, {}, self._reason, JACKKNIFE, headline)
-        interval, leads = self._interval(systems), self._leads(systems, rivals) if rivals else {}
+        interval = self._interval(systems)
+        leads = self._leads(systems, rivals) if rivals else {}
         reason = "" if interval else NO_ERRORS
         return Uncertainty(self._metric, tuple(systems), interval, leads, reason, JACKKNIFE, headline)
 
     def _interval(self, systems: Sequence[str]) -> Bounds | None:
         """Return Wilson's interval (1927), with Korn and Graubard's effective sample size (1998) between limits."""
-        mean, videos = self._mean([systems]), self._degrees + 1
+        mean = self._mean([systems])
+        videos = self._degrees + 1
         if not round(variance := (mean.value * (1 - mean.value)).item(), 12):
             return None
         sizes = np.array([videos * max(SAMPLES_PER_VIDEO, videos / VIDEOS_PER_SAMPLE), videos])
         narrowest, widest = NORMAL_QUANTILE * np.sqrt(variance / sizes)
         half = np.hypot(mean.video_half_widths(self._degrees).clip(narrowest, widest), mean.seed_half_widths())
         shrinkage = half**2 / variance  # Wilson's z² / n
-        centre, radius = mean.value + shrinkage / 2, np.hypot(half, shrinkage / 2)
+        centre = mean.value + shrinkage / 2
+        radius = np.hypot(half, shrinkage / 2)
         return _bounds(centre / (1 + shrinkage), radius / (1 + shrinkage))[0]
 
     def _leads(self, systems: Sequence[str], rivals: Sequence[Sequence[str]]) -> dict[str, Bounds]:

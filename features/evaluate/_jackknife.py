@@ -23,7 +23,8 @@ def jackknife_auc(videos: Sequence[LabelledFrames]) -> Jackknife:
     """Jackknife the pooled AUC exactly, in O(frames log frames). Each class must occur in two videos."""
     video, rank, abnormal, normal = _ranked_frames(videos)
     at_rank = np.bincount(rank, abnormal), np.bincount(rank, normal)
-    normal_below, abnormal_above = _below(at_rank[1])[rank], abnormal.sum() - _below(at_rank[0])[rank]
+    normal_below = _below(at_rank[1])[rank]
+    abnormal_above = abnormal.sum() - _below(at_rank[0])[rank]
     # Correctly ordered pairs: all of them, those with a frame of each video, and those within each video.
     ordered = abnormal @ normal_below
     involved = np.bincount(video, abnormal * normal_below + normal * abnormal_above)
@@ -48,7 +49,8 @@ def jackknife_ap(videos: Sequence[LabelledFrames]) -> Jackknife:
     def histogram(rows: slice) -> np.ndarray:
         return np.stack([np.bincount(bins[rows], counts[rows], len(edges) + 1) for counts in (abnormal, normal)])
 
-    whole, starts = histogram(slice(None)), np.searchsorted(video, np.arange(len(videos) + 1))
+    whole = histogram(slice(None))
+    starts = np.searchsorted(video, np.arange(len(videos) + 1))
     without = [_average_precision(whole - histogram(slice(*starts[row : row + 2]))) for row in range(len(videos))]
     return Jackknife(value, (np.array(without) + (value - _average_precision(whole))).clip(0, 1))
 

@@ -61,7 +61,8 @@ class LabelledScores:
 
     def _tile_events(self) -> list[AnomalyEvent]:
         """Tile a constant score with events of maximum length, so that a permanent alarm counts repeatedly."""
-        longest, frames = max(1, round(2 * MAX_EVENT_EXTENT_SECONDS * self.fps)), len(self.scores)
+        longest = max(1, round(2 * MAX_EVENT_EXTENT_SECONDS * self.fps))
+        frames = len(self.scores)
         starts = range(0, frames, longest)
         return [
             AnomalyEvent(start, min(start + longest, frames) - 1, start, float(self.scores[start])) for start in starts

@@ -186,10 +186,8 @@ def describe_event(
     phrase = measures.phrase(top_reasons[0], row) if top_reasons else ""
     if measures.stays is not None and not np.isnan(measures.stays[row, 0]):
         arrival, departure, highest = map(int, measures.stays[row])
-        event, phrase = (
-            replace(event, stay=(arrival, departure, highest)),
-            f"stays for {(departure - arrival) / fps:.0f} s",
-        )
+        event = replace(event, stay=(arrival, departure, highest))
+        phrase = f"stays for {(departure - arrival) / fps:.0f} s"
     if phrase and top_reasons:
         top_reasons = [f"{top_reasons[0]}: {phrase}"]
     return replace(
@@ -219,7 +217,8 @@ def _peaks_or_plateaus(smoothed: np.ndarray, fps: float, level: Callable[[], flo
     """
     if not _is_mostly_at_maximum(smoothed):
         return find_events(smoothed, fps)
-    highest, base = float(smoothed.max()), level()
+    highest = float(smoothed.max())
+    base = level()
     plateaus = find_alarms(smoothed, fps, (highest + base) / 2) if highest > base else []
     return sorted(plateaus, key=lambda event: -event.score)
 

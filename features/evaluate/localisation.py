@@ -281,7 +281,8 @@ def localisation_metrics(
                 cell_labels.setdefault(name, []).append(pool_to_cells(mask, grid).ravel() >= MIN_ABNORMAL_FRACTION)
             for each in predictions:
                 each.see(frame, mask, grid)
-    regions, abnormal_fraction = np.concatenate(truth), np.array(abnormal)
+    regions = np.concatenate(truth)
+    abnormal_fraction = np.array(abnormal)
     tracks = np.concatenate(object_indices)
     tracks[tracks == _NO_OBJECT] = link_regions(regions[tracks == _NO_OBJECT])
     labels = {name: np.concatenate(rows).astype(np.int8) for name, rows in cell_labels.items()}

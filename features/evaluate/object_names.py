@@ -45,7 +45,8 @@ def name_object(box: Box, things: Sequence[NamedDetection]) -> str:
         ]
         iou = float(box_iou(np.array([box], np.float64), np.array(parts, np.float64)).max())
         if iou >= best:
-            best, name = iou, _with_article(detection.name)
+            best = iou
+            name = _with_article(detection.name)
     return name
 
 

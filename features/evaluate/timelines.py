@@ -71,7 +71,8 @@ class Timeline:
     @classmethod
     def read(cls, scores: Scores, files: Sequence[ScoredFile]) -> Self:
         """Read the timeline of these consecutive files."""
-        fps, threshold = float(np.median([file.fps for file in files])), scores.threshold
+        fps = float(np.median([file.fps for file in files]))
+        threshold = scores.threshold
         frames = {file.video: scores.frames(file.source) for file in files}
         return cls(frames, fps, threshold.value if threshold else None)
 
@@ -90,7 +91,8 @@ class Timeline:
     def parts(self, video: str, first: int, last: int) -> list[EventPart]:
         """Cut a range of frames, counted from the start of a video, at the ends of the files and of the timeline."""
         offset = int(self._offsets[self._videos.index(video)])
-        first, last = max(0, offset + first), min(offset + last, int(self._offsets[-1]) - 1)
+        first = max(0, offset + first)
+        last = min(offset + last, int(self._offsets[-1]) - 1)
         return self._split(AnomalyEvent(first, last, first, 0.0))
 
     def joined(self, parts: Sequence[EventPart]) -> list[EventPart]:
@@ -98,7 +100,8 @@ class Timeline:
         by_video: dict[str, AnomalyEvent] = {}
         for part in parts:
             other = by_video.get(part.video, part.moment)
-            first, last = min(other.first, part.moment.first), max(other.last, part.moment.last)
+            first = min(other.first, part.moment.first)
+            last = max(other.last, part.moment.last)
             by_video[part.video] = replace(part.moment, first=first, last=last)
         return [EventPart(video, by_video[video]) for video in sorted(by_video, key=self._videos.index)]
 
@@ -107,8 +110,10 @@ class Timeline:
         start, stop = np.searchsorted(self._offsets, (alarm.first, alarm.last), "right").tolist()
         parts = []
         for row in range(start - 1, stop):
-            video, offset = self._videos[row], int(self._offsets[row])
+            video = self._videos[row]
+            offset = int(self._offsets[row])
             if frames := len(self._smoothed[video]):
-                first, last = max(0, alarm.first - offset), min(frames - 1, alarm.last - offset)
+                first = max(0, alarm.first - offset)
+                last = min(frames - 1, alarm.last - offset)
                 parts.append(EventPart(video, span_event(self._smoothed[video], first, last)))
         return parts

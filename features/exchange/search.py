@@ -111,7 +111,8 @@ def search(
         MissingWeights: The embedding model was not found.
     """
     requested = searchable_videos(library) if videos is None else videos
-    by_key, left_out = dict[str, tuple[str, str]](), list[str]()
+    by_key = dict[str, tuple[str, str]]()
+    left_out = list[str]()
     for dataset, video in requested:
         key = library.key(dataset, video, THINGS)
         if key and library.store.has(THINGS, key):

@@ -57,7 +57,8 @@ class ChunkCache:
     def _layout(self, artifact: Artifact, name: str) -> ArrayLayout:
         if (artifact.address, name) not in self._layouts:
             array = artifact[name]
-            empty, index = np.empty((0, *array.shape[1:]), array.dtype), index_chunks(artifact, name)
+            empty = np.empty((0, *array.shape[1:]), array.dtype)
+            index = index_chunks(artifact, name)
             self._layouts[artifact.address, name] = ArrayLayout(len(array), chunk_shape(array.spec)[0], empty, index)
         return self._layouts[artifact.address, name]
 

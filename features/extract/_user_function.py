@@ -54,7 +54,8 @@ class UserFunctionRecipe(UserCodeRecipe, BackendRecipe):
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
         """Build the recipe from a config entry. The function's file is parsed, but not run."""
-        what, revision = f"{cls.kind} backend {cls.backend!r}", parameters.get("version")
+        what = f"{cls.kind} backend {cls.backend!r}"
+        revision = parameters.get("version")
         settings = cls._settings_in(parameters)
         own = {name: value for name, value in parameters.items() if name in settings}
         options = {name: value for name, value in parameters.items() if name not in (*settings, "version")}
@@ -101,7 +102,8 @@ class UserFunctionRecipe(UserCodeRecipe, BackendRecipe):
 
     @classmethod
     def _object_fields(cls, revision: Any) -> dict[str, Any]:
-        name, function = split_reference(cls.reference)[1], registered_function(cls.reference)
+        name = split_reference(cls.reference)[1]
+        function = registered_function(cls.reference)
         if revision is None:
             raise ConfigError(
                 f'the key cannot cover everything that the function {name} reads; pass {{"backend": {name}, '

@@ -140,7 +140,8 @@ def match_video_names(values: ByVideo, videos: list[str]) -> ByVideo:
     match the same video.
     """
     names = [base_video_name(video).casefold() for video in videos]
-    count, exact = Counter(names), set(videos)
+    count = Counter(names)
+    exact = set(videos)
     by_base_name = {name: video for name, video in zip(names, videos, strict=True) if count[name] == 1}
     matched: ByVideo = {}
     for name, row in values.items():
@@ -382,7 +383,9 @@ def _read_folder(path: Path, kind: ColumnKind, column: str, unused: dict[Path, l
     for suffixes in ((".npy",), (*TABLE_SUFFIXES, *WORKBOOK_SUFFIXES), (".parquet",), (".json",)):
         candidates = (file for file in entries if file.suffix.lower() in suffixes and file.name[0] != ".")
         files = files or {file.relative_to(path).with_suffix("").as_posix(): file for file in candidates}
-    result, numbered, origins = ByVideo(), True, dict[str, Path]()
+    result = ByVideo()
+    numbered = True
+    origins = dict[str, Path]()
     for name, file in files.items():
         try:
             values = _read_path(file, kind, column, True, unused)

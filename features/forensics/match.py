@@ -244,7 +244,8 @@ def compute_first_clips(
 
     Unusable videos are skipped with a warning. Raises SourceError if no video is usable.
     """
-    recipe, flow = attempt.recipe(), attempt.flow
+    recipe = attempt.recipe()
+    flow = attempt.flow
     backend = loader.load(recipe.source)
     features: dict[str, np.ndarray] = {}
     reason = "there are no videos"

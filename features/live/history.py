@@ -78,7 +78,8 @@ class StreamHistory:
         score = float("nan") if event.amount else alarm.score  # a description replaces the score
         detection = FrameDetection(event.box, score=score, reason=event.reason, unusual=True)
         now = max(0, len(self._scores) - (self.frames - alarm.peak))
-        clock, curve = f"{datetime.now():%Y-%m-%d %H:%M:%S}", ScoreCurve(self._scores, self.threshold)
+        clock = f"{datetime.now():%Y-%m-%d %H:%M:%S}"
+        curve = ScoreCurve(self._scores, self.threshold)
         caption = event.amount or event.reason
         annotations = FrameInfo(
             [detection] if event.box else [], clock, self.model, curve, now, caption, bool(event.amount)

@@ -44,7 +44,8 @@ class StatusLog:
         seconds = max(seconds, self._since)
         self._durations = self._durations_until(seconds)
         self._state, self._cause, self._since = state, cause, seconds
-        now, words = datetime.now().astimezone(), STATUS_WORDS[state] + (f" ({printable(cause)})" if cause else "")
+        now = datetime.now().astimezone()
+        words = STATUS_WORDS[state] + (f" ({printable(cause)})" if cause else "")
         print_status(f"{now:%Y-%m-%d %H:%M:%S}: {words}")
         if not self._alarms_only:
             fields = {"status": state, "watching": state == "ok", "since": round(seconds, 2)}

@@ -130,7 +130,8 @@ class TimelineStream:
         if self._waiting is not None and self._waiting.pictures.shape[1:] != shown.shape[1:]:
             yield from self.finish()
         # A chunk repeats the last frame of the one before. Only a timeline's first chunk starts with a new frame.
-        start, count = int(self._waiting is not None), len(piece.pictures)
+        start = int(self._waiting is not None)
+        count = len(piece.pictures)
         self._hold(replace(piece, pictures=shown))
         with self._scorer.features(piece) as video:
             kinds, time = self._scorer.model.recipe.reads, float(piece.times[start])
@@ -159,7 +160,9 @@ class TimelineStream:
         """Pair final scores with their frames. The timeline's first frame and those from `stop` on are only context."""
         if not parts or self._waiting is None:
             return
-        held, first, stop = self._waiting, max(1, parts[0].first), stop or parts[-1].stop
+        held = self._waiting
+        first = max(1, parts[0].first)
+        stop = stop or parts[-1].stop
         for part in (part for part in parts if part.first < stop):
             yield ViewStatus(self._state(part), float(held.times[part.first - first + 1]))
         if (count := stop - first) <= 0:
@@ -180,7 +183,8 @@ class TimelineStream:
         scores = np.concatenate([part.scores for part in parts])[first - parts[0].first : stop - parts[0].first]
         objects = Detections.joined([part.objects for part in parts])
         objects = objects.only((objects.frames >= first) & (objects.frames < stop))
-        arrays, detector = object_arrays(replace(objects, frames=objects.frames - first)), self._detector
+        arrays = object_arrays(replace(objects, frames=objects.frames - first))
+        detector = self._detector
         normal = max((detector.cameras[part.camera].seconds for part in parts if part.camera is not None), default=0.0)
         measures = SpeedMeasures(speed_ratios(arrays), normal, arrays["values"], reason_phrases(detector))
         mark = mark_from_evidence(detector, parts, first, stop)

@@ -250,6 +250,7 @@ def moving_average(scores: np.ndarray, width: int) -> np.ndarray:
     """Return the centred moving average of `width` scores, float64 (clips,). The window shrinks at both ends."""
     sums = np.concatenate([[0.0], np.cumsum(scores, dtype=np.float64)])
     indices = np.arange(len(scores))
-    first, after = np.maximum(indices - width // 2, 0), np.minimum(indices + width // 2 + 1, len(scores))
+    first = np.maximum(indices - width // 2, 0)
+    after = np.minimum(indices + width // 2 + 1, len(scores))
     means: np.ndarray = (sums[after] - sums[first]) / (after - first)
     return means

@@ -94,7 +94,8 @@ def capsule_patch(
 
 def _outline(length: float, radii: tuple[float, float]) -> tuple[TexturePatch, np.ndarray, np.ndarray]:
     """Return an alpha-only patch, and each pixel's position along it (0 to 1) and across it (-1 to 1)."""
-    pad, widest = 2.0, max(radii)
+    pad = 2.0
+    widest = max(radii)
     start, axis = pad + radii[0], pad + widest
     shape = int(np.ceil(2 * axis)) + 1, int(np.ceil(length + sum(radii) + 2 * pad)) + 1
     rows, columns = np.indices(shape, dtype=np.float32)
@@ -172,7 +173,8 @@ def wheel_patch(radius: float, rng: np.random.Generator) -> TexturePatch:
     size = int(np.ceil(2 * (radius + 2))) + 1
     centre = (size - 1) / 2
     rows, columns = np.indices((size, size), dtype=np.float32) - centre
-    distance, angle = np.hypot(rows, columns), np.arctan2(rows, columns)
+    distance = np.hypot(rows, columns)
+    angle = np.arctan2(rows, columns)
     tyre = np.clip(1.5 - np.abs(distance - radius * 0.94) / (0.055 * radius), 0, 1)
     spokes = np.clip(1.2 - np.abs(np.sin(angle * 4)) * distance / 1.1, 0, 1) * (distance < radius * 0.9) * 0.55
     hub = np.clip(0.09 * radius + 0.7 - distance, 0, 1)

@@ -226,6 +226,7 @@ def _solve_middle_joint(
 
 def to_world(joints: np.ndarray, x: float, y: float, heading: float) -> np.ndarray:
     """Transform a pose to world coordinates at (x, y). `heading` is in radians, counterclockwise from the x axis."""
-    cos, sin = np.cos(heading), np.sin(heading)
+    cos = np.cos(heading)
+    sin = np.sin(heading)
     ahead, left, up = joints.T
     return np.stack([x + ahead * cos - left * sin, y + ahead * sin + left * cos, up], axis=1)

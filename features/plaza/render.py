@@ -74,7 +74,8 @@ def person_mask(identity: np.ndarray, track: int) -> np.ndarray:
 
 def anomaly_mask(clip: PlazaClip, frame: int) -> np.ndarray:
     """Return the bool (h, w) mask of the visible anomalous people, without rendering colors."""
-    identity, window = np.zeros((clip.camera.height, clip.camera.width), np.int32), clip.window(frame)
+    identity = np.zeros((clip.camera.height, clip.camera.width), np.int32)
+    window = clip.window(frame)
     abnormal = [actor for actor in clip.actors if actor.abnormal(frame)]
     if not abnormal:
         return window.of(identity).astype(bool)

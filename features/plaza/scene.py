@@ -172,7 +172,8 @@ def _draw_leaves(
     """Draw foliage as a ball of blobs, dark ones first and brighter toward the sun at the upper left."""
     middle, tall = (low + high) / 2, (high - low) / 2
     for number in range(count):
-        angle, reach = 2 * np.pi * rng.random(), np.sqrt(rng.random())
+        angle = 2 * np.pi * rng.random()
+        reach = np.sqrt(rng.random())
         x, z = spread * reach * np.cos(angle), middle + tall * reach * np.sin(angle)
         sunny = (
             0.55 + 0.45 * number / count + 0.18 * (z - middle) / tall - 0.12 * x / spread + 0.2 * (rng.random() - 0.5)

@@ -57,7 +57,8 @@ def paving_texture(x: np.ndarray, y: np.ndarray, rng: np.random.Generator) -> np
 
 
 def _paint_mosaic(stone: np.ndarray, x: np.ndarray, y: np.ndarray, rng: np.random.Generator) -> np.ndarray:
-    radius, angle = np.hypot(x, y), np.arctan2(y, x)
+    radius = np.hypot(x, y)
+    angle = np.arctan2(y, x)
     cell = cell_noise(rng, np.floor(radius / 0.16), np.floor(angle * np.maximum(radius, 0.2) / 0.16))[:, None]
     rays = (np.cos(angle * 8) > np.abs(radius - 1.5) / 1.5 * 2 - 1) & (radius < 2.5)
     ring = (np.abs(radius - 2.75) < 0.16) | (radius < 0.45)

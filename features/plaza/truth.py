@@ -141,7 +141,8 @@ def _annotate_person(actor: Actor, parts: list[ProjectedPart], rendered: Rendere
 
 def _project_keypoints(actor: Actor, parts: list[ProjectedPart], rendered: RenderedFrame, frame: int) -> np.ndarray:
     """Return an actor's COCO keypoints, (17, 3) as x, y, visibility. Those outside the frame are zero."""
-    joints, identity = actor.pose(frame), rendered.identity
+    joints = actor.pose(frame)
+    identity = rendered.identity
     points, depth = actor.camera.project(joints[: len(COCO17)])
     points = points - [rendered.window.left, rendered.window.top]
     head = (depth[JOINT_INDEX["left_ear"]] + depth[JOINT_INDEX["right_ear"]]) / 2

@@ -17,7 +17,8 @@ def truth_layer(labels: np.ndarray, below: bool) -> FrameLayer:
     """
 
     def draw(picture: np.ndarray, number: int) -> np.ndarray:
-        thickness, width = max(2, len(picture) // 60), picture.shape[1]
+        thickness = max(2, len(picture) // 60)
+        width = picture.shape[1]
         image = np.pad(picture, ((0, thickness if below else 0), (0, 0), (0, 0)))
         band = image[-thickness:]
         band[:] = PANEL_COLOUR

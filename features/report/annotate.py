@@ -127,7 +127,8 @@ def draw_alarm_bar(known: FrameInfo, width: int, pen: Pen) -> np.ndarray:
     background = HIGHLIGHT_COLOUR if known.alarm else PANEL_COLOUR
     ink = contrast_colour(background)
     bar = np.full((round(2.4 * pen.height), width, 3), background, np.uint8)
-    margin, baseline = pen.height, round(1.7 * pen.height)
+    margin = pen.height
+    baseline = round(1.7 * pen.height)
     pen.write(bar, known.clock, (margin, baseline), ink)
     bold = replace(pen, weight=2)
     left = pen.width_of(known.clock) + 2 * margin

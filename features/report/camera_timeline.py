@@ -120,7 +120,8 @@ def camera_timelines(table: EventTable, score_range: tuple[float, float]) -> lis
 def _build_timeline(
     table: EventTable, title: str, videos: Sequence[ReportVideo], score_range: tuple[float, float]
 ) -> CameraTimeline:
-    axis, rows = TimeAxis([video for video in videos if video.frames]), {v.id: row for row, v in enumerate(videos)}
+    axis = TimeAxis([video for video in videos if video.frames])
+    rows = {v.id: row for row, v in enumerate(videos)}
     alarms = [alarm for alarm in table.alarms if alarm.span.video.id in rows]
     outages = [outage for outage in table.outages if outage.span.video.id in rows]
     # If there are too many, the outages and the highest alarms are kept.

@@ -224,11 +224,13 @@ class CardBuilder:
 
     def _whole_event_view(self, video: ReportVideo, event: DescribedEvent, scorer: str) -> EventView:
         """Build the display data of an event from its start to its end, which may be in other videos."""
-        span, view = event_span(self._videos, video, event), self._event_view(video, event, scorer)
+        span = event_span(self._videos, video, event)
+        view = self._event_view(video, event, scorer)
         return replace(view, video=span.video.id, when=span.interval, clock=span.clock, remark=span.continuation)
 
     def _build_card(self, video: ReportVideo) -> VideoCard:
-        lead, events = self._lead, video.moments.get(self._lead, ())
+        lead = self._lead
+        events = video.moments.get(self._lead, ())
         persons, subset = top_people(video.persons)
         return VideoCard(
             video,

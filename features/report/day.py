@@ -59,7 +59,9 @@ def _day_chart(day: CameraDay, alone: bool) -> DayChart:
     """Build the chart of a camera's typical motion per hour, with the longest visits at unusual hours."""
     longest = sorted(day.visits, key=lambda visit: -visit.seconds)[:MAX_LISTED_EVENTS]
     shown = sorted(longest, key=lambda visit: visit.time)
-    video, dates, line = "" if alone else day.video, _format_dates(list(day.dates)), swatch(LineStyle("blue"))
+    video = "" if alone else day.video
+    dates = _format_dates(list(day.dates))
+    line = swatch(LineStyle("blue"))
     label = (
         f"Motion per hour on a typical day, and {formatting.format_count(len(day.visits), 'visit')} at unusual hours"
     )

@@ -46,7 +46,8 @@ def flow_image(flow: np.ndarray, size: Size, floor: float, unit: str) -> np.ndar
     limit = max(float(np.percentile(lengths, 99.8)), floor)
     smooth = cv2.INTER_AREA if size[1] < vectors.shape[1] else cv2.INTER_LINEAR
     image = np.asarray(cv2.resize(flow_to_rgb(vectors, limit), size[::-1], interpolation=smooth))
-    side, text = 44, f"{limit:.2g} {unit}" if limit < 100 else f"{limit:.0f} {unit}"
+    side = 44
+    text = f"{limit:.2g} {unit}" if limit < 100 else f"{limit:.0f} {unit}"
     if min(size) >= 4 * side:
         wheel = wheel_legend(side, limit)[:side]
         image[-side - 8 : -8, -side - 8 : -8] = wheel
@@ -63,7 +64,8 @@ def boxes_image(frame: np.ndarray, boxes: np.ndarray, scale: float, labels: Sequ
 
 def _without_overlaps(labels: Sequence[str], boxes: np.ndarray, width: int) -> list[str]:
     """Replace each label that would overlap an earlier one with ""."""
-    kept, taken = [], list[tuple[float, float, float]]()
+    kept = []
+    taken = list[tuple[float, float, float]]()
     for label, (x, y) in zip(labels, boxes[:, :2].tolist(), strict=False):
         length = PEN.width_of(label) + 4
         left = max(0, min(x, width - length))
@@ -157,6 +159,7 @@ def clips_overview(clips: Artifact) -> np.ndarray:
 def stamp_untrained(image: np.ndarray) -> np.ndarray:
     """Return a copy of the image stamped as untrained, so that the warning survives copying it from the page."""
     marked = np.ascontiguousarray(image).copy()
-    pen, text = Pen(2, 2, 6, 0.6, 1), "UNTRAINED: random weights"
+    pen = Pen(2, 2, 6, 0.6, 1)
+    text = "UNTRAINED: random weights"
     draw_label(marked, text, ((marked.shape[1] - pen.width_of(text)) // 2, 0), (230, 159, 0), pen)
     return marked

@@ -167,7 +167,8 @@ class VideoInfo:
             clock = f"frame {self.numbers[frame]:,}"
         if self.verdict is None:
             return FrameInfo(detections, clock)
-        reason, measured = self.verdict.reason(frame), self.verdict.measures is not None
+        reason = self.verdict.reason(frame)
+        measured = self.verdict.measures is not None
         return FrameInfo(detections, clock, self.verdict.model, self.verdict.curve, frame, reason, measured)
 
     def things(self, frame: int) -> list[FrameDetection]:

@@ -122,7 +122,8 @@ def _preview_record(footage: Footage, spec: PreviewSpec, folder: str) -> Preview
     first, last = footage.played[spec.numbers[0]], footage.played[spec.numbers[-1]]
     path = f"{folder}/{spec.name}"
     mp4 = f"{path}.mp4" if len(spec.numbers) > 1 else ""
-    duration, start = float(last - first) + 1 / footage.fps, float(footage.played[spec.poster] - first)
+    duration = float(last - first) + 1 / footage.fps
+    start = float(footage.played[spec.poster] - first)
     height, width = footage.size(PREVIEW_WIDTH)
     return Preview(mp4, f"{path}.jpg", spec.panels * height, width, duration, start)
 
@@ -284,7 +285,8 @@ class PersonTimelines:
 
     def timelines(self, source: str) -> list[PersonTimeline]:
         """Return the score timeline of each tracked person in a video."""
-        objects, ids = self.scores.objects(source), self.scores.ids(source)
+        objects = self.scores.objects(source)
+        ids = self.scores.ids(source)
         order = np.lexsort((objects[:, 0], ids))
         order = order[ids[order] != NO_TRACK_ID]
         objects, ids = objects[order], ids[order]

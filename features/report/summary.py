@@ -63,7 +63,8 @@ def describe_top_events(data: ReportData, most: int = 3) -> list[str]:
     """
     model = data.scorers[0] if data.scorers else ""
     threshold = data.thresholds.get(model)
-    videos, lines = {video.id: video for video in data.videos}, []
+    videos = {video.id: video for video in data.videos}
+    lines = []
     for video, event in highlighted_events(data.videos, model, of_each=1)[:most]:
         span = event_span(videos, video, event)
         fields = [span.video.id, _format_interval(span), *_event_fields(event, model, threshold), _format_when(span)]

@@ -266,7 +266,8 @@ def write_clip(path: Path, frames: Iterable[np.ndarray], fps: float) -> None:
     if suffix == ".png":
         write_png(path, tile_images(list(images)))
         return
-    resized, fps = (_fit(image, MAX_SIDE_BY_SUFFIX[suffix]) for image in images), min(max(fps, MIN_FPS), MAX_FPS)
+    resized = (_fit(image, MAX_SIDE_BY_SUFFIX[suffix]) for image in images)
+    fps = min(max(fps, MIN_FPS), MAX_FPS)
     with atomic_write(path) as partial:
         (_write_gif if suffix == ".gif" else _write_mp4)(partial, resized, fps)
 

@@ -225,7 +225,8 @@ class Listing:
             return None
         ticks, known = _expand_runs(own.ticks), _expand_runs(latest.ticks)
         nearest = np.searchsorted(known, ticks).clip(max=len(known) - 1)
-        labels, common = _expand_runs(latest.labels)[nearest], known[nearest] == ticks
+        labels = _expand_runs(latest.labels)[nearest]
+        common = known[nearest] == ticks
         if common.all():
             return encode_runs(labels)
         if own.labels is None or (_expand_runs(own.labels) != labels)[common].any():

@@ -61,7 +61,8 @@ def _builtin_defaults() -> Defaults:
 
 
 def _defaults_of(kind: str, backend: str, plugins: Defaults) -> Mapping[str, Any]:
-    table, name = _builtin_defaults(), f"{kind}/{USER_CODE if is_reference(backend) else backend}"
+    table = _builtin_defaults()
+    name = f"{kind}/{USER_CODE if is_reference(backend) else backend}"
     return {**table.get(name, table.get(f"{kind}/{ANY_PLUGIN}", {})), **plugins.get(f"{kind}/{backend}", {})}
 
 

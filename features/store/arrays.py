@@ -131,7 +131,8 @@ def spec_from_file(
     if "read_size" in attributes:
         options["read_size"] = tuple(attributes["read_size"])
     options |= {field: int(attributes[field]) for field in _LAYOUT_FIELDS if field in attributes}
-    fill, columns = attributes.get("_FillValue"), tuple(attributes.get("columns", ()))
+    fill = attributes.get("_FillValue")
+    columns = tuple(attributes.get("columns", ()))
     return ArraySpec(name, dtype, shape[1:], chunk_rows, dims, fill_value=fill, columns=columns, **options)
 
 

@@ -190,7 +190,8 @@ class Hdf5Writer:
 
     def _create_array(self, name: str) -> None:
         """Create an array's dataset with the filters that best compress its buffered rows, and write them."""
-        spec, blocks = self._specs[name], self._pending.pop(name)
+        spec = self._specs[name]
+        blocks = self._pending.pop(name)
         _create_dataset(self._h5, spec, _choose_filters(spec, blocks), blocks)
 
 

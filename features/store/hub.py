@@ -78,7 +78,8 @@ class HubStore(RemoteStore):
 
         if not sys.stderr.isatty():
             disable_progress_bars()
-        api, repo = HfApi(), self._repo
+        api = HfApi()
+        repo = self._repo
         folder = f"{repo.path_in_repo}/" if repo.path_in_repo else ""
         if not api.repo_exists(repo.id, repo_type=repo.type):
             api.create_repo(repo.id, repo_type=repo.type, private=True)

@@ -261,7 +261,8 @@ def _split_index(entry: Any, size: int) -> tuple[slice, Any]:
         rows = range(size)[entry]
         if not rows:
             return slice(0, 0), slice(0, 0)
-        low, high = min(rows[0], rows[-1]), max(rows[0], rows[-1])
+        low = min(rows[0], rows[-1])
+        high = max(rows[0], rows[-1])
         return slice(low, high + 1), slice(None, None, rows.step)
     if not isinstance(entry, int):
         raise IndexError(f"invalid index {entry!r}; lists are only supported on the first axis")

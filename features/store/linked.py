@@ -84,7 +84,8 @@ def _stores_that_read(store: Store) -> list[Store]:
 
 def _project_folders(store: Store, project: Path | str | None) -> list[Path]:
     """Return the folders whose configs may list the store: the current and selected project, and its parent."""
-    project_ids, cwd = {project_of(name) for name in store.root_names()}, Path.cwd()
+    project_ids = {project_of(name) for name in store.root_names()}
+    cwd = Path.cwd()
     enclosing = [folder for folder in cwd.parents if project_id(folder) in project_ids]
     chosen = [Path(project).absolute()] if project else []
     return list(dict.fromkeys([*chosen, cwd, *enclosing, store.path.resolve().parent]))

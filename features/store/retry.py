@@ -180,7 +180,8 @@ def _unreachable_error(address: str, error: Exception, seconds: float) -> Unreac
     if type(error).__name__ == "NoCredentialsError":  # botocore needs credentials even for a public bucket
         advice = "set FSSPEC_S3_ANON=true to read a public bucket, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
         return Unreachable(f"{address}: no AWS credentials were found; {advice}", refused=True)
-    status, reason = http_status(error), getattr(error, "message", None)
+    status = http_status(error)
+    reason = getattr(error, "message", None)
     detail = f"{status} {reason}".strip() if status and isinstance(reason, str) else error_text(error)
     wait_advice = f"wait {format_rough_duration(seconds)}" if seconds > MAX_BACKOFF else "wait a few minutes"
     problem, advice = "cannot be reached", "check the URL, credentials and network"

@@ -44,7 +44,8 @@ class SegmentFolder:
         """
         from features._user_code.provenance import code_metadata  # reading a store needs no pydantic
 
-        start, header = time.perf_counter(), {"software": software_versions()}
+        start = time.perf_counter()
+        header = {"software": software_versions()}
         path = writable_path(self.store.path, self.file(segment).relative_to(self.store.path))
         with new_file(Disk(), path) as file:
             writer = open_writer(file, self.store.format, segment, self.kind, header, threads)

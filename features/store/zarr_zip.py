@@ -235,7 +235,8 @@ class ZarrReader:
         array = self._array_metadata(name)
         if array.chunk[1:] != array.shape[1:]:
             return None
-        zeros, located = "/0" * (len(array.shape) - 1), []
+        zeros = "/0" * (len(array.shape) - 1)
+        located = []
         for number in range(-(-array.shape[0] // array.chunk[0])):
             chunk = f"{name}/c/{number}{zeros}"
             entry, stop = self._chunks()._locate(chunk)
@@ -274,7 +275,8 @@ class ZarrReader:
         if name not in self._arrays:
             document = self._read_json(f"{name}/zarr.json")
             shape, chunk = tuple(document["shape"]), tuple(document["chunk_grid"]["configuration"]["chunk_shape"])
-            dtype, dims = document["data_type"], tuple(document.get("dimension_names", ()))
+            dtype = document["data_type"]
+            dims = tuple(document.get("dimension_names", ()))
             spec = spec_from_file(name, dtype, shape, chunk[0], dims, document["attributes"])
             self._arrays[name] = _StoredArray(spec, shape, chunk, make_decoder(document["codecs"], name, dtype, chunk))
         return self._arrays[name]
@@ -305,7 +307,8 @@ def _overlap(index: Sequence[int], chunk: Sequence[int], region: Region) -> tupl
     """Intersect a chunk with a region. Returns slices into the region and slices into the chunk."""
     into, source = [], []
     for i, size, cut in zip(index, chunk, region, strict=True):
-        start, stop = max(cut.start, i * size), min(cut.stop, (i + 1) * size)
+        start = max(cut.start, i * size)
+        stop = min(cut.stop, (i + 1) * size)
         into.append(slice(start - cut.start, stop - cut.start))
         source.append(slice(start - i * size, stop - i * size))
     return tuple(into), tuple(source)

@@ -63,7 +63,8 @@ def opencv_problem(user: str = "", contrib: str = "") -> str:
     if not hasattr(cv2, "resize"):
         return f"OpenCV's files are missing; {_opencv_remedy()}"
     # OpenCV 4 computes other optical flow than 5, which would be stored under the same keys.
-    loaded, ours = getattr(cv2, "__version__", ""), installed_version(OPENCV)
+    loaded = getattr(cv2, "__version__", "")
+    ours = installed_version(OPENCV)
     if loaded and ours and loaded.partition(".")[0] != ours.partition(".")[0]:
         return f"OpenCV {loaded} has overwritten {OPENCV} {ours}, and computes other values; {_opencv_remedy()}"
     module, _, function = contrib.partition(".")

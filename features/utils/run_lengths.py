@@ -12,7 +12,8 @@ def encode_runs(values: Sequence[int] | np.ndarray) -> list[list[int]]:
     ([[0, 512, 3]], [[1, 0, 3], [0, 0, 1]])
     """
     array = np.asarray(values, np.int64)
-    steps, last = np.diff(array), len(array) - 1
+    steps = np.diff(array)
+    last = len(array) - 1
     # A run that reaches one of these positions ends there, because the next step differs.
     ends = np.append(np.flatnonzero(steps[1:] != steps[:-1]) + 1, last)
     encoded, first = [], 0

@@ -127,7 +127,8 @@ def _take_marked_errors(grid: Grid) -> None:
 @contextmanager
 def _quiet_parser() -> Iterator[None]:
     """Discard the backtrace that Rust prints when it aborts or panics, and raise a panic as ValueError."""
-    saved, null = os.dup(STDERR), os.open(os.devnull, os.O_WRONLY)
+    saved = os.dup(STDERR)
+    null = os.open(os.devnull, os.O_WRONLY)
     os.dup2(null, STDERR)
     try:
         yield

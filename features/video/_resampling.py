@@ -43,7 +43,8 @@ def resample_stream(
     """Apply `resample` to a stream of (time, frame) pairs. `step` is the expected frame interval in seconds."""
     number, latest, chosen = 0, None, None
     for pair in frames:
-        seconds, slot = pair[0], int(output_slot(pair[0], fps))
+        seconds = pair[0]
+        slot = int(output_slot(pair[0], fps))
         if latest is not None and chosen is not None:
             gap = seconds - latest[0] > max(GAP_SECONDS, GAP_STEPS * step)
             step = step if gap else seconds - latest[0]

@@ -30,7 +30,8 @@ def _downscale_strip(strip: np.ndarray, factor: int) -> np.ndarray:
     for row in range(2, factor):
         columns += values[row::factor]
     # Summing at every pixel and then picking is faster than strided sums, which NumPy does not vectorise.
-    sums, flat = columns.copy(), columns.reshape(-1)
+    sums = columns.copy()
+    flat = columns.reshape(-1)
     for shift in range(3, 3 * factor, 3):
         sums.reshape(-1)[:-shift] += flat[shift:]
     picked = cv2.resize(sums, (sums.shape[1] // factor, len(sums)), interpolation=cv2.INTER_NEAREST)

@@ -33,7 +33,8 @@ def make_provisional_index(
     Returns None if the source needs a decoding pass, or has fewer than `min_pixels` pixels in all frames together.
     Raises Transient like `make_index`.
     """
-    before, started = signature_of(path), time.time_ns()
+    before = signature_of(path)
+    started = time.time_ns()
     try:
         with borrow_decoder(limits) as decoder:
             found = decoder.packet_index(str(path.absolute()), min_pixels)
@@ -63,7 +64,8 @@ def confirm_index(path: Path, index: VideoIndex, limits: DecoderLimits = DEFAULT
     Raises IndexMismatch if the video is damaged or differs from its packets, and the errors of `read_blocks`.
     """
     assert index.provisional and index.seek
-    folder, checksums = Path(index.provisional.folder), b""
+    folder = Path(index.provisional.folder)
+    checksums = b""
     spans = _load_spans(folder)
     while (done := len(checksums := _extend(path, checksums, spans)) // CHECKSUM_BYTES) < index.frames:
         last = min((start for start in spans if start >= done), default=index.frames - 1)

@@ -72,7 +72,9 @@ def _read_mask(path: Path) -> np.ndarray:
         raise ConfigError(f"--ignore {path}: no such file; {FORMAT_HINT}")
     with reading(path, "image", ConfigError, "--ignore takes a mask, preferably a PNG"), Image.open(path) as image:
         pixels = np.asarray(image.convert("RGBA"))
-    opaque, lowest, highest = pixels[..., 3] > 127, pixels[..., :3].min(axis=2), pixels[..., :3].max(axis=2)
+    opaque = pixels[..., 3] > 127
+    lowest = pixels[..., :3].min(axis=2)
+    highest = pixels[..., :3].max(axis=2)
     if (opaque & (highest > MAX_BLACK) & (lowest < MIN_WHITE)).mean() > MAX_GRAY_FRACTION:
         raise ConfigError(f"--ignore {path}: the mask has colours other than black (ignored) and white (monitored)")
     mask = ~opaque | (highest < 128)

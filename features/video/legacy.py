@@ -100,7 +100,8 @@ def _mp4_boxes(file: BinaryIO, kind: bytes, inside: tuple[int, int]) -> Iterator
         size, box_type = struct.unpack(">I4s", file.read(8))
         begin = offset + 8
         if size == 1:
-            size, begin = struct.unpack(">Q", file.read(8))[0], offset + 16
+            size = struct.unpack(">Q", file.read(8))[0]
+            begin = offset + 16
         after = offset + size if size else end
         if after < begin:
             return

@@ -214,7 +214,9 @@ def _probe_video(path: Path, digest: str, beat: Heartbeat) -> VideoIndex:
 
     Raises SourceError if it is not a video or no frame can be decoded.
     """
-    collected, meter, start = _FrameLog(), None, None
+    collected = _FrameLog()
+    meter = None
+    start = None
     with open_video(path) as (container, stream):
         decoding = DecodingPass(path, container, stream)
         for number, frame in enumerate(decoding.frames()):

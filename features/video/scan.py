@@ -170,7 +170,8 @@ class ScanCache:
         is_same = bool(line.get("index")) and line["digest"] == index.as_stored().digest
         if is_same and (start := stored_index_from_line(line).start):
             return replace(index, start=start)
-        before, now = signature_of(path), time.time_ns()
+        before = signature_of(path)
+        now = time.time_ns()
         start = _read_start(path)
         if is_same:
             with suppress(StoreError):  # a read-only store only means repeating this next time
@@ -228,7 +229,8 @@ class ScanCache:
         Raises SourceError if it is unusable. Raises Transient, which is not cached, if the file changes during the read
         or the decoder crashes, hangs or runs out of memory.
         """
-        before, started = signature_of(path), time.time_ns()
+        before = signature_of(path)
+        started = time.time_ns()
         problem: SourceError | None = None
         try:
             index = make_index(path, limits)
@@ -247,7 +249,8 @@ class ScanCache:
 
         Raises SourceError if it is unreadable or changes during the read.
         """
-        before, started = signature_of(path), time.time_ns()
+        before = signature_of(path)
+        started = time.time_ns()
         digest = source_digest(path)
         require_same_signature(path, before)
         self._record(before, digest, started)
@@ -297,7 +300,8 @@ class ScanCache:
         """Find the line of an unknown path by hashing its content, and cache it under the path's signature."""
         if not (self._table.rows["frames"] > 0).any():
             return {}
-        before, started = signature_of(path), time.time_ns()
+        before = signature_of(path)
+        started = time.time_ns()
         try:
             content = source_digest(path)
         except SourceError:
@@ -327,7 +331,8 @@ class ScanCache:
 
     def _review_problems(self, rows: np.ndarray) -> list[str]:
         """Return why each source is unusable, or "". Set rows to -1 if the cause has been fixed since."""
-        problems, known = [""] * len(rows), np.flatnonzero(rows >= 0)
+        problems = [""] * len(rows)
+        known = np.flatnonzero(rows >= 0)
         for position in known[self._table.rows["failed"][rows[known]]]:
             problem = str(self._log.line(self._table, int(rows[position])).get("problem", ""))
             if is_fixed_failure(problem):
@@ -396,7 +401,8 @@ class ScanCache:
         """
         if not len(self._table.rows):
             return
-        migrated, earlier = [], legacy_signatures_of([paths[row] for row in unknown])
+        migrated = []
+        earlier = legacy_signatures_of([paths[row] for row in unknown])
         for number, edition in enumerate(LEGACY_FORMATS):
             matches = np.where(rows[unknown] < 0, self._table.find(earlier[:, number]), -1)
             for position, row in zip(unknown[matches >= 0].tolist(), matches[matches >= 0].tolist(), strict=True):
@@ -415,7 +421,8 @@ class ScanCache:
 
     def _same_content(self, path: Path, line: dict[str, Any]) -> bool:
         """Rehash a source and return whether it matches its line. Marks it as settled if it is now old enough."""
-        signature, started = signature_of(path), time.time_ns()
+        signature = signature_of(path)
+        started = time.time_ns()
         try:
             content = source_digest(path)
             same = line["digest"] in (content, corrected_digest(content)) and signature_of(path) == signature

@@ -48,7 +48,8 @@ def _valid_start(start: Any) -> list[float] | None:
 
 def index_from_line(line: Mapping[str, Any]) -> VideoIndex:
     """Rebuild the index from the line of a usable source."""
-    index, display = stored_index_from_line(line), line.get("display")
+    index = stored_index_from_line(line)
+    display = line.get("display")
     return (
         index.with_display(DisplayAdjustments.from_json(display), display["height"], display["width"])
         if display

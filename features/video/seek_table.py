@@ -79,5 +79,6 @@ class SeekTable:
     def from_json(cls, value: Mapping[str, Any]) -> "SeekTable":
         """Invert `to_json`."""
         points = zip(decode_runs(value["frames"]), decode_runs(value["stamps"]), strict=True)
-        checksums, full_rows = b64decode(value["checksums"]), value.get("full_rows", False)
+        checksums = b64decode(value["checksums"])
+        full_rows = value.get("full_rows", False)
         return cls(value["clock"], value["origin"], tuple(map(SeekPoint._make, points)), checksums, full_rows)

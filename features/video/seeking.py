@@ -88,7 +88,8 @@ def read_spans(
 
     Raises SeekError instead of yielding a frame that may differ from sequential decoding.
     """
-    repeats, converter = Counter(numbers), None
+    repeats = Counter(numbers)
+    converter = None
     with LAST_VIDEO.open(path, threads, reuse=not plan["provisional"]) as (container, stream):
         for number, frame in _verified_frames(container, stream, plan, numbers[0] if numbers else 0, beat):
             converter = converter or FrameConverter(frame, Orientation(*plan["orientation"]))
@@ -102,7 +103,8 @@ def _verified_frames(
     """Yield the frames of all spans that end after frame `first`."""
     clock, provisional = plan["clock"], plan["provisional"]
     for fields, runs, checksums in plan["spans"]:
-        point, times = SeekPoint(*fields), decode_runs(runs)
+        point = SeekPoint(*fields)
+        times = decode_runs(runs)
         if point.frame + len(times) <= first:
             continue
         # A span from the first frame is the reference for all others, so it is read without a seek.
@@ -140,7 +142,8 @@ def _check_checksums(frames: NumberedFrames, checksums: bytes, full_rows: bool) 
 
 def _record_checksums(frames: NumberedFrames, provisional: ProvisionalIndex) -> NumberedFrames:
     """Pass frames through, checking their geometry, and save their checksums at the end."""
-    checksums, stop = bytearray(), 0
+    checksums = bytearray()
+    stop = 0
     for number, frame in frames:
         if frame_geometry(frame) != provisional.geometry:
             raise SeekError(f"frame {number} differs in size or orientation from the first")

@@ -58,8 +58,10 @@ def recover_frame_times(frames: Sequence[FrameTimestamps], decoding: DecodingPas
     AVI has only decoding timestamps, and the presentation timestamps that FFmpeg infers are wrong for H.264. An AVI
     frame is therefore timed by the packet that makes the decoder output it.
     """
-    pts, dts = _monotonic([frame.stamp for frame in frames]), _output_times([frame.decoded for frame in frames])
-    lost, clock = _lost_packets(frames, decoding), TIMESTAMP_SOURCES[bool(pts)]
+    pts = _monotonic([frame.stamp for frame in frames])
+    dts = _output_times([frame.decoded for frame in frames])
+    lost = _lost_packets(frames, decoding)
+    clock = TIMESTAMP_SOURCES[bool(pts)]
     if dts and (stream.container.format.name == "avi" or not pts):
         return _build_times(
             dts, _infer_missing_times([packet.decoded for packet in lost], dts), stream.time_base, clock

@@ -177,7 +177,8 @@ def _read_by_seeking(
     connection: ParentConnection,
 ) -> Iterator[np.ndarray]:
     """Yield frames by seeking. If a seek cannot be verified, retry with one thread, and then read from the start."""
-    done, size = 0, _converted_size(request)
+    done = 0
+    size = _converted_size(request)
     for threads in dict.fromkeys((request["threads"], 1)):
         try:
             for frame in read_spans(

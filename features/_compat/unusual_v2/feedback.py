@@ -48,7 +48,8 @@ def _fast_motion(
     usual = usual_speeds(model.passages, by_place=model.seconds > 0)
     # Long clips are also normalised by their own pace. Allow for that, so that the mark holds in any clip.
     usual = usual * min(1.0, relative_pace(speed_histograms(video), usual)) ** own_pace_weight(model.seconds)
-    max_ratio, max_speeds = 0.0, np.zeros(usual.shape)
+    max_ratio = 0.0
+    max_speeds = np.zeros(usual.shape)
     for speeds in _speed_chunks(video, frames):
         ratios = feedback.times(speeds / usual, speeds)
         rare = model.rarity["speed"](ratios) > least

@@ -35,7 +35,8 @@ def fit_daily_profile(videos: Sequence[Features], passages: SpeedHistograms) -> 
         coverage += hourly_activity(frame_times_of_day(video), np.zeros((2, video.frames)), video.rate)
     if not coverage.known:
         return None
-    usual, profile = _usual_speeds(passages), HourlyActivity.none()
+    usual = _usual_speeds(passages)
+    profile = HourlyActivity.none()
     for video in dated:
         profile += hourly_activity(frame_times_of_day(video), _frame_activity(video, usual), video.rate)
     return profile
@@ -52,7 +53,8 @@ def build_hour_cue(
     others   (frames,): scores of the other cues. The reason gets at least this score, so it is always reported
     """
     cell_size = np.array([video.width, video.height] * 2) / np.array([usual.shape[1], usual.shape[0]] * 2)
-    rows, first = [np.zeros((0, 5))], 0
+    rows = [np.zeros((0, 5))]
+    first = 0
     for speeds, _ in iter_video_speeds(video) if amounts.any() else ():
         for frame in np.flatnonzero((moving * amounts)[first : first + len(speeds)]).tolist():
             rows.append(np.array([[first + frame, *(peak_region(speeds[frame] / usual) * cell_size)]]))

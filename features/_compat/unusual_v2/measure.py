@@ -114,7 +114,10 @@ def measure_speed_cue(
     """
     usual = _adjusted_speeds(passages, speed_histograms(video), video.frames / video.rate, normal)
     cell_size = np.array([video.width, video.height] * 2) / np.array([usual.shape[1], usual.shape[0]] * 2)
-    amounts, rows, camera_speeds, first = [np.zeros(0)], [np.zeros((0, 6))], [np.zeros(0)], 0
+    amounts = [np.zeros(0)]
+    rows = [np.zeros((0, 6))]
+    camera_speeds = [np.zeros(0)]
+    first = 0
     for speeds, camera in iter_video_speeds(video):
         ratios = said.times(speeds / usual, speeds)
         maxima = ratios.max(axis=(1, 2))
@@ -123,7 +126,8 @@ def measure_speed_cue(
         amounts.append(maxima)
         camera_speeds.append(camera)
         first += len(ratios)
-    smoothed, objects = smooth_measurements(np.concatenate(amounts), video.rate), np.concatenate(rows)
+    smoothed = smooth_measurements(np.concatenate(amounts), video.rate)
+    objects = np.concatenate(rows)
     objects = objects[objects[:, 5] <= MAX_SPIKE_FACTOR * smoothed[objects[:, 0].astype(np.int64)]]
     reasons = np.zeros((len(objects), len(REASONS)), np.float32)
     reasons[:, TOO_FAST_COLUMN] = objects[:, 5]

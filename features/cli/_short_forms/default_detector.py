@@ -28,7 +28,8 @@ def adjusts_detector(args: argparse.Namespace, changes: Mapping[str, Any]) -> bo
 
 def warn_of_replaced_detector(args: argparse.Namespace, values: Mapping[str, Any]) -> None:
     """Warn if a short form looks like a request for the default detector, and name the settings that it lacks."""
-    features, models = values["features"], list_models(values.get("models"))
+    features = values["features"]
+    models = list_models(values.get("models"))
     missing = list(_missing_settings(features, default_features(args.weights)))
     if not models and (args.normal or "motion" in features):
         problem = "no model is trained, because --config names features; for the default detector"

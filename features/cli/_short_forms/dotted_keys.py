@@ -106,7 +106,8 @@ def _with_value(current: Any, path: Sequence[str], depth: int, value: Any) -> An
         position = _model_position(models, path)
         models[position] = _with_value(models[position], path, depth + 1, value)
         return [model for model in models if model is not None]
-    options, name = _as_mapping(current, path, depth), path[depth]
+    options = _as_mapping(current, path, depth)
+    name = path[depth]
     options[name] = _with_value(options.get(name), path, depth + 1, value)
     if path[:depth] == ["features"] and options[name] is None:
         require_known("--config", [name], names("feature"), "feature")

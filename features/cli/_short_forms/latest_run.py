@@ -36,7 +36,9 @@ def select_videos(args: argparse.Namespace) -> tuple[Library, list[SelectedVideo
         library, names = _open_named(args, args.videos)
         config = partial(_config_of_videos, args, names[0].partition("/")[0])
     elif run := _latest_run(args):
-        library, names, config = _open_run(args, run), list(run.datasets), partial(_config_of, args, run)
+        library = _open_run(args, run)
+        names = list(run.datasets)
+        config = partial(_config_of, args, run)
     else:
         raise _missing_result_error(args)
     videos = [pair for name in names for pair in stores.select_videos(library, name)]

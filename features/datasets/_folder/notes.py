@@ -124,7 +124,8 @@ def video_label_notes(videos: Sequence[Video], labels: FolderFrameLabels, trains
     notes += one_class_note([video for video in videos if video.split == "train" or trains_on_test])
     test = (video for video in videos if video.split == "test" and video.id not in framed)
     if coarse := [video.id for video in test if video.annotation and video.annotation.abnormal]:
-        listed, scored = format_first_few(coarse), labels.files.options.scored
+        listed = format_first_few(coarse)
+        scored = labels.files.options.scored
         notes.append(f"abnormal {scored} videos without frame labels count only in the video-level AUC: {listed}")
     if any(isinstance(source, IntervalLabels) for source in framed.values()):
         known = {*framed, *by_video, *labels.unreadable}

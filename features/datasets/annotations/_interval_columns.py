@@ -105,7 +105,9 @@ def stack_pairs(
         _reject_values_per_interval(sheet, pairs)
 
     (start, end), others = pairs[0], {column for pair in pairs[1:] for column in pair}
-    rows, lines, stacked = list[list[str]](), list[int](), {}
+    rows = list[list[str]]()
+    lines = list[int]()
+    stacked = {}
     for video, numbers in videos.items():
         before = len(rows)
         for number, pair in ((number, pair) for number in numbers for pair in pairs):

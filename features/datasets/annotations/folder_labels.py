@@ -88,7 +88,8 @@ def find_label_files(
     for path in files_once(place, (lambda path: name_of(path) in videos) if videos else None):
         if path.name.startswith((".", "~$")):  # hidden files and Excel lock files
             continue
-        name, suffix = name_of(path), path.suffix.lower()
+        name = name_of(path)
+        suffix = path.suffix.lower()
         if suffix not in suffixes and not (suffix in READABLE_SUFFIXES and name in videos):
             others[name] = path
         elif files.setdefault(name, path) != path:

@@ -248,7 +248,8 @@ def _is_whole(numbers: np.ndarray) -> bool:
 
 def _may_identify_videos(sheet: Sheet, column: int, frame: int | None) -> bool:
     """Return whether cells repeat like video names: in contiguous runs, or separating equal frame numbers."""
-    cells, numbers = sheet.texts(column), _numbers(sheet, column)
+    cells = sheet.texts(column)
+    numbers = _numbers(sheet, column)
     if len({*cells}) == len(cells) or all(map(CLOCK.fullmatch, cells)) or not (numbers is None or _is_whole(numbers)):
         return False
     if frame is None:

@@ -91,7 +91,8 @@ def read_frame_values(
 
 def _group_rows(sheet: Sheet, names: int | None) -> dict[str, np.ndarray]:
     """Group row indices by video name. An empty cell repeats the name above it, as is common in spreadsheets."""
-    groups, last = defaultdict[str, list[int]](list), ""
+    groups = defaultdict[str, list[int]](list)
+    last = ""
     for row, name in enumerate(sheet.texts(names) if names is not None else [""] * len(sheet.rows)):
         last = name or last
         groups[last].append(row)

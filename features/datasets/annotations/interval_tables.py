@@ -141,7 +141,8 @@ def _videos_without_intervals(
     empty = {number for number, row in enumerate(sheet.rows) if not any(has_interval(row, pair) for pair in pairs)}
     if not empty:
         return {}
-    lengths, values = _lengths(first), np.zeros(len(sheet.rows)) if value is None else _values(sheet, value, kind)
+    lengths = _lengths(first)
+    values = np.zeros(len(sheet.rows)) if value is None else _values(sheet, value, kind)
     for video, rows in first.videos.items():
         if kind is LABEL and video in lengths and empty.issuperset(rows) and (values[rows] == 0).all():
             normal[video] = check_frame_count(lengths[video], sheet.where(rows[0]))
@@ -249,7 +250,8 @@ def _length_of_rows(intervals: _Intervals) -> np.ndarray:
 
 def _lengths(intervals: _Intervals) -> dict[str, int]:
     """Return the frame count of each video, if the table has a column for it."""
-    sheet, columns = intervals.sheet, _length_columns(intervals.sheet)
+    sheet = intervals.sheet
+    columns = _length_columns(intervals.sheet)
     if len(columns) != 1 or _varies_within_video(sheet, columns[0], intervals.videos):
         return {}
     counts = sheet.whole(columns[0])
@@ -262,7 +264,8 @@ def _includes_end(intervals: _Intervals, end_name: str) -> bool:
     """Infer whether `end` is inclusive, from how rows adjoin and from the column's name."""
     if "last" in end_name.lower():
         return True
-    spacings, lengths = intervals.spacings(), _lengths(intervals)
+    spacings = intervals.spacings()
+    lengths = _lengths(intervals)
     if (spacings == 0).any():
         return bool((spacings == 1).any())  # if rows adjoin in both ways, the overlap is reported
     if (spacings == 1).any() or (intervals.starts == intervals.ends).any():
@@ -285,7 +288,8 @@ def _counts_from_one(intervals: _Intervals) -> bool:
 
 def _expand(intervals: _Intervals, values: np.ndarray, includes_end: bool, kind: ColumnKind) -> dict[str, np.ndarray]:
     """Expand intervals to one value per frame of each video."""
-    sheet, lengths = intervals.sheet, _lengths(intervals)
+    sheet = intervals.sheet
+    lengths = _lengths(intervals)
     # The audit decides where scores begin: it knows the lengths of the videos.
     origin = int((kind is LABEL or bool(lengths)) and _counts_from_one(intervals))
     starts, stops = intervals.starts - origin, intervals.ends - origin + includes_end

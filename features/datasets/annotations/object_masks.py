@@ -40,7 +40,8 @@ def read_tracks(path: Path) -> list[AbnormalObject]:
 
     Raises DatasetError naming the invalid line.
     """
-    sheet, objects = read_sheet(path), []
+    sheet = read_sheet(path)
+    objects = []
     for number, row in enumerate(sheet.rows):
         try:
             identity, first, last = parse_integers(" ".join(row).split(), "")

@@ -94,7 +94,8 @@ class _FolderTree:
         """Return the label of the videos in a folder. The innermost `normal` or `abnormal` decides."""
         parts = tuple(folder.split("/"))
         for depth in range(len(parts), 0, -1):
-            name, source = parts[depth - 1], f"the folder {'/'.join(parts[:depth])}"
+            name = parts[depth - 1]
+            source = f"the folder {'/'.join(parts[:depth])}"
             if self._below_split(parts[:depth]) in self._categories:
                 return VideoLabel(name, source, inferred=True)
             if category := self._stated.get(name):

@@ -60,7 +60,8 @@ def read_video_list(path: Path, expected: str = "list of videos") -> list[Listed
     class and frame count, or the annotation file of UCF-Crime or XD-Violence.
     """
     sheet = read_sheet(path, VIDEO, expected=expected)
-    names, column = sheet.column(VIDEO) or 0, sheet.column(FRAMES)
+    names = sheet.column(VIDEO) or 0
+    column = sheet.column(FRAMES)
     keys = [names] if column is None else [names, column]
     rows = sheet._filled_rows(keys) if sheet.head else range(len(sheet.rows))
     sheet._without_stray_errors(rows, keys).reject_errors(keys)
@@ -69,7 +70,8 @@ def read_video_list(path: Path, expected: str = "list of videos") -> list[Listed
         pairs = [(sheet.rows[row][names], float(counts[row])) for row in rows]
     else:
         pairs = _parse_headerless([row for row in sheet.rows if not row[0].startswith("# ")])
-    videos, crops = list[ListedVideo](), set[str]()
+    videos = list[ListedVideo]()
+    crops = set[str]()
     for name, count in pairs:
         video = CROP_SUFFIX.sub("", name)
         if video == name or video not in crops:

@@ -125,7 +125,8 @@ class Avenue(NumberedBenchmark):
 
     def notes(self) -> list[str]:
         """Add a note on Avenue's two label sets, and on which of them the labels match."""
-        notes, labels = super().notes(), self.label_set
+        notes = super().notes()
+        labels = self.label_set
         if labels is None:
             return notes
         known = {self.published.abnormal["masks"]: "the masks", self.published.abnormal["intervals"]: "MNAD's labels"}

@@ -159,7 +159,8 @@ class Lad2000(WeakDataset):
 
     def _videos_in(self, root: Path) -> Mapping[str, Path]:
         """Return name -> video. The clips of Avenue and Ped2 may also be in their publishers' layouts."""
-        named, names = super().pictures(root), [entry.name for entry in self.entries.values()]
+        named = super().pictures(root)
+        names = [entry.name for entry in self.entries.values()]
         # Imported features keep their keys when the original archive is unpacked beside them.
         if named.keys() & names or self._imports_clips or (clips := self._original_clips(root)) is None:
             return named

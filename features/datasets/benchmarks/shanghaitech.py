@@ -105,7 +105,8 @@ class ShanghaiTech(PoseDataset):
 
     def _labels_in(self, roots: Iterable[Path]) -> dict[str, FrameLabels]:
         """Return clip name -> labels: frame masks with pixel masks if available, or pixel masks alone."""
-        chosen, bases = self.option_folder("masks"), list(dict.fromkeys(roots))
+        chosen = self.option_folder("masks")
+        bases = list(dict.fromkeys(roots))
         frames = _first_masks([chosen] if chosen else [base / subfolder for base in bases for subfolder in FRAME_MASKS])
         pixels = _first_masks([base / subfolder for base in bases for subfolder in PIXEL_MASKS])
         cache = self.work / "labels" / self.name

@@ -94,7 +94,8 @@ class ShanghaiTechWeak(WeakDataset):
         return [self._build_entry(split, name, frames, masks) for split, name, frames in _read_lists(places)]
 
     def _find_frame_masks(self) -> Mapping[str, Path]:
-        root, chosen = self.folder, self.option_folder("masks")
+        root = self.folder
+        chosen = self.option_folder("masks")
         folders = [chosen] if chosen else [root / base / inside for base in BASES for inside in FRAME_MASKS]
         return next(filter(None, (find_clip_files([folder], CLIP_NAME, ".npy") for folder in folders)), {})
 

@@ -45,7 +45,8 @@ class _HrAvenueLabels(MaskFile):
     """Avenue's frame labels, unknown (-1) in the frames that HR-Avenue leaves out."""
 
     def read(self) -> np.ndarray:
-        labels, video = super().read(), int(self.path.stem.partition("_")[2])
+        labels = super().read()
+        video = int(self.path.stem.partition("_")[2])
         for start, stop in _AVENUE_EXCLUDED.get(video, ()):
             labels[start:stop] = -1
         return labels

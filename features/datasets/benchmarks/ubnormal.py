@@ -111,7 +111,8 @@ class TrackLabels(FrameLabels):
 
     def read(self) -> np.ndarray:
         """Return int8 (frames,). Raises DatasetError if an object is abnormal after the last frame."""
-        frames, objects = len(list_instance_masks(self.folder)), self.objects
+        frames = len(list_instance_masks(self.folder))
+        objects = self.objects
         for listed in objects:
             if listed.last >= frames:
                 raise DatasetError(
@@ -160,7 +161,8 @@ class SceneFiles:
 
     def by_tracks(self, name: str) -> FrameLabels | None:
         """Return labels from a clip's object list; None without the list or the masks, which give the length."""
-        folder, tracks = self.annotations.get(name), self.tracks(name)
+        folder = self.annotations.get(name)
+        tracks = self.tracks(name)
         if folder is None or (tracks is None and is_abnormal(name)) or not list_instance_masks(folder):
             return None
         return TrackLabels(tracks if is_abnormal(name) else None, folder)
@@ -287,7 +289,8 @@ class UBnormal(PoseDataset):
         scenes = self._scenes
         if not is_abnormal(name):
             return PoseClip("train", scenes.videos.get(name), scenes.poses.get(name))
-        masks, tracks = scenes.annotations.get(name), scenes.tracks(name)
+        masks = scenes.annotations.get(name)
+        tracks = scenes.tracks(name)
         if masks is None or tracks is None:
             missing = f"instance masks {name}_annotations" if masks is None else f"list {name}_tracks.txt"
             raise self._missing_data(
@@ -295,7 +298,8 @@ class UBnormal(PoseDataset):
                 "add it, or remove 'supervised'",
                 "labels",
             )
-        labels, files = scenes.by_tracks(name), {"masks": masks, "tracks": tracks}
+        labels = scenes.by_tracks(name)
+        files = {"masks": masks, "tracks": tracks}
         return PoseClip("train", scenes.videos.get(name), scenes.poses.get(name), labels, files, Annotation(ABNORMAL))
 
     def _object_masks(self, video_id: str) -> Iterator[np.ndarray] | None:

@@ -138,7 +138,8 @@ class UcfCrime(WeakDataset):
 
     def listed(self, places: Sequence[Path]) -> Sequence[WeakEntry]:
         """Read the training videos from a list, if there is one, and the test videos from an annotation file."""
-        train, test = _find_train_list(places), first_file(places, ANNOTATIONS)
+        train = _find_train_list(places)
+        test = first_file(places, ANNOTATIONS)
         if test is None:
             return []
         training = [] if train is None else read_names(train, NAME)

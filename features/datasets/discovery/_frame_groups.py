@@ -99,7 +99,8 @@ def _without_derived(groups: Groups, names: Collection[str]) -> Groups:
     framed = [prefix for prefix in own if FRAME_PATTERN.search(prefix) or not prefix.strip("-_. ")]
     if len(framed) == 1 and not NUMBER.search(framed[0]):  # `frame_001.jpg` takes precedence over other series
         return {}
-    templates, longest = Counter(map(_template, own)), max((len(groups[prefix]) for prefix in own), default=0)
+    templates = Counter(map(_template, own))
+    longest = max((len(groups[prefix]) for prefix in own), default=0)
     enough = min(MIN_SOURCE_FRAMES, max(2, longest // 2))
     return {
         prefix: groups[prefix] for prefix in own if len(groups[prefix]) >= enough or templates[_template(prefix)] > 1
@@ -125,7 +126,8 @@ def _are_clip_starts(groups: Groups) -> bool:
     stamps = [re.sub(r"\D", "", "".join(TIMESTAMP.findall(prefix))) for prefix in groups]
     if any(len(stamp) not in DIGITS_TO_THE_SECOND for stamp in stamps):
         return False
-    frames, apart = median(map(len, groups.values())), all(b - a > 1 for a, b in pairwise(sorted(map(int, stamps))))
+    frames = median(map(len, groups.values()))
+    apart = all(b - a > 1 for a, b in pairwise(sorted(map(int, stamps))))
     return frames > MAX_FRAMES_PER_SECOND or (apart and frames >= MIN_SOURCE_FRAMES)
 
 

@@ -88,7 +88,8 @@ class Entry(NamedTuple):
 
 def entries_below(root: Path, descend: Callable[[Path], bool] = lambda _: True) -> Iterator[Entry]:
     """Yield every entry under a folder. Only subfolders for which `descend` is true are entered."""
-    guard, pending = LinkGuard(), [visit_root(root)]
+    guard = LinkGuard()
+    pending = [visit_root(root)]
     while pending:
         visit = pending.pop()
         with os.scandir(visit.path) as listing:

@@ -47,7 +47,8 @@ def read_start_time(path: Path) -> str:
     # Some recorders have a folder for each day: `2026-12-24/08-53-00.mp4`.
     start = from_name or _time_from_name(f"{path.parent.name} {name}")
     if start is None:
-        by_folders, header = _time_from_folders(path.parent / name), _time_from_header(path)
+        by_folders = _time_from_folders(path.parent / name)
+        header = _time_from_header(path)
         # Start times are part of model keys, so a header that agrees with the folders is kept as it is.
         agree = by_folders and header and abs(by_folders - header) <= _HEADER_TOLERANCE
         start = header if agree else by_folders or header

@@ -63,7 +63,8 @@ class AlphaPoseResults(PoseFormat):
         images = [entry.get("image_id") for entry in listed]
         matched = match_image_names(names, images)
         frames = image_frames(path, images, matched)
-        rows, untracked = PersonRows(path), 0
+        rows = PersonRows(path)
+        untracked = 0
         for frame, entry in zip(frames, listed, strict=True):
             where = f"{path}: frame {frame}"
             person = _track_id(entry.get("idx"), where)

@@ -107,9 +107,12 @@ def _parse_entries(
     path: Path, listed: Sequence[Mapping[str, Any]], frames: Sequence[int], matched: bool, people: PersonCategories
 ) -> PoseFile:
     """Convert COCO keypoint entries to poses, skipping crowds and categories other than people."""
-    rows, skipped, default = PersonRows(path), 0, next(iter(people))
+    rows = PersonRows(path)
+    skipped = 0
+    default = next(iter(people))
     for frame, entry in zip(frames, listed, strict=True):
-        where, category = f"{path}: frame {frame}", entry.get("category_id", default)
+        where = f"{path}: frame {frame}"
+        category = entry.get("category_id", default)
         if category not in people or entry.get("iscrowd"):
             skipped += 1
             continue

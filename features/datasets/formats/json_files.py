@@ -101,7 +101,8 @@ def to_entries(found: People, images: Sequence[Any], box: str, person: str, rema
     images  the `image_id` of each row
     """
     warn_box_scores_dropped(found.boxes, remarks)
-    has_box, listed = box_present(found.boxes), []
+    has_box = box_present(found.boxes)
+    listed = []
     for row, score in enumerate(person_scores(found, remarks)):
         entry: dict[str, Any] = {"image_id": images[row], "category_id": 1}
         entry |= {"keypoints": found.keypoints[row].ravel().tolist(), "score": score}

@@ -50,7 +50,8 @@ class TrackedPerson(PoseFormat):
             raise SourceError(
                 f"{path} contains {describe_value(content)}, expected an object of people; is it another format?"
             )
-        rows, permuted = PersonRows(path), []
+        rows = PersonRows(path)
+        permuted = []
         for person, track in with_integer_keys(content, str(path), "person").items():
             keys = _frames(track, f"{path}: person {person}")
             if sorted(keys) != sorted(keys, key=int):

@@ -94,7 +94,8 @@ def export_for_cube_trainer(
     Raises ConfigError if the trainer does not read this kind or needs other flow or cube parameters, if one of its
     folders exists with different files, or if an existing file would be overwritten without `replace`.
     """
-    trainer, dataset = cube_trainer(layout), open_dataset(config)
+    trainer = cube_trainer(layout)
+    dataset = open_dataset(config)
     if kind not in WRITERS:
         raise ConfigError(f"{layout} does not read {kind}{nearest(kind, WRITERS)}; available: {', '.join(WRITERS)}")
     job = CubeExport(library, out, out, layout, trainer, trainer.place(dataset.name), config.called(dataset.name))

@@ -80,7 +80,8 @@ def _describe_other_files(out: Path, patterns: Iterable[str], written: Collectio
     others = sorted(filter(Path.is_file, matches), key=lambda path: (len(path.parts), path.suffix, path))
     if not others:
         return ""
-    count, examples = format_count(len(others), "file"), ", ".join(map(str, others[:_NAMED_FILES]))
+    count = format_count(len(others), "file")
+    examples = ", ".join(map(str, others[:_NAMED_FILES]))
     return printable(f"{out} also has {count} that this export did not write, e.g. {examples}")
 
 

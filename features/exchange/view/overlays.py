@@ -124,7 +124,8 @@ class OverlayRequest:
         if "boxes" in opened:
             layers.append(view.boxes_layer(opened["boxes"]))
         if "poses" in opened:
-            poses, tracks = opened["poses"], opened.get("tracks")
+            poses = opened["poses"]
+            tracks = opened.get("tracks")
             people = read_people(poses, tracks if tracks and tracks_match_poses(poses, tracks) else None)
             if self.what == "scores":
                 layers.append(self._scores_layer(people, poses.meta["inputs"]["source"]))

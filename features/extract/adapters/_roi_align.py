@@ -55,6 +55,7 @@ def _bin_weights(start: float, length: float, bins: int, ratio: int, size: int) 
     positions = start + (np.arange(bins * samples) + 0.5) * length / (bins * samples)
     inside = (positions >= -1) & (positions <= size)  # samples further out count as zero
     positions = positions.clip(0, size - 1)
-    first, stop = int(positions[0]), min(int(positions[-1]) + 2, size)
+    first = int(positions[0])
+    stop = min(int(positions[-1]) + 2, size)
     weights = (1 - np.abs(positions[:, None] - np.arange(first, stop))).clip(0) * inside[:, None]
     return slice(first, stop), torch.from_numpy(weights.reshape(bins, samples, -1).mean(1))

@@ -51,7 +51,9 @@ class DetectorFunction(BoxBackend):
             returned = f"{describe_value(detections)} as one frame's boxes"
             raise self._function.error(returned, "frames", frames, f"(k, 6): {_ROW}, where k may be 0")
         rows = self._function.require_finite(as_float32(rows).reshape(-1, 6), "frames", frames)
-        scores, labels, last = rows[:, 4], rows[:, 5], self._classes - 1 if self._classes else np.inf
+        scores = rows[:, 4]
+        labels = rows[:, 5]
+        last = self._classes - 1 if self._classes else np.inf
         listed = f"to {last}, as in 'names'" if self._classes else "up"
         valid = {
             "corners with x1 <= x2 and y1 <= y2, not a width and a height": (rows[:, :2] <= rows[:, 2:4]).all(axis=1),

@@ -137,7 +137,9 @@ def blocks_with_neighbours(video: VideoInput, rows: int) -> Iterator[FrameBlock]
         before = frames[:1] if before is None else before
         after = frames[-1:] if following is None else following[:1]
         yield FrameBlock(video, first, np.concatenate([before, frames, after]))
-        first, before, frames = first + len(frames), frames[-1:].copy(), following
+        first = first + len(frames)
+        before = frames[-1:].copy()
+        frames = following
 
 
 def unscored_rows(corners: np.ndarray) -> np.ndarray:

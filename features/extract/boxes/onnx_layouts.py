@@ -62,7 +62,8 @@ def _identify_by_grid(
     """Infer a detector's output layout from its shape, the grid cell counts and the model's metadata."""
     output = outputs[0][0]
     (rows, columns), counts = output.shape, cell_counts(height, width)
-    classes, extra = len(ultralytics.class_names(metadata)), ultralytics.extra_channels(metadata, outputs)
+    classes = len(ultralytics.class_names(metadata))
+    extra = ultralytics.extra_channels(metadata, outputs)
     if metadata.get("end2end") == "True" and columns == 6 + extra:
         return "end-to-end"
     channels_first = rows == 4 + classes + extra if classes else 4 < rows < columns and rows not in counts

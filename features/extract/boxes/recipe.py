@@ -80,7 +80,8 @@ class BoxExtractor(Extractor):
         counts = np.zeros(3, int)
         # A chunk of a live stream has no reader, and is too short to be worth the probe.
         probe = self._probe if video.index.reader != "none" else None
-        chosen, samples = probed_frames(video) if probe else set(), []
+        chosen = probed_frames(video) if probe else set()
+        samples = []
         for block in blocks_with_neighbours(video, frames_per_block(video.height, video.width, self.batch)):
             for number, frame, boxes in zip(block.numbers, block.frames, self.find(block), strict=True):
                 table.frame(boxes)

@@ -101,7 +101,8 @@ def _shown_blocks(cuts: ClipIndices, video: VideoInput, rows: int) -> Iterator[t
         pending = np.flatnonzero(shown)
         blocks = video._selected_blocks(rows, pending)
     else:
-        pending, blocks = np.arange(video.frames), video.blocks(rows)
+        pending = np.arange(video.frames)
+        blocks = video.blocks(rows)
     for block in blocks:
         numbers, pending = np.split(pending, [len(block)])
         keep = slice(None) if shown[numbers].all() else shown[numbers]  # a mask would copy the block

@@ -84,7 +84,8 @@ def _unsupported_error(details: str) -> ConfigError:
 
 def _size_fields(rule: Mapping[str, Any], square: bool) -> dict[str, Any]:
     """Return a view's `resize`, `crops` and `side`. With `square`, a scalar size applies to both sides."""
-    size, resample = _parse_size(rule["size"], square), FILTERS.get(rule["resample"])
+    size = _parse_size(rule["size"], square)
+    resample = FILTERS.get(rule["resample"])
     crop = _parse_size(rule["crop_size"], True) if rule["do_center_crop"] else []
     if crop_pct := rule.get("crop_pct"):
         side = size[0]
@@ -136,7 +137,8 @@ def clip_view_fields(stated: Mapping[str, Any], parameters: Mapping[str, Any]) -
 
     Raises ConfigError for any other video network.
     """
-    family, stated = VIDEO_FAMILIES.get(str(stated.get("model_type"))), _with_vision_config(stated)
+    family = VIDEO_FAMILIES.get(str(stated.get("model_type")))
+    stated = _with_vision_config(stated)
     if family is None:
         if {"num_frames", "frames_per_clip"} & stated.keys():
             kind = stated.get("model_type")
@@ -171,7 +173,9 @@ def require_compatible_view(view: View, stated: Mapping[str, Any]) -> None:
     if family is None:
         return
     stated = _with_vision_config(stated)
-    count, frames, side = len(view.shown or ()) or view.length, stated.get(*family.frames), stated.get(*family.side)
+    count = len(view.shown or ()) or view.length
+    frames = stated.get(*family.frames)
+    side = stated.get(*family.side)
     tubelet = stated.get("tubelet_size", 2)
     if count is None or (count % tubelet if family.length else count != frames):
         expected = f"a multiple of {tubelet}" if family.length else frames

@@ -212,7 +212,8 @@ class NetworkBackend(ClipBackend):
         view = self.recipe.view
         video = input_for_view(view, video)
         cuts = split_into_clips(view, video)
-        size, crops = self.together(cuts.length(0)), self.recipe.crops
+        size = self.together(cuts.length(0))
+        crops = self.recipe.crops
         pending: list[np.ndarray] = []
         clip = 0
         packed = [stream for stream in view.streams if accepts_packed(self.networks[stream])]
@@ -257,7 +258,8 @@ def _flow_scale_note(view: View, height: int, width: int) -> tuple[str, ...]:
         return ()
     # A view does not record its preset, but these presets have resize rules of their own.
     sides = {Resize(**preset.view["resize"]): preset.flow_side for preset in PRESETS.values() if preset.flow_side}
-    side, longer = sides.get(view.resize), max(height, width)
+    side = sides.get(view.resize)
+    longer = max(height, width)
     if side is None or longer <= side:
         return ()
     return (

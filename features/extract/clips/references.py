@@ -110,7 +110,8 @@ def reference_recipe(reference: ReferenceFeatures, weights: Path) -> ClipsRecipe
 
 def compare_features(name: str, found: np.ndarray, expected: np.ndarray) -> ReferenceComparison:
     """Compare computed features (clips, channels) with reference features of the same layout."""
-    clips, scale = (len(found), len(expected)), float(np.abs(expected).mean())
+    clips = (len(found), len(expected))
+    scale = float(np.abs(expected).mean())
     if found.shape != expected.shape:
         return ReferenceComparison(name, clips, float("nan"), float("nan"), scale)
     norms = np.linalg.norm(found, axis=1) * np.linalg.norm(expected, axis=1)

@@ -35,7 +35,8 @@ def embed_text(
         WeightsError: The weights are damaged, or belong to another network.
     """
     texts = [prompts] if isinstance(prompts, str) else list(prompts)
-    path, context = Path(weights).absolute(), Context("", (), {})
+    path = Path(weights).absolute()
+    context = Context("", (), {})
     if not texts:
         raise ConfigError("embed_text got no prompts; pass at least one")
     recipe: TransformersClipsRecipe | ImageTextRecipe

@@ -71,7 +71,8 @@ def size_fields(rule: Mapping[str, Any]) -> dict[str, Any]:
     """
     _, height, width = rule["input_size"]
     scaled = [floor(side / rule["crop_pct"]) for side in (height, width)]
-    mode, resample = rule["crop_mode"], FILTERS.get(rule["interpolation"])
+    mode = rule["crop_mode"]
+    resample = FILTERS.get(rule["interpolation"])
     whole = mode == "squash" and scaled == [height, width]
     if resample is None or mode not in ("center", "squash") or (height != width and not whole):
         details = f"{height} x {width}, crop mode {mode!r}, {rule['interpolation']}"

@@ -48,7 +48,8 @@ class FlowFunction(PairBackend):
     def match(self, first: Sequence[np.ndarray], second: Sequence[np.ndarray]) -> np.ndarray:
         """Return the flow of each pair. Raises UserCodeError if the function fails or returns something else."""
         frames = np.stack(first)
-        result, shape = self._function(frames, np.stack(second)), (len(frames), 2, *frames.shape[1:3])
+        result = self._function(frames, np.stack(second))
+        shape = (len(frames), 2, *frames.shape[1:3])
         flow = as_numbers(result)
         if flow is None or flow.shape != shape:
             raise self._function.error(describe_value(result), "frames", frames, str(shape))

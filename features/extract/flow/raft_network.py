@@ -98,7 +98,8 @@ class Raft(nn.Module):
         features = self.model.feature_encoder(images)
         context = self.model.context_encoder(images)
         size = self.model.update_block.hidden_state_size
-        hidden, context = torch.tanh(context[:, :size]), torch.relu(context[:, size:])
+        hidden = torch.tanh(context[:, :size])
+        context = torch.relu(context[:, size:])
         return RaftEncoding(features, hidden, tuple(unit.terms(context) for unit in self.units))
 
     def forward(self, first: RaftEncoding, second: Tensor, iterations: int) -> Tensor:

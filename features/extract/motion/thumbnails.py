@@ -103,5 +103,6 @@ def _iter_files(artifact: Artifact, block: int = 256) -> Iterator[tuple[int, np.
 
 def _read_files(artifact: Artifact, index: np.ndarray, first: int, last: int) -> list[np.ndarray]:
     """Read the JPEG bytes of the thumbnails from `first` to `last` - 1."""
-    start, ends = int(index[first - 1, 1]) if first else 0, index[first:last, 1]
+    start = int(index[first - 1, 1]) if first else 0
+    ends = index[first:last, 1]
     return np.split(np.asarray(artifact[DATA][start : int(ends[-1])]), ends[:-1] - start)

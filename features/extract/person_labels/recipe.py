@@ -131,7 +131,8 @@ class PersonLabelsRecipe(PlainRecipe, FeatureRecipe, Extractor, RowPerObject):
 
     def _counts(self, video: VideoInput, poses: Table, progress: Progress) -> np.ndarray:
         """Return the int16 (rows,) count of anomalous keypoints of each pose."""
-        masks, objects = mask_paths(video), read_tracks(video.files["tracks"])
+        masks = mask_paths(video)
+        objects = read_tracks(video.files["tracks"])
         # Masks are cropped to their smallest height and width, as in orhir/STG-NF @edb5f32, utils/pose_utils.py.
         height, width = np.min([read_mask_size(mask) for mask in masks], axis=0)
         scale = np.divide(video.index.unstretched_size[::-1], [video.width, video.height])

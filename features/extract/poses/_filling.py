@@ -25,7 +25,8 @@ def fill_along_body(frames: np.ndarray, keypoints: np.ndarray) -> np.ndarray:
         return keypoints[..., :2]
     points = np.where(detected, keypoints[..., 0] + 1j * keypoints[..., 1], 0)
     body, axes = _fit_body(frames, points, detected)
-    directions, lengths = np.exp(1j * np.angle(axes)), np.maximum(np.abs(axes), 1e-6)
+    directions = np.exp(1j * np.angle(axes))
+    lengths = np.maximum(np.abs(axes), 1e-6)
     for joint in np.flatnonzero(detected.any(axis=0)):
         seen = detected[:, joint]
         offsets = (points[seen, joint] - body[seen, joint]) / directions[seen]

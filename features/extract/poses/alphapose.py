@@ -208,7 +208,8 @@ def _ends_within_last_batch(video: VideoInput) -> bool:
     """
     import cv2
 
-    stated, frames = cv2.VideoCapture(str(video.path.absolute())).get(cv2.CAP_PROP_FRAME_COUNT), video.index.frames
+    stated = cv2.VideoCapture(str(video.path.absolute())).get(cv2.CAP_PROP_FRAME_COUNT)
+    frames = video.index.frames
     return frames < stated <= math.ceil(frames / _DETECTOR_BATCH) * _DETECTOR_BATCH
 
 

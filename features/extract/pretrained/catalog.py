@@ -116,7 +116,8 @@ def suggest_weights(name: str, catalogue: Collection[str] = ()) -> str:
 
     Catalog names are long, so a prefix match is preferred to a similar spelling.
     """
-    file, catalogue = PurePath(name), catalogue or load_catalog()
+    file = PurePath(name)
+    catalogue = catalogue or load_catalog()
     stem = file.stem.lower().replace("-", "_")
     longer = [known for known in catalogue if stem and known.lower().replace("-", "_").startswith(stem)]
     same_format = [known for known in longer if known.endswith(file.suffix)]

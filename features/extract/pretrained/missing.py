@@ -159,7 +159,8 @@ def _catalog_entry_for(name: str) -> CatalogEntry:
 
 
 def _format_total_size(entries: Sequence[CatalogEntry]) -> str:
-    files, total = format_count(len(entries), "file"), sum(entry.size_bytes for entry in entries)
+    files = format_count(len(entries), "file")
+    total = sum(entry.size_bytes for entry in entries)
     exact = all(entry.size[:1].isdigit() for entry in entries)  # not "" or "over 110 MB"
     return (
         f"{files}, {'' if exact else 'at least '}{format_size(total)} in total" if total else f"{files}, size {UNKNOWN}"

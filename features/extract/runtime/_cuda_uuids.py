@@ -10,11 +10,13 @@ import uuid
 
 def main() -> int:
     """Print one UUID per line. Return 1 if the driver reports an error."""
-    driver, count = ctypes.CDLL("libcuda.so.1"), ctypes.c_int()
+    driver = ctypes.CDLL("libcuda.so.1")
+    count = ctypes.c_int()
     if driver.cuInit(0) or driver.cuDeviceGetCount(ctypes.byref(count)):
         return 1
     for number in range(count.value):
-        device, identifier = ctypes.c_int(), ctypes.create_string_buffer(16)
+        device = ctypes.c_int()
+        identifier = ctypes.create_string_buffer(16)
         if driver.cuDeviceGet(ctypes.byref(device), number) or driver.cuDeviceGetUuid(identifier, device):
             return 1
         print(f"GPU-{uuid.UUID(bytes=identifier.raw)}")

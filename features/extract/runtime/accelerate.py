@@ -93,7 +93,8 @@ def _fold_norms(module: nn.Module) -> None:
 def _fold(conv: nn.Conv2d | nn.Conv3d, norm: nn.BatchNorm2d | nn.BatchNorm3d) -> None:
     """Fold a BatchNorm into a convolution in place. At inference time it is a per-channel scale and shift."""
     assert norm.running_mean is not None and norm.running_var is not None
-    device, factor = conv.weight.device, _float64(norm.weight) / torch.sqrt(_float64(norm.running_var) + norm.eps)
+    device = conv.weight.device
+    factor = _float64(norm.weight) / torch.sqrt(_float64(norm.running_var) + norm.eps)
     bias = 0 if conv.bias is None else _float64(conv.bias)
     weight = _float64(conv.weight) * factor.view(-1, *[1] * (conv.weight.ndim - 1))
     conv.weight = nn.Parameter(weight.float().to(device))

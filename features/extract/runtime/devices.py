@@ -137,7 +137,8 @@ def inference(device: str, precision: Precision = "float32") -> Iterator[None]:
     """
     import torch
 
-    kind, half = device.partition(":")[0], {"float16": torch.float16, "bfloat16": torch.bfloat16}.get(precision)
+    kind = device.partition(":")[0]
+    half = {"float16": torch.float16, "bfloat16": torch.bfloat16}.get(precision)
     if precision == "bfloat16":
         warn_of_emulated_bfloat16(kind)
     autocast = torch.autocast(kind, half or torch.float16, enabled=half is not None)

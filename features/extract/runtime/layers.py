@@ -140,7 +140,8 @@ class SeparableMaxPool:
         result = maps.new_full(shape, -torch.inf)
         # For each offset within the kernel, update the windows in which it falls inside the input.
         for offset in range(-padding, kernel - padding):
-            first, last = -(-max(0, -offset) // stride), min(count, (size - 1 - offset) // stride + 1)
+            first = -(-max(0, -offset) // stride)
+            last = min(count, (size - 1 - offset) // stride + 1)
             if first < last:
                 part = result.narrow(axis, first, last - first)
                 values = slice(first * stride + offset, (last - 1) * stride + offset + 1, stride)

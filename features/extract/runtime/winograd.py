@@ -116,7 +116,8 @@ class WinogradConv(WinogradKernel):
             )
             results.view(-1, self.outputs).add_(self.bias)
         else:
-            output_transform, input_transform = _with_bias(tile[0], self.taps[0]), _matrices(tile[0], self.taps[0])[2]
+            output_transform = _with_bias(tile[0], self.taps[0])
+            input_transform = _matrices(tile[0], self.taps[0])[2]
             transformed = _transform_time(lines.reshape(clips, frames, -1), input_transform, tile[0])
             components = transformed.view(len(input_transform), -1, height, width, self.channels)
             sums = lines.new_empty(len(input_transform) + 1, *shape)
@@ -164,7 +165,8 @@ class TemporalWinogradConv(WinogradKernel):
         """Convolve (n, t, h, w, in) to (n, t, h, w, out)."""
         n, time, height, width, _ = maps.shape
         tile = _best_tile_size(time, TEMPORAL_TILE_SIZES, 3)
-        output_transform, input_transform = _with_bias(tile, 3), _matrices(tile, 3)[2]
+        output_transform = _with_bias(tile, 3)
+        input_transform = _matrices(tile, 3)[2]
         weights = self.weights((tile, 1, 1))[:, 0]
         clips = maps.reshape(n, time, height * width, self.channels)
         out = maps.new_empty(n, time, height * width, self.outputs)
@@ -174,7 +176,8 @@ class TemporalWinogradConv(WinogradKernel):
                 sums = maps.new_empty(len(input_transform) + 1, source.shape[1], self.outputs)
                 sums[-1] = self.bias
                 for start in range(0, time, tile):
-                    first, last = max(0, start - 1), min(time, start + tile + 1)
+                    first = max(0, start - 1)
+                    last = min(time, start + tile + 1)
                     transformed = input_transform[:, first - start + 1 : last - start + 1] @ source[first:last].flatten(
                         1
                     )

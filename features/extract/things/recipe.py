@@ -171,7 +171,8 @@ class ThingExtractor(Extractor):
         indices = np.maximum(0, np.searchsorted(video.numbers, sampled.numbers, side="right") - 1).tolist()
         scale = np.array([video.width / sampled.width, video.height / sampled.height] * 2, np.float32)
         frame_rows = [np.empty((0, len(COLUMNS)), np.float32)] * video.frames
-        total, embedded = 0, list[EmbeddedCrop]()
+        total = 0
+        embedded = list[EmbeddedCrop]()
         for index, (frame, rows) in zip(indices, self._detections(sampled), strict=True):
             rows, regions = self._filter(rows, sampled.height, sampled.width)
             embedded = self._embed(frame, regions, embedded)

@@ -58,7 +58,9 @@ class OnlineTrackerRecipe(TrackBackendRecipe, TrackBackend):
         ids = np.full(len(detections.boxes), NO_TRACK_ID, np.int64)
         if video.frames == 0:
             return TrackingResult(ids)
-        tracker, restarts, first_id = self.tracker(sampled_frame_rate(video)), frames_after_gaps(video), 0
+        tracker = self.tracker(sampled_frame_rate(video))
+        restarts = frames_after_gaps(video)
+        first_id = 0
         notes: dict[str, Any] = {}
         order = canonical_order(detections)
         usable = has_area(detections.boxes)
@@ -67,7 +69,8 @@ class OnlineTrackerRecipe(TrackBackendRecipe, TrackBackend):
             rows = order[detections.offsets[frame] : detections.offsets[frame + 1]]
             if frame in restarts:
                 notes = _add_notes(notes, self.notes(tracker))
-                tracker, first_id = self.tracker(sampled_frame_rate(video)), int(ids.max(initial=NO_TRACK_ID)) + 1
+                tracker = self.tracker(sampled_frame_rate(video))
+                first_id = int(ids.max(initial=NO_TRACK_ID)) + 1
             update_tracker(tracker, detections, rows[usable[rows]], image, ids, first_id)
             progress(frame + 1)
         notes = {"rows_without_box": int((~usable).sum()), **_add_notes(notes, self.notes(tracker))}

@@ -69,7 +69,8 @@ def compare_clips(one: ClipSet, other: ClipSet) -> DiffResult:
         return DiffResult(True, (shape, Finding("values", f"equal: {message}")), {"largest": largest})
     if one.features.shape[0] in SEGMENT_COUNTS and other.features.shape[0] not in SEGMENT_COUNTS:
         one, other = other, one  # segment rules are only tried with the clips first and the segments second
-    findings, metrics = [shape], DiffMetrics()
+    findings = [shape]
+    metrics = DiffMetrics()
     first, second, channel_findings = _match_channels(one, other)
     findings += channel_findings
     alignment = estimate_alignment(first, second, one.length, one.frames or other.frames)
@@ -144,9 +145,11 @@ def _match_channels(one: ClipSet, other: ClipSet) -> tuple[np.ndarray, np.ndarra
         return first, second, []
     message = "different dimensions imply different networks or layers"
     if half := find_matching_half(first, second):
-        first, message = half.of(first), f"{other.name}'s channels are the {half.name} of {one.name}'s"
+        first = half.of(first)
+        message = f"{other.name}'s channels are the {half.name} of {one.name}'s"
     elif half := find_matching_half(second, first):
-        second, message = half.of(second), f"{one.name}'s channels are the {half.name} of {other.name}'s"
+        second = half.of(second)
+        message = f"{one.name}'s channels are the {half.name} of {other.name}'s"
     return first, second, [Finding("channels", message, False)]
 
 
@@ -182,7 +185,8 @@ def _time_metrics(alignment: TimeAlignment) -> DiffMetrics:
 def _alignment_finding(one: ClipSet, other: ClipSet, alignment: TimeAlignment) -> Finding:
     """Describe the temporal alignment of the two sets, and any alternatives that fit equally well."""
     basis = "by feature values" if alignment.evidence == "numbers" else "by self-similarity"
-    guess, score = alignment.best.guess, format_number(alignment.best.score)
+    guess = alignment.best.guess
+    score = format_number(alignment.best.score)
     if guess.single and (guess.shift or alignment.part_of_clip):
         frames = round(alignment.drift * one.length)
         in_frames = f", about {abs(frames)} frames of {one.name}"

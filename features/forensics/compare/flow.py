@@ -108,7 +108,8 @@ def compare_flow(one: SlicedArray, other: SlicedArray) -> DiffResult:
 def accumulate_stats(one: SlicedArray, other: SlicedArray, shift: int) -> FlowPairStats:
     """Accumulate statistics over row t of the second flow and row t + shift of the first, for all t."""
     stats = FlowPairStats()
-    first, after = max(0, -shift), min(other.shape[0], one.shape[0] - shift)
+    first = max(0, -shift)
+    after = min(other.shape[0], one.shape[0] - shift)
     for start in range(first, after, _ROWS):
         stop = min(start + _ROWS, after)
         stats.add(one[start + shift : stop + shift], other[start:stop])

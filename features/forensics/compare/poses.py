@@ -46,7 +46,8 @@ def compare_poses(one: Table, other: Table) -> DiffResult:
         return DiffResult(True, (shape, Finding("verdict", "equal: all values are identical")))
     boxes = (person_boxes(one), person_boxes(other))
     matches = match_rows(one, other, boxes)
-    findings, figures = [shape, *matches.findings("persons")], matches.figures()
+    findings = [shape, *matches.findings("persons")]
+    figures = matches.figures()
     message = "no persons match: a different video or coordinate system"
     if len(matches.one):
         first = table_keypoints(one)[matches.one]

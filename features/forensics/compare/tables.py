@@ -117,7 +117,8 @@ def _match_at(
     one: Table, other: Table, boxes: BoxPair, shift: int, limit: int | None = None, ratio: float = 1.0
 ) -> MatchedRows:
     """Run Hungarian matching on frame t of the second table and t + shift of the first, for up to `limit` frames."""
-    first, after = max(0, -shift), min(other.frames, one.frames - shift)
+    first = max(0, -shift)
+    after = min(other.frames, one.frames - shift)
     pairs: list[tuple[int, int, float]] = []
     rows = [0, 0]
     for frame in range(first, after if limit is None else min(after, first + limit)):

@@ -106,7 +106,8 @@ def self_similarity(rows: np.ndarray) -> np.ndarray:
 def measure_agreement(one: np.ndarray, other: np.ndarray) -> FeatureAgreement:
     """Measure how well the values of `other` agree with those of `one`."""
     first, second = (np.asarray(entry, np.float64).reshape(-1) for entry in (one, other))
-    square, length = first @ first, np.linalg.norm(second)
+    square = first @ first
+    length = np.linalg.norm(second)
     similarities = cosine_similarity(one, other)
     return FeatureAgreement(
         cosine=(float(similarities.mean(dtype=np.float64)), float(similarities.min())),

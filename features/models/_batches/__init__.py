@@ -20,7 +20,8 @@ def request_rows(array: np.ndarray | None, rows: np.ndarray) -> None:
     """Have the kernel start reading exactly these rows of a mapped file. Do nothing for any other array."""
     if array is None or not isinstance(mapping := getattr(array, "base", None), mmap.mmap) or not len(rows):
         return
-    rows, size = np.unique(rows), array.strides[0]
+    rows = np.unique(rows)
+    size = array.strides[0]
     gaps = np.diff(rows) > 1
     starts, stops = rows[np.append(True, gaps)] * size, (rows[np.append(gaps, True)] + 1) * size
     with suppress(OSError):  # only a hint, which a file system may reject

@@ -130,7 +130,8 @@ def _end_with_job(connection: Connection) -> None:
 
 
 def _serve(request: Request, channel: Channel) -> None:
-    out, reports = RemoteWriter(channel), RemoteReports(channel)
+    out = RemoteWriter(channel)
+    reports = RemoteReports(channel)
     logger = logging.getLogger("features")
     logger.setLevel(logging.INFO)
     logger.addHandler(reports)

@@ -145,7 +145,8 @@ class Checkpoints:
         if requested := self.requested():
             self._restore(requested)
         if self.has_work():
-            files, shown = FitFiles(self.journal, code, self._last_saved()), os.path.relpath(self.folder)
+            files = FitFiles(self.journal, code, self._last_saved())
+            shown = os.path.relpath(self.folder)
             if requested:
                 files.accept_changes()
             if not (changed := [] if requested else files.changed("input")):

@@ -172,7 +172,9 @@ class FitEffects:
             )
         if CHANGES not in model.names:
             return cls()
-        stored, data, start = json.loads(model[CHANGES][:].tobytes()), model[DATA][:], 0
+        stored = json.loads(model[CHANGES][:].tobytes())
+        data = model[DATA][:]
+        start = 0
         blobs: list[np.ndarray] = []
         for source in stored["blobs"]:
             if isinstance(source, int):
@@ -274,7 +276,9 @@ def check_effects(
 
     A `score` that rebuilds its network from the state may need the new instance's own values.
     """
-    expected, needs_lost, tried = score(fitted), False, list[Any]()
+    expected = score(fitted)
+    needs_lost = False
+    tried = list[Any]()
     for restore in ("all", "stored", "whole", "none"):
         if (candidate := effects.selected(restore)).changes in tried:
             continue

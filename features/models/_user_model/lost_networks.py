@@ -29,7 +29,8 @@ def save_networks(fitted: Instance, returned: Any, folder: Path) -> None:
 
 def _find_networks(roots: Mapping[str, Any], own: Mapping[str, ModuleType]) -> Iterator[tuple[str, Any]]:
     """Yield the outermost torch modules, each under its shortest name."""
-    queue, seen = list(roots.items()), set[int]()
+    queue = list(roots.items())
+    seen = set[int]()
     for name, value in queue:
         if id(value) in seen:
             continue

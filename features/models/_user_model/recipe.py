@@ -46,7 +46,8 @@ class UserClassRecipe(UserCodeRecipe, ModelRecipe):
     @classmethod
     def resolve(cls, choice: Mapping[str, Any], context: Context) -> Self:
         """Build the recipe from a config entry. The class's file is parsed, but not run."""
-        what, options = f"model {cls.backend!r}", entry_parameters(choice)
+        what = f"model {cls.backend!r}"
+        options = entry_parameters(choice)
         source = read_source(cls.reference, options)
         declared = _require_model_class(what, source)
         parameters = _constructor_parameters(source, declared)

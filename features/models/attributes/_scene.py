@@ -35,7 +35,8 @@ def _fit_line(boxes: np.ndarray) -> list[float]:
     from scipy.stats import theilslopes
 
     boxes = boxes[:: -(-len(boxes) // MAX_OBJECTS)]
-    heights, edges = _heights(boxes), boxes[:, 3]
+    heights = _heights(boxes)
+    edges = boxes[:, 3]
     slope = float(theilslopes(heights, edges).slope) if np.ptp(edges) else 0.0
     return [slope, float(np.median(heights - slope * edges)), float(np.percentile(heights, MIN_HEIGHT_PERCENTILE))]
 

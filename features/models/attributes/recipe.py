@@ -78,7 +78,8 @@ class AttributesRecipe(ModelRecipe):
 
         Raises ConfigError for an unknown or invalid parameter.
         """
-        entry, objects = entry_parameters(choice), context.recipes.get("objects")
+        entry = entry_parameters(choice)
+        objects = context.recipes.get("objects")
         if not isinstance(objects, ObjectsRecipe):
             raise ConfigError(
                 "model 'attributes' needs the feature 'objects'; add 'objects: corrected' under 'features'"

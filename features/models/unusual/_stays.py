@@ -17,7 +17,8 @@ def find_stays(found: Detections, fps: float) -> np.ndarray:
     order = np.argsort(last, kind="stable")
     labels = np.zeros(len(regions), np.int64)
     labels[order] = _link(regions[order, 0] - MAX_OCCLUSION_SECONDS * fps, last[order], regions[order, 1:])
-    stay_of, stays = labels[region_of], np.tile([np.inf, -np.inf, 0], (len(regions), 1))
+    stay_of = labels[region_of]
+    stays = np.tile([np.inf, -np.inf, 0], (len(regions), 1))
     np.minimum.at(stays[:, 0], stay_of, found.since)
     np.maximum.at(stays[:, 1], stay_of, found.frames)
     ranked = np.argsort(-found.amounts, kind="stable")
@@ -28,7 +29,8 @@ def find_stays(found: Detections, fps: float) -> np.ndarray:
 
 def _link(first: np.ndarray, last: np.ndarray, boxes: np.ndarray) -> np.ndarray:
     """Label regions, sorted by `last`. Each joins the oldest stay that was at its location in its frames."""
-    labels, areas = np.arange(len(boxes)), np.prod(boxes[:, 2:] - boxes[:, :2], axis=1)
+    labels = np.arange(len(boxes))
+    areas = np.prod(boxes[:, 2:] - boxes[:, :2], axis=1)
     for row, start in enumerate(np.searchsorted(last, first).tolist()):
         earlier = boxes[start:row]
         sides = np.minimum(earlier[:, 2:], boxes[row, 2:]) - np.maximum(earlier[:, :2], boxes[row, :2])

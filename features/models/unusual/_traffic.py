@@ -45,7 +45,9 @@ class Traffic(NamedTuple):
 def find_traffic(blocks: Sequence[Block]) -> Traffic:
     """Find the traffic in consecutive blocks that have `motion`."""
     speeds, field = np.concatenate([block.speeds for block in blocks]), np.concatenate(list(map(_velocities, blocks)))
-    seconds, fps, side = np.concatenate([block.seconds for block in blocks]), blocks[0].fps, min(speeds.shape[1:])
+    seconds = np.concatenate([block.seconds for block in blocks])
+    fps = blocks[0].fps
+    side = min(speeds.shape[1:])
     # What is slower than the camera itself may be parallax, or what is left of its shaking.
     peaks = np.concatenate([block.speeds > block.camera_speeds[:, None, None] for block in blocks])
     peaks &= (speeds >= maximum_filter(speeds, (1, PEAK_CELLS, PEAK_CELLS))) & ~_sways(field, fps)
@@ -56,11 +58,13 @@ def find_traffic(blocks: Sequence[Block]) -> Traffic:
     frames, rows, columns, positions, velocities = (
         each[steady] for each in (frames, rows, columns, positions, velocities)
     )
-    linker, ids = _Linker(fps, LINK_CELLS / side), np.zeros(len(frames), int)
+    linker = _Linker(fps, LINK_CELLS / side)
+    ids = np.zeros(len(frames), int)
     for frame, start, count in zip(*np.unique(frames, return_index=True, return_counts=True), strict=True):
         own = slice(start, start + count)
         ids[own] = linker.link(float(seconds[frame]), positions[own], velocities[own])
-    travels, paths = np.isin(ids, list(linker.travelled)), np.zeros(speeds.shape[1:], bool)
+    travels = np.isin(ids, list(linker.travelled))
+    paths = np.zeros(speeds.shape[1:], bool)
     paths[rows[travels], columns[travels]] = True
     return Traffic(len(np.unique(frames[travels])) / fps, peaks & maximum_filter(paths, PEAK_CELLS))
 

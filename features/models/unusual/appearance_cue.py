@@ -58,7 +58,8 @@ class AppearanceCue(Cue):
     def measure(self, block: Block) -> Measurements:
         """Measure each image, and hold its object until the next one."""
         frames, tokens = block.samples["patches"]
-        images, rows = dict(zip(frames.tolist(), tokens, strict=True)), np.zeros((block.frames, 6))
+        images = dict(zip(frames.tolist(), tokens, strict=True))
+        rows = np.zeros((block.frames, 6))
         monitored = block.monitored(tokens.shape[1:])
         self._camera_speeds = deque(self._camera_speeds, maxlen=max(1, round(block.fps)))
         for frame, speed in enumerate(block.camera_speeds.tolist()):
@@ -78,7 +79,8 @@ class AppearanceCue(Cue):
         memory = self._normal + [tokens for time, tokens in self._past if seconds - time >= MIN_AGE_SECONDS]
         if not self._normal and len(memory) < FIRST_IMAGES <= len(self._past):
             memory = [self._past[index][1] for index in range(FIRST_IMAGES)]
-        tokens, novelty = image[monitored], np.zeros(image.shape[:2])
+        tokens = image[monitored]
+        novelty = np.zeros(image.shape[:2])
         self._past.append((seconds, tokens))
         if not memory or not len(tokens) or median(self._camera_speeds) > MIN_CAMERA_SPEED:
             return novelty

@@ -75,7 +75,9 @@ class CueStream:
         marked = self.cue.context.feedback.covers(self.name, self._centres(objects), objects.amounts)
         if not marked.any():
             return found
-        kept, amounts, highest = objects.only(~marked), found.amounts.copy(), np.zeros(len(found.amounts))
+        kept = objects.only(~marked)
+        amounts = found.amounts.copy()
+        highest = np.zeros(len(found.amounts))
         np.maximum.at(highest, kept.frames - self._measured, kept.amounts)
         changed = objects.frames[marked] - self._measured
         amounts[changed] = np.minimum(amounts, highest)[changed]

@@ -85,7 +85,8 @@ class CameraFootage:
 
     def _states(self, span: Span) -> Iterator[tuple[Stretch, Block]]:
         first = span.timeline.videos[span.timeline.rows(span.start, span.stop).start]
-        monitor, undecided = ViewMonitor([self.camera], View(0, self.alignments[first.source])), deque[Block]()
+        monitor = ViewMonitor([self.camera], View(0, self.alignments[first.source]))
+        undecided = deque[Block]()
         for block in span.timeline.blocks(self.kinds, span.start, span.stop):
             undecided.append(block)
             yield from split_by_stretch(undecided, monitor.push(block))
@@ -146,7 +147,8 @@ def _fit_camera(footage: CameraFootage, cues: Sequence[str], normal: bool) -> Ca
 
 def split_into_folds(timelines: Sequence[Timeline], count: int) -> list[list[Span]]:
     """Divide footage into up to `count` folds of about equal length. Only long timelines are cut."""
-    total, done = sum(timeline.frames for timeline in timelines), 0
+    total = sum(timeline.frames for timeline in timelines)
+    done = 0
     folds: list[list[Span]] = [[] for _ in range(count)]
     for timeline in (timeline for timeline in timelines if timeline.frames):
         parts = min(max(1, round(timeline.frames * count / total)), timeline.frames)

@@ -30,14 +30,16 @@ class GlimpseCue(Cue):
 
     def __init__(self, statistics: Statistics, context: CueContext) -> None:
         super().__init__(statistics, context)
-        objects, moving = statistics["objects"], float(statistics["moving"][0])
+        objects = statistics["objects"]
+        moving = float(statistics["moving"][0])
         self._usual = usual_speed_by_row(objects, moving, SLOPE_PENALTY)[:, None]
         self._peaks: deque[tuple[float, np.ndarray]] = deque()  # ratio and box of the last frames, latest first
 
     @classmethod
     def learn(cls, blocks: Sequence[Block], normal: bool) -> Statistics:
         """Count the seconds of moving objects by row and cell speed, and the seconds with any motion."""
-        speeds, fps = np.concatenate([_cell_speeds(block) for block in blocks]), blocks[0].fps
+        speeds = np.concatenate([_cell_speeds(block) for block in blocks])
+        fps = blocks[0].fps
         return {"objects": count_objects(speeds, fps), "moving": np.array([speeds.any(axis=(1, 2)).sum() / fps])}
 
     def measure(self, block: Block) -> Measurements:

@@ -18,7 +18,8 @@ def without_regions(block: Block, regions: tuple[str, ...]) -> Block:
     """
     if not regions:
         return block
-    mask, motion = stored_mask(regions, *block.shape), block.motion
+    mask = stored_mask(regions, *block.shape)
+    motion = block.motion
     return replace(
         block,
         ignored=mask,

@@ -115,7 +115,8 @@ class TrackWindows:
         self._order = np.lexsort((seconds, ids))
         self._seconds, ids = seconds[self._order], ids[self._order]
         new = np.append(True, (np.diff(ids) != 0) | (ids[1:] == NO_TRACK_ID))[: len(ids)]
-        starts, number = np.flatnonzero(new), np.cumsum(new) - 1
+        starts = np.flatnonzero(new)
+        number = np.cumsum(new) - 1
         self._begins = self._seconds[starts][number]
         self._ends = self._seconds[np.append(starts[1:], len(ids))[number] - 1]
         # Offset each track in time, so that one sorted array can be searched for all tracks at once.

@@ -51,7 +51,8 @@ class UnusualModel(Model[UnusualRecipe]):
         if not normal:
             out.note(remarks=[NO_NORMAL_VIDEOS_REMARK])
             return
-        per_hour, hours = self.recipe.false_alarms, sum(model.seconds for model in models) / 3600
+        per_hour = self.recipe.false_alarms
+        hours = sum(model.seconds for model in models) / 3600
         threshold = return_period_threshold(per_hour)
         rule = {"quantile": 1 - per_hour / 3600, "per_hour": per_hour, "hours": hours, "estimated": True}
         sensitivity = describe_sensitivity(Detector(models, threshold, ignore=self.recipe.ignore))
@@ -67,12 +68,14 @@ class UnusualModel(Model[UnusualRecipe]):
         self, model: Artifact, videos: Sequence[Features], out: ArtifactWriter, progress: ProgressCallback
     ) -> None:
         """Score each frame by its rarest cue, and each object individually. Consecutive videos form one timeline."""
-        detector, timelines = self.detector(model), find_timelines(videos, self._similarity)
+        detector = self.detector(model)
+        timelines = find_timelines(videos, self._similarity)
         writer = ScoresWriter(out, reasons=detector.reasons, times=True, values=True, stays=True)
         facts: dict[str, dict[str, Any]] = {}
         for number, (video, scored) in enumerate(self._in_order(detector, timelines, videos), start=1):
             scores, objects, reasons, values = (scored.arrays[n] for n in ("scores", "objects", "reasons", "values"))
-            times, stays = speed_ratios(scored.arrays), scored.arrays["stays"]
+            times = speed_ratios(scored.arrays)
+            stays = scored.arrays["stays"]
             writer.video(video.source, scores, objects, reasons=reasons, times=times, values=values, stays=stays)
             facts[video.source] = dict(scored.facts)
             progress(f"video {number} of {len(videos)}: {video.frames} frames")

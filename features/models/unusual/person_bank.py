@@ -170,7 +170,8 @@ class PersonBank:
     @cached_property
     def _bank_weights(self) -> tuple[float, float]:
         """The weight of the bank, from 0 towards 1, where its statistics are below the prior and where above."""
-        tracks, normal = float(self.track_weights.sum()), int((self.track_weights == 1).sum())
+        tracks = float(self.track_weights.sum())
+        normal = int((self.track_weights == 1).sum())
         below = tracks / (tracks + PRIOR_TRACKS)
         return below, max(below, normal / (normal + self._rising_prior_tracks))
 
@@ -195,7 +196,8 @@ class PersonBank:
 
     def _score_rows(self, persons: Kinematics, rows: np.ndarray) -> np.ndarray:
         """Score the poses at `rows` without temporal smoothing, float64 (k, 3)."""
-        heights, sizes = np.maximum(persons.heights[rows], 1), persons.sizes[rows]
+        heights = np.maximum(persons.heights[rows], 1)
+        sizes = persons.sizes[rows]
         if not len(self.places):
             return _surprisal(_reason_values(sizes / heights[:, None], self._prior_pace), self._prior_summary)
         if not len(rows):
@@ -240,7 +242,8 @@ def average_over_tracks(persons: Kinematics, scores: np.ndarray, history: float 
 
     With `history`, a score rises as quickly as without, but falls only half as far for that many seconds.
     """
-    tracks, damped = TrackWindows(persons.tracks, persons.seconds), np.log1p(scores / DAMPING_SCORE)
+    tracks = TrackWindows(persons.tracks, persons.seconds)
+    damped = np.log1p(scores / DAMPING_SCORE)
     means = np.expm1(np.nan_to_num(tracks.mean(damped, SMOOTHING_SECONDS)))
     if history:
         longer = np.expm1(np.nan_to_num(tracks.mean(damped, SMOOTHING_SECONDS, history)))

@@ -47,7 +47,8 @@ class PresenceCue(Cue):
         """Measure the distance that movement has kept for a while, with a box around the farthest."""
         if not self._distances.any():
             return Measurements(np.zeros(block.frames), Detections.none())
-        moving, length = _moving_cells(block, MIN_SPEED), max(1, round(PERSISTENCE_SECONDS * block.fps))
+        moving = _moving_cells(block, MIN_SPEED)
+        length = max(1, round(PERSISTENCE_SECONDS * block.fps))
         distances = moving * self._distances
         self._recent = np.concatenate([np.zeros(length), self._recent[-length:], distances.max(axis=(1, 2))])
         # The lower quartile, unlike the minimum, bridges a frame in which the flow fails.
@@ -55,7 +56,8 @@ class PresenceCue(Cue):
         amounts = np.minimum(np.sort(windows, axis=1)[:, length // 4], self._recent[-block.frames :])
         frames = np.flatnonzero(amounts)
         boxes = np.array([_region(moving[frame], int(distances[frame].argmax())) for frame in frames])
-        boxes, now = block.cell_boxes(boxes, moving.shape[1:]), block.first + frames
+        boxes = block.cell_boxes(boxes, moving.shape[1:])
+        now = block.first + frames
         return Measurements(amounts, Detections.of(now, boxes, amounts[frames], since=now - length * 3 // 4))
 
 

@@ -42,7 +42,8 @@ def edge_map(view: np.ndarray) -> np.ndarray:
 
     It is 0 where the image is black and shows nothing: in bars, and outside the beam of an infrared lamp.
     """
-    grey, edges = view.astype(np.float32), np.zeros(view.shape, np.float32)
+    grey = view.astype(np.float32)
+    edges = np.zeros(view.shape, np.float32)
     content = (
         _between_bars(grey.max(axis=1), np.ptp(grey, axis=1)),
         _between_bars(grey.max(axis=0), np.ptp(grey, axis=0)),

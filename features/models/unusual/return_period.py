@@ -73,7 +73,8 @@ def _fit_tail(
 
     Consecutive seconds are strongly correlated, so the sample size is the number of peaks, not of seconds.
     """
-    seconds, active = len(maxima), min(float(np.count_nonzero(maxima)), evidence)
+    seconds = len(maxima)
+    active = min(float(np.count_nonzero(maxima)), evidence)
     trust = active / (active + weight * SECONDS_PER_PEAK)
     high = trust * float(np.quantile(maxima, TAIL_QUANTILE)) + (1 - trust) * prior.high
     high = max(high, MIN_PRIOR_FRACTION * prior.high)

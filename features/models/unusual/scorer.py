@@ -189,7 +189,8 @@ class _CameraScorer:
 
     def _score_objects(self, name: str, found: Measurements, scores: np.ndarray, first: int) -> Detections:
         """Convert a cue's objects to scores, in the detector's columns."""
-        cue, objects = cue_class(name), found.objects
+        cue = cue_class(name)
+        objects = found.objects
         own = scores[objects.frames - first] if cue.accompanies else self._scales[name](objects.amounts)
         reasons = np.zeros((len(own), len(self._reasons)))
         names = [cue.uncalibrated_reason] if cue.uncalibrated_reason and name in self._uncalibrated else cue.reasons

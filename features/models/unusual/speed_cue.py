@@ -70,7 +70,8 @@ class SpeedCue(Cue):
 
     def _peaks(self, block: Block, ratios: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
         """Return each frame's highest ratio (n,), and its box in cells (n, 4) if the ratio exceeds 1."""
-        maxima, boxes = ratios.max(axis=(1, 2)), np.zeros((block.frames, 4))
+        maxima = ratios.max(axis=(1, 2))
+        boxes = np.zeros((block.frames, 4))
         for frame in np.flatnonzero(maxima > 1):
             boxes[frame] = peak_region(ratios[frame])
         if not block.gated:  # unverified flow can be wrong for several frames in a row

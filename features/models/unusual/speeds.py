@@ -53,7 +53,8 @@ def gated_window_speeds(motion: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
 
     Vectors are averaged, not their lengths, so opposite motions cancel and a rigid object stands out from a crowd.
     """
-    residual, camera = motion.copy(), np.zeros(len(motion), np.float32)
+    residual = motion.copy()
+    camera = np.zeros(len(motion), np.float32)
     # Still cells are exactly 0. Where they are the majority, the camera is fixed.
     if (busy := motion.any(axis=1).mean(axis=(1, 2)) > 0.5).any():
         residual[busy], camera[busy] = remove_camera_motion(motion[busy])

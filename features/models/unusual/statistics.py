@@ -25,7 +25,8 @@ def describe_sensitivity(detector: Detector) -> list[str]:
     for number, camera in enumerate(detector.cameras, start=1):
         prefix = f"camera {number}: " if len(detector.cameras) > 1 else ""
         for name, scale in score_scales(camera, detector.threshold).items():
-            cue, amount = cue_class(name), scale.amount_at(detector.threshold)
+            cue = cue_class(name)
+            amount = scale.amount_at(detector.threshold)
             if name in _waiting_cues(camera):
                 sentences.append(f"{prefix}alarms for '{cue.reasons[0]}' need {describe_need(camera, name)}")
             elif np.isfinite(amount) and (sentence := cue.sensitivity(amount)):

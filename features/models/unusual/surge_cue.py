@@ -49,7 +49,8 @@ class SurgeCue(Cue):
 
     def measure(self, block: Block) -> Measurements:
         """Compare each frame with its past, and put a box around the strongest movement."""
-        energies, kept = _motion_energy(block), len(self._energies)
+        energies = _motion_energy(block)
+        kept = len(self._energies)
         longest, shortest, gap = (round(each * block.fps) for each in (PAST_SECONDS, MIN_PAST_SECONDS, GAP_SECONDS))
         history = np.concatenate([self._energies, energies])
         busy = np.concatenate([self._busy, (block.speeds > 0).mean(axis=(1, 2)) > BUSY_AREA])

@@ -86,7 +86,8 @@ def find_visits(video: Features, there: np.ndarray, way: np.ndarray) -> list[tup
 
 def activity_by_date(video: Features, movement: np.ndarray) -> dict[str, HourlyActivity]:
     """Split a video's activity into one hourly profile per date, such as `2026-12-24`."""
-    seconds, midnight = frame_times_of_day(video), _start_of_day(datetime.fromisoformat(video.began))
+    seconds = frame_times_of_day(video)
+    midnight = _start_of_day(datetime.fromisoformat(video.began))
     day = (seconds // DAY).astype(np.int64)
     return {
         f"{midnight + timedelta(days=number):%Y-%m-%d}": hourly_activity(

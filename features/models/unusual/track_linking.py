@@ -42,7 +42,8 @@ class TrackLinker:
         people = block.people.only((block.people.ids != NO_TRACK_ID) & _is_body(block.people))
         if block.follows_cut:
             self._origins = np.full(len(self._ends), NO_TRACK_ID)
-        known, origins = len(self._ends), np.concatenate([self._origins, people.ids])
+        known = len(self._ends)
+        origins = np.concatenate([self._origins, people.ids])
         poses = join_people([self._ends, replace(people, frames=people.frames + block.first)])
         previous = _previous_poses(poses, origins, block.fps)
         _link_across_cut(poses, previous, known, np.flatnonzero(origins == NO_TRACK_ID), block.fps)

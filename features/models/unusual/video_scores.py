@@ -64,7 +64,8 @@ def _video_scores(detector: Detector, video: Features, start: int, parts: Sequen
     scores = _cut(own, [part.scores for part in own], start, stop)
     found = Detections.joined([Detections.none(len(detector.reasons)), *(part.objects for part in parts)])
     found = replace(found, frames=found.frames - start, since=found.since - start)
-    values, stays = found.values, _stays(detector, found, video.rate)
+    values = found.values
+    stays = _stays(detector, found, video.rate)
     found = replace(found, values=np.arange(len(values)))  # so that each copy leads back to its row
     earlier = _backdated(found, scores, video.rate, detector.threshold)
     scores[earlier.frames] = earlier.amounts

@@ -129,7 +129,8 @@ class ViewMonitor:
             return self._release(len(self._undecided))
         # The first view needs no confirmation, and neither does the end of a freeze.
         at_once = sighting.view and (not self._current or sighting == ("ok", self._current.view))
-        since, now = self._undecided[self._run_start()][0], seconds + TIME_TOLERANCE
+        since = self._undecided[self._run_start()][0]
+        now = seconds + TIME_TOLERANCE
         overdue = now - self._undecided[0][0] >= MAX_DELAY_SECONDS
         confirmed = now - since >= CONFIRMATION_SECONDS[sighting.state]
         return self._switch(sighting) if at_once or confirmed or overdue else []

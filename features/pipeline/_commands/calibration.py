@@ -102,7 +102,8 @@ def measure_speeds(run: Run) -> bool:
 def _measure_in_child(request: Path) -> None:
     """Time each feature on the first seconds of a video and record the speeds. Runs in a subprocess."""
     payload = json.loads(request.read_text(encoding="utf-8"))
-    config, stages = read_config(payload["config"], typed=False), Stages.unfrozen(payload["stages"])
+    config = read_config(payload["config"], typed=False)
+    stages = Stages.unfrozen(payload["stages"])
     video = Video("probe", copy_first_seconds(Path(payload["video"]), request.parent), "test")
     store = open_store(config)
     index = scan_cache_for(config, store).make_index(video.path)
@@ -114,9 +115,11 @@ def _measure_in_child(request: Path) -> None:
         store,
         lookup_videos(scan_cache_for(config, store), [video], ()),
     )
-    forecast, folder = Forecast(run, MeasuredRates([])), None
+    forecast = Forecast(run, MeasuredRates([]))
+    folder = None
     for name in payload["features"]:
-        recipe, extraction = stages.feature(name), Extraction(config, stages, name, threads=1)
+        recipe = stages.feature(name)
+        extraction = Extraction(config, stages, name, threads=1)
         extraction.extractor  # noqa: B018 (loads the network, which takes the same time for any number of frames)
         start = time.perf_counter()
         frames = extraction.write(video, index, store)

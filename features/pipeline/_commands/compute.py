@@ -103,7 +103,8 @@ def _compute(path: Path, config: Config, threads: int | None, keep: bool) -> dic
     _require_weights(run)
     for warning in reuse_warnings(run):
         LOGGER.warning("%s", warning)
-    threads, artifacts = threads or _default_threads(), _Artifacts()
+    threads = threads or _default_threads()
+    artifacts = _Artifacts()
     with _restored_threads():
         for name in stages.features:
             artifacts[name] = with_repairs(partial(_open_or_compute, run, name, threads), lambda: run, threads, [])
@@ -184,7 +185,8 @@ def _open_run(config: Config, stages: Stages, path: Path) -> Run:
     if not store.others:
         store = with_linked_stores(store)
         config = config.model_copy(update={"store": (store.path, *(other.path for other in store.others))})
-    scans, video = scan_cache_for(config, store), listed[0]
+    scans = scan_cache_for(config, store)
+    video = listed[0]
     index = cached_index(scans, video) or index_video(scans, video)
     for remark in filter(None, (describe_defects(index), describe_gaps(index))):
         LOGGER.warning("%s: %s", path, remark)
@@ -235,7 +237,8 @@ def _open_or_compute(run: Run, name: str, threads: int) -> Artifact:
 
 
 def _extract_feature(run: Run, name: str, threads: int) -> None:
-    video, extraction = run.videos[0], Extraction(run.config, run.stages, name, threads)
+    video = run.videos[0]
+    extraction = Extraction(run.config, run.stages, name, threads)
     environment = own_environment(extraction.recipe)
     try:
         with remembering_interrupts(), unless_interrupted(), environment():
@@ -258,7 +261,8 @@ def _restored_threads() -> Iterator[None]:
 
     variables = {name: os.environ.get(name) for name in THREAD_VARIABLES}
     torch = sys.modules.get("torch")
-    opencv_threads, torch_threads = cv2.getNumThreads(), torch.get_num_threads() if torch else 0
+    opencv_threads = cv2.getNumThreads()
+    torch_threads = torch.get_num_threads() if torch else 0
     try:
         yield
     finally:

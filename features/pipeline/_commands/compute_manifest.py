@@ -50,7 +50,8 @@ def find_computed(library: Library, path: Path, kind: str | None) -> tuple[Libra
     """Return the library, dataset and ID of a computed video, in the newest manifest that has `kind`, or else any."""
     if not path.exists() or PROJECT not in library.projects():
         return None
-    computed, video = Library(library.store, PROJECT), _video_id(path)
+    computed = Library(library.store, PROJECT)
+    video = _video_id(path)
     datasets = [name for root in computed.roots for name, videos in root.datasets.items() if video in videos]
     datasets = [name for name in datasets if kind in computed.kinds(name)] or datasets
     return (computed, datasets[0], video) if datasets else None
@@ -65,7 +66,8 @@ def _with_video(manifest: Manifest, dataset: str, video: str, run: Run) -> Manif
     source = run.videos.digests[0]
     videos = {**manifest.datasets[dataset], video: source}
     # If the file at this path has changed, the features of its earlier content are no longer listed.
-    sources, previous = set(videos.values()), manifest.features.get(dataset, {})
+    sources = set(videos.values())
+    previous = manifest.features.get(dataset, {})
     features = {
         name: {
             **{content: key for content, key in previous.get(name, {}).items() if content in sources},

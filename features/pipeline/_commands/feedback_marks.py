@@ -55,7 +55,8 @@ def mark_from_video(library: Library, video: str, seconds: float, name: str | No
 
 def _mark_alarm(library: Library, learned: FeedbackModel, scored: ScoredVideo, span: AlarmSpan) -> Mark | None:
     """Build one mark for all parts of an alarm, which may cross recorder files. None if there is nothing to mark."""
-    model, marks = learned.recipe.load(configure_machine("cpu", 1)), []
+    model = learned.recipe.load(configure_machine("cpu", 1))
+    marks = []
     elsewhere = [(part.video, part.moment.first, part.moment.last) for part in span.elsewhere]
     with library.store.open("model", learned.key) as artifact:
         for video, first, last in [(scored.video, span.first, span.last), *elsewhere]:

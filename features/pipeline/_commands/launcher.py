@@ -69,7 +69,8 @@ def run_workflow(config: Path, folder: Path, cores: int) -> Iterator[Sequence[Ru
     if not SNAKEFILE.is_file():
         raise ConfigError(f"{SNAKEFILE} is missing, so the installation is incomplete; reinstall the package")
     (folder / PROGRESS_FOLDER).mkdir()  # makes the jobs report their progress
-    warnings, status = WarningPrinter(folder / PROGRESS_FOLDER), DECLINED
+    warnings = WarningPrinter(folder / PROGRESS_FOLDER)
+    status = DECLINED
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as sources:
         environment = {**os.environ, **writable_folders(Path(sources, "cache")), PLAN_VARIABLE: str(folder.absolute())}
         if (folder / DIRECT_MARKER).exists():

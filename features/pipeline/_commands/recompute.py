@@ -61,7 +61,8 @@ def recompute(
 
 def _recompute_one(config: Config, stages: Stages, name: str, video: Video, scratch: Store) -> RecomputeDifference:
     """Recompute one feature of a video in a scratch store and compare it with the stored artifact."""
-    extraction, kind = Extraction(config, stages, name, threads=1), stages.recipes[name].kind
+    extraction = Extraction(config, stages, name, threads=1)
+    kind = stages.recipes[name].kind
     index = cached_index(extraction.scans, video)
     files = video_input_digests(video, file_digests(extraction.scans, video, stages.roles))
     if index is None or not all(files.values()):

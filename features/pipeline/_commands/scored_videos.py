@@ -131,7 +131,8 @@ def find_alarm_span(
     Raises ConfigError if the video is shorter, or if there is no alarm at that time. The message then lists the video's
     alarms.
     """
-    end, clock = float(facts.seconds[-1]), load_source_frames(library, judged).describe
+    end = float(facts.seconds[-1])
+    clock = load_source_frames(library, judged).describe
     if seconds > end + MIN_EVENT_GAP_SECONDS:
         raise ConfigError(f"{judged.video} ends at {clock(end)}; there is no {clock(seconds)}")
     with library.read_named(f"{judged.dataset}/{label}", "scores") as artifact:

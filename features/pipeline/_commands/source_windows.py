@@ -76,7 +76,8 @@ def open_source_windows(
     require_reader(reader)
     dataset = library.called(dataset)
     manifest = next(each for each in library.roots_of(dataset) if each.facts.get(dataset))
-    sampling, stored = _sampling(manifest), library.dataset(dataset)
+    sampling = _sampling(manifest)
+    stored = library.dataset(dataset)
     is_local = isinstance(library.store, Store)
     if reader == "decord" and not (cache or is_local):
         raise StoreError("decord needs a local folder for frame checksums; pass unpacked=FOLDER")
@@ -181,7 +182,8 @@ def _matching_index(scans: ScanCache | None, video: Video, digest: str | None) -
     index = scans.index(video.path) if scans else None
     if not (scans and index and (index.seekable or scans.has_seek_result(video.path))):
         LOGGER.warning("%s: decoding it once to build an index for random access", video.path)
-        started, index = time.time_ns(), make_index(video.path)
+        started = time.time_ns()
+        index = make_index(video.path)
         if scans:
             with suppress(StoreError):  # a read-only store only means repeating this next time
                 scans.add(video.path, index, started)

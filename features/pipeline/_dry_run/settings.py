@@ -265,7 +265,9 @@ def _as_typed(differences: list[Difference], kind: str, before: Any, now: Any) -
         return [*map(_untyped, differences)]
     choice = list(_choice_difference(kind, before, now))
     edited = _edited_keys(before, now)
-    named, others, explained = [], [], set()
+    named = []
+    others = []
+    explained = set()
     for each in differences:
         keys = [key for key in edited if _is_typed_as(each.path, key)]
         explained.update(keys)

@@ -54,7 +54,8 @@ class BatchProgress:
 
     def line(self, seconds: float) -> str:
         """Format a progress line, such as `1200 of 5000 frames, 83.1/s, 46 s left`."""
-        done, left = sum(self._done.values()), self._remaining_frames()
+        done = sum(self._done.values())
+        left = self._remaining_frames()
         rate = done / seconds if seconds > 0 else 0.0
         return f"{done} of {done + left} frames, {rate:.1f}/s" + (f", {left / rate:.0f} s left" if rate else "")
 

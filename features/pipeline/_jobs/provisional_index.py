@@ -54,7 +54,8 @@ def confirm_and_cache(scans: ScanCache, video: Video, index: VideoIndex, threads
         if final.damaged or not has_same_frames(index, final):
             raise IndexMismatch(f"{video.path}: another job found that the video is damaged")
     else:
-        before, started = signature_of(video.path), time.time_ns()
+        before = signature_of(video.path)
+        started = time.time_ns()
         final = confirm_index(video.path, index, DecoderLimits(threads=threads))
         require_same_signature(video.path, before)
         write_text(_confirmed_marker(Path(index.provisional.folder).parent, index), "")

@@ -70,7 +70,8 @@ def run_shared_job(plan: Plan, rule: str, job: str, run_model: Callable[[Batch],
     A scoring job then exits with status 1 if any of its models failed. A training job does not, because Snakemake would
     score none of them.
     """
-    batches, errors = plan._batches_of_job(rule, job), {}
+    batches = plan._batches_of_job(rule, job)
+    errors = {}
     untrained = _training_errors(plan) if rule == "score" else {}
     for batch in batches:
         if not _has_succeeded(plan, rule, batch):  # in an earlier attempt of this job

@@ -156,7 +156,8 @@ def plugin_warnings(run: Run) -> list[str]:
             with suppress(StoreError):
                 recorded.append(read_metadata(run.store, kind, key).get(METADATA_FIELD) or {})
         for plugin in plugin_classes(recipe):
-            title, now = plugin_name(plugin), read_source_digests(plugin)
+            title = plugin_name(plugin)
+            now = read_source_digests(plugin)
             files = sorted(
                 {file for each in recorded if now and each.get(title) for file in _differing(each[title], now)}
             )

@@ -112,7 +112,8 @@ def _count_video(
     run: Run, row: int, coverage: Coverage, read: Callable[[str, str], np.ndarray], labels: np.ndarray | None
 ) -> None:
     video, source, scores = run.videos[row].id, run.videos.digests[row], coverage.scores
-    counts, reach = np.diff(read(coverage.table, OFFSETS)), coverage.stage.recipe.window // 2
+    counts = np.diff(read(coverage.table, OFFSETS))
+    reach = coverage.stage.recipe.window // 2
     frames = np.repeat(np.arange(len(counts)), counts)
     ids = read(coverage.tracks, IDS) if coverage.tracks else np.zeros_like(frames)
     if coverage.tracks:

@@ -23,7 +23,8 @@ def describe_remedy(stages: Stages, model: ModelStage, table: str, lost_at: str)
 
 
 def _window_remedy(stages: Stages, model: ModelStage) -> str:
-    name, advice = model.reads.get("tracks"), model.recipe.window_advice
+    name = model.reads.get("tracks")
+    advice = model.recipe.window_advice
     if name and model.recipe.window > 1 and _needs_buffer(stages, name):
         return f"{advice}; under {name}, try {BUFFER_ADVICE}"
     return advice

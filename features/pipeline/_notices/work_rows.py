@@ -35,7 +35,8 @@ def record_reuse(run: Run) -> list[WorkStats]:
     """Replace the work table in `summary.txt` with that of a run that reused everything, and return its rows."""
     from features.report.summary import COLUMNS, work_table
 
-    file, rows = run.config.work / "summary.txt", work_rows(run, [], evaluation_key(run))
+    file = run.config.work / "summary.txt"
+    rows = work_rows(run, [], evaluation_key(run))
     table = "\n".join(work_table(rows))
     paragraphs = file.read_text(encoding="utf-8").removesuffix("\n").split("\n\n")
     updated = [table if tuple(text.partition("\n")[0].split()) == COLUMNS else text for text in paragraphs]

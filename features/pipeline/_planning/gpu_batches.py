@@ -24,11 +24,13 @@ def split_for_gpus(
     3. Each of the `gpus` gets the same number of batches.
     4. A batch has a video for each of its `feeding` cores.
     """
-    work, longest = np.concatenate([[0.0], np.cumsum(seconds)]), 60 * minutes / TIME_MARGIN
+    work = np.concatenate([[0.0], np.cumsum(seconds)])
+    longest = 60 * minutes / TIME_MARGIN
     count = max(1, min(math.ceil(jobs / gpus), len(rows) // feeding // gpus)) * gpus
     count = max(1, min(count, int(work[-1] / MIN_SECONDS)), math.ceil(work[-1] / longest))
     count = min(count, len(rows))
-    videos, midpoints = min(feeding, len(rows) // count), work[1:] - seconds / 2
+    videos = min(feeding, len(rows) // count)
+    midpoints = work[1:] - seconds / 2
     edges = [0]
     while (start := edges[-1]) < len(rows):
         later = max(0, count - len(edges))

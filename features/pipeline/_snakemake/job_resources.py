@@ -204,7 +204,8 @@ class JobResources:
 
     def _preflight(self) -> str:
         """Explain why a job of this plan is certain to fail once it starts; "" if none is."""
-        settings, problems = self._settings(), []
+        settings = self._settings()
+        problems = []
         for rule in self.plan.stages.features:
             resources = self._resources(rule)._for_job(self.gpus(rule))
             host = local_memory() if resources._shared else (resources.memory or math.inf)

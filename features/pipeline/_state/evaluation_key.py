@@ -33,7 +33,8 @@ def evaluation_inputs(recipe: EvaluationRecipe, run: Run) -> dict[str, list[str]
     """
     rows = select_evaluated_videos(recipe, run).used
     videos, sources = [run.videos[row] for row in rows], [run.videos.digests[row] for row in rows]
-    categories, by_camera = list(video_classes(videos).values()), video_cameras(videos)
+    categories = list(video_classes(videos).values())
+    by_camera = video_cameras(videos)
     alarming = any(stage.recipe._keys_alarm_metrics for stage in run.stages.models)
     has_alarm_metrics = alarming and any(run.dataset.labels(video.id) is not None for video in videos)
     knows_objects = any(run.dataset._object_masks(video.id) is not None for video in videos)

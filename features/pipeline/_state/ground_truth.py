@@ -77,7 +77,8 @@ def load_ground_truth(run: Run, row: int) -> FrameTruth:
 
     Raises StoreError if they changed after the model's key was computed.
     """
-    labels, video = frame_labels(run, row), run.videos[row]
+    labels = frame_labels(run, row)
+    video = run.videos[row]
     if labels is None and not video.truth and video.annotation:  # a validation video with a video-level label
         labels = video.annotation.labels(run.index(row).frames)[run.frame_numbers(row)]
     if labels is None or run._dataset_of(video).truth_digest(video.id) != video.truth:
@@ -97,10 +98,13 @@ def video_metadata_json(run: Run) -> str:
 
 def _metadata_row(run: Run, row: int) -> list[Any]:
     """Return a video's compact metadata: split, category, frame count and size, timestamps and labels."""
-    video, index, sampling = run.videos[row], run.index(row), run.stages.sampling
+    video = run.videos[row]
+    index = run.index(row)
+    sampling = run.stages.sampling
     numbers = sampled_frames(index, sampling)
     if video.recording:  # in microseconds, its frames would be unevenly spaced and their runs would not compress
-        base, ticks = frame_time_base(video.recording), numbers
+        base = frame_time_base(video.recording)
+        ticks = numbers
     else:
         base = index.time_base
         ticks = np.rint(np.take(index.seconds, numbers) * base[1] / base[0]).astype(np.int64)

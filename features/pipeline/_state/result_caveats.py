@@ -127,7 +127,8 @@ def _missing_training(run: Run, stage: ModelStage) -> list[str]:
 def input_caveats(run: Run, names: Iterable[str]) -> tuple[str, ...]:
     """Return the caveats of anything that reads these features."""
     listed = list(names)
-    untrained, exact = untrained_features(run, listed), ground_truth_inputs(run, listed)
+    untrained = untrained_features(run, listed)
+    exact = ground_truth_inputs(run, listed)
     return (*_caveats.untrained_weights(untrained), *_caveats.ground_truth(exact))
 
 

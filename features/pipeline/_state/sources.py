@@ -38,7 +38,8 @@ def scan_cache_for(config: Config, store: Store) -> ScanCache:
 
 def lookup_videos(scans: ScanCache, listed: Sequence[Video], roles: Sequence[str]) -> RunVideos:
     """Look up videos and their precomputed files of these roles in the scan cache, without reading them."""
-    count, paths = len(listed), [video.path for video in listed]
+    count = len(listed)
+    paths = [video.path for video in listed]
 
     def position_of(path: Path, row: int) -> int:
         """Add a precomputed file to `paths`, unless it is the video's recording, which saves a `stat` call."""

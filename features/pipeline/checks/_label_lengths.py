@@ -37,7 +37,8 @@ def _mismatches(run: Run) -> Iterator[tuple[int, Video, DatasetError]]:
     if run.dataset.own or run.videos.known.all() or not run.dataset.ready():
         return
     for row in range(0, len(run.videos), -(-len(run.videos) // MAX_COMPARED)):
-        video, frames = run.videos[row], int(run.videos.frames[row])
+        video = run.videos[row]
+        frames = int(run.videos.frames[row])
         if video.recording or video.split == VALIDATION or run.videos.problems[row]:
             continue
         try:

@@ -28,7 +28,8 @@ def required_weights(run: Run, if_unindexed: bool = False) -> list[Weights]:
     """
     required = missing_weights(run._labeler)
     for name in run.stages.features:
-        own, missing = own_missing_weights(run.stages, name), run.missing(name)
+        own = own_missing_weights(run.stages, name)
+        missing = run.missing(name)
         if own and missing.any() and (if_unindexed or _must_compute(run, missing, own)):
             required += own
     for stage in run.stages.models:

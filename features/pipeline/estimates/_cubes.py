@@ -26,7 +26,8 @@ HDF5_GZIP_LEVEL = 4
 
 def sampled_cube_bytes(run: Run, name: str, rows: Sequence[int]) -> float | None:
     """Return the mean size of a cube in those of these videos whose boxes are stored. None if none can be cropped."""
-    recipe, reads = run.stages.feature(name), run.stages.reads(name)
+    recipe = run.stages.feature(name)
+    reads = run.stages.reads(name)
     if not isinstance(recipe, CubesRecipe):
         return None
     with_boxes = [row for row in rows if run.present[reads["boxes"]][row]]

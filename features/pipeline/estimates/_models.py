@@ -17,7 +17,8 @@ def declared_seconds(
     run: Run, stage: ModelStage, rule: str, rows: Sequence[int], frames: np.ndarray, on_gpu: bool
 ) -> float | None:
     """Estimate `train` or `score` for these rows, which have `frames` sampled frames. None if the recipe cannot."""
-    recipe, workload = stage.recipe, _workload(run, stage, rows, frames)
+    recipe = stage.recipe
+    workload = _workload(run, stage, rows, frames)
     seconds = (recipe.estimated_training_seconds if rule == "train" else recipe.estimated_scoring_seconds)(workload)
     return None if seconds is None else seconds / (GPU_SPEEDUP if on_gpu else 1)
 

@@ -85,7 +85,8 @@ def _extrapolate(
         return RowCount()
     own = videos & run.present[name]
     sample = spread(own, SAMPLED_VIDEOS) if own.any() else spread(run.present[name], SAMPLED_OTHER_VIDEOS)
-    kind, counts = run.stages.feature(name).kind, dict[int, float]()
+    kind = run.stages.feature(name).kind
+    counts = dict[int, float]()
     for row in sample:
         # The job reports or repairs an unreadable file.
         with suppress(FeaturesError, OSError, KeyError), run.store.open(kind, run.keys[name][row]) as artifact:
@@ -127,7 +128,9 @@ def counted_bytes(run: Run, name: str, videos: np.ndarray, frames: np.ndarray, r
 
 def _stored_row_bytes(run: Run, name: str, recipe: RowPerObject) -> float | None:
     """Measure the size of a row in other videos' artifacts. None unless their rows outweigh their metadata."""
-    kind, sizes, counts = run.stages.feature(name).kind, [], []
+    kind = run.stages.feature(name).kind
+    sizes = []
+    counts = []
     for row in spread(run.present[name], SAMPLED_OTHER_VIDEOS):
         key = run.keys[name][row]
         with suppress(FeaturesError, OSError, KeyError), run.store.open(kind, key) as artifact:

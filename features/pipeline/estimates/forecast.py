@@ -60,7 +60,8 @@ class Forecast:
         if not recipe.decodes:
             decoding = 0.0
         elif rule != "frames" and "frames" in stages.features:
-            decoding, per_frame = 0.0, per_frame + costs.READING_STORED * sizes.prod(axis=1)[size_index] / 1e6
+            decoding = 0.0
+            per_frame = per_frame + costs.READING_STORED * sizes.prod(axis=1)[size_index] / 1e6
         else:
             per_frame = per_frame + costs.TO_RGB * videos.heights * videos.widths / 1e6
         per_video = np.array([recipe._seconds_per_video(h, w) for h, w in sizes.tolist()])[size_index]

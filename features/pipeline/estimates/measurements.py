@@ -86,9 +86,11 @@ def measured_rates(work: Path, update_cache: bool = True) -> MeasuredRates:
     of thousands of receipt files.
     """
     file = work / "rates.json"
-    cached, current = _read_cache(file), dict[str, dict[str, Any]]()
+    cached = _read_cache(file)
+    current = dict[str, dict[str, Any]]()
     for folder in sorted((work / "plans").glob("*/")):
-        count, jobs = len(receipt_files(folder)), cached.get(folder.name)
+        count = len(receipt_files(folder))
+        jobs = cached.get(folder.name)
         unchanged = jobs is not None and jobs["receipts"] == count
         current[folder.name] = jobs if jobs and unchanged else {"receipts": count, "jobs": _sums(read_receipts(folder))}
     if update_cache and current != cached:

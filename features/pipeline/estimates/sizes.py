@@ -90,7 +90,8 @@ def _existing_ancestor(folder: Path) -> Path:
 
 def _scratch_bytes(run: Run, videos: RunVideos) -> dict[str, int]:
     """Return label -> the bytes that training needs in the work folder, for the untrained models that need any."""
-    frames, needed = expected_frames(videos, run.stages.sampling) * (videos.frames > 0), {}
+    frames = expected_frames(videos, run.stages.sampling) * (videos.frames > 0)
+    needed = {}
     for stage in run.stages.models:
         if stage.learned:
             continue
@@ -115,7 +116,8 @@ def check_disk_space(run: Run) -> None:
 
     Raises NoSpace with the needed and the free bytes, unless the config sets `force`.
     """
-    store, free = run.config.store[0], free_bytes(run.config.store[0])
+    store = run.config.store[0]
+    free = free_bytes(run.config.store[0])
     needed = _missing_bytes(run, read_frames=False)
     if 2 * needed > free:  # only then does the better estimate matter
         needed = _missing_bytes(run, read_frames=True)

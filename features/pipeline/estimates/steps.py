@@ -71,7 +71,8 @@ def estimate_steps(forecast: Forecast) -> StepsEstimate:
 
 def _pending_steps(run: Run, stage: ModelStage, last_run: Callable[[], Manifest | None]) -> dict[str, list[int]]:
     """Return `train` and `score`, if they have to run, with the rows of the videos that they process."""
-    known, training = run.videos.known, run.training_rows(stage)
+    known = run.videos.known
+    training = run.training_rows(stage)
     scored = [row for row, video in enumerate(run.videos) if video.split in stage.recipe.scores_on]
     if not stage.learned and not (
         known[run._rows_in_key(stage)].all() and run.store.has("model", run.model_key(stage))
@@ -97,7 +98,8 @@ def _sources_with_stored_scores(run: Run, stage: ModelStage, last_run: Manifest 
 
 def _step_seconds(forecast: Forecast, rule: str, stage: ModelStage, rows: list[int]) -> float | None:
     """Estimate the training or scoring of these videos; None for a model without a declared or measured cost."""
-    recipe, network = stage.recipe if rule == "train" else stage.scores, stage.recipe.uses_gpu
+    recipe = stage.recipe if rule == "train" else stage.scores
+    network = stage.recipe.uses_gpu
     device = "cuda" if network and resolves_to_gpu(forecast.run.config.device) else "cpu"
     frames = forecast.frames("score")[rows]
     declared = declared_seconds(forecast.run, stage, rule, rows, frames, device == "cuda")

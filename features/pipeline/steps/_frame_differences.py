@@ -96,7 +96,8 @@ class DifferencedVideo(VideoInput):
         return self.folder / f"{start}-{stop}.npy"
 
     def _read_frame_blocks(self, rows: int, start: int, stop: int | None) -> Iterator[np.ndarray]:
-        blocks, stop = super()._read_frame_blocks(rows, start, stop), self.frames if stop is None else stop
+        blocks = super()._read_frame_blocks(rows, start, stop)
+        stop = self.frames if stop is None else stop
         if not self._must_note(start, stop):
             return blocks
         return _saving_differences(blocks, stop - start, self._file(start, stop))

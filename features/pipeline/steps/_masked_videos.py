@@ -34,7 +34,8 @@ def masked_videos(run: Run, rows: Mapping[str, int], labels: Mapping[str, np.nda
         return masked
     shapes = _mask_shapes(masked.values())
     for video, known in normal.items():
-        index, size = run.index(rows[video]), run.size(rows[video])
+        index = run.index(rows[video])
+        size = run.size(rows[video])
         shape = shapes.get(size, (index.height, index.width))
         masked[video] = MaskedVideo(partial(_empty_masks, shape, len(known)), *size, known)
     return masked

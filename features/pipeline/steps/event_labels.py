@@ -125,7 +125,8 @@ def events_to_label(
     """
     seen = set()
     threshold = scorers[0].scores.threshold if scorers else None
-    names, limit = [scorer.name for scorer in scorers], threshold.value if threshold else math.inf
+    names = [scorer.name for scorer in scorers]
+    limit = threshold.value if threshold else math.inf
     for video, event in _described_events(videos, names, limit):
         if event.box and (video.id, event) not in seen:
             seen.add((video.id, event))
@@ -226,7 +227,8 @@ class DetectionCache:
 
     def _detect(self, row: int, frames: Sequence[int]) -> dict[int, list[NamedDetection]]:
         """Return frame -> its detections."""
-        footage, source = self._open_footage(row), self.run.videos.digests[row]
+        footage = self._open_footage(row)
+        source = self.run.videos.digests[row]
         key_parts = [CACHE_VERSION, self.recipe.digest, source, footage.sampling.to_json()]
         keys = {frame: digest("sight", [*key_parts, frame])[:32] for frame in frames}
         missing = [frame for frame in frames if keys[frame] not in self.known]

@@ -186,7 +186,8 @@ def _preview_flow(sample: TileSource, name: str) -> FeaturePreview:
     array = sample.opened[name][kind]
     if not len(array):
         return FeaturePreview(f'{{}}["{kind}"][:]', note="A single frame has no flow.")
-    row, step = min(sample.frame, len(array) - 1), max(1, array.shape[-1] // sample.size[1])
+    row = min(sample.frame, len(array) - 1)
+    step = max(1, array.shape[-1] // sample.size[1])
     flow = array[row, :, ::step, ::step]
     lengths = np.hypot(*flow)
     finite = lengths[np.isfinite(lengths)]
@@ -243,10 +244,14 @@ def _preview_poses(sample: TileSource, name: str, tracks: str = "") -> FeaturePr
 
 
 def _preview_tracks(sample: TileSource, name: str) -> FeaturePreview:
-    tracks, table = sample.opened[name], sample.tracked(name)
+    tracks = sample.opened[name]
+    table = sample.tracked(name)
     weak = len(untracked_weak_rows(sample.run, name, sample.row))
-    statistics, total, rows = tracks.meta["statistics"], len(tracks[IDS]) - weak, sample.rows(tracks)
-    kind, untracked = sample.run.stages.recipes[table].kind, statistics.get("rows_without_track", 0) - weak
+    statistics = tracks.meta["statistics"]
+    total = len(tracks[IDS]) - weak
+    rows = sample.rows(tracks)
+    kind = sample.run.stages.recipes[table].kind
+    untracked = statistics.get("rows_without_track", 0) - weak
     health = f"{format_count(statistics.get('tracks', 0), 'track')}; {untracked:,} of {total:,} {kind} without a track"
     if weak:
         health += f", not counting {format_count(weak, 'weak one')}"
@@ -258,8 +263,10 @@ def _preview_tracks(sample: TileSource, name: str) -> FeaturePreview:
 
 def _preview_cubes(sample: TileSource, name: str) -> FeaturePreview:
     cubes = sample.opened[name]
-    total, with_flow = len(cubes["cubes"]), "flow_cubes" in cubes.names
-    health, rows = _per_frame(total, sample.footage.count, "cubes"), sample.rows(cubes)
+    total = len(cubes["cubes"])
+    with_flow = "flow_cubes" in cubes.names
+    health = _per_frame(total, sample.footage.count, "cubes")
+    rows = sample.rows(cubes)
     max_cubes = feature_images.cubes_per_image(sample.size, cubes["cubes"].shape[1], with_flow)
     rows = slice(rows.start, min(rows.stop, rows.start + max_cubes))
     code = f'{{}}["cubes"][{rows.start}:{rows.stop}]'
@@ -276,7 +283,8 @@ def _preview_cubes(sample: TileSource, name: str) -> FeaturePreview:
 
 def _preview_clips(sample: TileSource, name: str) -> FeaturePreview:
     clips = sample.opened[name]
-    total, statistics = len(clips[FEATURES]), clips.meta["statistics"]
+    total = len(clips[FEATURES])
+    statistics = clips.meta["statistics"]
     current = max(0, int(np.searchsorted(clips[START][:], sample.frame, side="right")) - 1)
     first = max(0, min(current - HEAT_MAP_CLIPS // 2, total - HEAT_MAP_CLIPS))
     rows = range(first, min(total, first + HEAT_MAP_CLIPS))
@@ -340,7 +348,8 @@ def _tile(sample: TileSource, name: str, nodes: Mapping[str, FeatureNode], folde
 
 
 def _collect_artifact_facts(sample: TileSource, node: FeatureNode, preview: FeaturePreview) -> ArtifactFacts:
-    run, artifact = sample.run, sample.opened.get(node.name)
+    run = sample.run
+    artifact = sample.opened.get(node.name)
     facts = ArtifactFacts(node, _arrays(sample, node.name), health=preview.health, warning=preview.warning)
     if artifact is None:
         return facts

@@ -30,7 +30,8 @@ class IndexJob:
 
     def work_on(self, number: int, last: bool) -> bool:
         """Build or reuse one video's frame index, and record the result in the receipt."""
-        video, start = self.videos[number], time.perf_counter()
+        video = self.videos[number]
+        start = time.perf_counter()
         cached = cached_index(self.scans, video)
         index = (
             cached or try_provisional_index(self.plan, self.store, self.scans, video) or index_video(self.scans, video)

@@ -91,10 +91,8 @@ def _render_examples(
     """Render the frame of each example with the output of its model."""
     rows, by_id = {video.id: row for row, video in enumerate(run.videos)}, {video.id: video for video in videos}
     for name in dict.fromkeys(each.video for each in examples if _has_content(run, rows[each.video], [scorer])):
-        builder, frames = (
-            PreviewBuilder(run, rows[name], threads),
-            [each.frame for each in examples if each.video == name],
-        )
+        builder = PreviewBuilder(run, rows[name], threads)
+        frames = [each.frame for each in examples if each.video == name]
         try:
             stills = make_previews(builder.footage, [builder._still(scorer, frame) for frame in frames], folder)
         except SourceError as error:
@@ -175,7 +173,8 @@ class PreviewBuilder:
     @cached_property
     def footage(self) -> Footage:
         """The frames of the video."""
-        video, index = self.run.videos[self.row], self.run.index(self.row)
+        video = self.run.videos[self.row]
+        index = self.run.index(self.row)
         return Footage(video.path, index, self.run.stages.sampling, self.threads, source_detail=True)
 
     def whole(self, video: ReportVideo, scorers: Sequence[ModelScores], short: bool) -> PreviewSpec:
@@ -240,8 +239,10 @@ class PreviewBuilder:
         """Build the specification of a preview, named by a digest of everything that affects its content."""
         if scorer and (regions := scorer.stage.recipe._ignored_regions):
             mask = stored_mask(regions, *self.footage.size())
-            kind, drawing = f"{kind} {regions}", partial(_outlining, drawing, mask)
-        listed, key = numbers.tolist(), self._overlay_key(scorer) if scorer else ""
+            kind = f"{kind} {regions}"
+            drawing = partial(_outlining, drawing, mask)
+        listed = numbers.tolist()
+        key = self._overlay_key(scorer) if scorer else ""
         key_parts = [PREVIEW_VERSION, kind, self._source_digest, self.footage.sampling.to_json(), key, listed, poster]
         has_attention = scorer is not None and scorer.scores.has_attention
         return PreviewSpec(digest("film", key_parts)[:32], listed, poster, drawing, panels=1 + has_attention)

@@ -128,7 +128,8 @@ def _components(
 
     `place` is the fusion's member or "", then the kind whose config entry sets the recipe, and the path within that.
     """
-    kind, values = recipe["kind"], dict(_flatten(_parameters(recipe)))
+    kind = recipe["kind"]
+    values = dict(_flatten(_parameters(recipe)))
     if len(place) == 1 or kind == "model" or recipe == run.root.features_of(model).get(kind):
         place = (place[0], kind)
     backend = _backend(recipe, values, "/".join(place))._replace(preset=_preset(run, model, place[1]))

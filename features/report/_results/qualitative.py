@@ -51,7 +51,8 @@ def choose_frames(scores: np.ndarray, labels: np.ndarray | None, examples: Seque
     >>> choose_frames(np.arange(100), np.arange(100) // 3 == 1)
     [4, 27, 51, 75, 99]
     """
-    chosen, frames = set(examples), np.arange(len(scores))
+    chosen = set(examples)
+    frames = np.arange(len(scores))
     if scores.max() not in scores[list(chosen)]:
         chosen.add(int(scores.argmax()))
     for label in (0, 1):
@@ -107,11 +108,9 @@ def _draw_frame(tile: Bounds, curve: Any, strip: Strip, frame: int) -> None:
     from matplotlib.patches import ConnectionPatch
 
     abnormal = strip.labels is not None and strip.labels[frame] == 1
-    colour, number, score = (
-        ANOMALY_INK if abnormal else charts.TONES["muted"],
-        strip.numbers[frame],
-        strip.scores[frame],
-    )
+    colour = ANOMALY_INK if abnormal else charts.TONES["muted"]
+    number = strip.numbers[frame]
+    score = strip.scores[frame]
     foot = _add_image(curve, strip.images[frame], tile, colour, 2 if abnormal else 0.5)
     line: dict[str, Any] = {"color": colour, "linewidth": 0.6, "clip_on": False}
     top = curve.get_ylim()[1]
@@ -125,7 +124,8 @@ def _add_image(axes: Any, pixels: np.ndarray, tile: Bounds, colour: str, outline
     from matplotlib.patches import Rectangle
     from matplotlib.transforms import Bbox
 
-    figure, space = axes.figure, Bbox.from_bounds(*tile)
+    figure = axes.figure
+    space = Bbox.from_bounds(*tile)
     figure.suppressComposite = True  # with `interpolation="none"`, embeds the pixels instead of resampling them
     figure_aspect = figure.bbox.height / figure.bbox.width
     box = space.shrunk_to_aspect(pixels.shape[0] / pixels.shape[1], space, figure_aspect).anchored("C", space)

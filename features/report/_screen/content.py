@@ -60,7 +60,8 @@ def work_line(work: Sequence[WorkStats]) -> str:
         return "No features."
     total = total_work(features)
     untrained = [row.feature.removesuffix(UNTRAINED_ROW) for row in features if row.feature.endswith(UNTRAINED_ROW)]
-    used, listed = min((row.used for row in features if row.failed), default=0), max(row.total for row in features)
+    used = min((row.used for row in features if row.failed), default=0)
+    listed = max(row.total for row in features)
     videos = (f"{used:,} of " if total.failed else "") + format_count(listed, "video")
     parts = [
         f"{total.computed:,} computed" + (f" in {format_duration(total.seconds)}" if total.computed else ""),

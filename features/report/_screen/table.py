@@ -103,11 +103,13 @@ def _comparisons(table: ResultTable[ResultRow], metric: MetricColumn) -> Iterato
     """Yield a sentence for each model that can be compared with a baseline, which its value identifies."""
     for row in (row for row in table.rows if row.role == "model" and not saw_test_labels(row.caveats)):
         rival = results.best_baseline(table.compared, metric, row)
-        value, theirs = metric_value(row, metric), metric_value(rival, metric) if rival else None
+        value = metric_value(row, metric)
+        theirs = metric_value(rival, metric) if rival else None
         if value is None or theirs is None:
             continue
         name = table.families[row.system].name if row.system in table.families else row.system
-        baseline, lead = f"its best baseline ({100 * theirs:.1f})", find_lead(row, rival)
+        baseline = f"its best baseline ({100 * theirs:.1f})"
+        lead = find_lead(row, rival)
         if value <= theirs:
             yield f"{name} does not beat {baseline}."
         else:

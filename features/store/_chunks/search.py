@@ -67,7 +67,8 @@ class SearchingZipReader(ZipReader):
     def _first_chunk(self, prefix: bytes, start: int, stop: int) -> tuple[int, list[int]] | None:
         """Return the position and index of an array's first chunk from `start` on, looking at least up to `stop`."""
         for first in range(start, stop, BLOCK_BYTES):
-            block, at = self._read_block(first), _CENTRAL.size - 1
+            block = self._read_block(first)
+            at = _CENTRAL.size - 1
             while 0 <= (at := block.find(prefix, at + 1)) < BLOCK_BYTES + _CENTRAL.size:
                 if _starts_name(block, at) and (index := _INDEX.match(block, at + len(prefix))):
                     return first + at - _CENTRAL.size, _parse_index(index[0])
@@ -91,7 +92,8 @@ def _find_entry(block: bytes, name: str, last_stop: int | None = None) -> _Locat
 
     If the block ends with the directory, `last_stop` is where the last entry stops.
     """
-    encoded, at = name.encode(), len(block)
+    encoded = name.encode()
+    at = len(block)
     while (at := block.rfind(encoded, _CENTRAL.size, at)) >= 0:
         with suppress(struct.error, ValueError):
             entry, following = _parse_record(block, at - _CENTRAL.size)

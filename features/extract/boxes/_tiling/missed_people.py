@@ -100,7 +100,8 @@ def missed_people_warning(name: str, tile: int | None, videos: Mapping[str, Mapp
     affected = max(map(_affected_videos, by_size.values()), key=len, default={})
     if not affected:
         return ""
-    total, first = _sum_counts(affected.values()), next(iter(affected))
+    total = _sum_counts(affected.values())
+    first = next(iter(affected))
     where = f"video {first}" if len(affected) == 1 else f"{format_count(len(affected), 'video')}, such as {first},"
     return (
         f"Missed people: about {total['missed'] / total['found']:.0%} of the people in {where} have no box, so they "

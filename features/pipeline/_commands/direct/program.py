@@ -59,7 +59,8 @@ def main(file: Path, cores: int) -> int:
 
 def _make_plan(file: Path, cores: int) -> Plan | None:
     """Save the plan that the Snakefile would; None if it needs Snakemake, or if this process cannot fork safely."""
-    config, folder = check_config(read_config_keys(file)), Path(os.environ[PLAN_VARIABLE])
+    config = check_config(read_config_keys(file))
+    folder = Path(os.environ[PLAN_VARIABLE])
     draft = draft_plan(config, cores, config_name([file], {}), folder)
     can_fork = threading.active_count() == 1 and {"torch", "onnxruntime"}.isdisjoint(sys.modules)
     if not (can_fork and can_run_directly(draft.run, cores) and _is_serial(draft.plan, cores)):
