@@ -151,6 +151,7 @@ def test_headline(results, sentence):
         ([model(0.966), baseline(0.932), baseline(0.5)], "net has an AUC of 96.6 % (best baseline: width, 93.2 %)"),
         ([model(0.9), baseline(0.932)], "net has an AUC of 90.0 %; a baseline is better: width, 93.2 %"),
         ([model(0.9321), baseline(0.9324)], "net has an AUC of 93.21 %; a baseline is better: width, 93.24 %"),
+        ([model(0.3), baseline(0.1 + 0.2)], "net has an AUC of 30.00 %; a baseline is equally good: width, 30.00 %"),
         ([model(0.9), baseline(0.9)], "net has an AUC of 90.00 %; a baseline is equally good: width, 90.00 %"),
         ([model(0.9)], "net has an AUC of 90.0 %"),
         ([model(0.9, name="second"), baseline(0.8)], ""),
