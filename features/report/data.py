@@ -337,6 +337,7 @@ class ReportData:
     # The config key `limit`, and how many of the videos to be scored it leaves out.
     _limit: int | None = field(default=None, repr=False, kw_only=True)
     _left_out: int = field(default=0, repr=False, kw_only=True)
+    _keeps_clips: bool = field(default=False, repr=False, kw_only=True)  # those of alarms that it does not list
 
     @property
     def features_only(self) -> bool:

@@ -141,8 +141,8 @@ def _copy_clips(folder: Path, alarms: Sequence[ListedEvent]) -> set[Path]:
 
 
 def _remove_other_clips(folder: Path, data: ReportData, clips: Collection[Path]) -> None:
-    """Delete the clips of alarms that are gone. A run with `limit` cannot tell which those are."""
-    if data._limit is not None:
+    """Delete the clips of alarms that are gone. A run on only some of the videos cannot tell which those are."""
+    if data._keeps_clips:
         return
     for entry in (folder / CLIP_FOLDER).glob("*.mp4"):
         if CLIP_NAME.fullmatch(entry.name) and entry not in clips:

@@ -324,12 +324,26 @@ def test_videos_that_limit_leaves_out_count_for_a_move(typed):
     assert "replaces" in typed(f"plan {FILE} --config root=new/v")
 
 
-def test_a_sample_keeps_the_default_detectors_full_run(typed):
-    typed("run v --cores 1 --config report=table")
+@pytest.mark.parametrize(("command", "work"), [("run {} --cores 1 --config report=table", "work/v"), (RUN, "work")])
+def test_a_sample_keeps_the_full_run_whose_folder_can_return(typed, command, work):
+    def run_on(folder):
+        configure(root=folder)
+        return typed(command.format(folder))
+
+    run_on("v")
+    clip = Path(work, "alarm-clips/test_e_0m00s.mp4")
+    clip.parent.mkdir()
+    clip.touch()
+    shutil.copytree("v", "unplugged")
     move_videos(*"bceg")
-    assert "v is gone, but" in typed("run new/v --cores 1 --config report=table")
-    assert not json.loads(typed("gc --changed --days 0 --json"))["kinds"]
+    assert "v is gone, but" in run_on("new/v") and clip.exists()
+    assert not json.loads(typed("gc --changed --days 0 --delete --json"))["kinds"]
     assert row_sizes(typed) == [3, 5]
+
+    Path("unplugged").rename("v")
+    assert " 0 computed" in run_on("v") and not clip.exists()
+    assert not json.loads(typed("gc --changed --days 0 --delete --json"))["kinds"]
+    assert row_sizes(typed) == [3, 5] and features.open("store").videos("v") == VIDEOS
 
 
 @pytest.mark.parametrize("first", ["", "--config root=v"])

@@ -29,6 +29,12 @@ def runs_on_lost_folders(run: Run) -> list[Manifest]:
     return [each for each in _runs_of_same_command(run) if _has_moved(each, run)]
 
 
+def is_sample_of_lost_folder(run: Run) -> bool:
+    """Return whether the config has a run on more videos of this dataset, whose folder is gone."""
+    namesakes = (each for each in trials.latest_versions(_runs_of_same_command(run)) if run.called in each.datasets)
+    return any(_stays_without_folder(each, run) for each in namesakes)
+
+
 def folder_notices(run: Run) -> list[str]:
     """Say what becomes of the config's runs on other folders. Repeating the command does not repeat it."""
     if run.config._find_root() is None or _is_on_usual_folder(run):

@@ -9,7 +9,7 @@ from features.config._origin import find_generated_file, was_origin_read
 from features.config.stages import Stages
 from features.errors import ConfigError, StoreError
 from features.pipeline._state.run import Run
-from features.pipeline._state.samples import set_apart_from_sample
+from features.pipeline._state.samples import has_returned, set_apart_from_sample
 from features.store._retention.kept import keep_if_superseded
 from features.store._runs.names import name_of, parse_name
 from features.store.digest import digest
@@ -122,7 +122,7 @@ def check_name_available(run: Run, former: Manifest | None) -> None:
     has_known_overrides = bool(former.data_digest) or not former.origin
     if has_known_overrides and name_of(former).root != parse_name(run.origin or run.named).root:
         return
-    if not former.place or Path(former.place).is_dir():
+    if not former.place or (Path(former.place).is_dir() and not has_returned(run)):
         raise ConfigError(
             f"the name {run.called!r} is taken by {former.place or 'a public dataset'}; give this dataset "
             "another name in the config: dataset: {name: " + run.config.dataset_name + ", as: NAME}"

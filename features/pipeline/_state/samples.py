@@ -6,7 +6,7 @@ from pathlib import Path
 
 from features.pipeline._state.run import Run
 from features.store._runs.names import RunName, name_of, parse_name
-from features.store.manifest import Manifest
+from features.store.manifest import Manifest, _manifest_name, is_superseded
 from features.utils._local_paths import relative_if_inside
 
 
@@ -31,7 +31,10 @@ def recorded_folder(manifest: Manifest) -> str:
 
 
 def set_apart_from_sample(former: Manifest, run: Run) -> Manifest:
-    """Add its `root` to the name of a run whose file now names a sample. It would otherwise count as an old version."""
+    """Add its `root` to the name of a run whose file now names a sample. It would otherwise count as an old version.
+
+    The sample's run stays in the same way once the full folder has returned.
+    """
     name = name_of(former)
     if name.root or name != parse_name(run.origin or run.named):
         return former
@@ -39,6 +42,17 @@ def set_apart_from_sample(former: Manifest, run: Run) -> Manifest:
     folder = recorded_folder(former)
     current = run.config._find_root()
     is_elsewhere = folder and current and os.path.realpath(folder) != os.path.realpath(current)
-    if not (is_elsewhere and is_sample_of(run, former)):
+    if not is_elsewhere:
         return former
-    return replace(former, origin=str(RunName(name.config, name.data | {f"root={folder}"})))
+
+    if is_sample_of(run, former) or (Path(folder).exists() and has_returned(run)):
+        return replace(former, origin=str(RunName(name.config, name.data | {f"root={folder}"})))
+    return former
+
+
+def has_returned(run: Run) -> bool:
+    """Return whether a run's folder of own videos is that of a run which was set apart. It may take its name back."""
+    own = _manifest_name(run.named, run.called)
+    names = (name for name in run.store.root_names() if name.startswith(own) and is_superseded(name))
+    apart = (each for each in run._manifests.read_all(run.store, names) if each.place and name_of(each).root)
+    return any(each.place == run.config.own_folder for each in apart)
