@@ -31,7 +31,7 @@ def learned_notices(config: Config, dataset: str, trained: Stages) -> Iterator[s
             f"to train them on all videos, run {config.learned} without 'limit'"
         )
     elif chosen := chosen_config(library, config.learned, training):
-        yield f"using the models of {chosen}; to take others, name their config file in place of {config.learned!r}"
+        yield f"using the models of {chosen}; to take others, name their config file, with any overrides, in 'learned'"
     with allow_missing_weights():
         ignored = _differing_entries(config, dataset, trained)
     if ignored:
