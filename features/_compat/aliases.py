@@ -3335,7 +3335,7 @@ NAMES: dict[str, dict[str, str]] = {
         "configs_of_manifest": "features.config._own_configs:configs_of_manifest",
         "for_listing_videos": "features.config._own_configs:for_listing_videos",
         "listed_with_validation": "features.pipeline._state.validation_videos:listed_with_validation",
-        "open_dataset": "features.pipeline._planning.run_loader:open_dataset",
+        "open_dataset": "features.pipeline._commands.source_videos:open_dataset",
     },
     "features.pipeline._jobs.artifact_wait": {
         "LATE_SECONDS": "MAX_LATENCY_SECONDS",

@@ -20,7 +20,7 @@ from features.errors import ConfigError, StoreError
 from features.exchange import search
 from features.extract.adapters import openmmlab
 from features.extract.pretrained.weights import allow_missing_weights
-from features.pipeline._commands import launcher, source_windows
+from features.pipeline._commands import launcher, source_videos
 from features.pipeline._commands.feedback import apply_marks, feedback_model
 from features.pipeline._commands.source_windows import open_source_windows
 from features.recipe import Recipe
@@ -224,9 +224,9 @@ def test_a_datasets_name_does_not_choose_the_config_whose_detector_is_used(featu
 
 
 def test_listing_a_colleagues_videos_writes_nothing_to_their_work_folder(features, trained, monkeypatch):
-    work_folders, open_dataset = [], source_windows.open_dataset
+    work_folders, open_dataset = [], source_videos.open_dataset
     monkeypatch.setattr(
-        source_windows, "open_dataset", lambda config: work_folders.append(config.work) or open_dataset(config)
+        source_videos, "open_dataset", lambda config: work_folders.append(config.work) or open_dataset(config)
     )
     assert open_source_windows(Library("store"), "lobby", ["test/bike"], None, "pyav", None)
     assert work_folders and not any(folder.is_relative_to(trained) for folder in work_folders)
