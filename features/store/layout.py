@@ -168,7 +168,9 @@ def check_layout(store: Path) -> None:
     except (FileNotFoundError, NotADirectoryError):
         if _is_store(store):
             return
-        raise StoreError(f"no feature store at {store}; run a pipeline that writes one, or check the path") from None
+        raise StoreError(
+            f"no feature store at {store}; run a pipeline that writes one, or check the path (--store, --config-file)"
+        ) from None
     except OSError as error:
         raise StoreError(f"cannot read {store / 'format'} ({error.strerror}); check the store's permissions") from None
     check_version(content, store)
