@@ -141,6 +141,7 @@ def make_ucsd(data: Path) -> None:
     save_boxes(data / "VEC_VAD/raw_datasets/UCSDped2/bboxes.npy", [frame_boxes(2)] * len(CLIPS) * FRAMES)
     for clip in CLIPS:
         layouts.files(data / "tvl1" / Path(clip).name, "flow_x_00001.jpg", "flow_y_00001.jpg")
+        layouts.files(data / "LBR_SPR/optical_flow/UCSDped2" / clip, "001.npy")
 
 
 def make_weights(data: Path) -> None:
