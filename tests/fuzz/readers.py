@@ -334,7 +334,9 @@ def _flow_arrays(root: Path) -> None:
 
 def _read_flow_arrays(root: Path) -> None:
     recipe = ImportedFlowRecipe(frames=FramesRecipe(), pairing="lbrspr")
-    _exhaust(ImportedFlowBackend(recipe, Machine()).rows(flow.video(1, root)))
+    video = flow.video(1, root)
+    video.path = root.with_suffix(".mp4")
+    _exhaust(ImportedFlowBackend(recipe, Machine()).rows(video))
 
 
 def _caffe2(path: Path) -> None:

@@ -11,9 +11,10 @@ from pathlib import Path
 import pytest
 
 from features.cli import main
-from tests.slurm.test_mock_cluster import SRUN, program
+from tests.slurm.test_mock_cluster import SRUN
 from tests.support.finished_project import CHANGES, run_in_process, write_project
 from tests.support.paths import PROJECT
+from tests.support.schedulers import write_program
 from tests.support.workflow import SNAKEMAKE
 
 pytestmark = pytest.mark.integration
@@ -50,7 +51,7 @@ def cluster(tmp_path, monkeypatch):
         **dict.fromkeys(("sacct", "sacctmgr", "scontrol", "scancel"), "true"),
     }
     for name, script in scripts.items():
-        program(folder / name, script)
+        write_program(folder / name, script)
 
 
 def snakemake(*words):
