@@ -346,6 +346,20 @@ def test_a_sample_keeps_the_full_run_whose_folder_can_return(typed, command, wor
     assert row_sizes(typed) == [3, 5] and features.open("store").videos("v") == VIDEOS
 
 
+@pytest.mark.parametrize(("lost", "is_sample"), [("bceg", True), ("", False)])
+def test_a_sample_keeps_the_clips_of_a_disk_that_left_an_empty_mount_point(typed, lost, is_sample):
+    typed(RUN)
+    clip = Path("work/alarm-clips/test_e_0m00s.mp4")
+    clip.parent.mkdir()
+    clip.touch()
+    move_videos(*lost)
+    Path("v").mkdir()
+
+    typed(f"{RUN} --config root=new/v")
+    assert clip.exists() == is_sample
+    assert not json.loads(typed("gc --changed --days 0 --delete --json"))["kinds"]
+
+
 @pytest.mark.parametrize("first", ["", "--config root=v"])
 def test_days_of_grace_count_from_the_replacement(typed, monkeypatch, first):
     def go_to(day):

@@ -30,9 +30,17 @@ def runs_on_lost_folders(run: Run) -> list[Manifest]:
 
 
 def is_sample_of_lost_folder(run: Run) -> bool:
-    """Return whether the config has a run on more videos of this dataset, whose folder is gone."""
+    """Return whether the config has a run on more videos of this dataset, whose folder is gone or empty."""
     namesakes = (each for each in trials.latest_versions(_runs_of_same_command(run)) if run.called in each.datasets)
-    return any(_stays_without_folder(each, run) for each in namesakes)
+    return any(_stays_without_folder(each, run) or _is_sample_of_empty_folder(each, run) for each in namesakes)
+
+
+def _is_sample_of_empty_folder(earlier: Manifest, run: Run) -> bool:
+    """An unplugged disk may leave its mount point. That is no sign of a move, so it replaces no run."""
+    try:
+        return is_sample_of(run, earlier) and not any(Path(_folder_of(earlier, run)).iterdir())
+    except (OSError, ValueError):
+        return False
 
 
 def folder_notices(run: Run) -> list[str]:
