@@ -400,6 +400,7 @@ NAMES: dict[str, dict[str, str]] = {
         "LONGEST_PAUSE": "MAX_POLL_SECONDS",
         "PERMANENT": "features.cluster._site.reasons:PERMANENT",
         "Sbatch": "features.cluster._site.sbatch:Sbatch",
+        "StuckJobs": "features._compat.unused.slurm:StuckJobs",
         "USUAL": "NORMAL_PENDING_REASONS",
         "destination": "features._compat.unused.placement:destination",
         "gpu_only_note": "features._compat.unused.placement:gpu_only_note",
@@ -4090,8 +4091,10 @@ NAMES: dict[str, dict[str, str]] = {
         "Run": "StoredRun",
         "best_first": "sort_entries",
         "entries": "run_entries",
+        "is_own_row": "features._compat.unused.store:is_own_row",
         "is_trial": "features.store._runs.trials:is_trial",
         "matrix": "features.report.matrix:build_matrix",
+        "shown_name": "features._compat.unused.store:shown_name",
         "stored_runs": "list_runs",
     },
     "features.report.runs_page": {

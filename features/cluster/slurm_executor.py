@@ -16,12 +16,12 @@ from snakemake_executor_plugin_slurm import Executor
 from snakemake_executor_plugin_slurm.partitions import get_best_partition  # type: ignore[import-untyped]
 
 from features.cluster._queue import find_submitted_job, list_own_jobs, output_lines
+from features.cluster._site import stuck_jobs
 from features.cluster._site.environment import delete_job_variables
 from features.cluster._site.fallback import Fallback
 from features.cluster._site.reasons import CHECK_ACCOUNT, SUBMIT_LIMIT, describe_rejection, describe_wait
 from features.cluster._site.sample_job import default_destination
 from features.cluster._site.sbatch import TEMPORARY, account_option, gpu_options, submission_error
-from features.cluster._site.stuck_jobs import StuckJobs
 from features.cluster.partitions import Partition, list_partitions
 from features.cluster.slurm_jobs import SlurmStatus, _user_has_jobs_besides, query_statuses
 
@@ -71,7 +71,7 @@ class PatientExecutor(Executor):  # type: ignore[misc]  # the plugin has no type
         self._stopped = False
         self._driver_job = os.environ.get("SLURM_JOB_ID", "")  # if Snakemake runs in a job; the plugin deletes it
         self._fallback = Fallback(default_destination(workflow.resource_settings))
-        self._stuck = StuckJobs()
+        self._stuck = stuck_jobs.StuckJobs()
         if workflow.executor_settings.partition_config:
             plugin.get_best_partition = partial(_choose_partition, list_partitions())
         plugin.validate_or_get_slurm_job_id = _read_job_id

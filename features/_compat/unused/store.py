@@ -1,8 +1,9 @@
 """Released functions of the store."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
+from features.store._runs import trials
 from features.store._variants import has_options
 from features.store.copying import _add_manifest
 from features.store.manifest import Manifest
@@ -27,3 +28,13 @@ def recipe_matches(recipe: Any, wanted: str | Mapping[str, Any]) -> bool:
     False
     """
     return has_options(recipe, wanted)
+
+
+def is_own_row(run: Manifest, others: Sequence[Manifest]) -> bool:
+    """Return whether a run stands for its config file, and is no trial beside the `others`."""
+    return trials.is_own_row(run, trials.RelatedRuns(others))
+
+
+def shown_name(run: Manifest, others: Sequence[Manifest]) -> str:
+    """Name a run in a table that also has the `others`."""
+    return trials.shown_name(run, trials.RelatedRuns(others))

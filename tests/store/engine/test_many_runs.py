@@ -266,3 +266,12 @@ def test_the_released_functions_give_the_rows_of_ls(store, capsys):
     manifest = write_run(store, "idea.yaml", named={"model": {"cams/idea": key_of("model")}})
     listed = json.loads(commands(capsys)("ls", "--json")[1])
     assert (ls.dataset_rows(store, manifest), ls.named_rows(store, manifest)) == (listed["datasets"], listed["named"])
+
+
+def test_the_released_functions_take_a_list_of_runs(store):
+    from features.report import runs
+
+    trial = write_run(store, "work/copy/config.yaml", 2, origin="idea.yaml root=copy", data_digest="other")
+    both = [trial, write_run(store, "idea.yaml", 1)]
+    assert [runs.is_own_row(run, both) for run in both] == [False, True]
+    assert [runs.shown_name(run, both) for run in both] == ["idea.yaml root=copy", "idea.yaml"]
