@@ -17,7 +17,7 @@ TOO_LONG = "QOSMaxWallDurationPerJobLimit"
 
 @pytest.fixture
 def watch(tmp_path, monkeypatch):
-    """Return a function that lets time pass, and then returns the reason of job 7 if that job is given up."""
+    """Return a function that lets time pass, and then returns a job's reason if that job is given up."""
     clock = SimpleNamespace(now=0.0, monotonic=lambda: clock.now)
     monkeypatch.setattr(stuck_jobs, "time", clock)
     monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
@@ -26,11 +26,11 @@ def watch(tmp_path, monkeypatch):
         write_program(tmp_path / name, script)
     jobs = StuckJobs()
 
-    def check(seconds, reason, partitions="main", qos="normal"):
+    def check(seconds, reason, partitions="main", qos="normal", job="7"):
         clock.now += seconds
-        (tmp_path / "queue").write_text(f"7|PENDING|{reason}|{partitions}|{qos}")
-        status = query_statuses(["7"])["7"]
-        return status.reason if jobs.is_stuck("7", status) else ""
+        (tmp_path / "queue").write_text(f"{job}|PENDING|{reason}|{partitions}|{qos}")
+        status = query_statuses([job])[job]
+        return status.reason if jobs.is_stuck(job, status) else ""
 
     return check
 
@@ -79,6 +79,14 @@ def test_any_other_reason_is_awaited(watch, reason):
 
 def test_a_reason_that_passes_starts_the_wait_anew(watch):
     assert watch(0, "InvalidQOS") == watch(10, "Priority") == watch(1e6, "InvalidQOS") == ""
+
+
+def test_each_job_waits_for_itself_unless_its_reason_has_ended_another(watch):
+    assert watch(0, TOO_LONG) == watch(CONFIRM_SECONDS, FORBIDDEN, job="8") == ""
+    assert watch(0, TOO_LONG) == watch(0, TOO_LONG, job="9") == TOO_LONG
+    assert watch(CONFIRM_SECONDS - 1, FORBIDDEN, job="8") == ""
+    assert watch(1, FORBIDDEN, job="8") == FORBIDDEN
+    assert watch(0, TOO_LONG, job="10") == TOO_LONG
 
 
 def test_no_account_is_invalid_without_accounting(watch, tmp_path):

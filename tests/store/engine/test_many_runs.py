@@ -226,6 +226,28 @@ def test_gc_deletes_nothing_if_it_may_not_list_the_manifests(store, monkeypatch)
         find_unused(store, grace=-1)
 
 
+def test_gc_counts_each_artifact_that_a_projects_configs_keep_once(store, capsys):
+    for names in ("ab", "bc"):
+        write_run(store, f"{names}.yaml", flow={VIDEOS[name]: key_of(name) for name in names})
+    put(store, key_of("unused"))
+
+    (kept,) = json.loads(commands(capsys)("gc", "--json")[1])["kept"]
+    assert kept["bytes"] == sum(store.find("flow", key).stat().st_size for key in FLOW.values())
+
+
+@pytest.mark.parametrize(("grace", "released"), [(45, ""), (35, "a"), (5, "ab")])
+def test_each_version_has_its_days_of_grace_from_the_next_one(store, monkeypatch, grace, released):
+    day = 86400
+    today = store.path.stat().st_mtime + 50 * day
+    monkeypatch.setattr("time.time", lambda: today)
+    for name, age, suffix in (("a", 50, ".first"), ("b", 40, ".second"), ("c", 10, "")):
+        flow = {VIDEOS["a"]: key_of(name)}
+        write_run(store, "work/config.yaml", today - age * day, suffix, flow=flow, origin="idea.yaml root=v")
+
+    find_unused(store, grace=grace * day, changed=True).delete()
+    assert "".join(name for name in VIDEOS if not store.has("flow", key_of(name))) == released
+
+
 def test_sentences_count_the_configs_that_they_do_not_name(store, capsys):
     for number in range(10):
         write_run(store, f"{number}.yaml")
@@ -241,13 +263,19 @@ def test_sentences_count_the_configs_that_they_do_not_name(store, capsys):
 def test_ls_summarises_by_config_only_on_a_terminal(store, capsys, monkeypatch):
     for number in range(60):
         write_run(store, f"idea.yaml models.a.power={number}", number)
-    write_run(store, "other.yaml", 99, flow={VIDEOS["a"]: key_of("a")})
     run = commands(capsys)
+    write_run(store, "other.yaml", 99)
     assert len(run("ls")[1].splitlines()) == 1 + 61
+
+    models = {f"cams/{name}": key_of(name) for name in ("first", "untrained", "last")}
+    named = {"model": models, "scores": {"cams/first": key_of("scores")}}
+    write_run(store, "other.yaml", 99, flow={VIDEOS["a"]: key_of("a"), VIDEOS["b"]: key_of("missing")}, named=named)
+    for name, kind in (("first", "model"), ("last", "model"), ("scores", "scores")):
+        put(store, key_of(name), kind)
 
     on_terminal(monkeypatch)
     _, *rows, _, advice = run("ls")[1].splitlines()
-    assert [" ".join(row.split()) for row in rows] == ["cams 3 flow 1 0 0 other.yaml", "cams 3 flow 3 0 59 idea.yaml"]
+    assert [" ".join(row.split()) for row in rows] == ["cams 3 flow 1 2 0 other.yaml", "cams 3 flow 3 0 59 idea.yaml"]
     assert "to see every row" in advice
     assert len(json.loads(run("ls", "--json")[1])["datasets"]) == 61
 
