@@ -1,5 +1,8 @@
 """Features do not depend on the size of the blocks in which frames are read and boxes are compared."""
 
+from functools import partial
+from pathlib import Path
+
 import numpy as np
 import pytest
 
@@ -8,12 +11,18 @@ from features.config.resolve import resolve
 from features.config.schema import read_config
 from features.datasets.base import Video
 from features.extract.boxes.select import DetectionFilter
+from features.extract.clips.long_videos import joined_statistics
+from features.extract.feature import _StreamPart
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.motion.thumbnails import ThumbnailWriter, join_thumbnails
+from features.live.scorer import ChunkInput
 from features.pipeline.steps.extract_video import Extraction
 from features.store.store import Store
+from features.video.sampling import Sampling
 from tests.extract.clips.tiny import VIEW
+from tests.extract.conformance import ArrayVideo
 from tests.extract.poses.nets import heatmap_net
+from tests.support.hub_folders import saved
 from tests.support.lab import write_video
 from tests.support.parts import assert_same_in_parts
 
@@ -31,9 +40,8 @@ FEATURES = {
 }
 
 
-def extract_all(folder, store, codec):
+def extract_all(folder, store, features):
     """Return every array of every feature of the folder's video."""
-    features = {"frames": {"codec": codec}, **FEATURES}
     config = read_config({"root": folder, "store": store, "weights": folder, "device": "cpu", "features": features})
     stages = resolve(config, "folder")
     video = Video("video", folder / "video.mp4", "test")
@@ -64,9 +72,60 @@ def test_features(tmp_path, tmp_path_factory, monkeypatch, codec, frames):
         "extract.motion.recipe.BLOCK_PIXELS": pixels,
     }
 
-    arrays = assert_same_in_parts(lambda: extract_all(tmp_path, tmp_path_factory.mktemp("store"), codec), sizes)
+    features = {"frames": {"codec": codec}, **FEATURES}
+    arrays = assert_same_in_parts(lambda: extract_all(tmp_path, tmp_path_factory.mktemp("store"), features), sizes)
     assert {name.partition("/")[0] for name in arrays} >= set(FEATURES)
     assert [name for name, values in arrays.items() if not values.size] == []
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("stride", [1, 3, 6])
+def test_a_users_clip_function(tmp_path, tmp_path_factory, monkeypatch, stride):
+    monkeypatch.chdir(tmp_path)
+    write_video(tmp_path / "video.mp4", frames=29, size=(WIDTH, HEIGHT))
+    (tmp_path / "own.py").write_text("def columns(clips):\n    return clips.mean((2, 4)).reshape(len(clips), -1)\n")
+    features = {"clips": {"backend": "own.py:columns", "length": 4, "stride": stride}}
+    sizes = {
+        "extract.clips._function.BLOCK_BYTES": 3 * WIDTH * HEIGHT * 3,
+        "extract.clips._function.FRAMES_PER_BATCH_UNIT": 2,
+    }
+
+    arrays = assert_same_in_parts(lambda: extract_all(tmp_path, tmp_path_factory.mktemp("store"), features), sizes)
+    assert len(np.unique(arrays["clips/features"], axis=0)) >= 5
+
+
+@pytest.mark.integration
+def test_things(tmp_path, tmp_path_factory):
+    write_video(tmp_path / "video.mp4", frames=14, size=(WIDTH, HEIGHT))
+    networks = {"detector": "yolos", "look": "siglip"}
+    for name in networks.values():
+        saved(tmp_path, name)
+    things = {role: {"backend": "transformers", "model": f"tiny/{name}"} for role, name in networks.items()}
+    features = {"things": {**things, "fps": 10, "score": 0}}
+    sizes = {"extract.feature.BLOCK_BYTES": 2 * WIDTH * HEIGHT * 3}
+
+    arrays = assert_same_in_parts(lambda: extract_all(tmp_path, tmp_path_factory.mktemp("store"), features), sizes)
+    assert len(np.unique(arrays["things/picture"], axis=0)) >= 5
+
+
+@pytest.mark.parametrize("steps", [1, 3])
+def test_the_statistics_of_joined_clips(monkeypatch, steps):
+    monkeypatch.setattr("features.extract.clips.long_videos.READ_CLIPS", 2)
+    rows = np.random.default_rng(0).normal(size=(12 * steps, 2, 4))
+    segments = [{"features": part} for part in np.split(rows, [7 * steps])]
+
+    notes = joined_statistics(segments, clips=12).notes()
+    assert notes["clips"] == len(rows)
+    np.testing.assert_allclose(notes["crop_means"], rows.mean((0, 2)))
+
+
+@pytest.mark.parametrize(
+    ("kind", "field"), [(ChunkInput, "pictures"), (partial(_StreamPart, rate=10, states={}), "images")]
+)
+def test_the_blocks_of_a_live_stream(kind, field):
+    frames = np.random.default_rng(0).integers(256, size=(8, 4, 6, 3), dtype=np.uint8)
+    video = kind(Video("live", Path(), "test"), ArrayVideo(frames).index, Sampling(), {}, None, **{field: frames})
+    np.testing.assert_equal(list(video.blocks(3)), np.split(frames, [3, 6]))
 
 
 @pytest.mark.parametrize("per_class", [False, True])

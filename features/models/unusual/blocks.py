@@ -20,6 +20,8 @@ from features.models.unusual.speeds import gated_window_speeds, window_speeds
 from features.store.artifact import Artifact
 from features.video.ignore_regions import resize_mask
 
+# Scores do not depend on this, but training does slightly, so another value needs a new version of the recipe: cues
+# learn from whole blocks at a time, and the daily profile smooths each block by itself.
 BLOCK_FRAMES = 250
 
 

@@ -52,8 +52,9 @@ class TestTransformers(PosesConformance):
 
 
 @pytest.mark.parametrize("experts", [1, 3])
-def test_joints_match_transformers(tmp_path: Path, experts: int) -> None:
-    """Includes ViTPose+, which has one expert per dataset."""
+def test_joints_match_transformers(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, experts: int) -> None:
+    """Includes ViTPose+, which has one expert per dataset. The three people take two batches."""
+    monkeypatch.setattr("features.extract.poses.transformers.CROPS_PER_FRAME", 2)
     model_dir = saved(tmp_path, "vitpose", **({"num_experts": experts, "part_features": 8} if experts > 1 else {}))
     library = huggingface.import_transformers()
     network = library.AutoModelForPoseEstimation.from_pretrained(model_dir).eval()

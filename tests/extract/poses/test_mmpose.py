@@ -46,8 +46,9 @@ class TestTopDown(PosesConformance):
         return ArrayVideo(pixels, upstream={"boxes": Boxes(boxes)})
 
 
-def test_joints_match_mmpose():
-    """Compare with `inference_topdown` using the same weights, one person at a time."""
+def test_joints_match_mmpose(monkeypatch):
+    """Compare two batches with `inference_topdown` using the same weights, one person at a time."""
+    monkeypatch.setattr("features.extract.poses.mmpose.CROPS_PER_FRAME", 1)
     backend = load_rtmpose(2)
     from mmpose.apis import inference_topdown
 

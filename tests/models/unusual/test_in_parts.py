@@ -3,7 +3,8 @@
 import numpy as np
 import pytest
 
-from features.models.unusual.blocks import read_blocks
+from features.models.unusual.blocks import Block, read_blocks
+from features.models.unusual.hour_cue import learn_daily_profile
 from features.models.unusual.recipe import UnusualRecipe
 from features.models.unusual.speed_cue import iter_speeds
 from tests.models.training import score_arrays, train
@@ -54,3 +55,16 @@ def test_speeds():
         return np.concatenate([windows for windows, _ in iter_speeds(motion)])
 
     assert_same_in_parts(speeds, {"models.unusual.speed_cue.CHUNK_FRAMES": 3}, tolerance=1e-6)
+
+
+@pytest.mark.parametrize("size", [1, 7, 100])
+def test_the_daily_profile_counts_each_moving_frame_in_its_hour(size):
+    motion = np.zeros((100, 2, 16, 24), np.float32)
+    motion[24:80, 0, 6:10, 8:12] = 1
+    seconds = np.arange(100) / 10
+    whole = Block(0, seconds, 10, (64, 96), clock=3596 + seconds, motion=motion)
+    blocks = [whole.part(start, start + size) for start in range(0, 100, size)]
+
+    recorded, moving, _ = learn_daily_profile(blocks, np.zeros((1, 1)))["profile"]
+    np.testing.assert_allclose(recorded, [4, 6, *[0] * 22])
+    np.testing.assert_allclose(moving, [1.6, 4, *[0] * 22])
