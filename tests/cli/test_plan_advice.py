@@ -7,7 +7,6 @@ import numpy as np
 import pytest
 
 from features.cli.plan import brief_plan
-from features.config.schema import read_config
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.models.base import ModelRecipe, Workload
@@ -16,24 +15,10 @@ from features.pipeline._planning.inspection import inspect_run
 from features.recipe import Context
 from features.registry import find, names
 from tests.support.lab import Lab, write_video
+from tests.support.ucf_crime import ucf_crime
 
 pytestmark = pytest.mark.integration
 I3D = {"preset": "i3d", "weights": "random"}
-
-
-def ucf_crime(folder, shape, models, videos=32):
-    """Write a UCF-Crime of feature files with this shape, and return its config."""
-    train = [f"{kind}{number:03}_x264" for kind in ("Abuse", "Normal_Videos") for number in range(videos)]
-    (folder / "features").mkdir()
-    for name in [*train, "Normal_Videos_900_x264"]:
-        np.save(folder / "features" / f"{name}_i3d.npy", np.ones(shape, np.float32))
-    (folder / "Anomaly_Train.txt").write_text("".join(f"{name}.mp4\n" for name in train))
-    (folder / "Temporal_Anomaly_Annotation.txt").write_text("Normal_Videos_900_x264.mp4  Normal  -1  -1  -1  -1\n")
-    clips = {"backend": "import", "provenance": "rtfm-ucf"}
-    places = {"root": folder, "store": folder / "store", "work": folder / "work"}
-    return read_config(
-        {"dataset": "ucf_crime", **places, "device": "cpu", "features": {"clips": clips}, "models": models}
-    )
 
 
 @pytest.mark.parametrize(("crops", "duration"), [(1, "15 hours"), (10, "6 days")])

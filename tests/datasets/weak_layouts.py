@@ -51,3 +51,9 @@ def totals(labels: Iterable[np.ndarray | None]) -> tuple[int, int]:
 
 TRAIN = [{"name": "01_0014", "label": 1}, {"name": "01_002", "label": 0}]
 TEST = [{"name": "01_0015", "label": 1, "frames": 5}, {"name": "01_001", "label": 0, "frames": 40}]
+
+
+def feature_file(root: Path, video: str, clips: int, inside: str = "i3d/combine") -> None:
+    folder = root / "features_video" / inside / video
+    folder.mkdir(parents=True)
+    np.save(folder / "feature.npy", np.zeros((clips, 4), np.float32))

@@ -12,17 +12,9 @@ from features.evaluate._intervals import NO_ERRORS, ProtocolIntervals, effective
 from features.evaluate.evaluation import Evaluation, System, evaluate
 from features.evaluate.metrics import LabelledFrames, pool_frames
 from features.evaluate.protocols import find_protocols
+from tests.support.random_scores import labelled, scored
 
 RAW = find_protocols(["raw"])
-
-
-def labelled(videos, frames=30):
-    return {f"v{number}": (np.arange(frames) >= 20).astype(np.int8) * (number % 2) for number in range(videos)}
-
-
-def scored(labels, gain, seed):
-    rng = np.random.default_rng(seed)
-    return {video: gain * row + rng.normal() + rng.normal(0, 0.3, len(row)) for video, row in labels.items()}
 
 
 def left_out(metric, labels, scores):

@@ -14,7 +14,7 @@ from features.extract.runtime import _precision
 from features.extract.runtime.networks import NumpyRunner
 from features.recipe import Context
 from features.registry import find
-from tests.extract.test_devices_agree import extract, moving_texture, relative_error
+from tests.extract.device_results import extract, moving_texture, relative_error
 from tests.support.mock_gpu import GPU, gpu
 
 TOLERANCES = {"float16": 2e-2, "bfloat16": 5e-2}

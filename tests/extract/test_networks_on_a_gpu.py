@@ -1,89 +1,30 @@
 """Every registered GPU backend keeps its tensors on the GPU and can process several videos concurrently."""
 
-import sys
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import numpy as np
 import pytest
-import torch
 from torch import Tensor
 
-from features.extract.feature import BackendRecipe, FeatureRecipe, Machine
-from features.extract.flow.dis import DisRecipe
-from features.extract.flow.raft_network import Raft
+from features.extract.feature import Machine
 from features.pipeline.steps.worker_pool import WorkerPool
 from features.recipe import Context
-from features.registry import find, names
+from features.registry import find
 from features.store.store import Store
 from tests.extract.boxes.boxes_conformance import ArrayVideo, MockFlow
-from tests.extract.poses.nets import constant_net, heatmap_net, rtmo_net
+from tests.extract.gpu_networks import COMMON_OPTIONS, ENTRIES, NOT_TORCH, gpu_backends
+from tests.extract.gpu_networks import context as context
+from tests.extract.gpu_networks import weights as weights
+from tests.extract.poses.alphapose_inputs import checkout, folder_video  # noqa: F401
 from tests.extract.poses.poses_conformance import Boxes, spot_box, spots
-from tests.extract.poses.samples import DETECTOR_BOXES, FRAMES
-from tests.extract.poses.test_alphapose import checkout, folder_video  # noqa: F401
-from tests.support.hub_folders import saved
 from tests.support.mock_gpu import GPU, gpu
 
 pytestmark = pytest.mark.integration
 
-# These do not use torch, so the mock GPU cannot observe them.
-NOT_TORCH = {
-    ("boxes", "onnx"): "onnxruntime computes",
-    ("poses", "onnx"): "onnxruntime computes",
-    ("poses", "rtmo"): "onnxruntime computes",
-    ("poses", "alphapose"): "the user's program computes",
-}
 # One backend per kind of runtime. The others take seconds just to initialise random weights.
 QUICK = {("flow", "raft"), ("boxes", "onnx"), ("poses", "mmpose"), ("clips", "mobilenet"), ("maps", "mobilenet")}
-# Required options besides the backend name.
-ENTRIES: dict[tuple[str, str], dict[str, Any]] = {
-    ("flow", "raft"): {"model": "small", "weights": "raft.pth", "iterations": 2},
-    ("boxes", "onnx"): {"weights": "boxes.onnx"},
-    ("boxes", "mmdet"): {"weights": "random", "config": "yolox_nano_8xb8-300e_coco"},
-    ("boxes", "transformers"): {"model": "tiny/detr"},
-    ("poses", "onnx"): {"weights": "heatmaps.onnx"},
-    ("poses", "rtmo"): {"weights": "rtmo.onnx"},
-    ("poses", "mmpose"): {"weights": "random", "config": "rtmpose-t_8xb256-420e_coco-256x192"},
-    ("poses", "alphapose"): {"checkout": "Alpha Pose", "python": sys.executable},
-    ("poses", "transformers"): {"model": "tiny/vitpose"},
-    ("clips", "timm"): {"model": "resnet18"},
-    # Uses saved weights: random initialisation resamples until all values are in range, and the mock GPU produces no
-    # values.
-    ("clips", "transformers"): {"model": "tiny/siglip", "weights": None, "resize": {"rule": "exact", "size": [32, 32]}},
-    ("maps", "timm"): {"model": "resnet18"},
-}
-VIEW = {"tail": "repeat", "resize": {"rule": "exact", "size": [224, 224]}, "crops": "whole", "side": None}
-COMMON_OPTIONS: dict[str, dict[str, Any]] = {
-    "flow": {"weights": "random"},
-    "clips": {"weights": "random", **VIEW},
-    "maps": {"weights": "random"},
-}
-
-
-def gpu_backends() -> list[tuple[str, str]]:
-    """Return (feature, name) for each backend that uses a GPU."""
-    plain = BackendRecipe.uses_gpu, FeatureRecipe.uses_gpu
-    return [(kind, name) for kind in names("feature") for name in names(kind) if find(kind, name).uses_gpu not in plain]
-
-
-@pytest.fixture(scope="module")
-def weights(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A folder with the files that `ENTRIES` names."""
-    folder = tmp_path_factory.mktemp("weights")
-    torch.save(Raft("small").model.state_dict(), folder / "raft.pth")
-    constant_net(folder / "boxes.onnx", {"boxes": np.zeros((1, 3, 5)), "labels": np.zeros((1, 3))})
-    heatmap_net(folder / "heatmaps.onnx")
-    rtmo_net(folder / "rtmo.onnx")
-    for name in ("detr", "siglip", "vitpose"):
-        saved(folder, name)
-    return folder
-
-
-@pytest.fixture
-def context(weights: Path, checkout: Path) -> Context:  # noqa: F811
-    recipes = {"frames": FRAMES, "flow": DisRecipe(frames=FRAMES), "boxes": DETECTOR_BOXES}
-    return Context("folder", (weights, checkout.parent), recipes)
 
 
 @pytest.fixture

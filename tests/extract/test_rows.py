@@ -12,18 +12,11 @@ from features.errors import Damaged, StoreError
 from features.extract._chunk_cache import ChunkCache
 from features.extract.clips.table import ClipRows, ClipsWriter
 from features.extract.rows import artifact_locations, open_cached, raw_scale, read_frame_range
-from features.recipe import Recipe
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact
 from features.store.store import Store
 from features.store.table import TableWriter
-
-POSES, LABELS = "1" * 64, "2" * 64
-
-
-class MockRecipe(Recipe):
-    kind = "poses"
-    backend = "made"
+from tests.support.stored_rows import LABELS, POSES, MockRecipe, stored
 
 
 def test_person_labels_use_the_frames_of_their_poses(tmp_path: Path) -> None:
@@ -43,13 +36,6 @@ def test_person_labels_use_the_frames_of_their_poses(tmp_path: Path) -> None:
     rows = read_frame_range(labels, poses, 1, 4, 4)
     assert isinstance(rows, dict)
     assert rows["abnormal_joints"].tolist() == [2, 3, 4, 5] and rows["frame"].tolist() == [1, 2, 2, 2]
-
-
-def stored(folder, kind, write, file_format="zarr"):
-    store = Store(folder / "store", create=True, format=file_format)
-    with store.create(kind, POSES, recipe=MockRecipe(), inputs={}) as out:
-        write(out)
-    return store.open(kind, POSES)
 
 
 def write_clips(out, shape=(50, 10, 1024)):

@@ -11,10 +11,8 @@ from features.extract.patches.stored import read_patches
 from features.models import training
 from features.registry import find, names
 from tests.extract.conformance import ArrayVideo
-from tests.extract.patches import test_patches
-from tests.extract.poses.test_alphapose import checkout  # noqa: F401
-from tests.extract.test_devices_agree import MAX_RELATIVE_ERROR, relative_error, results_on
-from tests.extract.test_networks_on_a_gpu import (  # noqa: F401
+from tests.extract.device_results import MAX_RELATIVE_ERROR, relative_error, results_on
+from tests.extract.gpu_networks import (  # noqa: F401
     COMMON_OPTIONS,
     ENTRIES,
     NOT_TORCH,
@@ -22,8 +20,12 @@ from tests.extract.test_networks_on_a_gpu import (  # noqa: F401
     gpu_backends,
     weights,
 )
+from tests.extract.patches import test_patches
+from tests.extract.poses.alphapose_inputs import checkout  # noqa: F401
 from tests.models.conftest import store  # noqa: F401
-from tests.models.test_models_on_a_gpu import LEFT_OUT, short, video_with_cubes, video_with_poses, videos  # noqa: F401
+from tests.models.gpu_models import LEFT_OUT, short, videos  # noqa: F401
+from tests.models.lbrspr.conftest import video as video_with_cubes  # noqa: F401
+from tests.models.stgnf.conftest import video as video_with_poses  # noqa: F401
 from tests.models.training import Stop, assert_equal, score, train
 from tests.support.hub_folders import saved
 from tests.support.lab import narrow_network  # noqa: F401

@@ -14,9 +14,8 @@ from features.pipeline._planning.run_loader import open_dataset, open_run
 from features.pipeline._state.sources import index_video, scan_cache_for
 from features.pipeline.checks import _label_lengths
 from features.video.header import VideoHeader
-from tests.datasets.benchmarks.test_lad2000 import feature_file
 from tests.datasets.layouts import intervals
-from tests.datasets.weak_layouts import by_id, lines
+from tests.datasets.weak_layouts import by_id, feature_file, lines
 from tests.papers.trees import write_video
 
 pytestmark = pytest.mark.integration

@@ -1,6 +1,5 @@
 """A paper's table has the paper's measure, and different experiments never pass for one."""
 
-import re
 from dataclasses import replace
 from pathlib import Path
 
@@ -15,6 +14,7 @@ from features.report._results.networks import Component, describe_differences
 from tests.report.sample import sample
 from tests.support.commands import commands
 from tests.support.lab import do_all
+from tests.support.runs_output import footnotes
 
 FOLDS = "cross-validated on test videos (2 folds)"
 MODEL = """
@@ -58,14 +58,6 @@ def test_ped2_has_the_input_of_its_strongest_baseline(name):
 def test_the_released_model_shares_only_its_features():
     trained, released = shipped("lbrspr"), shipped("lbrspr-released")
     assert released.features == trained.features and released.work != trained.work
-
-
-def footnotes(table, model):
-    """Return the footnotes of each cell in a model's line, without those on seeds and missing videos."""
-    notes = dict(re.findall(r"textsuperscript\{(\w+)\}\\,(.*)\}\} ", table))
-    (line,) = (line for line in table.splitlines() if f"ex}}{model} &" in line)
-    cells = [[notes[mark] for mark in marks.split(",")] for marks in re.findall(r"script\{([\w,]+)\}", line)]
-    return [{note for note in cell if not re.match(r"one trained|\d+ of", note)} for cell in cells]
 
 
 @pytest.mark.integration

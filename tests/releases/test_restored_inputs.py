@@ -8,8 +8,8 @@ import pytest
 from features.datasets.base import ABNORMAL
 from features.forensics.audit_files import read_values
 from features.utils.tables import LABEL
-from tests.datasets.annotations.test_video_labels import categories, folder
 from tests.support.lab import Lab
+from tests.support.labelled_folders import categories, folder
 
 
 @pytest.mark.parametrize("columns", ["start_frame,end_frame", "First frame,Last frame", "frame_from,frame_to"])

@@ -21,8 +21,8 @@ from features.store.digest import digest
 from features.store.manifest import Manifest
 from features.store.store import Store
 from features.utils.run_lengths import encode_runs
-from tests.papers.test_tables import footnotes
 from tests.support.commands import commands
+from tests.support.runs_output import footnotes
 
 LABELS, LONGER, SHIFTED = "00011000", "00111000", "00110000"
 SCORES, BASELINE = np.array([1.0, 2, 0, 7, 6, 3, 4, 5]), np.arange(8.0)

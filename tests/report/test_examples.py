@@ -5,7 +5,7 @@ import numpy as np
 from features.report._results.examples import find_examples
 from features.report._results.figures import choose_curves, curve_styles
 from features.report.page import _line_styles
-from tests.report.test_results_first import report
+from tests.report.scored_report import report
 
 
 def test_an_error_is_shown_away_from_the_edge_of_the_anomaly():

@@ -13,7 +13,7 @@ from features.report._screen.content import build_screen
 from features.report._screen.layout import wrap
 from features.report._screen.table import table_lines
 from features.report.data import VideoFailure, WorkStats
-from tests.report.test_results_first import report
+from tests.report.scored_report import report
 from tests.support.in_process import in_this_process
 from tests.support.lab import write_video
 

@@ -13,7 +13,7 @@ from tests.slurm.cluster import BANNER
 from tests.support.lab import Lab, write_video
 from tests.support.mock_site import install_site
 from tests.support.paths import PROJECT
-from tests.support.schedulers import write_program
+from tests.support.schedulers import SRUN, write_program
 from tests.support.workflow import snakemake
 
 ROOT = PROJECT
@@ -46,10 +46,6 @@ case "$1" in --user=*) exec cat queue;; esac
 [ -e asked ] && exec cat queue
 touch asked
 echo '1|PENDING|PartitionTimeLimit'
-"""
-SRUN = """
-while case "$1" in -*) true;; *) false;; esac; do shift; done
-exec "$@"
 """
 SNAKEFILE = """
 from pathlib import Path

@@ -18,7 +18,7 @@ from features.store.store import Store
 from features.store.verify import verify_artifact
 from features.store.video_metadata import VideoMetadata
 from features.store.zipped import ZipWriter
-from tests.extract.test_rows import POSES, stored
+from tests.support.stored_rows import POSES, stored
 
 ROWS = 3000
 # Name -> rows per chunk. One name ends in another, and one array has few chunks among many.

@@ -5,6 +5,11 @@ from pathlib import Path
 
 from tests.support.paths import PROJECT
 
+SRUN = """
+while case "$1" in -*) true;; *) false;; esac; do shift; done
+exec "$@"
+"""
+
 
 def documented_options(heading: str) -> list[str]:
     """Return the arguments of the `snakemake` command below a heading of the guide, for the file `config.yaml`."""

@@ -17,8 +17,8 @@ from features.extract.clips._function import FunctionBackend
 from features.extract.feature import Machine
 from features.extract.runtime._own_code import own_code_on
 from features.pipeline.steps import extract_video
-from tests.pipeline.steps.segments.test_threads import last_job, run
 from tests.support.lab import Lab, write_video
+from tests.support.threaded_jobs import last_job, run
 from tests.user_code.test_functions import ENTRIES
 
 VIDEOS = [f"test/{number}" for number in range(4)]

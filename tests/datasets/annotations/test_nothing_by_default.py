@@ -12,7 +12,7 @@ from features.errors import DatasetError
 from features.forensics.audit import audit
 from features.forensics.audit_files import read_values
 from features.utils.tables import LABEL
-from tests.datasets.annotations.test_video_labels import categories, folder
+from tests.support.labelled_folders import categories, folder
 
 
 def table(root, text, name="a.csv"):

@@ -8,15 +8,9 @@ import pytest
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, Recording
 from features.datasets.benchmarks.lad2000 import CLASSES, Lad2000, Lad2000Subset, dataset_name
 from features.errors import DatasetError
-from tests.datasets.weak_layouts import by_id, ids, lines, pickled
+from tests.datasets.weak_layouts import by_id, feature_file, ids, lines, pickled
 
 FALL, STREET, FIRE = "v_Falling_0_y_01_1", "v_Falling_0_n_02_1", "v_Fire_0_y_03_1"
-
-
-def feature_file(root: Path, video: str, clips: int, inside: str = "i3d/combine") -> None:
-    folder = root / "features_video" / inside / video
-    folder.mkdir(parents=True)
-    np.save(folder / "feature.npy", np.zeros((clips, 4), np.float32))
 
 
 def write_tree(root: Path, train: list[str], test: list[str]) -> None:

@@ -1,57 +1,19 @@
 """Clips that are cropped and normalised on the device have the same bits as those prepared on the host."""
 
-from collections.abc import Mapping
 from typing import Any, get_args
 
 import cv2
 import numpy as np
 import pytest
 
-from features.extract.clips.batches import clip_batches
-from features.extract.clips.clip_indices import split_into_clips
 from features.extract.clips.network import with_shape_advice
 from features.extract.clips.transforms import resize_image
 from features.extract.clips.view import CropOrder, FlowView, ResizeFilter, View
 from features.extract.runtime.networks import NumpyRunner
 from features.extract.runtime.packed import PackedBatch, accepts_packed
-from tests.extract.clips.mock_video import MockVideo
+from tests.extract.clips.packing import BASE, FLOW_VIEWS, assert_same_bits, batches, noise_video
 from tests.extract.clips.tiny import VIEW, TinyRecipe
 from tests.support.mock_gpu import gpu
-
-BASE = {
-    "length": 4,
-    "stride": 3,
-    "tail": "repeat",
-    "resize": {"rule": "shorter", "size": 21, "filter": "pil-bilinear"},
-    "crops": "torchvision",
-    "side": 16,
-    "mean": (123.675, 116.28, 103.53),
-    "std": (58.395, 57.12, 57.375),
-}
-FLOW_VIEWS = [
-    {"at": at, "levels": levels, "components": components, "bound": 3.0, "std": 57.3}
-    for at, levels, components in [
-        ("source", "rounded", "xy"),
-        ("resized", "rounded", "xx"),
-        ("resized", "float", "xy"),
-    ]
-]
-
-
-def noise_video(height: int = 30, width: int = 43) -> MockVideo:
-    rng = np.random.default_rng(0)
-    video = MockVideo(rng.integers(0, 256, (11, height, width, 3), np.uint8))
-    flow = rng.normal(0, 3, (10, 2, height, width)).astype(np.float32)
-    flow[:, :, 3, 5] = np.nan
-    video.upstream = {"flow": {"flow": flow}}
-    return video
-
-
-def batches(changes: Mapping[str, Any], video: MockVideo, size: int, packed: bool) -> list[Any]:
-    """The inputs of all batches and streams."""
-    view = View.model_validate(BASE | dict(changes))
-    made = clip_batches(view, split_into_clips(view, video), video, size, view.streams if packed else ())
-    return [inputs for batch in made for inputs in batch.inputs.values()]
 
 
 def test_the_fastest_flow_stays_the_highest_level_of_a_grey_image():
@@ -61,14 +23,6 @@ def test_the_fastest_flow_stays_the_highest_level_of_a_grey_image():
     (inputs, *_) = batches({"stream": "flow", "crops": "centre", "flow": flow}, video, 2, False)
     assert np.all(inputs == 1)
     assert FlowView(**flow).model_dump()["revision"] == 2 and "revision" not in FlowView(levels="float").model_dump()
-
-
-def assert_same_bits(changes: Mapping[str, Any], video: MockVideo, size: int, device: str = "cpu") -> None:
-    identity = NumpyRunner(lambda clips: clips, device)
-    for expected, packed in zip(batches(changes, video, size, False), batches(changes, video, size, True), strict=True):
-        actual = identity(packed)
-        assert actual.shape == packed.shape == expected.shape and actual.flags.c_contiguous
-        assert actual.tobytes() == expected.tobytes()
 
 
 @pytest.mark.parametrize("size", [1, 4, 25])

@@ -10,9 +10,9 @@ from features.extract.feature import Machine
 from features.extract.flow.backend import PairBackend, flow_geometry
 from features.extract.flow.dis import DisRecipe
 from features.extract.frames.recipe import FramesRecipe
-from features.extract.motion.recipe import DIS_DEFAULTS, MotionExtractor, MotionRecipe, VelocityEstimator, motion_grid
-from features.store.arrays import ArraySpec
+from features.extract.motion.recipe import DIS_DEFAULTS, MotionRecipe, VelocityEstimator, motion_grid
 from tests.extract.conformance import ArrayVideo
+from tests.extract.motion.extraction import extract_arrays
 
 HEIGHT, WIDTH = 160, 240
 TENTHS = [number / 10 for number in range(20)]
@@ -101,18 +101,3 @@ def test_thread_count_does_not_affect_results(last: VelocityEstimator, monkeypat
     other = extract_arrays(recipe.load(Machine(batch=3)), video)
     assert len(one["motion"]) == len(steps) and one["view"].shape == (72, 96)
     assert all(np.array_equal(one[name], other[name]) for name in one)
-
-
-def extract_arrays(motion: MotionExtractor, video: ArrayVideo) -> dict[str, np.ndarray]:
-    """Extract a video and return the written arrays by name."""
-    parts: dict[str, list[np.ndarray]] = {}
-
-    class Out:
-        def add(self, spec: ArraySpec) -> None:
-            parts[spec.name] = []
-
-        def append(self, name: str, rows: np.ndarray) -> None:
-            parts[name].append(rows)
-
-    motion.extract(video, Out(), lambda done: None)
-    return {name: np.concatenate(rows) for name, rows in parts.items()}

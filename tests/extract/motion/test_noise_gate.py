@@ -14,7 +14,7 @@ from features.models.unusual.camera_motion import camera_moves
 from features.models.unusual.speeds import gated_window_speeds
 from features.recipe import Context
 from tests.extract.conformance import ArrayVideo, texture
-from tests.extract.motion.test_motion import extract_arrays
+from tests.extract.motion.extraction import extract_arrays
 
 HEIGHT, WIDTH, FPS = 240, 320, 25
 STEP = 4  # pixels per frame

@@ -17,25 +17,16 @@ from features.errors import ConfigError, SourceError, Transient, WeightsError
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.poses import alphapose
-from features.extract.poses.alphapose import CFG, CHECKPOINT, PROGRAM, TRACKER_CONFIG, AlphaPose, AlphaPoseRecipe
+from features.extract.poses.alphapose import CFG, CHECKPOINT, TRACKER_CONFIG, AlphaPose, AlphaPoseRecipe
 from features.extract.poses.table import COLUMNS, JOINTS
 from features.extract.pretrained.weights import allow_missing_weights
 from features.recipe import Context
 from tests.extract.boxes.boxes_conformance import ArrayVideo
+from tests.extract.poses.alphapose_inputs import checkout as checkout
+from tests.extract.poses.alphapose_inputs import folder_video, with_path
 from tests.extract.poses.poses_conformance import PosesAccuracyConformance, spot_position, spots
 
 pytestmark = pytest.mark.integration
-
-
-@pytest.fixture
-def checkout(tmp_path) -> Path:
-    """A mock AlphaPose checkout inside a weights folder, with spaces in its path."""
-    folder = tmp_path / "the weights/Alpha Pose"
-    for name, content in ((PROGRAM, ""), (CFG, "well\n"), (CHECKPOINT, "numbers"), ("detector/yolo_cfg.py", "0.1")):
-        (folder / name).parent.mkdir(parents=True, exist_ok=True)
-        (folder / name).write_text(content)
-    (folder / PROGRAM).write_text((Path(__file__).parent / "mock_alphapose.py").read_text())
-    return folder
 
 
 def recipe(checkout: Path, /, **parameters):
@@ -46,19 +37,6 @@ def recipe(checkout: Path, /, **parameters):
 def backend(checkout: Path, mode: str = "well", **parameters) -> AlphaPose:
     (checkout / CFG).write_text(f"{mode}\n")
     return recipe(checkout, **parameters).load(Machine())
-
-
-def folder_video(folder: Path, pixels: np.ndarray, first: int = 0) -> ArrayVideo:
-    """Write a video as image files, numbered from `first` without leading zeros."""
-    folder.mkdir(parents=True, exist_ok=True)
-    for number, frame in enumerate(pixels, first):
-        cv2.imwrite(str(folder / f"{number}.png"), frame[..., ::-1])
-    return with_path(ArrayVideo(pixels), folder)
-
-
-def with_path(video: ArrayVideo, path: Path) -> ArrayVideo:
-    video.path, video.numbers = path, np.arange(video.frames)
-    return video
 
 
 class TestAlphaPose(PosesAccuracyConformance):

@@ -11,10 +11,9 @@ from pathlib import Path
 import pytest
 
 from features.cli import main
-from tests.slurm.test_mock_cluster import SRUN
 from tests.support.finished_project import CHANGES, run_in_process, write_project
 from tests.support.paths import PROJECT
-from tests.support.schedulers import write_program
+from tests.support.schedulers import SRUN, write_program
 from tests.support.workflow import SNAKEMAKE
 
 pytestmark = pytest.mark.integration

@@ -21,7 +21,7 @@ from features.pipeline.estimates import footage
 from features.pipeline.estimates.measurements import MeasuredRates
 from features.pipeline.workflow import Workflow
 from features.video.header import VideoHeader
-from tests.cluster.test_resources import ON_CLUSTER, cluster  # noqa: F401
+from tests.support.mock_partitions import ON_CLUSTER, cluster  # noqa: F401
 
 HOUR = 90_000
 

@@ -11,8 +11,8 @@ import pytest
 from features.cluster.resources import Resources
 from features.pipeline.workflow import Workflow
 from features.registry import find, names
-from tests.cluster.test_resources import plan_in
 from tests.support.paths import PROJECT
+from tests.support.plans import plan_in
 
 pytestmark = pytest.mark.integration
 

@@ -11,9 +11,9 @@ from features.models.stgnf.recipe import StgnfRecipe
 from features.pipeline._planning.planner import draft_plan
 from features.pipeline._snakemake.job_resources import JobResources
 from features.store.library import Library
-from tests.cli.test_plan_advice import ucf_crime
 from tests.support.lab import Lab, do_all
 from tests.support.large_dataset import large_chain
+from tests.support.ucf_crime import ucf_crime
 
 pytestmark = pytest.mark.integration
 CUBES = {"flow": "dis", "boxes": "motion", "cubes": "lbrspr"}

@@ -9,8 +9,8 @@ from features.forensics.audit_files import ground_truth_from_dataset
 from features.pipeline._planning.inspection import inspect_run
 from features.pipeline._planning.run_loader import open_dataset, open_run
 from features.pipeline._state.ground_truth import load_ground_truth
-from tests.datasets.benchmarks.test_ubnormal import ABNORMAL_TRAIN, TRAIN, archive  # noqa: F401
 from tests.support.lab import Lab, write_video
+from tests.support.ubnormal import ABNORMAL_TRAIN, TRAIN, archive  # noqa: F401
 
 LABELS = [0] * 6 + [1] * 8
 PIXELS = {"features": {"flow": "dis", "cells": {}}, "models": ["cells"]}

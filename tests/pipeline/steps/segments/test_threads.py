@@ -7,7 +7,6 @@ import queue
 import signal
 import threading
 import weakref
-from dataclasses import replace
 from itertools import count
 
 import numpy as np
@@ -18,20 +17,18 @@ from features.extract.boxes.recipe import BoxExtractor
 from features.extract.checked_writer import CheckedWriter
 from features.extract.feature import Machine
 from features.extract.flow.backend import FlowGeometry, GrayBackend
-from features.pipeline._jobs.job import Job, _handle_sigterm, cancel_event
-from features.pipeline._state.receipts import write_receipt
+from features.pipeline._jobs.job import _handle_sigterm, cancel_event
 from features.pipeline.steps import extract_video
-from features.pipeline.steps.extract import ExtractionJob
 from features.pipeline.steps.extract_segments import SegmentedExtraction
 from features.pipeline.steps.worker_pool import process_videos
 from features.video.decoder import Decoder
 from tests.extract.poses.nets import heatmap_net
-from tests.support.lab import Lab, do, write_video
+from tests.support.lab import Lab, write_video
 from tests.support.segments import contents, segment_files
+from tests.support.threaded_jobs import FRAMES, SEGMENT, last_job, run
 
 pytestmark = pytest.mark.integration
 
-FRAMES, SEGMENT = 96, 16
 TIMEOUT = 60
 # With stored frames, no thread has to start a decoder.
 FLOW = {"frames": "jpeg", "flow": {"backend": "dis", "quality": "ultrafast", "size": 32}}
@@ -49,28 +46,6 @@ def lab(tmp_path, monkeypatch):
     yield Lab(tmp_path)
     signal.signal(signal.SIGTERM, before)
     cancel_event.clear()
-
-
-def last_job(lab, features, threads=4, segment=SEGMENT, store="store", **settings):
-    """Run the jobs up to the last feature's, and return that one. It computes all segments itself."""
-    plan = lab.plan(features=features, models=[], batch=9, store=lab.folder / store, weights=lab.folder, **settings)
-    *earlier, last = plan.stages.features
-    for rule in ("index", "survey", *earlier):
-        for batch in plan.batches.get(rule, ()):
-            write_receipt(plan, do(plan, rule, batch.id))
-    plan = replace(plan, config=plan.config.model_copy(update={"segment_frames": segment}))
-    return ExtractionJob(Job(plan, last, plan.batches[last][0].id, threads), last)
-
-
-def run(job):
-    """Run a job and return its store's contents. Whatever the outcome, it must leave no thread and no lease."""
-    before = set(threading.enumerate())
-    try:
-        process_videos([video.id for video in job.run.videos], job.work_on, job.refuse, job.workers)
-    finally:
-        assert set(threading.enumerate()) <= before
-        assert not list(job.work.store.path.glob("leases/*"))
-    return contents(job.work.store)
 
 
 def single_pass(lab, features, **settings):
