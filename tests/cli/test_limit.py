@@ -346,18 +346,31 @@ def test_a_sample_keeps_the_full_run_whose_folder_can_return(typed, command, wor
     assert row_sizes(typed) == [3, 5] and features.open("store").videos("v") == VIDEOS
 
 
-@pytest.mark.parametrize(("lost", "is_sample"), [("bceg", True), ("", False)])
-def test_a_sample_keeps_the_clips_of_a_disk_that_left_an_empty_mount_point(typed, lost, is_sample):
-    typed(RUN)
-    clip = Path("work/alarm-clips/test_e_0m00s.mp4")
-    clip.parent.mkdir()
-    clip.touch()
-    move_videos(*lost)
-    Path("v").mkdir()
+@pytest.mark.parametrize("sample", ["new/v", "few"])
+def test_a_sample_keeps_the_clips_of_videos_that_cannot_be_read(typed, sample):
+    def keeps_clip(root):
+        clip = Path("work/alarm-clips/test_e_0m00s.mp4")
+        clip.parent.mkdir(exist_ok=True)
+        clip.touch()
+        typed(f"{RUN} --config root={root}")
+        return clip.exists()
 
-    typed(f"{RUN} --config root=new/v")
-    assert clip.exists() == is_sample
+    typed(RUN)
+    shutil.copytree("v", sample, ignore=shutil.ignore_patterns("[bceg].*"))
+    assert not keeps_clip(sample)  # the full command can cut it again
+
+    Path("v").rename("unplugged")
+    Path("v").mkdir()
+    assert keeps_clip(sample)
+
+    shutil.copytree("unplugged/labels", "v/labels")
+    Path("v/e.mp4").symlink_to("disk/e.mp4")
+    assert keeps_clip(sample)
     assert not json.loads(typed("gc --changed --days 0 --delete --json"))["kinds"]
+
+    for split, frames in (("train", 20), ("test", 24)):
+        write_video(Path(f"unrelated/{split}/a.mp4"), frames)
+    assert not keeps_clip("unrelated") and not keeps_clip("unplugged")
 
 
 @pytest.mark.parametrize("first", ["", "--config root=v"])

@@ -1,11 +1,13 @@
 """The earlier runs of a config on other folders. A run replaces those whose folder has moved, and keeps the others."""
 
+import os
 from contextlib import suppress
 from itertools import takewhile
 from pathlib import Path
 
 from features.config._data_digest import has_read_data_of
 from features.config.schema import expand_paths, read_config_keys
+from features.datasets.discovery.file_types import is_video_name
 from features.errors import ConfigError
 from features.pipeline._state.manifest import stored_manifest
 from features.pipeline._state.run import Run
@@ -20,6 +22,7 @@ from features.store.manifest import Manifest, project_id, project_of
 from features.utils._text import join_first
 from features.utils.formatting import format_count
 from features.utils.quoting import quote_shell
+from features.video.source import is_image_name
 
 
 def runs_on_lost_folders(run: Run) -> list[Manifest]:
@@ -30,17 +33,20 @@ def runs_on_lost_folders(run: Run) -> list[Manifest]:
 
 
 def is_sample_of_lost_folder(run: Run) -> bool:
-    """Return whether the config has a run on more videos of this dataset, whose folder is gone or empty."""
-    namesakes = (each for each in trials.latest_versions(_runs_of_same_command(run)) if run.called in each.datasets)
-    return any(_stays_without_folder(each, run) or _is_sample_of_empty_folder(each, run) for each in namesakes)
+    """Return whether the config has a run on more videos of this dataset, none of which can be read now."""
+    larger = (each for each in trials.latest_versions(_runs_of_same_command(run)) if is_sample_of(run, each))
+    return any(_shares_name_or_video(each, run) and not _has_footage(_folder_of(each, run)) for each in larger)
 
 
-def _is_sample_of_empty_folder(earlier: Manifest, run: Run) -> bool:
-    """An unplugged disk may leave its mount point. That is no sign of a move, so it replaces no run."""
-    try:
-        return is_sample_of(run, earlier) and not any(Path(_folder_of(earlier, run)).iterdir())
-    except (OSError, ValueError):
-        return False
+def _shares_name_or_video(earlier: Manifest, run: Run) -> bool:
+    digests = {digest for videos in earlier.datasets.values() for digest in videos.values()}
+    return run.called in earlier.datasets or not digests.isdisjoint(run.videos.digests)
+
+
+def _has_footage(folder: str) -> bool:
+    """An unplugged disk may leave a mount point, links to its files, or a folder that cannot be listed."""
+    files = (Path(parent, name) for parent, _, names in os.walk(folder, followlinks=True) for name in names)
+    return any(os.access(file, os.R_OK) for file in files if is_video_name(file.name) or is_image_name(file.name))
 
 
 def folder_notices(run: Run) -> list[str]:
