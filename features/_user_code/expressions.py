@@ -50,11 +50,9 @@ class Scope:
     def dotted(self, node: ast.AST) -> str:
         """Return the full name of an imported or built-in function, such as `os.path.join` for `osp.join`; or ""."""
         found = self.value(node)
-        if _is_sys(found):
-            return str(found.name).removeprefix("os.")
-        if isinstance(found, Imported):
-            return found.name
-        return ""
+        if not isinstance(found, Imported):
+            return ""
+        return found.name.removeprefix("os.") if _is_sys(found) else found.name
 
     def _known(self, node: ast.AST) -> Any:
         if (value := self._value(node)) is None or isinstance(value, Imported):

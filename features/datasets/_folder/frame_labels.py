@@ -63,7 +63,7 @@ class FolderFrameLabels:
         elif named:
             return self._use_table(_open_table(named))
         elif found:
-            path = next(iter(tables or found))
+            path = tables[0] if tables else next(iter(found))
             try:
                 return self._use_table(found[path])
             except DatasetError as error:

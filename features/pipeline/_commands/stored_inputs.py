@@ -123,7 +123,10 @@ def _candidate_manifests(library: Library, dataset: str, for_training: bool) -> 
 
 
 def _find_models(manifests: Sequence[Manifest], dataset: str, model: str | None) -> tuple[Manifest, dict[str, Any]]:
-    """Return the first manifest with the named model, or else with the user's classes, and their recipes by label."""
+    """Return the first manifest with the named model, or else with the user's classes, and their recipes by label.
+
+    If none has such a model, that is the first manifest, without recipes.
+    """
     known = [label for each in manifests for label in each.frozen.get("models", {})]
     require_known(dataset, filter(None, [model]), known, "model")
 
