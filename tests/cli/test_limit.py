@@ -397,3 +397,15 @@ def test_the_usual_run_says_that_it_replaces_one_on_a_deleted_copy(typed):
     shutil.rmtree("copy")
     assert "a folder that is gone: copy/v" in typed(RUN)
     assert row_sizes(typed) == [5]
+
+
+def test_one_run_replaces_those_on_several_folders_and_says_so_once(typed):
+    configure(dataset="folder", root=None)
+    for folder in ("old/v", "renamed", "kept/v"):
+        typed(f"{RUN} --config root={shutil.copytree('v', folder)}")
+    shutil.rmtree("old")
+    shutil.rmtree("renamed")
+
+    screen = " ".join(typed(f"{RUN} --config root=v").split())
+    assert "a folder that is gone: renamed, old/v" in screen and "if it has the same videos" not in screen
+    assert "gone" not in typed(f"plan {FILE} --config root=v")

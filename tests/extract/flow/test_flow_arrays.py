@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 
 import features
+from features.datasets.precomputed._flow_folders import narrow_flow_folders
 from features.errors import SourceError
 from features.extract.feature import Machine
 from features.extract.flow._arrays import describe_doubt
@@ -76,6 +77,16 @@ def test_arrays_need_a_preset(tmp_path):
         import_flow(tmp_path, preset=None)
 
 
+@pytest.mark.parametrize("name", ["flow_x_00001.jpg", "001.npy"])
+def test_a_folder_holds_flow_despite_its_other_files(tmp_path, name):
+    folders = [tmp_path / each / "01" for each in ("testing/frames", "testing/flows", "training/flows")]
+    for folder, file in zip(folders, ["001.jpg", name, name], strict=True):
+        folder.mkdir(parents=True)
+        (folder / file).touch()
+        (folder / "notes.txt").touch()
+    assert narrow_flow_folders("test/01", folders, tmp_path) == [folders[1]]
+
+
 def test_doubtful_names():
     assert not describe_doubt([Path("09.npy"), Path("10.npy")], "lbrspr")
     assert "unpadded" in describe_doubt([Path("9.npy"), Path("10.npy")], "lbrspr")
@@ -106,8 +117,8 @@ def test_exported_flow_is_imported_unchanged_from_beside_its_frames(typed, prese
 
 @pytest.mark.integration
 def test_other_videos_continue_after_a_wrong_file(typed):
-    write_videos("videos/bad", "videos/good", size=(48, 48))
-    for video in ("bad", "good"):
+    write_videos("videos/bad", "videos/good", "videos/other", size=(48, 48))
+    for video in ("bad", "good", "other"):
         Path("flow", video).mkdir(parents=True)
         for frame in range(16):
             np.save(f"flow/{video}/{frame:02d}.jpg.npy", np.full((48, 48, 2), 64, np.float32))
@@ -117,6 +128,6 @@ def test_other_videos_continue_after_a_wrong_file(typed):
 
     screen = " ".join(typed("run --config-file my.yaml --config report=table", status=1).split())
     assert "bad/07.jpg.npy holds" in screen
-    assert "set preset: hf2vad" in screen
+    assert "the files of 2 videos are named like those of hf2vad" in screen and "set preset: hf2vad" in screen
     with features.open("store").read("videos", "good", "flow") as artifact:
         assert artifact["flow"][5][:, 9, 9].tolist() == [64 * 24 / 512, 64 * 24 / 384]

@@ -80,7 +80,7 @@ def test_alphapose_reads_only_the_files_of_its_checkout():
 @pytest.mark.parametrize("name", ["store/net.py", "./store/net.py"])
 def test_a_store_cannot_name_a_program_in_the_current_folder(name):
     write(name)
-    programs = OwnPrograms(list, FOLDERS, Path.cwd())
+    programs = OwnPrograms(list, [Path("empty"), *FOLDERS], Path.cwd())
     with pytest.raises(FeaturesError, match="only a config"):
         programs._find_config(name, "mmdet")
 

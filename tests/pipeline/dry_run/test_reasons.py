@@ -25,6 +25,7 @@ from features.pipeline._dry_run.summary import opening_lines, reason_lines, root
 from features.pipeline._planning.inspection import inspect_run
 from features.pipeline._planning.planner import make_plan
 from features.pipeline._planning.run_loader import open_run
+from features.store.store import Store
 from tests.support.finished_project import edit_code, set_keys, write_labels, write_project
 from tests.support.lab import computed, do_all, write_video
 from tests.support.paths import PROJECT
@@ -338,12 +339,14 @@ def test_retried_failures(project):
 def test_a_colleague_learns_which_setting_differs(project, tmp_path, monkeypatch, own_copy):
     set_option("flow", quality="ultrafast", size=48)
     run()
+    min(Path("store").rglob("*.flow.*")).unlink()  # the other videos' flow is still worth naming
+    Store(tmp_path / "empty", create=True)
     (tmp_path / "theirs").mkdir()
     monkeypatch.chdir(tmp_path / "theirs")
     root = shutil.copytree("../mine/v", "v") if own_copy else "../mine/v"
     features = {"flow": {"backend": "dis", "stabilise": True}, "motion": "dis"}
     Path("config.yaml").write_text(
-        yaml.safe_dump({"root": root, "store": ["s", "../mine/store"], "features": features})
+        yaml.safe_dump({"root": root, "store": ["s", "../mine/store", "../empty"], "features": features})
     )
     (line,) = lines()
     assert line.startswith("flow: stored for config.yaml of ")

@@ -25,6 +25,7 @@ from tests.support.plans import plan_in
         ("cuda", "motion", "", {"gpu": 0, "gres": "gpu:1"}, True),
         # The user has replaced the pipeline's request.
         ("cuda", "clips", "", {"gpu": 0, "gres": "shard:1"}, True),
+        ("cuda", "train", "unusual+arnet", {"gpu": 0}, True),
         ("cuda", "train", "arnet", {"gpu": 0, "lsf_extra": "-gpu num=1"}, True),
     ],
 )
@@ -39,7 +40,7 @@ def test_only_a_cpu_job_on_a_cluster_sees_no_card(
         config,
         frozen=resolve(config, "plaza").frozen(),
         gpus={"clips": 2},
-        batches={rule: [Batch(job, job, 0, 0, 0, 0.0)]},
+        batches={rule: [Batch(name, name, 0, 0, 0, 0.0, job=job if "+" in job else "") for name in job.split("+")]},
         _on_cluster=on_cluster,
     )
 

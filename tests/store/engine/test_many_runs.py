@@ -5,6 +5,7 @@ import os
 import pickle
 import sys
 from dataclasses import replace
+from itertools import combinations
 
 import pytest
 
@@ -13,6 +14,7 @@ from features.cli import ls
 from features.cli._short_forms.export_heading import export_heading
 from features.errors import StoreError
 from features.store import recipe_diff
+from features.store._runs.index import RunIndex
 from features.store._runs.names import parse_name
 from features.store._runs.trials import is_own_row, shown_name
 from features.store.gc import find_unused
@@ -101,6 +103,27 @@ def test_the_runs_on_many_folders_are_not_compared_in_pairs(store, config):
 
     few = name_lookups(10)
     assert name_lookups(40) <= 4.1 * few
+
+
+def test_the_rivals_of_a_run_are_all_those_with_fewer_overrides(store):
+    words = ["dataset.labels=a", "published.flow=b", "root=c"]
+    subsets = [set(each) for size in (2, 0, 3, 1) for each in combinations(words, size)]
+    plain = write_run(store, "idea.yaml")
+    runs = [replace(plain, origin=" ".join(["idea.yaml", *sorted(each)])) for each in subsets]
+
+    index = RunIndex(runs)
+    for run, overrides in zip(runs, subsets, strict=True):
+        assert index.rivals(run) == [other for other, each in zip(runs, subsets, strict=True) if each < overrides]
+
+
+def test_another_project_is_named_if_one_of_its_variants_matches(store):
+    write_run(store, "idea.yaml")
+    put(store, key_of("fine"), recipe=Smooth(iterations=20))
+    variants = {"flow": FLOW, "flow-fine": {VIDEOS["a"]: key_of("fine")}}
+    write_run(store, "idea.yaml", project="1" * 16, path="/theirs", features={"cams": variants})
+
+    with pytest.raises(StoreError, match=r"another project has it \(/theirs\)"):
+        Library(store).read("cams", "a", "flow", recipe={"iterations": 20})
 
 
 @pytest.mark.integration
@@ -280,14 +303,16 @@ def test_ls_summarises_by_config_only_on_a_terminal(store, capsys, monkeypatch):
     assert len(json.loads(run("ls", "--json")[1])["datasets"]) == 61
 
 
-def test_ls_groups_many_videos_by_their_state(store, capsys, monkeypatch):
+@pytest.mark.parametrize(("untrained", "state"), [(False, "yes"), (True, "untrained")])
+def test_ls_groups_many_videos_by_their_state(store, capsys, monkeypatch, untrained, state):
+    monkeypatch.setattr("features.store.artifact.Artifact.untrained", untrained)
     videos = {f"v{number}": VIDEOS["a"] for number in range(70)} | {"broken": key_of("source")}
     write_run(store, "idea.yaml", videos=videos, flow={VIDEOS["a"]: key_of("a"), key_of("source"): key_of("broken")})
     store.fail("flow", key_of("broken"), "no frames", name="broken")
 
     on_terminal(monkeypatch)
     _, *rows, _, _ = commands(capsys)("ls", "cams")[1].splitlines()
-    assert [" ".join(row.split()) for row in rows] == ["v0 and 69 more yes", "broken failed"]
+    assert [" ".join(row.split()) for row in rows] == [f"v0 and 69 more {state}", "broken failed"]
 
 
 def test_the_released_functions_give_the_rows_of_ls(store, capsys):
