@@ -399,13 +399,16 @@ def test_the_usual_run_says_that_it_replaces_one_on_a_deleted_copy(typed):
     assert row_sizes(typed) == [5]
 
 
-def test_one_run_replaces_those_on_several_folders_and_says_so_once(typed):
+def test_several_folders_that_are_gone_are_named_once(typed):
     configure(dataset="folder", root=None)
-    for folder in ("old/v", "renamed", "kept/v"):
-        typed(f"{RUN} --config root={shutil.copytree('v', folder)}")
+    write_videos(*(f"yard/{video}" for video in VIDEOS), speed=5)  # another camera, with the same names
+    shutil.copytree("v/labels", "yard/labels")
+    for folder in (shutil.copytree("v", "old/v"), "yard", shutil.copytree("v", "kept/v")):
+        typed(f"{RUN} --config root={folder}")
     shutil.rmtree("old")
-    shutil.rmtree("renamed")
+    shutil.rmtree("yard")
 
     screen = " ".join(typed(f"{RUN} --config root=v").split())
-    assert "a folder that is gone: renamed, old/v" in screen and "if it has the same videos" not in screen
+    assert "a folder that is gone: yard, old/v" in screen and "if it has the same videos" not in screen
     assert "gone" not in typed(f"plan {FILE} --config root=v")
+    assert sorted(row["dataset"] for row in json.loads(typed("runs --json"))) == ["v", "v", "yard"]

@@ -67,3 +67,9 @@ def test_a_project_keeps_its_motion_recipe_and_gains_new_networks() -> None:
     former = {"features": defaults | {"motion": "dis"}, "models": ["unusual"]}
     new = {"features": defaults | {"boxes": "yolo"}, "models": ["unusual"]}
     assert choices_to_keep(new, former, features_given=False)["features"] == former["features"] | {"boxes": "yolo"}
+
+
+def test_a_project_that_differs_in_more_than_motion_gains_nothing() -> None:
+    former = {"features": {"frames": {"fps": 5}, "motion": "dis", "boxes": "motion"}, "models": ["unusual"]}
+    new = {"features": former["features"] | {"frames": {"fps": 10}, "poses": "rtmo"}, "models": ["unusual"]}
+    assert choices_to_keep(new, former, features_given=False) == former

@@ -339,7 +339,9 @@ def test_retried_failures(project):
 def test_a_colleague_learns_which_setting_differs(project, tmp_path, monkeypatch, own_copy):
     set_option("flow", quality="ultrafast", size=48)
     run()
-    min(Path("store").rglob("*.flow.*")).unlink()  # the other videos' flow is still worth naming
+    store = Store(Path("store"))
+    for manifest in store.roots():  # the other videos' flow is still worth naming
+        store.find("flow", min(manifest.features["v"]["flow"].values())).unlink()
     Store(tmp_path / "empty", create=True)
     (tmp_path / "theirs").mkdir()
     monkeypatch.chdir(tmp_path / "theirs")
