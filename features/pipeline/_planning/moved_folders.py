@@ -45,7 +45,7 @@ def _shares_name_or_video(earlier: Manifest, run: Run) -> bool:
 
 def _has_footage(folder: str) -> bool:
     """An unplugged disk may leave a mount point, links to its files, or a folder that cannot be listed."""
-    files = (Path(parent, name) for parent, _, names in os.walk(folder, followlinks=True) for name in names)
+    files = (Path(parent, name) for parent, _, names in os.walk(folder) for name in names)
     return any(os.access(file, os.R_OK) for file in files if is_video_name(file.name) or is_image_name(file.name))
 
 
