@@ -6,6 +6,7 @@ import shutil
 import time
 from pathlib import Path
 
+import cv2
 import numpy as np
 import pytest
 
@@ -346,31 +347,49 @@ def test_a_sample_keeps_the_full_run_whose_folder_can_return(typed, command, wor
     assert row_sizes(typed) == [3, 5] and features.open("store").videos("v") == VIDEOS
 
 
+def keeps_clip(typed, root):
+    clip = Path("work/alarm-clips/test_e_0m00s.mp4")
+    clip.parent.mkdir(exist_ok=True)
+    clip.touch()
+    Path("work/summary.txt").unlink()  # a run with nothing to do would keep any clip
+    typed(f"{RUN} --config root={root}")
+    assert Path("work/summary.txt").exists()
+    return clip.exists()
+
+
 @pytest.mark.parametrize("sample", ["new/v", "few"])
 def test_a_sample_keeps_the_clips_of_videos_that_cannot_be_read(typed, sample):
-    def keeps_clip(root):
-        clip = Path("work/alarm-clips/test_e_0m00s.mp4")
-        clip.parent.mkdir(exist_ok=True)
-        clip.touch()
-        typed(f"{RUN} --config root={root}")
-        return clip.exists()
-
     typed(RUN)
     shutil.copytree("v", sample, ignore=shutil.ignore_patterns("[bceg].*"))
-    assert not keeps_clip(sample)  # the full command can cut it again
+    assert not keeps_clip(typed, sample)  # the full command can cut it again
 
     Path("v").rename("unplugged")
     Path("v").mkdir()
-    assert keeps_clip(sample)
+    assert keeps_clip(typed, sample)
 
     shutil.copytree("unplugged/labels", "v/labels")
-    Path("v/e.mp4").symlink_to("disk/e.mp4")
-    assert keeps_clip(sample)
+    cv2.imwrite("v/mask.png", np.zeros((8, 8), np.uint8))
+    assert keeps_clip(typed, sample)
+
+    shutil.copytree("unplugged", "v", ignore=shutil.ignore_patterns("e.mp4"), dirs_exist_ok=True)
+    assert keeps_clip(typed, sample)  # only the other videos are back
+
+    Path("v/test/e.mp4").symlink_to("disk/e.mp4")
+    assert keeps_clip(typed, sample)
     assert not json.loads(typed("gc --changed --days 0 --delete --json"))["kinds"]
 
+    shutil.rmtree("v/test")
+    Path("v/test").symlink_to(Path("unplugged/test").absolute())
+    assert not keeps_clip(typed, sample)
+
+
+def test_only_a_sample_keeps_the_clips_of_a_folder_that_is_gone(typed):
+    typed(RUN)
+    Path("v").rename("unplugged")
     for split, frames in (("train", 20), ("test", 24)):
         write_video(Path(f"unrelated/{split}/a.mp4"), frames)
-    assert not keeps_clip("unrelated") and not keeps_clip("unplugged")
+    assert not keeps_clip(typed, "unrelated")
+    assert not keeps_clip(typed, "unplugged")
 
 
 @pytest.mark.parametrize("first", ["", "--config root=v"])

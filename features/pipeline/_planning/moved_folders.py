@@ -7,11 +7,12 @@ from pathlib import Path
 
 from features.config._data_digest import has_read_data_of
 from features.config.schema import expand_paths, read_config_keys
-from features.datasets.discovery.file_types import is_video_name
-from features.errors import ConfigError
+from features.errors import ConfigError, FeaturesError
+from features.pipeline._planning.run_loader import open_dataset
 from features.pipeline._state.manifest import stored_manifest
 from features.pipeline._state.run import Run
 from features.pipeline._state.samples import count_listed_videos, count_videos, is_sample_of, recorded_folder
+from features.pipeline._state.validation_videos import listed_with_validation
 from features.store._retention.roles import Role, role_of
 from features.store._run_times import latest_first, with_run_time
 from features.store._runs import trials
@@ -22,7 +23,6 @@ from features.store.manifest import Manifest, project_id, project_of
 from features.utils._text import join_first
 from features.utils.formatting import format_count
 from features.utils.quoting import quote_shell
-from features.video.source import is_image_name
 
 
 def runs_on_lost_folders(run: Run) -> list[Manifest]:
@@ -33,9 +33,9 @@ def runs_on_lost_folders(run: Run) -> list[Manifest]:
 
 
 def is_sample_of_lost_folder(run: Run) -> bool:
-    """Return whether the config has a run on more videos of this dataset, none of which can be read now."""
+    """Return whether the config has a run on more videos of this dataset, and any of them cannot be read now."""
     larger = (each for each in trials.latest_versions(_runs_of_same_command(run)) if is_sample_of(run, each))
-    return any(_shares_name_or_video(each, run) and not _has_footage(_folder_of(each, run)) for each in larger)
+    return any(_shares_name_or_video(each, run) and not _has_all_videos(each, run) for each in larger)
 
 
 def _shares_name_or_video(earlier: Manifest, run: Run) -> bool:
@@ -43,10 +43,20 @@ def _shares_name_or_video(earlier: Manifest, run: Run) -> bool:
     return run.called in earlier.datasets or not digests.isdisjoint(run.videos.digests)
 
 
-def _has_footage(folder: str) -> bool:
-    """An unplugged disk may leave a mount point, links to its files, or a folder that cannot be listed."""
-    files = (Path(parent, name) for parent, _, names in os.walk(folder) for name in names)
-    return any(os.access(file, os.R_OK) for file in files if is_video_name(file.name) or is_image_name(file.name))
+def _has_all_videos(earlier: Manifest, run: Run) -> bool:
+    """List an earlier run's folder again. An unplugged disk may leave a mount point, links, or some of the files."""
+    folder = _folder_of(earlier, run)
+    if not folder:
+        return False
+
+    config = run.config.model_copy(update={"root": Path(folder)})
+    try:
+        listed = listed_with_validation(config, open_dataset(config))
+    except (FeaturesError, OSError, ValueError):
+        return False
+
+    readable = {video.id for video in listed if os.access(video.path, os.R_OK)}
+    return all(readable.issuperset(videos) for videos in earlier.datasets.values())
 
 
 def folder_notices(run: Run) -> list[str]:
