@@ -114,6 +114,16 @@ def test_a_project_sees_its_own_names_until_it_asks_for_others(
         features.open(store.path, project="all").read(*VIDEO)
 
 
+def test_an_ambiguous_name_keeps_its_choices_and_advice_in_a_large_lab(store: Store, tmp_path: Path) -> None:
+    folders = [tmp_path / name / "projects" / ("video-anomaly-detection-" * 3) for name in ("ann", "bob", "cy")]
+    put(store, key_of(3), recipe=Smooth(iterations=30))
+    write(store, *(make_manifest(folder, "a.yaml", key_of(number)) for number, folder in enumerate(folders, 1)))
+    with pytest.raises(StoreError, match="; choose one with --project ") as raised:
+        features.open(store.path, project="all").read(*VIDEO)
+    for folder, iterations in zip(folders, (12, 20, 30), strict=True):
+        assert f"{folder} has {{'iterations': {iterations}}}" in str(raised.value)
+
+
 def test_two_cameras_of_one_name_are_never_mixed(store: Store, tmp_path: Path) -> None:
     """This holds even if only one project has the video, because the user may have meant the other."""
     one = make_manifest(tmp_path / "one", None, key_of(1), "folder", "camera 1")
