@@ -236,6 +236,29 @@ def test_lines_that_name_a_run_name_the_limit_in_its_file(typed):
     assert "trained on idea.yaml with limit=1" in typed("score v/test/e.mp4 --model idea.yaml --cores 1")
 
 
+def test_view_names_its_model_only_if_there_is_a_choice(typed):
+    view = "view v/test/d --out d.mp4"
+    typed(RUN)
+    assert "showing" not in typed(view)
+
+    Path("second.py").write_text(MODEL.replace("Mean", "Second"))
+    configure(models=["model.py:Mean", "second.py:Second"])
+    typed(RUN)
+    assert "showing the model mean of idea.yaml; choose" in typed(view)
+    assert "showing" not in typed(f"{view} --model second")
+
+
+def test_a_root_that_the_file_always_gets_selects_no_trial(typed):
+    configure("config.yaml", dataset="folder", root=None)
+    configure("other.yaml", features={"boxes": "motion"}, models=[], work="other")
+    typed("run --cores 1 --config-file other.yaml")
+    for overrides in ("root=v", "root=v dataset.as=second dataset.labels=none", "root=v limit=1"):
+        typed(f"run --cores 1 --config-file config.yaml --config {overrides}")
+
+    typed("show v/test/d/boxes --config root=v")
+    typed("show v/test/d/boxes --config root=v limit=1", status=2)
+
+
 @pytest.mark.parametrize("is_in_file", [True, False])
 def test_a_feature_that_only_a_trial_has_can_be_reached(typed, is_in_file):
     typed(RUN)

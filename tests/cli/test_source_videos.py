@@ -13,9 +13,9 @@ from tests.support.typed_commands import typed as typed
 pytestmark = pytest.mark.integration
 
 
-def run_with_root(text, root):
-    Path("my.yaml").write_text(f"{text}\nreport: table\nfeatures: {{flow: {{backend: dis, pairing: lbrspr}}}}\n")
-    do_all(make_plan(load_config(Path("my.yaml"), root=root), cores=1, named="my.yaml"))
+def run_with_root(text, root, file="my.yaml"):
+    Path(file).write_text(f"{text}\nreport: table\nfeatures: {{flow: {{backend: dis, pairing: lbrspr}}}}\n")
+    do_all(make_plan(load_config(Path(file), root=root), cores=1, named=file))
 
 
 @pytest.mark.parametrize("stated", ["", "root: old/videos"])
@@ -31,6 +31,21 @@ def test_view_reads_the_folder_of_the_run(typed, stated):
     Path("videos").rename("moved")
     typed("view videos/fall --out c.mp4", status=2)
     typed("view videos/fall --config root=moved --out c.mp4")
+
+
+def test_view_takes_the_stored_video_from_any_run_before_a_namesake(typed):
+    write_video(Path("first/videos/fall.mp4"), seed=1)
+    for seed, name in enumerate(("second", "third"), 3):
+        shutil.copytree("first", name)
+        write_video(Path(f"{name}/videos/{name}.mp4"), seed=seed)  # configs with equal lists stand in for each other
+    for name in ("first", "second", "third"):
+        run_with_root("dataset: folder", f"{name}/videos", f"{name}.yaml")
+    typed("view videos/fall --out before.png")
+
+    for name in ("first", "third"):
+        write_video(Path(f"{name}/videos/fall.mp4"), seed=2)
+    typed("view videos/fall --out after.png")
+    assert Path("after.png").read_bytes() == Path("before.png").read_bytes()
 
 
 def test_a_benchmarks_folder_comes_from_the_plan(typed):
