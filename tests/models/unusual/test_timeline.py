@@ -13,7 +13,7 @@ import pytest
 from features.evaluate.scores import Scores
 from features.extract.motion.thumbnails import ThumbnailWriter, encode_thumbnail
 from features.models.base import Features
-from features.models.unusual import blocks
+from features.models.unusual import blocks, fit
 from features.models.unusual.fit import split_into_folds
 from features.models.unusual.recipe import CUES, UnusualRecipe
 from features.models.unusual.smoothing import StreamSmoother, smooth_measurements
@@ -97,6 +97,28 @@ def test_training_does_not_depend_on_the_blocks(store, tmp_path):
         return {name: model[name][:] for name in model.names} | score_arrays(model, RECIPE, new)
 
     assert_same_in_parts(train_and_score, {"models.unusual.blocks.BLOCK_FRAMES": 17}, tolerance=1e-4)
+
+
+@pytest.mark.integration
+def test_long_footage_is_learned_from_all_of_its_parts(store, tmp_path, monkeypatch):
+    normal = list(write_files(store, *recording(0, 20, False), [], "train"))  # five folds of four seconds
+    keys = iter("abc")
+
+    def statistics(block_frames, learn_seconds):
+        monkeypatch.setattr(blocks, "BLOCK_FRAMES", block_frames)
+        monkeypatch.setattr(fit, "LEARN_SECONDS", learn_seconds)
+        model = train(store, next(keys), RECIPE, normal, tmp_path / "resume")
+        return {name: model[name][:] for name in model.names}
+
+    in_parts = statistics(5, 1.95)
+    for name, values in statistics(20, 1.95).items():  # both sizes end a part after two seconds
+        np.testing.assert_allclose(in_parts[name], values, atol=1e-9, err_msg=name)
+
+    # The speeds are left out: they count only along paths of traffic, which are found in each part.
+    whole = statistics(20, 10)
+    for name in ("0-presence-moving", "0-surge-energies"):
+        np.testing.assert_allclose(in_parts[name], whole[name], atol=1e-9, err_msg=name)
+    assert in_parts["0-surge-energies"].sum() == pytest.approx(20)
 
 
 @pytest.mark.integration
