@@ -16,9 +16,8 @@ from features.extract.frames.recipe import FramesRecipe
 from features.extract.objects.recipe import ObjectsRecipe
 from features.recipe import Context
 from tests.extract.conformance import ArrayVideo, texture
-from tests.extract.motion.extraction import extract_arrays
-from tests.extract.motion.test_noise_gate import FPS, resolve
-from tests.extract.objects.test_objects import RECIPES
+from tests.extract.motion.extraction import FPS, extract_arrays, resolve
+from tests.extract.objects.recipes import RECIPES
 from tests.support.typed_commands import typed as typed
 from tests.video.numbered import write_video
 

@@ -2,9 +2,17 @@
 
 import numpy as np
 
-from features.extract.motion.recipe import MotionExtractor
+from features.extract.frames.recipe import FramesRecipe
+from features.extract.motion.recipe import MotionExtractor, MotionRecipe
+from features.recipe import Context
 from features.store.arrays import ArraySpec
 from tests.extract.conformance import ArrayVideo
+
+FPS = 25
+
+
+def resolve(**options: object) -> MotionRecipe:
+    return MotionRecipe.resolve(options, Context("folder", (), {"frames": FramesRecipe()}))
 
 
 def extract_arrays(motion: MotionExtractor, video: ArrayVideo) -> dict[str, np.ndarray]:

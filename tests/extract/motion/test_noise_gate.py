@@ -8,21 +8,14 @@ import pytest
 
 from features.extract.feature import Machine
 from features.extract.flow.dis import DisBackend
-from features.extract.frames.recipe import FramesRecipe
-from features.extract.motion.recipe import MotionRecipe
 from features.models.unusual.camera_motion import camera_moves
 from features.models.unusual.speeds import gated_window_speeds
-from features.recipe import Context
 from tests.extract.conformance import ArrayVideo, texture
-from tests.extract.motion.extraction import extract_arrays
+from tests.extract.motion.extraction import FPS, extract_arrays, resolve
 
-HEIGHT, WIDTH, FPS = 240, 320, 25
+HEIGHT, WIDTH = 240, 320
 STEP = 4  # pixels per frame
 SPEED = STEP * FPS / HEIGHT
-
-
-def resolve(**options: object) -> MotionRecipe:
-    return MotionRecipe.resolve(options, Context("folder", (), {"frames": FramesRecipe()}))
 
 
 def scene(objects: Sequence[int] = (0,) * 4, camera: Sequence[int] = (0,) * 4, side: int = 40) -> np.ndarray:

@@ -11,34 +11,18 @@ import pytest
 from features.datasets.people import People, make_people
 from features.errors import ConfigError
 from features.extract.boxes.backend import COLUMNS
-from features.extract.boxes.motion import GradientRecipe
-from features.extract.boxes.recipe import BoxesRecipe
 from features.extract.feature import Machine
 from features.extract.flow.dis import DisRecipe
-from features.extract.frames.recipe import FramesRecipe
 from features.extract.objects.motion import incoming_flow_indices, pose_velocities
 from features.extract.objects.recipe import ObjectsRecipe, to_box_rows
-from features.extract.poses.imported import PoseImportRecipe
-from features.extract.poses.recipe import PosesRecipe
 from features.extract.poses.table import PosesWriter, people_to_rows, write_tracks
-from features.extract.tracks.recipe import TracksRecipe
 from features.recipe import Context, Recipe
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
 from features.store.store import Store
 from features.store.table import TableWriter
+from tests.extract.objects.recipes import FRAMES, RECIPES
 
-FRAMES = FramesRecipe()
-POSES = PosesRecipe(frames=FRAMES, estimator=PoseImportRecipe())
-RECIPES: dict[str, Recipe] = {
-    "frames": FRAMES,
-    "flow": DisRecipe(frames=FRAMES),
-    "boxes": BoxesRecipe(
-        frames=FRAMES, detector=None, motion=GradientRecipe(threshold=9, blur=3, min_area=9), keep=None
-    ),
-    "poses": POSES,
-    "tracks": TracksRecipe.resolve("bytetrack", Context("folder", (), {"frames": FRAMES, "poses": POSES})),
-}
 HEIGHT, WIDTH, COUNT = 48, 64, 4
 LEFT, RIGHT = (4, 8, 14, 38), (40, 8, 60, 28)
 
