@@ -370,12 +370,12 @@ def test_a_sample_keeps_the_full_run_whose_folder_can_return(typed, command, wor
     assert row_sizes(typed) == [3, 5] and features.open("store").videos("v") == VIDEOS
 
 
-def keeps_clip(typed, root):
+def keeps_clip(typed, root, overrides=""):
     clip = Path("work/alarm-clips/test_e_0m00s.mp4")
     clip.parent.mkdir(exist_ok=True)
     clip.touch()
     Path("work/summary.txt").unlink()  # a run with nothing to do would keep any clip
-    typed(f"{RUN} --config root={root}")
+    typed(f"{RUN} --config root={root} {overrides}")
     assert Path("work/summary.txt").exists()
     return clip.exists()
 
@@ -386,24 +386,59 @@ def test_a_sample_keeps_the_clips_of_videos_that_cannot_be_read(typed, sample):
     shutil.copytree("v", sample, ignore=shutil.ignore_patterns("[bceg].*"))
     assert not keeps_clip(typed, sample)  # the full command can cut it again
 
-    Path("v").rename("unplugged")
+    video = Path("v/test/e.mp4")
+    video.write_bytes(b"")
+    assert keeps_clip(typed, sample)
+    video.unlink()
+    assert keeps_clip(typed, sample)
+    video.symlink_to("disk/e.mp4")
+    assert keeps_clip(typed, sample)
+
+    shutil.rmtree("v")
     Path("v").mkdir()
     assert keeps_clip(typed, sample)
-
-    shutil.copytree("unplugged/labels", "v/labels")
     cv2.imwrite("v/mask.png", np.zeros((8, 8), np.uint8))
-    assert keeps_clip(typed, sample)
-
-    shutil.copytree("unplugged", "v", ignore=shutil.ignore_patterns("e.mp4"), dirs_exist_ok=True)
-    assert keeps_clip(typed, sample)  # only the other videos are back
-
-    Path("v/test/e.mp4").symlink_to("disk/e.mp4")
     assert keeps_clip(typed, sample)
     assert not json.loads(typed("gc --changed --days 0 --delete --json"))["kinds"]
 
-    shutil.rmtree("v/test")
-    Path("v/test").symlink_to(Path("unplugged/test").absolute())
-    assert not keeps_clip(typed, sample)
+
+def test_videos_in_linked_folders_can_be_read(typed):
+    shutil.copytree("v", "new/v", ignore=shutil.ignore_patterns("[bceg].*"))
+    for split in ("train", "test"):
+        Path("v", split).symlink_to(Path("v", split).rename(split).absolute())
+    typed(RUN)
+    assert not keeps_clip(typed, "new/v")
+
+
+@pytest.mark.parametrize("overrides", ["protocols=raw", "models.mean.needs=0", "store=[mine,store]"])
+def test_a_sample_with_other_overrides_keeps_the_clips_too(typed, overrides):
+    typed(RUN)
+    move_videos(*"bceg")
+    assert keeps_clip(typed, "new/v", overrides)
+
+
+def test_videos_deleted_from_the_folder_lose_their_clips_despite_an_older_trial(typed):
+    typed(f"{RUN} --config protocols=raw")
+    for name in "eg":
+        Path(f"v/test/{name}.mp4").unlink()
+        Path(f"v/labels/{name}.npy").unlink()
+    assert not keeps_clip(typed, "v")
+
+
+@pytest.mark.parametrize("limit", [None, 1])
+def test_separate_normal_footage_does_not_make_a_sample_a_move(typed, limit):
+    for number in range(20):
+        write_video(Path(f"normal/{number}.mp4"), 16, seed=100 + number)
+    dataset = {"name": "folder", "normal": "normal", "labels": "none"}
+    configure(dataset=dataset, root="v/test")
+    typed(RUN)
+    move_videos("e")
+
+    configure(dataset=dataset, root="v/test", limit=limit)
+    notice = " ".join(typed(f"plan {FILE} --config root=new/v/test").split())
+    assert "its run on 5 videos keeps its results, beside this run on a folder of 4" in notice
+    assert keeps_clip(typed, "new/v/test")
+    assert not json.loads(typed("gc --changed --days 0 --delete --json"))["kinds"]
 
 
 def test_only_a_sample_keeps_the_clips_of_a_folder_that_is_gone(typed):

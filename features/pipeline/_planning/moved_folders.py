@@ -1,18 +1,15 @@
 """The earlier runs of a config on other folders. A run replaces those whose folder has moved, and keeps the others."""
 
-import os
 from contextlib import suppress
 from itertools import takewhile
 from pathlib import Path
 
 from features.config._data_digest import has_read_data_of
 from features.config.schema import expand_paths, read_config_keys
-from features.errors import ConfigError, FeaturesError
-from features.pipeline._planning.run_loader import open_dataset
+from features.errors import ConfigError
 from features.pipeline._state.manifest import stored_manifest
 from features.pipeline._state.run import Run
 from features.pipeline._state.samples import count_listed_videos, count_videos, is_sample_of, recorded_folder
-from features.pipeline._state.validation_videos import listed_with_validation
 from features.store._retention.roles import Role, role_of
 from features.store._run_times import latest_first, with_run_time
 from features.store._runs import trials
@@ -20,6 +17,7 @@ from features.store._runs.data import dataset_kind, dataset_options
 from features.store._runs.moves import records_replacement
 from features.store._runs.names import RunName, name_of, parse_name
 from features.store.manifest import Manifest, project_id, project_of
+from features.store.store import Store
 from features.utils._text import join_first
 from features.utils.formatting import format_count
 from features.utils.quoting import quote_shell
@@ -30,33 +28,6 @@ def runs_on_lost_folders(run: Run) -> list[Manifest]:
     if run.config._find_root() is None:
         return []
     return [each for each in _runs_of_same_command(run) if _has_moved(each, run)]
-
-
-def is_sample_of_lost_folder(run: Run) -> bool:
-    """Return whether the config has a run on more videos of this dataset, and any of them cannot be read now."""
-    larger = (each for each in trials.latest_versions(_runs_of_same_command(run)) if is_sample_of(run, each))
-    return any(_shares_name_or_video(each, run) and not _has_all_videos(each, run) for each in larger)
-
-
-def _shares_name_or_video(earlier: Manifest, run: Run) -> bool:
-    digests = {digest for videos in earlier.datasets.values() for digest in videos.values()}
-    return run.called in earlier.datasets or not digests.isdisjoint(run.videos.digests)
-
-
-def _has_all_videos(earlier: Manifest, run: Run) -> bool:
-    """List an earlier run's folder again. An unplugged disk may leave a mount point, links, or some of the files."""
-    folder = _folder_of(earlier, run)
-    if not folder:
-        return False
-
-    config = run.config.model_copy(update={"root": Path(folder)})
-    try:
-        listed = listed_with_validation(config, open_dataset(config))
-    except (FeaturesError, OSError, ValueError):
-        return False
-
-    readable = {video.id for video in listed if os.access(video.path, os.R_OK)}
-    return all(readable.issuperset(videos) for videos in earlier.datasets.values())
 
 
 def folder_notices(run: Run) -> list[str]:
@@ -76,12 +47,12 @@ def _is_on_usual_folder(run: Run) -> bool:
 
 
 def _replacement_notices(standing: list[Manifest], run: Run) -> list[str]:
-    moved = [each for each in standing if _has_moved(each, run) and _folder_of(each, run)]
+    moved = [each for each in standing if _has_moved(each, run) and folder_of(each, run)]
     moved = [each for each in moved if not any(records_replacement(other, each) for other in standing)]
     if not moved:
         return []
 
-    folders = join_first([_folder_of(each, run) for each in moved])
+    folders = join_first([folder_of(each, run) for each in moved])
     notice = f"this run replaces the config's earlier run on a folder that is gone: {folders}"
     if any(run.called in each.datasets for each in moved):
         return [notice]
@@ -104,7 +75,7 @@ def _retention_notices(standing: list[Manifest], run: Run) -> list[str]:
         )
     if lost and lost is not displaced:
         notices.append(
-            f"{_folder_of(lost, run)} is gone, but its run on {format_count(count_listed_videos(lost), 'video')} "
+            f"{folder_of(lost, run)} is gone, but its run on {format_count(count_listed_videos(lost), 'video')} "
             f"keeps its results, beside this run on a folder of {count_videos(run):,}"
         )
     return notices
@@ -135,15 +106,21 @@ def _name(run: Run) -> RunName:
 
 def _runs_of_same_command(run: Run) -> list[Manifest]:
     """Read the project's manifests that have a run's config and overrides, apart from `root`. The latest is first."""
-    project = project_id(Path.cwd())
-    names = [name for name in run.store.root_names() if project_of(name) == project]
     wanted = _name(run).without_root
+    return [each for each in runs_of_same_file(run, run.store) if name_of(each).without_root == wanted]
+
+
+def runs_of_same_file(run: Run, store: Store) -> list[Manifest]:
+    """Read the project's manifests that have a run's config file, with any overrides. The latest is first."""
+    project = project_id(Path.cwd())
+    names = [name for name in store.root_names() if project_of(name) == project]
+    wanted = _name(run).file
 
     def with_role(*roles: Role) -> list[Manifest]:
-        manifests = run._manifests.read_all(run.store, (name for name in names if role_of(name) in roles))
-        return [each for each in manifests if each.config and name_of(each).without_root == wanted]
+        manifests = run._manifests.read_all(store, (name for name in names if role_of(name) in roles))
+        return [each for each in manifests if each.config and name_of(each).file == wanted]
 
-    current = [with_run_time(each, run.store.path) for each in with_role(Role.CURRENT)]
+    current = [with_run_time(each, store.path) for each in with_role(Role.CURRENT)]
     return latest_first([*current, *with_role(Role.SUPERSEDED, Role.PIN)])
 
 
@@ -171,7 +148,7 @@ def _is_folder_gone(earlier: Manifest, run: Run) -> bool:
     return not earlier.data_digest and dataset_options(earlier.asked) == dataset_options(run.config.asked)
 
 
-def _folder_of(earlier: Manifest, run: Run) -> str:
+def folder_of(earlier: Manifest, run: Run) -> str:
     """Return the folder of an earlier run; "" if it is unknown."""
     if folder := recorded_folder(earlier):
         return folder

@@ -1,22 +1,41 @@
 """A run on a sample: a folder with clearly fewer videos than an earlier run had. It never replaces that run."""
 
 import os
+from collections.abc import Collection, Mapping
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
 from features.pipeline._state.run import Run
+from features.store._runs.data import dataset_kind, dataset_options
 from features.store._runs.names import RunName, name_of, parse_name
 from features.store.manifest import Manifest, _manifest_name, is_superseded
+from features.store.naming import FOLDER_DATASET
 from features.utils._local_paths import relative_if_inside
 
 
 def count_videos(run: Run) -> int:
     """Count the videos in a run's folder, with those that `limit` leaves out."""
-    return len(run.videos) + run._left_out.total
+    count = _count_in_folder([video.id for video in run.videos], run.config.asked) + run._left_out.total
+    if _has_normal_folder(run.config.asked):
+        count -= run._left_out.counts.get("train", 0)
+    return count
 
 
 def count_listed_videos(manifest: Manifest) -> int:
-    return sum(map(len, manifest.datasets.values()))
+    """Count the videos that an earlier run had in its folder."""
+    return sum(_count_in_folder(videos, manifest.asked) for videos in manifest.datasets.values())
+
+
+def _count_in_folder(ids: Collection[str], asked: Mapping[str, Any]) -> int:
+    """Leave out the videos of the option `normal`. A sample has them too, and would pass for the whole folder."""
+    if not _has_normal_folder(asked):
+        return len(ids)
+    return sum(not video.startswith("normal/") for video in ids)
+
+
+def _has_normal_folder(asked: Mapping[str, Any]) -> bool:
+    return dataset_kind(asked) == FOLDER_DATASET and dataset_options(asked).get("normal", "none") != "none"
 
 
 def is_sample_of(run: Run, earlier: Manifest) -> bool:
