@@ -370,6 +370,27 @@ def test_a_sample_keeps_the_full_run_whose_folder_can_return(typed, command, wor
     assert row_sizes(typed) == [3, 5] and features.open("store").videos("v") == VIDEOS
 
 
+def test_a_move_also_replaces_the_version_that_a_sample_had_set_apart(typed):
+    def run_on(folder):
+        configure(root=folder)
+        typed(RUN)
+
+    shutil.copytree("v", "few/v", ignore=shutil.ignore_patterns("[bceg].*"))
+    run_on("v")
+    Path("v").rename("unplugged")
+    run_on("few/v")
+    Path("unplugged").rename("v")
+    for file in ("v/test/h.mp4", "v/labels/h.npy"):
+        Path(file).unlink()
+    run_on("v")
+    assert row_sizes(typed) == [3, 4]
+
+    move_videos()
+    run_on("new/v")
+    assert row_sizes(typed) == [3, 4]
+    assert not keeps_clip(typed, "new/v")
+
+
 def keeps_clip(typed, root, overrides=""):
     clip = Path("work/alarm-clips/test_e_0m00s.mp4")
     clip.parent.mkdir(exist_ok=True)

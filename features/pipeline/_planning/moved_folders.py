@@ -27,7 +27,16 @@ def runs_on_lost_folders(run: Run) -> list[Manifest]:
     """Return the manifests that a run replaces, however their folders were named."""
     if run.config._find_root() is None:
         return []
-    return [each for each in _runs_of_same_command(run) if _has_moved(each, run)]
+
+    replaced: list[Manifest] = []
+    moved_data = set()
+    for earlier in _runs_of_same_command(run):
+        # An older version with more videos would otherwise come back once the latest is replaced.
+        is_older_version = bool(earlier.data_digest) and earlier.data_digest in moved_data
+        if is_older_version or _has_moved(earlier, run):
+            replaced.append(earlier)
+            moved_data.add(earlier.data_digest)
+    return replaced
 
 
 def folder_notices(run: Run) -> list[str]:
