@@ -191,7 +191,7 @@ def test_a_jobs_second_gpu_is_cuda_0_and_the_other_stays_visible(environment, tm
     assert features.open(tmp_path / "store").read("videos", "test/läufer", "clips").meta["device"] == "cuda:1"
 
 
-FOLDED = """
+RETURNS_STATE = """
 import torch
 
 class Net:
@@ -208,7 +208,7 @@ class Net:
 
 @pytest.mark.parametrize(("is_busy", "device"), [(False, "cuda:0"), (True, "cpu")])
 def test_own_folds_train_and_score_on_an_exclusive_gpu_or_fall_back(environment, tmp_path, is_busy, device):
-    (tmp_path / "idea.py").write_text(FOLDED)
+    (tmp_path / "idea.py").write_text(RETURNS_STATE)
     (tmp_path / "videos/labels").mkdir(parents=True)
     (tmp_path / "videos/labels/all.csv").write_text("Video,Start frame,End frame\nläufer,2,5\nfußgänger,2,5\n", "utf-8")
     exclusive = environment | {"MOCK_CUDA_EXCLUSIVE": str(tmp_path / "card"), "CUDA_VISIBLE_DEVICES": "0"}
