@@ -18,6 +18,7 @@ the parts whose stored form is new in the release. The four files at the end are
     folded        a project with a workbook, an own and a built-in model with `folds`, and the pin of a reader
     trials        a project with a second config, a deleted video, and trials with another model option and other labels
     moved         a project whose folder has moved, with a trial with `limit` on the new one
+    two_flows     a project with two short-form runs in one work folder, which differ in an option of the flow
     programs      the examples, the Python blocks of the documentation, and the config files
     workflow      the Snakefile, the rules and the scripts, which users copy and edit
     surface.json  commands, options, config keys, names in configs, targets, documented imports
@@ -396,6 +397,14 @@ def keep_moved(folder: Path) -> None:
     shutil.rmtree(folder / "work")
 
 
+def keep_two_flows(folder: Path) -> None:
+    """Record two runs that share a generated config, so the first one has only a superseded manifest."""
+    for seed, video in enumerate(("walk", "run")):
+        write_video(folder / "videos" / f"{video}.mp4", frames=4, seed=seed)
+    for overrides in (["flow=dis"], ["flow=dis", "flow.quality=fast"]):
+        assert main(["run", "videos", "--cores", "1", "--config", *overrides]) == 0
+
+
 def keep_programs(folder: Path) -> None:
     """Record the examples, configs and Python blocks. The blocks of each page form one program."""
     shutil.copytree(PROJECT / "examples", folder / "examples", ignore=shutil.ignore_patterns("__pycache__"))
@@ -496,6 +505,7 @@ JSON_COMMANDS = {
         *(f"{command} v/test/ea/clips --project all" for command in ("show", "why", "provenance")),
     ),
     "moved": ("runs --project all", "ls --project all", "ls v --project all", "du", "gc --changed", "verify"),
+    "two_flows": ("ls --project all", "ls videos --project all", "du", "verify"),
     "lobby": (
         *("ls --project all", "ls lobby --project all", "du", "gc", "verify"),
         *(f"{command} lobby/run/flow --project all" for command in ("show", "why", "provenance")),
@@ -537,6 +547,7 @@ PARTS: dict[str, Callable[[Path], None]] = {
     "folded": keep_folded,
     "trials": keep_trials,
     "moved": keep_moved,
+    "two_flows": keep_two_flows,
     "programs": keep_programs,
     "workflow": keep_workflow,
 }
