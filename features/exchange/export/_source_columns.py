@@ -12,7 +12,7 @@ import numpy as np
 
 from features.config.schema import Config
 from features.datasets.base import Video
-from features.errors import FeaturesError
+from features.errors import FeaturesError, NotStored
 from features.exchange.export.tables import Columns
 from features.exchange.view.videos import _listed_videos
 from features.pipeline._state.sources import cached_index
@@ -59,17 +59,32 @@ class SourceColumns:
         added = select_rows(columns_by_frame(run.metadata, index, sampling), table["frame"])
         absent = [name for name in ("seconds", "source_frame") if name not in added and name not in table]
         if absent:
-            self._note(video, f"no {' or '.join(absent)}, because the store has no index that fits these frames")
+            self.note(video, f"no {' or '.join(absent)}, because the store has no index that fits these frames")
         elif index and index.missing:
-            self._note(video, "source_frame also counts the missing frames, which exported labels leave out")
+            self.note(video, "source_frame also counts the missing frames, which exported labels leave out")
         return {**table, **{name: values for name, values in added.items() if name not in table}}
+
+    def require_index(
+        self, dataset: str, video: str, kind: str, recipe: Mapping[str, Any]
+    ) -> tuple[VideoIndex, Sampling]:
+        """Return the index and the sampling that give a feature's frames. Raises NotStored if they are unknown."""
+        run = self._stored_run(dataset, video, kind)
+        sampling = find_sampling(recipe) or run.sampling
+        index = self._index(dataset, video)
+        if index and sampling and "source_frame" in columns_by_frame(run.metadata, index, sampling):
+            return index, sampling
+        raise NotStored(
+            f"the store has no index that fits the frames of {dataset}/{video}; "
+            "run its config again and pass it as --config-file, or pass --format csv"
+        )
 
     def notes(self) -> Iterator[str]:
         """Yield each note once, with the videos that it concerns."""
         for note, videos in self._videos_by_note.items():
             yield f"  {videos[0]}{and_more(videos, 1)}: {note}"
 
-    def _note(self, video: str, note: str) -> None:
+    def note(self, video: str, note: str) -> None:
+        """Add a note on a video."""
         self._videos_by_note[note].append(video)
 
     def _note_resizing(self, video: str, index: VideoIndex, sampling: Sampling) -> None:
@@ -77,7 +92,7 @@ class SourceColumns:
         source_height, source_width = index.unstretched_size
         if (height, width) != (source_height, source_width):
             sizes = f"from {source_width} x {source_height} to {width} x {height}"
-            self._note(video, f"frames were resized {sizes}; exported pixels refer to the resized frames")
+            self.note(video, f"frames were resized {sizes}; exported pixels refer to the resized frames")
 
     def _stored_run(self, dataset: str, video: str, kind: str) -> StoredRun:
         """Read the manifest that supplies this kind. The project's other configs may sample other frames."""

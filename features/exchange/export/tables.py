@@ -26,12 +26,14 @@ CSV_BLOCK_ROWS = 16_384  # rows formatted at a time
 
 def require_format(name: str) -> None:
     """Raise ConfigError for an unknown format, and PackageMissing if it needs a package that is not installed."""
-    if name not in TABLE_SUFFIXES:
-        raise ConfigError(
-            f"unknown table format {name!r}{nearest(name, TABLE_SUFFIXES)}; available: {', '.join(TABLE_SUFFIXES)}"
-        )
+    _require_listed(name, [*TABLE_SUFFIXES])
     if name == "parquet":
         _import_pyarrow()
+
+
+def _require_listed(name: str, formats: Sequence[str]) -> None:
+    if name not in formats:
+        raise ConfigError(f"unknown table format {name!r}{nearest(name, formats)}; available: {', '.join(formats)}")
 
 
 def write_table(path: Path, columns: Columns, format_name: str) -> Path:
