@@ -7,6 +7,7 @@ from features.errors import Damaged, StoreError
 from features.store.artifact import _open_reader
 from features.store.checksums import require_seal
 from features.store.store import Store
+from features.utils._system_errors import naming_file
 
 
 def discard_damaged(store: Store, kind: str, key: str, error: Damaged) -> None:
@@ -24,7 +25,7 @@ def discard_damaged(store: Store, kind: str, key: str, error: Damaged) -> None:
 def _is_intact(path: Path, kind: str, key: str) -> bool:
     """Return whether a file has the bytes that were committed, and is not another artifact under a wrong name."""
     try:
-        with path.open("rb") as file:
+        with naming_file(path), path.open("rb") as file:
             require_seal(file, path)
     except Damaged:
         return False

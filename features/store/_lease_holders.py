@@ -4,6 +4,7 @@ import socket
 import time
 from pathlib import Path
 
+from features.utils._system_errors import naming_file
 from features.utils.atomic import EXPIRY_SECONDS, is_alive
 
 
@@ -17,7 +18,8 @@ def is_held(lease: Path) -> bool:
     """Return whether a lease has neither expired nor lost its holder."""
     try:
         is_fresh = time.time() - lease.stat().st_mtime <= EXPIRY_SECONDS
-        return is_fresh and not holder_is_dead(lease.read_text(errors="replace"))
+        with naming_file(lease):
+            return is_fresh and not holder_is_dead(lease.read_text(errors="replace"))
     except FileNotFoundError:  # it has just been released
         return False
     except PermissionError:  # another user's

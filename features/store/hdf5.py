@@ -295,7 +295,8 @@ class Hdf5Reader:
 
     def names(self) -> tuple[str, ...]:
         """Return the names of all arrays in the file."""
-        return tuple(name for name in self._h5 if name != METADATA)
+        with self._reading("the list of arrays"):
+            return tuple(name for name in self._h5 if name != METADATA)
 
     def spec(self, name: str) -> ArraySpec:
         """Return the spec of an array."""

@@ -10,6 +10,7 @@ from typing import Any, BinaryIO
 from features.errors import Damaged
 from features.store.commit import as_store_error
 from features.store.retry import call_with_retries, open_filesystem, web_page_error
+from features.utils._system_errors import naming_file
 
 # Ranges separated by at most this many bytes are merged: another request costs more than the gap.
 _MAX_GAP = 65_536
@@ -24,14 +25,19 @@ class LocalRanges:
         self._path = path
         self._handle: int | None = None
         self._handle = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
-        self.size = os.fstat(self._handle).st_size
+        with naming_file(path):
+            self.size = os.fstat(self._handle).st_size
 
     def read(self, start: int, stop: int) -> bytes:
         """Read the bytes from `start` to `stop`. Raises Damaged if the file is too short."""
         assert self._handle is not None
         parts: list[bytes] = []
         while start < stop:
-            part = os.pread(self._handle, stop - start, start)
+            try:
+                part = os.pread(self._handle, stop - start, start)
+            except OSError as error:  # `naming_file` would cost as much as a small read
+                error.filename = self._path
+                raise
             if not part:
                 raise Damaged._with_remedy(
                     f"{self._path} ends at byte {start:,}, expected {stop:,}", "run `features verify` for details"

@@ -94,6 +94,9 @@ class RemoteStore:
         """Return the names of all manifests."""
         return sorted(path.stem for path in self._files("roots") if path.match("[!.]*.json"))
 
+    def _manifest_names(self) -> list[str]:
+        return self.root_names()
+
     def root(self, name: str) -> Manifest:
         """Read a manifest. Raises StoreError if it is damaged."""
         path = f"roots/{name}.json"

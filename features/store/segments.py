@@ -16,6 +16,7 @@ from features.store.artifact import ArtifactWriter, open_writer
 from features.store.commit import Disk, as_store_error, delete_file, new_file
 from features.store.layout import SEGMENTS_FOLDER, SUFFIXES, is_key_prefix, object_path
 from features.store.store import Store, software_versions
+from features.utils._system_errors import visible_paths
 from features.utils.atomic import remove_path
 
 
@@ -80,8 +81,11 @@ def _has_live_lease(folder: Path) -> bool:
     """Return whether a job holds a lease on a segment folder's artifact, on a part of it or on one of its segments."""
     from features.store._lease_holders import is_held
 
-    keys = {folder.name, *(key for file in folder.glob("*") for key in re.findall("[0-9a-f]{64}", file.name))}
-    leases = (folder.parent.parent / "leases").glob("[!.]*")
+    files = []
+    with suppress(FileNotFoundError):  # a job has just joined them
+        files = list(folder.iterdir())
+    keys = {folder.name, *(key for file in files for key in re.findall("[0-9a-f]{64}", file.name))}
+    leases = visible_paths(folder.parent.parent / "leases")
     return any(lease.name.partition(".")[0] in keys and is_held(lease) for lease in leases)
 
 

@@ -28,7 +28,7 @@ def add_to_manifest(run: Run) -> None:
 
     def current() -> Manifest:
         """Read the stored manifest, or return the empty one if there is none."""
-        return store.root(empty.name) if empty.name in store.root_names() else empty
+        return store.root(empty.name) if empty.name in store._manifest_names() else empty
 
     def is_listed(root: Manifest) -> bool:
         """Return whether the manifest already lists all of this video's feature keys."""

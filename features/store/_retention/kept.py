@@ -48,7 +48,7 @@ def write_replaced(store: Store | RemoteStore, manifest: Manifest) -> None:
 def keep_copy(store: Store | RemoteStore, name: str, manifest: Manifest) -> None:
     """Write a superseded or pinned manifest. If `name` protects other artifacts, it is named after its keys instead."""
     try:
-        is_free = name not in store.root_names() or keys_of(store.root(name)) <= keys_of(manifest)
+        is_free = name not in store._manifest_names() or keys_of(store.root(name)) <= keys_of(manifest)
     except StoreError:  # damaged, or of a newer version
         is_free = False
     if not is_free:
