@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeVar
 import numpy as np
 
 from features.utils.safe_read import error_text, is_transient
+from features.video._source_file import open_image_file, unreadable_error
 from features.video.display import EXIF_ORIENTATIONS, DisplayAdjustments
 from features.video.frame_limit import FRAME_LIMIT, frame_size_problem
 from features.video.levels import apply_levels
@@ -91,7 +92,7 @@ def _open_image(path: Path) -> Iterator["Image.Image"]:
     from PIL import Image  # imported lazily: most processes never read an image
 
     try:
-        with Image.open(path) as image:
+        with open_image_file(path) as file, Image.open(file) as image:
             if problem := frame_size_problem(*image.size):
                 raise ValueError(problem)
             yield image
@@ -147,7 +148,7 @@ def _deep_pixels(path: Path, image: "Image.Image") -> np.ndarray:
         return np.asarray(image).astype(np.uint16)
     import cv2
 
-    pixels = cv2.imdecode(np.fromfile(path, np.uint8), cv2.IMREAD_UNCHANGED)
+    pixels = cv2.imdecode(np.frombuffer(path.read_bytes(), np.uint8), cv2.IMREAD_UNCHANGED)
     if pixels is None or pixels.dtype != np.uint16 or pixels.shape[:2] != (image.height, image.width):
         raise ValueError("cannot read its 16-bit colour data")
     return np.asarray(pixels[..., 2::-1])
@@ -181,6 +182,11 @@ def are_masks(images: Sequence[Path], high_byte: bool = False) -> bool:
     )
 
 
+def _are_masks_or_depth(images: Sequence[Path]) -> bool:
+    """Like `are_masks` with `high_byte`, but skip only damaged files. Raises Transient for a system error."""
+    return all(pixels is None or is_mask(pixels) for pixels in map(_read_unless_damaged, sample_evenly(images)))
+
+
 def _has_fine_detail(path: Path) -> bool:
     """Return whether an image is 16-bit and varies from pixel to pixel, as sensor data does."""
     try:
@@ -202,8 +208,11 @@ def is_mask(picture: np.ndarray) -> bool:
 
 
 def are_copies(one: Path, other: Path) -> bool:
-    """Return whether two images have the same content, at any size or format. True if either is unreadable."""
-    images = [image for image in map(_try_read, (one, other)) if image is not None]
+    """Return whether two images have the same content, at any size or format. True if either is damaged.
+
+    Raises Transient for a system error.
+    """
+    images = [image for image in map(_read_unless_damaged, (one, other)) if image is not None]
     return len(images) < 2 or _are_same_image(images)
 
 
@@ -221,6 +230,15 @@ def _are_same_image(images: Sequence[np.ndarray]) -> bool:
     return bool(
         difference.mean() < MAX_MEAN_DIFFERENCE and difference.max() < PEAK_DIFFERENCE_MARGIN + 10 * difference.mean()
     )
+
+
+def _read_unless_damaged(image: Path) -> np.ndarray | None:
+    try:
+        return read_image(image)
+    except ValueError:
+        return None
+    except OSError as error:
+        raise unreadable_error(image, error) from None
 
 
 def _try_read(image: Path) -> np.ndarray | None:

@@ -12,6 +12,7 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Any, BinaryIO
 
+from features.errors import Transient
 from features.video.index import VideoIndex, ticks_to_seconds
 from features.video.source import list_frames
 
@@ -60,6 +61,13 @@ def may_be_misread(path: Path, line: Mapping[str, Any]) -> bool:
         return "problem" in line
     if index["problem"] or index["clock"] == "frame rate":
         return True
+    try:
+        return _has_misread_layout(path, index)
+    except (OSError, Transient):  # nothing is known, so it is indexed again
+        return True
+
+
+def _has_misread_layout(path: Path, index: dict[str, Any]) -> bool:
     if path.is_dir():
         listing = list_frames(path)
         # Earlier versions read every image, including masks, and merged separate series.
@@ -67,7 +75,7 @@ def may_be_misread(path: Path, line: Mapping[str, Any]) -> bool:
             map(len, (listing.names, *listing.series))
         )
     constant_rate = len(index["seconds"].get("runs", ())) == 1
-    with suppress(OSError, struct.error), path.open("rb") as file:
+    with suppress(struct.error), path.open("rb") as file:
         header = file.read(HEADER_BYTES)
         return (
             (not constant_rate and (header.startswith(b"RIFF") or bool(VideoIndex.from_json(index).gaps)))

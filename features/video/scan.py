@@ -335,7 +335,7 @@ class ScanCache:
         known = np.flatnonzero(rows >= 0)
         for position in known[self._table.rows["failed"][rows[known]]]:
             problem = str(self._log.line(self._table, int(rows[position])).get("problem", ""))
-            if is_fixed_failure(problem):
+            if not problem or is_fixed_failure(problem):  # without one, its line could not be read
                 rows[position] = -1
             else:
                 problems[position] = problem

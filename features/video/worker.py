@@ -15,6 +15,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any, BinaryIO
 
+import av
 import numpy as np
 
 from features.errors import SourceError, Transient
@@ -26,6 +27,7 @@ from features.utils.system import (
     memory_advice,
     reports_out_of_memory,
 )
+from features.video._source_file import unreadable_error
 from features.video.buffers import SharedMemory
 from features.video.decoding import MAX_THREADS, SPARE_BYTES
 from features.video.decord_reader import frame_checksum, read_decord
@@ -126,6 +128,8 @@ def _error_message(path: Path, error: Exception) -> dict[str, str]:
         return {"transient": f"{path}: decoding needs more memory than is allowed", "remedy": advice}
     if isinstance(error, SourceError):
         return {"refused": text}
+    if isinstance(error, OSError) and error.filename and not isinstance(error, av.FFmpegError):
+        return {"transient": str(unreadable_error(Path(os.fsdecode(error.filename)), error))}
     if isinstance(error, ImportError):
         return {"missing": error.name or text}
     reason = f"{path}: cannot be decoded ({type(error).__name__}: {text})"
