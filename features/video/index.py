@@ -71,7 +71,7 @@ class VideoIndex:
     key_frames  numbers of the frames at which decoding can start
     problem     why decoding stopped before the end of the file; "" if it did not
     clock       origin of `seconds`. `timestamps`: presentation timestamps. `frame rate`: decoding steps, because
-                timestamps are missing or run backwards. `none`: a folder of images, at 25 fps
+                timestamps are missing or run backwards. `none`: a folder of images without a stated rate, at 25 fps
     time_base   seconds per tick, as (numerator, denominator)
     damaged     numbers of the frames that the decoder could only partly recover; included in `frames`
     mirrored    whether a horizontal flip follows the rotation
@@ -180,7 +180,7 @@ class VideoIndex:
 
     @property
     def fps(self) -> float:
-        """The mean frame rate; 25 for image folders and single frames, which have no timestamps."""
+        """The mean frame rate; 25 for single frames, and for image folders without a stated rate."""
         return (self.frames - 1) / self.length if self.length > 0 else 25.0
 
     @cached_property

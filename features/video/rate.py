@@ -10,7 +10,7 @@ RATE_TOLERANCE = 0.02
 MIN_TICKS_PER_FRAME = 4
 # A frame interval is a gap if it exceeds both this many seconds and this many median intervals.
 GAP_SECONDS, GAP_STEPS = 10.0, 10
-# Frame rate assumed for sources without timestamps: image folders and single frames.
+# Frame rate assumed for sources without timestamps: single frames, and image folders without a stated rate.
 DEFAULT_FPS = 25.0
 
 

@@ -25,6 +25,7 @@ from features.errors import SourceError, StoreError, Transient
 from features.store.remote import RemoteStore
 from features.store.store import Store
 from features.utils._fixed_failures import is_fixed_failure
+from features.video import _image_rate
 from features.video.decoder import DecoderLimits
 from features.video.index import VideoIndex, corrected_digest
 from features.video.legacy import may_be_misread
@@ -112,6 +113,7 @@ class ScanCache:
         """Return a new view that includes what other processes have added. This one is unchanged, for other threads."""
         return ScanCache(self._log.folder, self._others, self.as_stored)
 
+    @_image_rate.remembering_rates()
     def lookup(
         self, paths: Sequence[Path], recheck: float = 0.0, as_stored: Sequence[bool] | bool = False
     ) -> ScanResult:
@@ -280,7 +282,10 @@ class ScanCache:
 
     def add(self, path: Path, index: VideoIndex, moment: int | None = None) -> None:
         """Cache an index that was built at time `moment` (nanoseconds; default: now)."""
-        self._record(signature_of(path), index.as_stored().digest, moment, **index_fields(index))
+        with _image_rate.remembering_rates():
+            signature = signature_of(path)
+            if signature and _has_current_rate(path, index):
+                self._record(signature, index.as_stored().digest, moment, **index_fields(index))
 
     def add_problem(self, path: Path, reason: str, moment: int | None = None) -> None:
         """Cache the reason why a source is unusable, unless it is missing or unreadable."""
@@ -367,6 +372,7 @@ class ScanCache:
         self._added.clear()
         self._by_digest.clear()
 
+    @_image_rate.remembering_rates()
     def _line(self, path: Path) -> dict[str, Any]:
         """Return the line of a path. Empty if the path is unknown or has changed."""
         signature = signature_of(path)
@@ -442,6 +448,16 @@ class ScanCache:
             line = self._log.line(self._table, int(rows[position]))
             if not line or not self._same_content(paths[position], line):
                 rows[position] = -1
+
+
+def _has_current_rate(path: Path, index: VideoIndex) -> bool:
+    """Return False if a folder's rate has changed since it was indexed, which the age of its images cannot show."""
+    if index.reader != "images":
+        return True
+    rate = _image_rate.stated_rate(path)
+    if rate is None:
+        return index.clock == "none"
+    return index.clock != "none" and index.time_base == rate.time_base
 
 
 def _content_fields(line: dict[str, Any]) -> dict[str, Any]:

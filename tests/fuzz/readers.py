@@ -40,6 +40,7 @@ from features.models.lbrspr._pretrained.networks import read_state_dicts
 from features.models.stgnf.weights import read_checkpoint
 from features.recipe import Context, Weights
 from features.registry import find, names
+from features.video._image_rate import stated_rate
 from features.video.reading import make_index
 from tests.datasets import layouts, posed_layouts, weak_layouts
 from tests.datasets.clip_formats.samples import clips, table
@@ -431,5 +432,8 @@ OTHERS: dict[str, Reader] = {
     "weights/hub": Reader(_hub, _read_hub),
     "video/mp4": _file("v.mp4", lambda path: write_video(path, 3), make_index),
     "video/mkv": _file("v.mkv", lambda path: write_video(path, 3), make_index),
+    "video/rate": _file(
+        "image-fps.txt", lambda path: path.write_text("30000/1001\n"), lambda path: stated_rate(path.parent)
+    ),
     "video/images": Reader(lambda root: layouts.images(root / "v", 2), lambda root: make_index(root / "v")),
 }

@@ -16,6 +16,7 @@ from features.datasets.discovery.videos import normalize_nfc
 from features.errors import DatasetError
 from features.utils.safe_read import reading
 from features.utils.text_files import read_json
+from features.video._image_rate import RATE_FILE
 
 SECONDS_HINT = 'add "unit": "seconds" and "fps" to the file (video files need no "fps")'
 UNITS = {"frames": False, "frame": False, "seconds": True, "second": True, "sec": True, "s": True}
@@ -74,9 +75,10 @@ class IntervalEntry:
             starts_early = 0 <= first < min(last, self.delay)  # a player shows the first frame until then
             return (0, max(stop, 1)) if starts_early else (begin, stop)
         if timeline is None or not timeline.timed:
-            raise DatasetError(
-                f'{where}: intervals in seconds need a frame rate; add "fps": 25 to the file, with its true rate'
-            )
+            advice = 'add "fps": 25 to the file, with its true rate'
+            if timeline:
+                advice += f", or write that into {RATE_FILE} in or above the folder of images"
+            raise DatasetError(f"{where}: intervals in seconds need a frame rate; {advice}")
         return timeline.frames_between(first, last, f"{where}: [{first:g}, {last:g}]", included)
 
     def _from_frames(self, first: Any, last: Any, frames: int, where: str) -> tuple[int, int]:

@@ -25,7 +25,7 @@ class SourceFrames:
 
     @property
     def has_clock(self) -> bool:
-        """False for a folder of images, whose times are nominal."""
+        """False for a folder of images without a stated rate, whose times are nominal."""
         return self.index is None or self.index.clock != "none"
 
     @property

@@ -31,6 +31,7 @@ from features.pipeline._state.configured_dataset import (
 )
 from features.pipeline._state.evaluation_scope import needs_test_annotations
 from features.pipeline._state.plan import Plan
+from features.pipeline._state.rate_notes import describe_rates
 from features.pipeline._state.run import Run
 from features.pipeline._state.sources import gapped_rows, keep_roles, lookup_videos, scan_cache_for
 from features.pipeline._state.timed_labels import use_indexes_of
@@ -47,11 +48,13 @@ from features.store.digest import artifact_key
 from features.store.store import Failure, Store
 from features.utils._fixed_failures import as_remembered
 from features.utils._local_paths import relative_if_inside
+from features.video._image_rate import rate_finder, remembering_rates
 from features.video.scan import ScanCache
 
 _preloaded: dict[Path, Run] = {}  # by plan folder
 
 
+@remembering_rates()
 def open_run(config: Config, named: str = "") -> Run:
     """List the videos, resolve the recipes, and query the scan cache and the store.
 
@@ -72,7 +75,10 @@ def open_run(config: Config, named: str = "") -> Run:
 
     store = open_store(config)
     scans = scan_cache_for(config, store)
+    image_folders = rate_finder().image_folders
+    image_folders.clear()  # reading the labels may have added videos that this run leaves out
     videos = lookup_videos(scans, listed, stages.roles)
+    videos = replace(videos, _rate_notes=describe_rates(image_folders.values(), dataset.own))
     if any(recipe.splits_at_gaps for recipe in stages.features.values()):
         videos = replace(videos, gapped=gapped_rows(scans, videos))
     left_out = LeftOut.of(rest, lambda video: _known_frames(scans, video) or stated_frames(dataset, video))

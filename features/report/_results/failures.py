@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from features.datasets.annotations.folder_annotations import format_first_few
 from features.report.data import VideoFailure
 from features.utils.formatting import format_count, printable
+from features.video._image_rate import RATE_FILE
 
 
 def model_lines(outcome: str, reasons: Mapping[str, str]) -> list[str]:
@@ -20,8 +21,8 @@ def failure_lines(failures: Sequence[VideoFailure]) -> list[str]:
         return []
     head = f"{format_count(len(failures), 'failure')} (set retry=failed to retry unreadable or invalid videos):"
     groups: dict[tuple[str, str, str], list[str]] = {}
-    for each in failures:  # an error in the user's code is one fault, however many videos it fails
-        shared = re.search(r"\.py, line \d+\)$|\(log: .*\)$", each.reason)
+    for each in failures:  # an error in the user's code or rate file is one fault, however many videos it fails
+        shared = re.search(r"\.py, line \d+\)$|\(log: .*\)$", each.reason) or RATE_FILE in each.reason
         groups.setdefault((each.feature, each.reason, "" if shared else each.video), []).append(each.video)
     lines = (f"  {feature}  {format_first_few(videos)}: {reason}" for (feature, reason, _), videos in groups.items())
     return [head, *map(printable, lines)]

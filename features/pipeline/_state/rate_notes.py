@@ -1,0 +1,41 @@
+"""The notes on which frame rate a run takes for its image folders, and from which file."""
+
+from collections import Counter
+from collections.abc import Collection
+
+from features.errors import SourceError
+from features.utils.formatting import format_count
+from features.video._image_rate import RATE_FILE, Outcome, StatedRate
+from features.video.rate import DEFAULT_FPS
+
+MAX_LISTED_FILES = 3
+
+
+def describe_rates(outcomes: Collection[Outcome], own: bool) -> list[str]:
+    """Return the notes, given the outcome for each image folder. Only a user's `own` images get advice."""
+    stated = Counter(each for each in outcomes if isinstance(each, StatedRate))
+    rates = sorted(stated, key=lambda rate: (-stated[rate], rate.file))
+    notes = [
+        f"{_count_as(stated[rate])} {float(rate.fps):g} fps, as stated in {rate.file}"
+        for rate in rates[:MAX_LISTED_FILES]
+    ]
+    if others := rates[MAX_LISTED_FILES:]:
+        count = sum(stated[rate] for rate in others)
+        extremes = dict.fromkeys(f"{float(rate.fps):g}" for rate in (min(others), max(others)))
+        files = format_count(len(others), "more file")
+        notes.append(f"{_count_as(count)} {' to '.join(extremes)} fps, as stated in {files} named {RATE_FILE}")
+
+    unstated = sum(each is None for each in outcomes)
+    if unstated and (own or stated):
+        notes.append(
+            f"{_count_as(unstated)} {DEFAULT_FPS:g} fps; for another rate, write it into {RATE_FILE} "
+            "in or above the folder (for a link, its target)"
+        )
+
+    if problems := Counter(str(each) for each in outcomes if isinstance(each, SourceError)):
+        notes.append(f"{format_count(problems.total(), 'image folder')} cannot be used: {min(problems)}")
+    return notes
+
+
+def _count_as(folders: int) -> str:
+    return format_count(folders, "image folder counts as", "image folders count as")
