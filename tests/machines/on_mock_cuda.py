@@ -7,6 +7,7 @@ import torch
 
 from features.evaluate.scores import Scores
 from features.extract.feature import Machine
+from features.extract.flow import raft_network
 from features.extract.patches.stored import read_patches
 from features.models import training
 from features.registry import find, names
@@ -79,6 +80,11 @@ def test_backend_agrees_with_the_cpu(kind, name, context, tmp_path):
     for precision, recipe in (("float32", full), ("tf32", tf32)):
         assert relative_error(expected, results_on(GPU, recipe, tmp_path / precision)) < MAX_RELATIVE_ERROR
         assert_computed_on_the_gpu(precision)
+
+
+def test_backend_raft_on_large_frames_agrees_with_the_cpu(context, tmp_path, monkeypatch):
+    monkeypatch.setattr(raft_network, "CORRELATION_BYTES", 0)
+    test_backend_agrees_with_the_cpu("flow", "raft", context, tmp_path)
 
 
 @pytest.mark.parametrize("precision", ["float32", "tf32"])

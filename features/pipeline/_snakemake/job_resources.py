@@ -74,7 +74,8 @@ class JobResources:
             needed = megabytes + weights
             if kind and self.gpus(kind):
                 needed += VIDEO_MEMORY_MB * (threads - 1)
-            elif kind in self.plan.batches and kind in self.plan.stages.features:
+            if kind in self.plan.batches and kind in self.plan.stages.features:
+                # Also with a GPU: each video's last encoded frame waits in host memory.
                 needed += self.plan.batch(kind, wildcards.batch).extra_memory
             elif kind == "train" and kind in self.plan.batches:
                 needed = self._training_memory(megabytes, self.plan.batch(kind, wildcards.batch))

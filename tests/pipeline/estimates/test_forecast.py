@@ -99,14 +99,26 @@ def test_a_rate_measured_on_small_frames_scales_to_large_ones() -> None:
     assert rates.corrected("dis", "cuda", np.array([100]), np.array([40.0])).tolist() == [40.0]
 
 
-def test_raft_on_4k_frames_is_rejected_and_on_1080p_gets_its_memory(plan_for) -> None:
-    plan = plan_for([VideoHeader(250, 2160, 3840, 25.0, "h264")], features={"flow": "raft"}).plan
-    assert preflight.memory_problem(plan, "flow", 24_000).startswith("flow needs 89.6 GB of memory for the frames of")
-    assert "max_side" in preflight.memory_problem(plan, "flow", 24_000)
-    plan = plan_for([VideoHeader(250, 1080, 1920, 25.0, "h264")], features={"flow": "raft"}).plan
-    assert preflight.memory_problem(plan, "flow", 24_000) == ""
-    memory = Workflow(plan, Resources("cpu", 8, 4, 0)).memory(4000, "flow")
-    assert memory(SimpleNamespace(batch=plan.batches["flow"][0].id), attempt=1, threads=1) == 4000 + 5598
+def test_the_cost_of_raft_on_large_frames_follows_their_area(plan_for) -> None:
+    full_hd, ultra_hd = (
+        plan_for([VideoHeader(9, 1080 * scale, 1920 * scale, 25.0, "h264")], features={"flow": "raft"}).plan
+        for scale in (1, 2)
+    )
+    (small,), (large,) = full_hd.batches["flow"], ultra_hd.batches["flow"]
+    assert large.seconds == pytest.approx(4 * small.seconds, rel=0.05)
+    assert large.extra_memory == pytest.approx(4 * small.extra_memory, rel=0.01)
+    assert preflight.memory_problem(ultra_hd, "flow", 8000) == ""
+    assert preflight.memory_problem(ultra_hd, "flow", 4000).startswith("flow needs 5.8 GB of memory for the frames of")
+    assert "max_side" in preflight.memory_problem(ultra_hd, "flow", 4000)
+
+
+@pytest.mark.parametrize(("device", "gpus"), [("cpu", 0), ("cuda", 1)])
+def test_raft_on_4k_frames_requests_their_memory(plan_for, device, gpus) -> None:
+    plan = plan_for([VideoHeader(9, 2160, 3840, 25.0, "h264")], features={"flow": "raft"}, device=device).plan
+    workflow = Workflow(plan, Resources(device, 8, 4, gpus))
+    assert workflow.gpus("flow") == gpus
+    memory = workflow.memory(4000, "flow")
+    assert memory(SimpleNamespace(batch=plan.batches["flow"][0].id), attempt=1, threads=1) == 4000 + 5806
 
 
 def test_cpu_builds_are_detected_before_a_gpu_job_is_queued(plan_for, monkeypatch: pytest.MonkeyPatch) -> None:
