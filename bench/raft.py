@@ -1,100 +1,146 @@
-"""CPU speed of the pipeline's RAFT backend, against torchvision's model called on one frame pair at a time.
+"""CPU time and peak memory of the pipeline's RAFT backend, against torchvision's model, from 240p to 4K.
 
-    python -m bench.raft [--weights raft-small.pth] [--model small] [--pairs 16] [--rounds 5] [--threads N]
+    python -m bench.raft [--model small] [--weights raft-small.pth] [--video FILE] [--start 0] [--rounds 3] [--no-4k]
 
-The two variants are interleaved, so background load affects both. Without --weights the parameters are random, which
-does not change the amount of work. Writes bench/results/raft_small.json or raft_large.json.
+Each measurement is one pair of frames on one thread, in a new process. The two sides take turns, so background load
+affects both. 4K runs once and alone, since torchvision's correlation volume would take 90 GB. For the scene cut, the
+second frame is turned upside down.
+
+`seconds` includes the encoding of both frames. `seconds_in_video` leaves out that of the first, which a job has from
+the previous pair. The work on large frames depends on the flow, so pass trained weights and real footage, which is
+resized. The defaults are random weights and a moving texture. Writes bench/results/raft_small.json or raft_large.json.
 """
 
 import argparse
 import json
+import multiprocessing
+import resource
+import sys
 import tempfile
 import time
 from collections.abc import Callable
+from concurrent.futures import ProcessPoolExecutor
+from itertools import islice
 from pathlib import Path
 from statistics import median
 from typing import Any
 
+import av
 import cv2
 import numpy as np
 import torch
 
 from bench._support.machine import restart_with_huge_pages, save
 from features.extract.feature import Machine
-from features.extract.flow.raft_network import Raft, RaftBackend
+from features.extract.flow.raft import RaftRecipe
+from features.extract.flow.raft_network import MIN_SIDE, Raft
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import FramesRecipe
+from features.extract.runtime.devices import set_num_threads
 from features.recipe import Context
 
-HEIGHT, WIDTH = 240, 360
-BATCH = 4
+FULL_HD = (1920, 1080)
+ULTRA_HD = (3840, 2160)
+COMPARED_SIZES = ((360, 240), (856, 480), (1280, 720), FULL_HD)
+Costs = dict[str, float]
+Measurement = tuple[Costs, np.ndarray]  # with the flow
 
 
-def moving_frames(count: int) -> np.ndarray:
-    """Return uint8 (count, HEIGHT, WIDTH, 3): a blurred, noisy texture that moves by (2, 1) pixels per frame."""
-    rng = np.random.default_rng(0)
-    sheet = cv2.GaussianBlur(rng.random((HEIGHT + count, WIDTH + 2 * count, 3), dtype=np.float32), (0, 0), 3)
-    sheet = cv2.normalize(sheet, None, 0, 255, cv2.NORM_MINMAX)
-    views = [sheet[count - n : count - n + HEIGHT, 2 * (count - n) : 2 * (count - n) + WIDTH] for n in range(count)]
-    return np.clip(np.stack(views) + rng.normal(0, 2, (count, HEIGHT, WIDTH, 3)), 0, 255).astype(np.uint8)
+def frame_pair(video: Path | None, start: int, size: tuple[int, int]) -> np.ndarray:
+    """Return two frames of a video, or of a texture that moves by (2, 1) pixels, uint8 (2, height, width, 3)."""
+    if video is None:
+        width, height = size
+        noise = np.random.default_rng(0).integers(256, size=(height // 10, width // 10, 3), dtype=np.uint8)
+        texture = cv2.resize(noise, size, interpolation=cv2.INTER_CUBIC)
+        return np.stack([texture, np.roll(texture, (1, 2), (0, 1))])
+
+    with av.open(str(video)) as container:
+        frames = [frame.to_ndarray(format="rgb24") for frame in islice(container.decode(video=0), start, start + 2)]
+    if len(frames) < 2:
+        raise SystemExit(f"{video} has no frame {start + 1}; pass a lower --start")
+    return np.stack([cv2.resize(frame, size) for frame in frames])
 
 
-def torchvision_flow(model: Any, frames: np.ndarray, iterations: int) -> np.ndarray:
-    """Call torchvision's model once per frame pair."""
+def run_torchvision(recipe: RaftRecipe, frames: np.ndarray) -> Measurement:
+    """Call torchvision's model, in its default memory layout."""
+    model = Raft(recipe.model, recipe.weights).model.to(memory_format=torch.contiguous_format)
     images = torch.from_numpy(frames).permute(0, 3, 1, 2).float() / 127.5 - 1
     with torch.inference_mode():
-        flows = [model(images[i : i + 1], images[i + 1 : i + 2], iterations)[-1] for i in range(len(images) - 1)]
-    return torch.cat(flows).numpy()
+        model(*images[..., :MIN_SIDE, :MIN_SIDE].split(1), 1)  # warm-up
+        start = time.process_time()
+        flow = model(*images.split(1), recipe.iterations)[-1]
+    return {"seconds": time.process_time() - start, "peak_gb": peak_gb()}, flow.numpy()
 
 
-def pipeline_flow(backend: RaftBackend, frames: np.ndarray) -> np.ndarray:
-    """Process blocks of frames and carry the last encoding over, as `features.extract.flow.backend` does."""
-    last: list[Any] = []
-    flows = []
-    for start in range(0, len(frames), BATCH):
-        encoded = [*last, *backend.encode(frames[start : start + BATCH])]
-        if len(encoded) > 1:
-            flows.append(backend.match(encoded[:-1], encoded[1:]))
-        last = encoded[-1:]
-    return np.concatenate(flows)
+def run_pipeline(recipe: RaftRecipe, frames: np.ndarray) -> Measurement:
+    """Encode each frame and match the two, as a job does."""
+    backend = recipe.load(Machine())
+    backend.pairs(*np.split(frames[:, :MIN_SIDE, :MIN_SIDE], 2))  # warm-up
+    start = time.process_time()
+    first = backend.encode(frames[:1])
+    encoded = time.process_time()
+    flow = backend.match(first, backend.encode(frames[1:]))
+    end = time.process_time()
+    return {"seconds": end - start, "seconds_in_video": end - encoded, "peak_gb": peak_gb()}, flow
 
 
-def timed(work: Callable[[], np.ndarray]) -> tuple[float, np.ndarray]:
-    start = time.perf_counter()
-    result = work()
-    return time.perf_counter() - start, result
+def peak_gb() -> float:
+    """Return the peak resident memory of this process."""
+    unit = 1 if sys.platform == "darwin" else 1024
+    return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * unit / 1e9
 
 
-def measure(backend: RaftBackend, model: Any, frames: np.ndarray, rounds: int) -> dict[str, Any]:
-    """Return each variant's median seconds per pair over interleaved rounds, and the largest flow difference."""
-    iterations = backend.iterations
-    seconds: dict[str, list[float]] = {"torchvision": [], "pipeline": []}
-    for _ in range(rounds + 1):
-        baseline, expected = timed(lambda: torchvision_flow(model, frames, iterations))
-        pipeline, flow = timed(lambda: pipeline_flow(backend, frames))
-        seconds["torchvision"].append(baseline / len(expected))
-        seconds["pipeline"].append(pipeline / len(expected))
-    warm = {name: values[1:] for name, values in seconds.items()}
-    ratios = [baseline / pipeline for baseline, pipeline in zip(warm["torchvision"], warm["pipeline"], strict=True)]
+def in_new_process(run: Callable[..., Measurement], recipe: RaftRecipe, frames: np.ndarray) -> Measurement:
+    """Measure in a child of an empty server. A child of this process would inherit its peak memory."""
+    context = multiprocessing.get_context("forkserver")
+    context.set_forkserver_preload([])
+    with ProcessPoolExecutor(1, context) as pool:
+        return pool.submit(run, recipe, frames).result()
+
+
+def medians(rounds: list[Costs]) -> Costs:
+    return {name: round(median(costs[name] for costs in rounds), 3) for name in rounds[0]}
+
+
+def compare(recipe: RaftRecipe, frames: np.ndarray, rounds: int) -> dict[str, Any]:
+    """Return both sides' median costs, the median ratios of their times, and the difference of their flow."""
+    theirs, ours, ratios = [], [], []
+    for _ in range(rounds):
+        baseline, expected = in_new_process(run_torchvision, recipe, frames)
+        costs, flow = in_new_process(run_pipeline, recipe, frames)
+        theirs.append(baseline)
+        ours.append(costs)
+        ratios.append(
+            {
+                "times_as_fast": round(baseline["seconds"] / costs["seconds"], 3),
+                "times_as_fast_in_video": round(baseline["seconds"] / costs["seconds_in_video"], 3),
+            }
+        )
+
+    difference = np.linalg.norm(flow - expected, axis=1)
     return {
-        "seconds_per_pair": {name: round(median(values), 4) for name, values in warm.items()},
-        "times_as_fast": round(median(ratios), 3),
-        "of_each_round": [round(ratio, 3) for ratio in ratios],
-        "largest_difference_px": float(np.abs(flow - expected).max()),
+        "torchvision": medians(theirs),
+        "pipeline": medians(ours),
+        **medians(ratios),
+        "of_each_round": ratios,
+        "mean_difference_px": float(difference.mean()),
+        "largest_difference_px": float(difference.max()),
         "largest_component_px": float(np.abs(expected).max()),
     }
 
 
-def backend_and_model(name: str, weights: Path | None, folder: Path) -> tuple[RaftBackend, Any]:
-    """Return the pipeline's backend, and torchvision's model with the same weights in its default memory layout."""
+def measure_alone(recipe: RaftRecipe, frames: np.ndarray, rounds: int) -> dict[str, Any]:
+    return {"pipeline": medians([in_new_process(run_pipeline, recipe, frames)[0] for _ in range(rounds)])}
+
+
+def resolve_recipe(model: str, weights: Path | None, folder: Path) -> Any:
+    """Return the recipe for a checkpoint, or for random weights that are saved in `folder`."""
     if weights is None:
         torch.manual_seed(0)
-        weights = folder / f"raft-{name}-random.pth"
-        torch.save(Raft(name).model.state_dict(), weights)
+        weights = folder / f"raft-{model}-random.pth"
+        torch.save(Raft(model).model.state_dict(), weights)
     context = Context("bench", (weights.parent,), {"frames": FramesRecipe()})
-    recipe = FlowRecipe.resolve({"backend": "raft", "model": name, "weights": weights.name}, context)
-    reference = Raft(name, recipe.weights)
-    return recipe.load(Machine(batch=BATCH)), reference.model.to(memory_format=torch.contiguous_format)
+    return FlowRecipe.resolve({"backend": "raft", "model": model, "weights": weights.name}, context)
 
 
 def main() -> None:
@@ -102,21 +148,32 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--weights", type=Path, help="checkpoint from torchvision or from the RAFT authors")
     parser.add_argument("--model", choices=["small", "large"], default="small")
-    parser.add_argument("--pairs", type=int, default=16)
-    parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--threads", type=int, default=torch.get_num_threads())
+    parser.add_argument("--video", type=Path, help="footage to take the pair from")
+    parser.add_argument("--start", type=int, default=0, help="index of the pair's first frame")
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--no-4k", action="store_true", help="leave out the slowest size")
     args = parser.parse_args()
     restart_with_huge_pages()
-    torch.set_num_threads(args.threads)
+    set_num_threads(1)
+
+    rows = []
     with tempfile.TemporaryDirectory() as folder:
-        backend, model = backend_and_model(args.model, args.weights, Path(folder))
+        recipe = resolve_recipe(args.model, args.weights, Path(folder))
+        for size in COMPARED_SIZES:
+            rows.append({"size": size, **compare(recipe, frame_pair(args.video, args.start, size), args.rounds)})
+
+        first, second = frame_pair(args.video, args.start, FULL_HD)
+        cut = np.stack([first, second[::-1, ::-1]])
+        rows.append({"size": FULL_HD, "scene_cut": True, **measure_alone(recipe, cut, args.rounds)})
+        if not args.no_4k:
+            rows.append({"size": ULTRA_HD, **measure_alone(recipe, frame_pair(args.video, args.start, ULTRA_HD), 1)})
+
     result = {
-        "threads": args.threads,
         "model": args.model,
         "weights": args.weights.name if args.weights else "random",
-        "frame": [HEIGHT, WIDTH],
-        "pairs": args.pairs,
-        **measure(backend, model, moving_frames(args.pairs + 1), args.rounds),
+        "footage": f"{args.video.name}, from frame {args.start}" if args.video else "synthetic",
+        "rounds": args.rounds,
+        "rows": rows,
     }
     save(f"raft_{args.model}", result)
     print(json.dumps(result, indent=1))
