@@ -2,17 +2,22 @@
 
     features verify --recompute 100% --json > recomputed.json
     python examples/discard_artifacts.py store recomputed.json
+    python examples/discard_artifacts.py store --videos videos/a.mp4
 
-An artifact is wrong if its recomputation differs by more than `--tolerance`. The next run computes what is missing.
-Results of other configs that read a wrong artifact are discarded too.
+An artifact is wrong if its recomputation differs by more than `--tolerance`, or if it comes from one of `--videos`.
+These are also indexed again. The next run computes what is missing.
+Results of other configs that read a wrong artifact are discarded too, even pinned ones.
 """
 
 import argparse
 import json
 from pathlib import Path
 
+from features.errors import FeaturesError
 from features.store.artifact import Artifact
 from features.store.store import Store
+from features.video.index import describe_defects
+from features.video.scan import open_scan_cache
 
 
 def with_dependants(store: Store, keys: set[str]) -> list[tuple[str, str]]:
@@ -32,18 +37,48 @@ def with_dependants(store: Store, keys: set[str]) -> list[tuple[str, str]]:
     return list(dict.fromkeys(found))
 
 
+def reindex(store: Store, videos: list[Path]) -> set[str]:
+    """Replace the cached indexes of these videos, and return the keys of all their features."""
+    scans = open_scan_cache(store)
+    digests: set[str] = set()
+    for video in videos:
+        index = scans.make_index(video)
+        print(f"{video}: {describe_defects(index) or f'{index.frames} frames, intact'}")
+        digests |= {index.digest, index.as_stored().digest}
+
+    keys = set()
+    for stored in store.artifacts():
+        with Artifact(stored.path) as artifact:
+            source = artifact.meta["inputs"].get("source")
+        if isinstance(source, str) and source in digests:
+            keys.add(stored.key)
+    return keys
+
+
+def differing_keys(file: Path, tolerance: float) -> set[str]:
+    """Return the keys of the artifacts that differ from their recomputation."""
+    results = json.loads(file.read_text(encoding="utf-8"))
+    return {result["key"] for result in results if any(value > tolerance for value in result["largest"].values())}
+
+
 def main() -> None:
-    """Discard the artifacts that differ from their recomputation, and print each."""
+    """Discard the wrong artifacts, and print each."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("store", type=Path)
-    parser.add_argument("results", type=Path, help="the output of `features verify --recompute ... --json`")
+    parser.add_argument("results", type=Path, nargs="?", help="the output of `features verify --recompute ... --json`")
+    parser.add_argument("--videos", type=Path, nargs="+", help="video files or image folders whose index is wrong")
     parser.add_argument("--tolerance", type=float, default=0.0, help="largest difference to accept (default: 0)")
-    args = parser.parse_args()
-    results = json.loads(args.results.read_text(encoding="utf-8"))
-    wrong = {result["key"] for result in results if any(value > args.tolerance for value in result["largest"].values())}
-    store = Store(args.store)
+    args = parser.parse_intermixed_args()
+    if bool(args.results) == bool(args.videos):
+        parser.error("pass either a file of results or --videos")
+
+    try:
+        store = Store(args.store)
+        wrong = reindex(store, args.videos) if args.videos else differing_keys(args.results, args.tolerance)
+    except FeaturesError as error:
+        parser.exit(2, f"{error}\n")
     for kind, key in with_dependants(store, wrong):
-        print(store.discard(kind, key, "it, or one of its inputs, differs from its recomputation"))
+        print(store.discard(kind, key, "it, or one of its inputs, was wrong"))
 
 
 if __name__ == "__main__":

@@ -2,10 +2,16 @@
 
 import json
 import math
+from dataclasses import replace
+
+import pytest
 
 from examples import discard_artifacts
 from features.store.store import Store
-from tests.support.sample_store import Dis
+from features.video.reading import make_index
+from features.video.scan import open_scan_cache
+from tests.support.sample_store import Dis, put
+from tests.video.numbered import write_video
 
 
 def test_a_wrong_artifact_is_discarded_with_its_dependants(tmp_path, monkeypatch):
@@ -25,3 +31,22 @@ def test_a_wrong_artifact_is_discarded_with_its_dependants(tmp_path, monkeypatch
     monkeypatch.setattr("sys.argv", ["discard", str(store.path), str(tmp_path / "results.json")])
     discard_artifacts.main()
     assert [stored.key for stored in store.artifacts()] == [sound]
+
+
+@pytest.mark.integration
+def test_a_shortened_video_is_indexed_again_and_loses_its_results(tmp_path, monkeypatch):
+    store = Store(tmp_path / "store", create=True)
+    video = write_video(tmp_path / "a.mp4", 12)
+    index = make_index(video)
+    shortened = replace(index, frames=5, seconds=index.seconds[:5], seek=None, problem="Input/output error")
+    open_scan_cache(store).add(video, shortened)
+    wrong, sound, model = (digit * 64 for digit in "123")
+    put(store, wrong, Dis(), index.digest)
+    put(store, sound, Dis(), "b" * 64)
+    with store.create("model", model, recipe=Dis(), inputs={"flow": [sound, wrong]}):
+        pass
+
+    monkeypatch.setattr("sys.argv", ["discard", str(store.path), "--videos", str(video)])
+    discard_artifacts.main()
+    assert [stored.key for stored in store.artifacts()] == [sound]
+    assert open_scan_cache(store).index(video).frames == 12
