@@ -19,10 +19,12 @@ def failure_lines(failures: Sequence[VideoFailure]) -> list[str]:
     """Format a heading and each failure's reason, or nothing without failures."""
     if not failures:
         return []
-    head = f"{format_count(len(failures), 'failure')} (set retry=failed to retry unreadable or invalid videos):"
+    head = format_count(len(failures), "failure")
+    if any(each._is_remembered for each in failures):
+        head += " (set retry=failed to retry unreadable or invalid videos)"
     groups: dict[tuple[str, str, str], list[str]] = {}
     for each in failures:  # an error in the user's code or rate file is one fault, however many videos it fails
         shared = re.search(r"\.py, line \d+\)$|\(log: .*\)$", each.reason) or RATE_FILE in each.reason
         groups.setdefault((each.feature, each.reason, "" if shared else each.video), []).append(each.video)
     lines = (f"  {feature}  {format_first_few(videos)}: {reason}" for (feature, reason, _), videos in groups.items())
-    return [head, *map(printable, lines)]
+    return [f"{head}:", *map(printable, lines)]

@@ -6,12 +6,14 @@ from pathlib import Path
 import pytest
 
 from features.cli import main
-from features.errors import DatasetError, NoSpace
+from features.errors import DatasetError, NoSpace, SourceError, Transient
 from features.pipeline._planning.planner import make_plan
 from features.pipeline._planning.run_loader import open_run
 from features.pipeline._state.plan import Plan
 from features.pipeline._state.receipts import read_receipts
+from features.pipeline.steps.extract_video import Extraction
 from tests.support.lab import Lab, a_narrow_network, computed, planned, write_video
+from tests.video.numbered import cut_bytes
 
 pytestmark = pytest.mark.integration
 
@@ -53,6 +55,26 @@ def test_the_summary_ends_with_the_failures_and_their_reasons(ran: Lab) -> None:
     summary = (ran.folder / "work" / "summary.txt").read_text(encoding="utf-8")
     assert "1 failure (set retry=failed" in summary
     assert "test/broken" in summary
+
+
+@pytest.mark.parametrize("error", [SourceError, Transient])
+def test_a_retry_is_advised_only_for_a_remembered_failure(lab: Lab, monkeypatch: pytest.MonkeyPatch, error) -> None:
+    cut = lab.videos / "test" / "cut.mkv"
+    write_video(cut, frames=30)
+    cut_bytes(cut, cut, 0.7)
+    write = Extraction.write
+
+    def fail_one(self, video, *arguments):
+        if video.id == "test/läufer":
+            raise error("it failed")
+        return write(self, video, *arguments)
+
+    monkeypatch.setattr(Extraction, "write", fail_one)
+    lab.run(features={"flow": "dis"}, models=[])
+    for name in ("summary.txt", "report.html"):
+        text = (lab.folder / "work" / name).read_text(encoding="utf-8")
+        assert "only partly usable" in text and "it failed" in text
+        assert ("retry=failed" in text) == (error is SourceError)
 
 
 def test_a_video_that_cannot_be_decoded_is_listed_as_failed(ran: Lab, capsys: pytest.CaptureFixture[str]) -> None:
