@@ -2,6 +2,7 @@
 
 import sys
 from collections.abc import Iterable
+from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
@@ -232,6 +233,13 @@ class SelectedManifests:
             Manifest name -> manifest. Damaged manifests are logged and skipped.
         """
         return self._read_by_name(filter(is_pin, self._selected_names()))
+
+    def _load_manifests(self) -> None:
+        """Read the selected manifests now, so that a failed read raises OSError instead of leaving a run out."""
+        for name in filter(_gives_names, self._selected_names()):
+            if isinstance(self._store_by_manifest[name], Store):  # a server's failure is never skipped
+                with suppress(StoreError, FileNotFoundError, PermissionError):  # these are skipped with a warning
+                    self._read_manifest(name)
 
     def _read_manifest(self, name: str) -> Manifest:
         return self._cache.read(self._store_by_manifest[name], name)

@@ -13,6 +13,8 @@ from features.store.store import Store
 
 PART_KIND = "video_scores"
 PARTS = "parts"  # the statistic that lists the keys of an artifact's parts
+# A colleague's private file must not stop `gc` for good. Any other system error does stop it.
+_UNAVAILABLE = (StoreError, FileNotFoundError, PermissionError)
 
 
 def parts_in_use(store: Store, roots: Sequence[Manifest]) -> Iterator[tuple[Manifest, str, str]]:
@@ -33,11 +35,11 @@ def parts_in_use(store: Store, roots: Sequence[Manifest]) -> Iterator[tuple[Mani
 
 
 def _listed_parts(store: Store, kind: str, key: str) -> list[str] | None:
-    """Return the keys of an artifact's parts, or None if it is missing or unreadable."""
+    """Return the keys of an artifact's parts, or None if it is missing, damaged or private."""
     try:
         with store.open(kind, key) as artifact:
             return list(artifact.meta["statistics"].get(PARTS, ()))
-    except (StoreError, OSError):
+    except _UNAVAILABLE:
         return None
 
 
@@ -48,7 +50,7 @@ def _parts_by_model(store: Store) -> dict[str, list[str]]:
         try:
             with store.open(PART_KIND, key) as part:
                 model = part.meta["inputs"].get("model")
-        except (StoreError, OSError):
+        except _UNAVAILABLE:
             continue
         if model:
             by_model.setdefault(model, []).append(key)
