@@ -4,7 +4,9 @@ import socketserver
 import threading
 from contextlib import contextmanager
 from http.client import parse_headers
+from unittest.mock import Mock
 
+import av
 import pytest
 
 from features.errors import SourceError
@@ -16,11 +18,13 @@ DESCRIPTION = "v=0\r\ns=lobby\r\nm=video 0 RTP/AVP 96\r\na=rtpmap:96 H264/90000\
 
 @contextmanager
 def camera(refusals):
-    """Serve one connection, with a status for each method in `refusals`. Yields the URL and the transports tried."""
-    transports = []
+    """Reply with the status that `refusals` has for a method. Yields the URL, and each connection's transports."""
+    connections = []
 
     class Handler(socketserver.StreamRequestHandler):
         def handle(self):
+            transports = []
+            connections.append(transports)
             while request := self.rfile.readline():
                 method = request.decode().split()[0]
                 headers = parse_headers(self.rfile)
@@ -29,18 +33,47 @@ def camera(refusals):
 
                 body = DESCRIPTION if method == "DESCRIBE" else ""
                 status = refusals.get(method, "200 OK")
+                if status is None:  # hang up
+                    return
                 reply = f"RTSP/1.0 {status}\r\nCSeq: {headers['CSeq']}\r\nContent-Length: {len(body)}\r\n\r\n{body}"
                 self.wfile.write(reply.encode())
 
     with socketserver.TCPServer(("127.0.0.1", 0), Handler) as server:
-        threading.Thread(target=server.handle_request, daemon=True).start()
-        yield f"rtsp://admin:SECRET@127.0.0.1:{server.server_address[1]}/live", transports
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        try:
+            yield f"rtsp://admin:SECRET@127.0.0.1:{server.server_address[1]}/live", connections
+        finally:
+            server.shutdown()
 
 
 def test_tcp_is_tried_before_udp():
-    with camera({"SETUP": "461 Unsupported Transport"}) as (url, transports), pytest.raises(SourceError):
+    with camera({"SETUP": "461 Unsupported Transport"}) as (url, connections), pytest.raises(SourceError):
         next(live_frames(url, Sampling()))
-    assert transports[:2] == ["RTP/AVP/TCP", "RTP/AVP/UDP"]
+    assert connections[0][:2] == ["RTP/AVP/TCP", "RTP/AVP/UDP"]
+
+
+@pytest.mark.parametrize(
+    "reply", ["406 Not Acceptable", "403 Forbidden", "500 Error", "200 OK\r\nTransport: RTP/AVP;multicast", None]
+)
+def test_any_other_failure_of_tcp_is_followed_by_one_attempt_with_udp(reply):
+    with camera({"SETUP": reply}) as (url, connections), pytest.raises(SourceError):
+        next(live_frames(url, Sampling()))
+    assert connections == [["RTP/AVP/TCP"], ["RTP/AVP/UDP"]]
+
+
+def test_a_rejected_password_is_not_repeated():
+    with camera({"DESCRIBE": "401 Unauthorized"}) as (url, connections), pytest.raises(SourceError):
+        next(live_frames(url, Sampling()))
+    assert len(connections) == 1
+
+
+@pytest.mark.parametrize("error", [av.error.ExitError, av.error.TimeoutError])
+def test_a_timeout_is_not_repeated(monkeypatch, error):
+    opener = Mock(side_effect=error(1, "timed out"))
+    monkeypatch.setattr("features.video.stream._open_container", opener)
+    with camera({}) as (url, _), pytest.raises(SourceError):
+        next(live_frames(url, Sampling()))
+    assert opener.call_count == 1
 
 
 @pytest.mark.parametrize(
