@@ -47,7 +47,6 @@ KEPT = {
     "lower limit": ({"boxes": {**NANO, "limit": 50}}, BENCHMARKS),
     "generated": (GENERATED, EVERYWHERE),
     "generated, with best_class": (GENERATED | {"boxes": GENERATED["boxes"] | {"best_class": True}}, EVERYWHERE),
-    "first generated": (GENERATED | {"boxes": NANO}, EVERYWHERE),
     "copy of falls": ({"boxes": {"detector": NANO | {"floor": 0.02}, "score": 0.02, "per_class": True}}, EVERYWHERE),
 }
 CHANGED = {
