@@ -33,6 +33,20 @@ def test_view_reads_the_folder_of_the_run(typed, stated):
     typed("view videos/fall --config root=moved --out c.mp4")
 
 
+def test_view_passes_over_a_namesake_that_the_store_has_scanned(typed):
+    write_video(Path("old/fall.mp4"), seed=1)
+    write_video(Path("videos/fall.mp4"), seed=2)
+    run_with_root("dataset: folder", "old", "old.yaml")
+    run_with_root("dataset: folder", "videos")
+    shutil.rmtree("work")
+    typed("view videos/fall --out before.png")
+
+    run_with_root("dataset: folder\nroot: old", "videos")
+    shutil.rmtree("work")
+    typed("view videos/fall --out after.png")
+    assert Path("after.png").read_bytes() == Path("before.png").read_bytes()
+
+
 def test_view_takes_the_stored_video_from_any_run_before_a_namesake(typed):
     write_video(Path("first/videos/fall.mp4"), seed=1)
     for seed, name in enumerate(("second", "third"), 3):
