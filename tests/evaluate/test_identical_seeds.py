@@ -8,7 +8,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from features.evaluate._seeds import REMEDY, with_seed_caveats
+from features.evaluate._caveats import SAME_SCORES, is_fair
+from features.evaluate._seeds import REMEDY, with_same_scores_caveats, with_seed_caveats
 from features.evaluate.evaluation import System, evaluate
 from features.evaluate.protocols import find_protocols
 from tests.support.commands import commands
@@ -74,8 +75,8 @@ def test_only_different_seeds_are_evidence_about_a_method(tmp_path, monkeypatch,
     assert {row["model"]: (row["caveat"], row["lead_scope"]) for row in rows if row["role"] == "model"} == {
         "fixed": (MARK, "trained model"),
         "partly": (f"2 of {MARK}", "trained model"),
-        "advised": ("", "method"),
-        "imported": ("", "method"),
+        "advised": (SAME_SCORES, "method"),
+        "imported": (SAME_SCORES, "method"),
     }
 
 
@@ -90,3 +91,19 @@ def test_one_frame_of_any_video_tells_seeds_apart(differing):
     evaluation = with_seed_caveats(evaluate(seeds, labels, find_protocols(["raw"])), seeds)
     expected = () if differing else ("2 seeds with identical scores",)
     assert [row.caveats for row in evaluation.rows] == [expected, expected]
+
+
+def test_models_are_marked_if_all_their_seeds_agree():
+    labels = {video: np.array([0, 1, 0]) for video in ("first", "last")}
+
+    def system(name, value, family="", role="model"):
+        return System(name, role, {"first": np.zeros(3), "last": np.array([0.0, 9, value])}, family=family)
+
+    values = {"hard": (1, 2), "linear": (1, 2), "partly": (1, 3), "fixed": (4, 4)}
+    systems = [system(f"{name} {seed}", each[seed], name) for name, each in values.items() for seed in (0, 1)]
+    systems += [system("one", 5), system("copy", 5), system("other", 6), system("motion", 6, role="baseline")]
+
+    evaluation = with_same_scores_caveats(evaluate(systems, labels, find_protocols(["raw"])), systems)
+    marked = {row.system: row.caveats for row in evaluation.rows if row.caveats}
+    assert marked == dict.fromkeys(["hard 0", "hard 1", "linear 0", "linear 1", "one", "copy"], (SAME_SCORES,))
+    assert is_fair(SAME_SCORES)
