@@ -141,5 +141,4 @@ def non_max_suppression(boxes: np.ndarray, threshold: float, limit: int, candida
     A box is dropped if its IoU with a higher-scoring box of the same class exceeds `threshold`. At most `limit`
     boxes are returned. If `candidates` is given, only that many of the best are compared, as with mmdet's `nms_pre`.
     """
-    boxes = boxes[np.argsort(-boxes[:, 4], kind="stable")[:candidates]]
-    return boxes[list(islice(unsuppressed_rows(boxes, threshold), limit))]
+    return boxes[list(islice(unsuppressed_rows(boxes, threshold, candidates), limit))]

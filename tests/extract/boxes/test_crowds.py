@@ -42,10 +42,10 @@ def context_with_network(folder, *outputs):
     return Context("lobby", (folder,), {"frames": FramesRecipe()})
 
 
-def count_boxes(folder, boxes, layout="ultralytics", **options):
+def count_boxes(folder, boxes, layout="ultralytics", frames=FRAMES, **options):
     context = context_with_network(folder, yolo_output(boxes, 84) if layout == "ultralytics" else boxes)
     recipe = BoxesRecipe.resolve({"backend": "onnx", "weights": "net.onnx", "layout": layout, **options}, context)
-    (block,) = blocks_with_neighbours(ArrayVideo(FRAMES), 2)
+    (block,) = blocks_with_neighbours(ArrayVideo(frames), 2)
     return len(recipe.load(Machine()).find(block)[-1])
 
 
@@ -124,3 +124,25 @@ def test_a_pose_network_finds_everyone_or_warns_once(tmp_path, caplog, monkeypat
     assert caplog.text.count("'limit: ") == (count < 310)
     # The parameter that 0.9.0 lacks is in the key only with a higher limit.
     assert (("decoder" if backend is RtmoRecipe else "limit") in recipe.content()["parameters"]) == bool(options)
+
+
+@pytest.mark.parametrize(("width", "min_area", "warnings"), [(2 * SIDE, 100, 1), (SIDE // 2, 25, 0)])
+def test_a_dropped_box_is_measured_in_the_pixels_of_the_frame(tmp_path, caplog, width, min_area, warnings):
+    boxes = np.float32([(10, 100, 60, 200, 0.9, PERSON), (150, 150, 156, 156, 0.5, CAR)])
+    frames = np.zeros((2, width // 2, width, 3), np.uint8)
+    assert count_boxes(tmp_path, boxes, frames=frames, limit=1, min_area=min_area) == 1
+    assert caplog.text.count("'limit: 1'") == warnings
+
+
+@pytest.mark.parametrize(("decoder", "limit", "count"), [(1, 101, 84), (2, 150, 84), (3, 150, 150), (1, 100, 100)])
+def test_a_trained_model_with_a_raised_limit_keeps_its_thousand_candidates(tmp_path, decoder, limit, count):
+    boxes = crowd(150, 12)
+    stored = {"decoder": decoder, "limit": limit}
+
+    context = context_with_network(tmp_path, yolo_output(boxes, 84))
+    detector = BoxesRecipe.resolve("net.onnx", context).detector.model_copy(update=stored)
+    assert len(detector.load(Machine()).detect(FRAMES[:1])[0]) == count
+
+    context = context_with_network(tmp_path, boxes[:, :5], np.ones((len(boxes), 17, 3)))
+    rtmo = RtmoRecipe.configured({"weights": "net.onnx"}, context).model_copy(update=stored)
+    assert len(rtmo.load(Machine()).persons(FRAMES[:1])[0][0]) == count
