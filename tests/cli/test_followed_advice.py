@@ -35,6 +35,8 @@ def as_overrides(*entries):
         ("frames.fps=5", {"fps": 5, "max_side": 640}),
         ("frames.fps=5 models=unusual", {"fps": 5, "max_side": 640}),
         ("frames.every=3 frames.max_side=320", {"every": 3, "max_side": 320}),
+        ("frames.every=1", {"every": 1, "max_side": 640}),
+        ("frames.policy=fps", {"policy": "fps", "fps": 10, "max_side": 640}),
         ("frames=native", "native"),
     ],
 )
@@ -60,6 +62,18 @@ def test_the_advised_settings_restore_the_default_detector(typed, words):
     followed, default = config_of(f"{request} {advice}"), config_of("test --normal train")
     assert (digests(followed), followed.models) == (digests(default), default.models)
     assert "warning" not in typed(f"plan {request} {advice}")
+
+
+def test_the_advised_settings_keep_the_filter_of_a_users_detector(typed, monkeypatch):
+    write_videos("videos/a")
+    request = "videos --config 'boxes={backend: onnx, weights: yolox_nano.onnx}' motion=dis models=unusual"
+    monkeypatch.setattr("features.config.defaults._first_available", lambda names, weights: names[0])
+    (advice,) = re.findall("add to --config: (.*)", typed(f"plan {request}"))
+    assert "poses=" in advice and "tracks=" in advice
+
+    with allow_missing_weights():
+        keep = resolve(config_of(f"{request} {advice}"), "videos").recipes["boxes"].keep
+    assert keep.per_class and keep.best_class
 
 
 def test_unusual_asks_for_the_features_of_the_default_detector(typed):

@@ -373,7 +373,7 @@ def _role_parameters(role: str, defaults: Mapping[str, Any] | None, entry: Mappi
 def _resolve_tiles(detector: BoxBackendRecipe | None, entry: Mapping[str, Any]) -> dict[str, Any]:
     """Return the recipe's parameters for tiles; none if `tile` is off."""
     if entry.get("tile") in OFF_VALUES:
-        if "tile_score" in entry:
+        if entry.get("tile_score") not in (None, DEFAULT_TILE_SCORE):
             raise ConfigError("boxes: 'tile_score' has no effect without 'tile'; set tile, or remove it")
         return {}
     if not supports_tiles(detector):

@@ -16,7 +16,7 @@ _BLOCK_ROWS = 128
 class DetectionFilter(RecipePart):
     """Thresholds that decide which detections are kept.
 
-    score      a detection must score above this
+    score      a detection must score above this; no effect below the detector's `floor`
     min_area   minimum box area, counting both border pixels, in pixels or, if below 1, as a fraction of the frame
     cover      a box is dropped if a larger box covers more than this fraction of it
     per_class  only a box of the same class can cover another, so that a person on a bed or in front of a car is kept

@@ -106,9 +106,9 @@ class View(RecipePart):
     resize     how frames are resized: `rule`, `size`, `filter`
     crops      which crops to take, and in what order
     side       crop size in pixels; not set for `whole`
-    colour     channel order
+    colour     channel order; no effect on the flow stream
     mean, std  input normalisation, (value - mean) / std, for values from 0 to 255; three numbers each, in the order of
-               `colour`
+               `colour`; no effect on the flow stream
     flow       preprocessing of the flow stream
     """
 

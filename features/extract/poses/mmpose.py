@@ -25,7 +25,7 @@ class MmposeRecipe(OpenMMLabRecipe, OptionalBoxesRecipe):
     A top-down network runs on `boxes`, and a one-stage network on whole frames.
 
     origins    which boxes to use: `detector` (people only), `motion` or `imported`
-    min_score  minimum score of a person box; motion and imported boxes have no score
+    min_score  minimum score of a detected person; no effect below the `score` of `boxes`
     """
 
     backend: ClassVar[str] = "mmpose"

@@ -31,7 +31,7 @@ class TransformersPoseRecipe(huggingface.HubRecipe, PoseBackendRecipe):
     """A Hugging Face top-down pose network, which runs on `boxes`.
 
     origins    which boxes to use: `detector` (people only), `motion` or `imported`
-    min_score  minimum score of a person box; motion and imported boxes have no score
+    min_score  minimum score of a detected person; no effect below the `score` of `boxes`
     """
 
     task: ClassVar[str] = "PoseEstimation"

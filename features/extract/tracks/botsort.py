@@ -19,7 +19,7 @@ CMC_METHODS = {"flow": "sparseOptFlow", "orb": "orb"}
 class BotSortRecipe(OnlineTrackerRecipe):
     """BoT-SORT. Parameter names and defaults follow `trackers` 2.6, except for camera motion.
 
-    track_activation_threshold  minimum score of a high-confidence box that starts a track
+    track_activation_threshold  minimum score that starts a track; no effect below `high_conf_det_threshold`
     minimum_consecutive_frames  number of matched boxes needed to confirm a track, but at least two
     minimum_iou_threshold_first_assoc, minimum_iou_threshold_second_assoc, minimum_iou_threshold_unconfirmed_assoc
                minimum IoU with the predicted box: for high-confidence boxes, for low-confidence boxes, and for
@@ -54,7 +54,7 @@ class BotSortRecipe(OnlineTrackerRecipe):
             raise ConfigError("tracks backend 'botsort' reads the config's frames; remove its 'frames' parameter")
         if parameters.get("camera") != "still":
             return super().configured({**parameters, "frames": input_frames_recipe(context)}, context)
-        if "downscale" in parameters:
+        if parameters.get("downscale") is not None:
             raise ConfigError("tracks backend 'botsort': 'downscale' applies only to a moving camera; remove it")
         return super().configured({**parameters, "frames": None, "downscale": None}, context)
 

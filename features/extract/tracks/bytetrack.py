@@ -11,7 +11,7 @@ from features.extract.tracks.online import OnlineTrackerRecipe, with_box_recordi
 class ByteTrackRecipe(OnlineTrackerRecipe):
     """ByteTrack. Parameter names and defaults follow `trackers` 2.6.
 
-    track_activation_threshold  minimum score of a high-confidence box that starts a track
+    track_activation_threshold  minimum score that starts a track; no effect below `high_conf_det_threshold`
     minimum_consecutive_frames  number of consecutive boxes needed to confirm a track, but at least two
     minimum_iou_threshold  minimum IoU with the predicted box
     high_conf_det_threshold  minimum score of a high-confidence box; these are matched first

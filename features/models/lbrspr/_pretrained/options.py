@@ -14,23 +14,25 @@ FLOW = "of_training_scores"
 TRAINING_OPTIONS = ("epochs", "learning_rate", "warmup", "self_paced", "shrink_rate", "lambda_raw", "lambda_of", "seed")
 
 
-def with_pretrained_files(entry: Mapping[str, Any], context: Context) -> dict[str, Any]:
+def with_pretrained_files(entry: Mapping[str, Any], defaults: Mapping[str, Any], context: Context) -> dict[str, Any]:
     """Look up the files of a config entry. They decide `blocks`, and by default `use_flow`.
+
+    Training options must have their `defaults`.
 
     Raises ConfigError for an option that contradicts them, and WeightsError for a missing or invalid file.
     """
     if entry.get("weights") is None:
-        if score_options := entry.keys() & {RAW, FLOW}:
+        if score_options := [name for name in (RAW, FLOW) if entry.get(name) is not None]:
             name = min(score_options)
             raise ConfigError(f"model lbrspr: {name} needs 'weights'; set the model file, or remove {name!r}")
         return dict(entry)
 
-    if training_options := entry.keys() & TRAINING_OPTIONS:
+    if training_options := [name for name in entry.keys() & TRAINING_OPTIONS if entry[name] != defaults[name]]:
         name = min(training_options)
         raise ConfigError(f"model lbrspr: {name} has no effect with pretrained weights; remove {name!r} or 'weights'")
 
     model = find_weights(entry["weights"], context.weights)
-    has_flow_scores = FLOW in entry or Path(_beside(model, FLOW)).is_file()
+    has_flow_scores = entry.get(FLOW) is not None or Path(_beside(model, FLOW)).is_file()
     use_flow = entry.get("use_flow", has_flow_scores)
 
     raw = _find_scores(RAW, entry, model, context)

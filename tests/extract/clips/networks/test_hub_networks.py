@@ -267,3 +267,12 @@ def test_pretrained_weights_distinguish_images(model: str) -> None:
 
 def test_all_model_types_are_covered() -> None:
     assert {*IMAGE_MODELS, *VIDEO_MODELS} == MODELS.keys() - {"detr", "vitpose", "yolos"}
+
+
+@pytest.mark.parametrize("crops", [{}, {"crops": "whole"}])
+@pytest.mark.parametrize("name", ["vit", "videomae"])
+def test_a_filter_changes_only_the_filter(tmp_path: Path, name: str, crops: dict[str, str]) -> None:
+    saved(tmp_path, name)
+    expected = hub_recipe(tmp_path, name, **crops).content()
+    expected["parameters"]["source"]["parameters"]["view"]["resize"]["filter"] = "torch-bilinear"
+    assert hub_recipe(tmp_path, name, **crops, resize={"filter": "torch-bilinear"}).content() == expected
