@@ -78,6 +78,7 @@ def test_images_give_the_events_of_videos(run):
     assert any(event["video"] == "test/a" and 2 <= float(event["peak"]) <= 3 for event in events)
     assert Path("work/images/summary.txt").read_text().count(note) == 1
     assert run("run", "images").count(note) == 1
+    assert run("score", "images/test", "--model", "videos", "--cores", 1).count("count as 10 fps") == 1
 
 
 @pytest.mark.parametrize("name", LABELS_IN_SECONDS)
@@ -103,6 +104,15 @@ def test_labels_with_another_rate_get_a_warning(tmp_path):
     write(tmp_path / "data/image-fps.txt", "10")
     write(tmp_path / "data/labels/ranges.csv", "Video,Start frame,End frame,FPS\na,5,9,30\n")
     assert "states 30 fps, but test/a has 10 fps" in str(Folder(tmp_path / "data", tmp_path / "work").input_warnings())
+
+
+def test_an_invalid_file_above_all_videos_gets_one_line(run):
+    for name in "abc":
+        images(Path("data/test", name), 4)
+    write("data/labels/ranges.csv", "Video,Start frame,End frame\na,1,2\nb,1,2\nc,1,2\n")
+    write("data/image-fps.txt", "ten")
+    assert run("run", "data", status=2).count("image-fps.txt") == 1
+    assert "test/a, like 2 more, is not evaluated" in str(Folder(Path("data"), Path("work")).input_warnings())
 
 
 @pytest.mark.slow

@@ -104,8 +104,12 @@ def frame_label_notes(
     """Return notes on the files and columns of the `opened` labels that are not read."""
     notes = unused_column_notes({each.path: each.unused for each in opened if isinstance(each, LabelFile)})
     training = {video.id for video in videos if video.split == "train"} if labels.unreadable else set()
+    by_cause: dict[str, list[str]] = {}  # one invalid rate file affects many videos
     for name, reason in labels.unreadable.items():
-        notes.append(f"{name} {'has no frame labels' if name in training else 'is not evaluated'}: {reason}")
+        cause = f"{'has no frame labels' if name in training else 'is not evaluated'}: {reason}"
+        by_cause.setdefault(cause, []).append(name)
+    for cause, (first, *others) in by_cause.items():
+        notes.append(f"{first}, like {len(others):,} more, {cause}" if others else f"{first} {cause}")
     return notes
 
 

@@ -31,7 +31,7 @@ from features.pipeline._state.configured_dataset import (
 )
 from features.pipeline._state.evaluation_scope import needs_test_annotations
 from features.pipeline._state.plan import Plan
-from features.pipeline._state.rate_notes import describe_rates
+from features.pipeline._state.rate_notes import describe_rates, require_usable_video
 from features.pipeline._state.run import Run
 from features.pipeline._state.sources import gapped_rows, keep_roles, lookup_videos, scan_cache_for
 from features.pipeline._state.timed_labels import use_indexes_of
@@ -78,6 +78,7 @@ def open_run(config: Config, named: str = "") -> Run:
     image_folders = rate_finder().image_folders
     image_folders.clear()  # reading the labels may have added videos that this run leaves out
     videos = lookup_videos(scans, listed, stages.roles)
+    require_usable_video(image_folders.values(), len(listed))
     videos = replace(videos, _rate_notes=describe_rates(image_folders.values(), dataset.own))
     if any(recipe.splits_at_gaps for recipe in stages.features.values()):
         videos = replace(videos, gapped=gapped_rows(scans, videos))

@@ -1,14 +1,21 @@
-"""The notes on which frame rate a run takes for its image folders, and from which file."""
+"""What a run reports on the frame rates of its image folders, and on the files that state them."""
 
 from collections import Counter
 from collections.abc import Collection
 
-from features.errors import SourceError
+from features.errors import DatasetError, SourceError
 from features.utils.formatting import format_count
 from features.video._image_rate import RATE_FILE, Outcome, StatedRate
 from features.video.rate import DEFAULT_FPS
 
 MAX_LISTED_FILES = 3
+
+
+def require_usable_video(outcomes: Collection[Outcome], videos: int) -> None:
+    """Raise DatasetError if rate files leave none of a run's videos usable, instead of failing each in turn."""
+    problems = [str(each) for each in outcomes if isinstance(each, SourceError)]
+    if problems and len(problems) == videos:
+        raise DatasetError(min(problems))
 
 
 def describe_rates(outcomes: Collection[Outcome], own: bool) -> list[str]:
