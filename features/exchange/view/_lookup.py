@@ -6,18 +6,20 @@ from pathlib import Path, PurePath
 
 import numpy as np
 
+from features.datasets.discovery._frame_groups import group_frames
 from features.datasets.discovery.file_types import is_video_name
 from features.datasets.discovery.videos import normalize_nfc
-from features.errors import NotStored
+from features.errors import ConfigError, NotStored
 from features.store._runs.moves import without_replaced
 from features.store._runs.trials import is_limited, without_superseded
 from features.store.library import Library
 from features.store.manifest import Manifest
+from features.store.naming import ALL_PROJECTS
 from features.store.video_metadata import DatasetMetadata
 from features.utils._text import and_more
 from features.video.index import corrected_digest, display_digest
 from features.video.scan import open_scan_cache
-from features.video.source import source_digest
+from features.video.source import is_image_name, source_digest
 
 MAX_LISTED = 5
 Name = tuple[str, str]  # dataset and video ID
@@ -25,9 +27,7 @@ Name = tuple[str, str]  # dataset and video ID
 
 def find_by_content(library: Library, path: Path) -> Name | None:
     """Return the stored video with a file's content: the one with its name if there are several, else the newest."""
-    content = open_scan_cache(library.store).digest(path) or source_digest(path)
-    stored = (content, corrected_digest(content))
-    digests = {*stored, *map(display_digest, stored)}
+    digests = _possible_digests(library, path)
     sources = _sources(library)
     same = _without_matrix_copies([name for name, source in sources.items() if source in digests], sources)
     spellings = _spellings(path.absolute().as_posix())
@@ -36,6 +36,34 @@ def find_by_content(library: Library, path: Path) -> Name | None:
         return [any(each.endswith(f"/{end}") for each in spellings) for end in ("/".join(name), name[1])]
 
     return max(same, key=rank, default=None)
+
+
+def _possible_digests(library: Library, path: Path) -> set[str]:
+    """Return the digests under which a manifest may list a video file or an image folder."""
+    content = open_scan_cache(library.store).digest(path) or source_digest(path)
+    stored = (content, corrected_digest(content))
+    return {*stored, *map(display_digest, stored)}
+
+
+def reject_source_as_output(library: Library, out: Path, option: str) -> None:
+    """Raise ConfigError if a file is a video of any run in the store, or a frame of one."""
+    if not out.is_file() or not out.stat().st_size:
+        return
+    digests = _possible_digests(library, out.parent if is_image_name(out.name) else out)
+    # A folder with the frames of several videos has no digest of its own.
+    shared_folders = out.resolve().parents if _is_grouped_frame(out) else ()
+
+    everything = Library(library.store, ALL_PROJECTS)
+    for run in (*everything._last_written, *everything._read_manifests(earlier=True)):
+        has_frame = bool(shared_folders and run.place) and Path(run.place).resolve() in shared_folders
+        for dataset, videos in run.datasets.items():
+            if has_frame or not digests.isdisjoint(videos.values()):
+                raise ConfigError(f"{out} is source footage of {dataset}, and would be lost; choose another {option}")
+
+
+def _is_grouped_frame(file: Path) -> bool:
+    videos = group_frames(file.parent).videos if is_image_name(file.name) else {}
+    return len(videos) > 1 and any(file.name in images for images in videos.values())
 
 
 def find_by_name(library: Library, typed: str) -> Name | None:
