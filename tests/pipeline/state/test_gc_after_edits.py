@@ -27,8 +27,8 @@ FIRST = {key: values[0] for key, values in EDITS.items()}
 def run(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     Path("idea.py").write_text(CHANNEL)
-    # None is small enough to be a sample of another, whose run would then stay.
-    for root, videos, seed in (("few", 10, 0), ("more", 11, 0), ("others", 10, 1)):
+    # None is small enough to be a sample of another, whose run would then stay. A holdout lowers the counts.
+    for root, videos, seed in (("few", 14, 0), ("more", 15, 0), ("others", 14, 1)):
         write_segments(tmp_path / root, videos, seed)
     return lambda **changes: Lab(tmp_path).run(**{**FIRST, "features": CLIPS, "report": "table", **changes})
 
