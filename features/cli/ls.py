@@ -10,7 +10,7 @@ from typing import Any
 
 from features.cli.shared import arguments, output, stores
 from features.store._inventory import Inventory
-from features.store._runs.names import name_of
+from features.store._runs.names import name_of, selecting_options
 from features.store.layout import kind_of
 from features.store.library import Library
 from features.store.manifest import Manifest, _distinct_columns
@@ -47,7 +47,7 @@ def run(args: argparse.Namespace) -> int:
             "datasets": _sorted(row for root in library.roots for row in _dataset_rows(inventory, root)),
             "named": _sorted(row for root in library.roots for row in _named_rows(inventory, root)),
         }
-        output.print_result(args, result, lambda: _store_text(result, library.roots))
+        output.print_result(args, result, lambda: _store_text(result, library))
     return 0
 
 
@@ -120,17 +120,27 @@ def _artifact_states(
     return [states.get(key, "missing") if key else "unplanned" for key in keys]
 
 
-def _store_text(result: dict[str, Any], roots: Sequence[Manifest]) -> str:
+def _store_text(result: dict[str, Any], library: Library) -> str:
     """Format the overview of a store: its datasets, their features, and the named artifacts."""
     if not result["datasets"]:
-        return f"{result['store']}: no datasets yet; run the pipeline first"
+        return _earlier_runs_text(library) or f"{result['store']}: no datasets yet; run the pipeline first"
     if output._overflows_screen(len(result["datasets"]) + len(result["named"])):
-        return _summary_text(result, roots)
+        return _summary_text(result, library.roots)
 
     rows = [(row["dataset"], row["videos"], ", ".join(_format_feature_counts(row))) for row in result["datasets"]]
     text = _table(("dataset", "videos", "stored features"), rows, result["datasets"])
     named = [(row["kind"], row["name"], "yes" if row["there"] else "-") for row in result["named"]]
     return text + ("\n\n" + _table(("kind", "name", "stored"), named, result["named"]) if named else "")
+
+
+def _earlier_runs_text(library: Library) -> str:
+    """List the runs that remain once all current manifests are released; "" if there are none."""
+    earlier = library._read_manifests(earlier=True)
+    rows = sorted({(dataset, selecting_options(run)) for run in earlier for dataset in run.datasets})
+    if not rows:
+        return ""
+    table = output.format_table(("dataset", "run"), rows)
+    return f"{table}\n\nonly these earlier runs remain; repeat one to list it, or free it with `features gc DATASET`"
 
 
 def _summary_text(result: dict[str, Any], roots: Sequence[Manifest]) -> str:

@@ -23,6 +23,11 @@ def record_run_time(store: Path, config: str, dataset: str) -> None:
         logging.getLogger("features").warning("other commands may not take this run for the latest: %s", error)
 
 
+def forget_run_time(store: Path, manifest_name: str) -> None:
+    """Delete the current project's record, once a manifest's name has passed to an earlier run."""
+    _record_path(store.resolve(), manifest_name).unlink(missing_ok=True)
+
+
 def with_run_time(manifest: Manifest, store: Path) -> Manifest:
     """Add the time that the project has recorded to a current manifest."""
     return with_recorded_time(manifest, store.resolve())

@@ -8,7 +8,8 @@ from pathlib import Path
 from features.errors import StoreError
 from features.store._links import writable_path
 from features.store._retention.roles import READER_MARK, REPLACED_MARK, Role, original_name, role_of
-from features.store.commit import delete_file
+from features.store._run_times import forget_run_time
+from features.store.commit import as_store_error, delete_file
 from features.store.digest import digest
 from features.store.manifest import _READER_PREFIX, PIN_SUFFIX, Manifest, manifest_path
 from features.store.remote import RemoteStore
@@ -55,6 +56,18 @@ def keep_copy(store: Store | RemoteStore, name: str, manifest: Manifest) -> None
         suffix = PIN_SUFFIX if role_of(name) is Role.PIN else ""
         name = f"{manifest.name}.{_keys_digest(manifest)}{suffix}"
     store.write_root(name, manifest)
+
+
+def restore_manifest(store: Path, superseded: str) -> None:
+    """Put a superseded manifest back in place of the current one, as if that had never run."""
+    current = original_name(superseded)
+    target = writable_path(store, manifest_path(current))
+    with as_store_error(target):
+        writable_path(store, manifest_path(superseded)).replace(target)
+    forget_run_time(store, current)
+    with suppress(StoreError, OSError):  # most manifests have no list of other stores
+        record = writable_path(store, Path(OTHER_STORES_FOLDER, f"{superseded}.json"))
+        record.replace(record.with_stem(current))
 
 
 def write_reader_pin(store: Store, pin: Manifest, held: Collection[str]) -> None:

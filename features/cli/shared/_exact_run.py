@@ -1,0 +1,60 @@
+"""The one run that --config-file and --config name. Unlike a reader, `gc` accepts no run with further overrides."""
+
+import argparse
+from collections.abc import Collection
+from contextlib import suppress
+from dataclasses import dataclass
+
+from features.cli.shared.arguments import DEFAULT_CONFIG
+from features.cli.shared.configs import parse_overrides
+from features.errors import ConfigError, NotStored
+from features.store._runs.names import format_options, parse_name, run_name
+from features.store.naming import _DATA_KEYS, RESULT_KEYS
+
+
+class UnknownRun(NotStored):
+    """Its arguments are the lines of its message. Each run has one, which is never shortened, so it can be pasted."""
+
+    def __str__(self) -> str:
+        return "\n  ".join(self.args)
+
+
+@dataclass(frozen=True)
+class ExactRun:
+    """A run on a dataset. `spellings` are the forms that `selecting_options` may give it, the closest first."""
+
+    dataset: str
+    spellings: tuple[str, ...]
+
+    def choose(self, runs: Collection[str]) -> str:
+        """Return this run's entry among the options of all runs. Raises NotStored, which lists them."""
+        for spelling in self.spellings:
+            if spelling in runs:
+                return spelling
+        problem = f"no run on {self.dataset} has exactly these options, so nothing is deleted"
+        if not runs:
+            raise NotStored(f"{problem}; its manifest names no config, so release the whole dataset")
+        raise UnknownRun(f"{problem}; pass one of these:", *sorted(runs))
+
+
+def read_exact_run(args: argparse.Namespace) -> ExactRun | None:
+    """Return the run that the options name, if they name one. No word is ignored: the rest may name another run."""
+    has_file = args.config_file is not DEFAULT_CONFIG
+    if not has_file and args.config is None:
+        return None
+    if args.dataset is None or args.changed or args.config == []:
+        raise ConfigError("to release one run, write: features gc DATASET [--config-file FILE] [--config KEY=VALUE]")
+
+    from features.cli._short_forms.dotted_keys import full_key  # a plain `gc` needs no config schema
+
+    words = args.config or []
+    for word in words:
+        if full_key(word.partition("=")[0]).partition(".")[0] not in (*RESULT_KEYS, *_DATA_KEYS):
+            raise ConfigError(f"{word!r} is not part of a run's name; `features gc DATASET` lists the runs' options")
+
+    # A name drops the quotes of its values. So a pasted one may parse to another name, or not at all.
+    names = [parse_name(" ".join([run_name([args.config_file], {}), *words]))]
+    with suppress(ConfigError):
+        names.append(parse_name(run_name([args.config_file], parse_overrides(words))))
+    forms = [True] if has_file else [False, True]
+    return ExactRun(args.dataset, tuple(format_options(name, with_file) for with_file in forms for name in names))
