@@ -103,6 +103,7 @@ def write_cross_config(file: Path, learned: Path, name: str) -> Path:
 
     The dataset is renamed to `name`, so that `features ls` and other commands can tell these scores from its own.
     """
+    from features.config._origin import generated_file
     from features.config.resolve import resolve
     from features.config.schema import expand_paths, load_config
     from features.config.writer import write_config
@@ -117,8 +118,9 @@ def write_cross_config(file: Path, learned: Path, name: str) -> Path:
     work = MATRIX_FOLDER / name
     dataset = {"name": scored.dataset_name, **scored.dataset_options, "as": name}
     changes = {"dataset": dataset, "work": str(work), "learned": config_name([learned], {})}
-    write_config(work / "config.yaml", {**own, **changes})
-    return work / "config.yaml"
+    generated = generated_file(work)
+    write_config(generated, {**own, **changes})
+    return generated
 
 
 def _run(file: Path, cores: int, title: str) -> bool:

@@ -40,6 +40,12 @@ def mark_from_video(library: Library, video: str, seconds: float, name: str | No
     """
     scored = find_scored_video(library, video, name)
     learned = feedback_model(library, scored.learned)
+    if learned.root.datasets.get(scored.dataset, {}).get(scored.video) == scored.source:
+        # Trials and other runs on these videos may have other frames, features and scores.
+        scored = replace(scored, root=learned.root)
+        library = Library(library.store, learned.root.project)
+        library._take_results_from([learned.root])
+
     facts, _ = open_scored_features(library, scored, learned.label)
     span = find_alarm_span(library, scored, learned.label, facts, seconds)
     mark = _mark_alarm(library, learned, scored, span)

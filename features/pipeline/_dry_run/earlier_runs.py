@@ -7,6 +7,7 @@ from itertools import islice
 from pathlib import Path
 from typing import Any
 
+from features.config._origin import generated_file
 from features.config.stages import ModelStage
 from features.pipeline._dry_run.settings import Difference, feature_differences, model_comparison, model_differences
 from features.pipeline._dry_run.videos import VideoChanges
@@ -203,7 +204,7 @@ def last_manifest(run: Run) -> Manifest | None:
 
 
 def _manifests_named(run: Run) -> Iterator[Manifest]:
-    generated = config_name([run.config.work / "config.yaml"], {})
+    generated = config_name([generated_file(run.config.work)], {})
     for name in dict.fromkeys([run.named, parse_name(run.origin or run.named).config, generated]):
         if manifest := stored_manifest(replace(run, named=name)):
             yield manifest

@@ -1,0 +1,161 @@
+"""Commands replace and delete only what they wrote, and a trial leaves the default detector alone."""
+
+import json
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import numpy as np
+import pytest
+import yaml
+from PIL import Image
+
+import features as package
+from features.config._origin import generated_file
+from features.config.writer import write_config
+from tests.support.lab import write_video
+from tests.support.one_folder import one_folder  # noqa: F401
+from tests.support.paths import PROJECT
+
+OWN = "# my notes\nroot: videos\nwork: {work}\nreport: table\nfeatures: {{flow: dis}}\n"
+REGION = "0%,0% 100%,0% 100%,20% 0%,20%"
+integration = pytest.mark.integration
+
+
+def test_a_generated_config_avoids_each_file_of_the_user(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    first, second = Path("my work"), Path("study")
+    write_config(generated_file(first), {"root": "videos"})
+    assert generated_file(first) == first / "config.yaml"
+
+    shutil.copytree(first, second)  # as the header advises
+    assert generated_file(second) == second / "config-generated.yaml"
+    for name in ("config-limit.yaml", "config-limit-generated.yaml"):
+        (second / name).write_text("")
+    assert generated_file(second, ["limit"]) == second / "config-limit-generated-generated.yaml"
+
+    write_config(generated_file(second), {})
+    (second / "config.yaml").unlink()
+    assert generated_file(second) == second / "config-generated.yaml"  # it has the marks
+    assert generated_file(first.rename("moved")) == Path("moved/config.yaml")
+
+
+@integration
+@pytest.mark.parametrize("work", [".", "study"])
+def test_a_trial_keeps_the_users_config_in_its_work_folder(run, work):
+    file = Path(work, "config.yaml")
+    file.parent.mkdir(exist_ok=True)
+    file.write_text(OWN.format(work=work))
+    run(f"run --config-file {file}")
+    assert "is your own file" in run(f"run --config-file {file} --config flow.quality=fast")
+    package.run(file, cores=1, features={"boxes": "motion"})
+    assert file.read_text() == OWN.format(work=work)
+
+    for overrides, quality in (("", "medium"), (" features.flow.quality=fast", "fast")):
+        with package.open("store", config=f"{file}{overrides}").read("videos", "test/b", "flow") as flow:
+            assert f'"quality": "{quality}"' in json.dumps(flow.meta["recipe"])
+
+
+@integration
+def test_the_detector_and_score_keep_the_users_configs(run):
+    files = [Path("work", name, "config.yaml") for name in ("videos", "test")]
+    for file in files:
+        file.parent.mkdir(parents=True)
+        file.write_text("[not even YAML")
+    run(f"run videos --ignore '{REGION}' --config report=table")
+    run("run videos --config report=table")
+    run("score videos/test --model videos --cores 1")
+    assert {file.read_text() for file in files} == {"[not even YAML"}
+    assert REGION in Path("work/videos/config-generated.yaml").read_text()
+
+
+@integration
+def test_view_replaces_its_rendering_but_no_source(run):
+    frames = [f"images/{name}{number:03}.png" for name in ("one/", "two/a_", "two/b_") for number in range(12)]
+    for number, frame in enumerate(map(Path, frames)):
+        frame.parent.mkdir(parents=True, exist_ok=True)
+        Image.fromarray(np.full((48, 64, 3), number, np.uint8)).save(frame)
+    run("run images --config boxes=motion")
+    run("run videos --config flow=dis")
+
+    for source in map(Path, ("videos/test/b.mp4", "videos/train/a.mp4", frames[1], frames[-1])):
+        content = source.read_bytes()
+        assert "is source footage" in run(f"view b.mp4 --out {source} --config flow=dis", status=2)
+        assert source.read_bytes() == content
+    for out in ("videos/b.mp4", "b.png") * 2:
+        run(f"view videos/test/b --out {out}")
+
+
+def models(run):
+    return sorted(row["model"] for row in json.loads(run("runs --json")))
+
+
+@integration
+@pytest.mark.parametrize(
+    "trial",
+    [
+        "videos --config models=idea.py:Late",
+        "videos --config 'models=[unusual, idea.py:Late]'",
+        "--config-file work/videos/config.yaml --config models=idea.py:Late",
+    ],
+)
+def test_a_trial_of_another_model_leaves_the_detector(run, trial):
+    for video, frames, speed in (("train/a", 100, 1), ("train/c", 105, 1), ("test/b", 75, 4)):
+        write_video(Path(f"videos/{video}.mp4"), frames=frames, speed=speed)
+    run(f"run videos --ignore '{REGION}' --config report=table models.unusual.false_alarms=10")
+    run("normal test/b 0:01")
+    run("run videos --config report=table")
+    file = Path("work/videos/config.yaml")
+    config = file.read_text()
+    assert yaml.safe_load(config)["models"][0].keys() == {"name", "ignore", "normal", "false_alarms"}
+    (row,) = json.loads(run("runs --json"))
+
+    run(f"run {trial} report=table")
+    assert file.read_text() == config and "0:01" in run("normal")
+    assert row in json.loads(run("runs --json")) and "late" in models(run)
+    run("gc --changed --days 0 --delete")
+    assert "computing" not in run("run videos --config report=table")
+    assert file.read_text() == config and row in json.loads(run("runs --json"))
+
+    run(f"run {trial} report=table")
+    run("run videos --config boxes=motion")  # on other frames
+    run("normal --undo")
+    run("run videos --config report=table")
+    run("normal test/b 0:01")
+    assert len(yaml.safe_load(file.read_text())["models"][0]["normal"]) == 1
+    run(f"gc videos {trial.removeprefix('videos')} --delete")
+    assert "late" not in run("ls")
+
+
+@integration
+def test_a_trial_before_the_first_plain_run_does_not_persist(run):
+    run("run videos --config models=idea.py:Late report=table")
+    run("run videos --config report=table")
+    run("gc --changed --days 0 --delete")
+    assert models(run) == ["unusual"]
+    assert "late" in run("runs --config models=idea.py:Late")
+
+
+@integration
+def test_make_clean_frees_only_the_demo(run):
+    def clean(programs=Path(sys.executable).parent):
+        command = ["make", "-f", PROJECT / "Makefile", "clean", f"BIN={programs}"]
+        environment = os.environ | {"MAKEFLAGS": ""}
+        return subprocess.check_output(command, stderr=subprocess.STDOUT, text=True, env=environment)
+
+    def files(pattern):
+        return {path: path.read_bytes() for path in Path().glob(pattern) if path.is_file()}
+
+    assert "no .venv" in clean("missing") and "store" in clean()
+    demo = {"dataset": {"name": "plaza", "clips": 1, "frames": 20}, "features": {"poses": "import"}, "report": "table"}
+    Path("config.yaml").write_text(json.dumps(demo))
+    run("run videos --config flow=dis")
+    run("run --config 'features={boxes: motion}'")
+    own = files("store/objects/*/*")
+    run("run")
+    work = files("work/**/*")
+
+    assert "deleted from" in clean() and "nothing is deleted" in clean()
+    assert files("store/objects/*/*") == own and files("work/**/*") == work
