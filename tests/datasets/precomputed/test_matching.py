@@ -90,6 +90,13 @@ def test_unmatched_video_keeps_its_datasets_file(tmp_path: Path) -> None:
     assert second.files == {"poses": Path("/own/2.json")}
 
 
+@pytest.mark.parametrize(("role", "file"), [("poses", "1.csv"), ("clips", "test/1.bin")])
+def test_files_in_an_unknown_format_are_called_that(tmp_path: Path, role: str, file: str) -> None:
+    touch(tmp_path / file)
+    with pytest.raises(ConfigError, match=f"unknown format for {role}, such as {file};"):
+        attach_precomputed([video("test/1")], {role: tmp_path})
+
+
 def test_folder_without_matches_is_rejected(tmp_path: Path) -> None:
     touch(tmp_path / "unlike.json")
     with pytest.raises(ConfigError, match=r"has no poses for any video \(it has unlike, the first video is test/1\)"):
