@@ -105,6 +105,8 @@ class SelectedManifests:
             direct = [run for run in self._project_roots if not run.origin and self._is_of_selected_config(run)]
             named = set(map(id, self._named_roots))
             further = [*self._generated_roots, *(run for run in direct if id(run) not in named)]
+            if named and self._config.config == self._config.file:
+                further = [run for run in further if run.origin_read != "no"]  # only named after config.yaml
             if not further:
                 return self.roots
             return trials.latest_versions(latest_first([*self._named_roots, *further]), self._config.data)

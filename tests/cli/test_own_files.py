@@ -113,7 +113,7 @@ def test_a_trial_of_another_model_leaves_the_detector(run, trial):
     (row,) = json.loads(run("runs --json"))
 
     run(f"run {trial} report=table")
-    assert file.read_text() == config and "0:01" in run("normal")
+    assert file.read_text() == config and "test/b" in run("normal")
     assert row in json.loads(run("runs --json")) and "late" in models(run)
     run("gc --changed --days 0 --delete")
     assert "computing" not in run("run videos --config report=table")

@@ -32,3 +32,11 @@ def test_export_takes_the_labels_of_the_named_run(sample, overrides, abnormal, h
     assert main(["export", "scores", "--config-file", "config.yaml", "--out", "out", *overrides]) == 0
     labels = [line.split(",")[2] for line in (tmp_path / "out/eb_scores.csv").read_text().splitlines()[1:]]
     assert labels.count("1") == abnormal
+
+
+@pytest.mark.parametrize("sample", release_samples("trials"))
+def test_freeing_a_config_keeps_its_trials(sample, tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(install_sample(sample, tmp_path))
+    run = commands(capsys)
+    assert run("gc", "v", "--config-file", "config.yaml", "--delete")[0] == 0
+    assert len(json.loads(run("runs", "--json", "--config-file", "config.yaml")[1])) == 2

@@ -1,6 +1,7 @@
 """Selection of the trained model that --model names."""
 
 from features.errors import ConfigError
+from features.installation import find_config_file
 from features.store.library import Library
 
 
@@ -15,6 +16,8 @@ def select_trained_model(library: Library, named: str | None) -> str:
 
     if named and (training_manifests(library, named) or runs_of_config(library, named)):
         return named
+    if named and runs_of_config(library, bundled := str(find_config_file(named))):
+        return bundled
     trained = (not named and trained_datasets(library)) or trained_datasets(with_all_projects(library))
     if named is not None or len(trained) != 1:
         hint = f"available: {', '.join(trained)}" if trained else "none exists yet; start with features run VIDEOS"
