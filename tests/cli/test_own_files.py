@@ -117,7 +117,7 @@ def test_a_trial_of_another_model_leaves_the_detector(run, trial):
     assert row in json.loads(run("runs --json")) and "late" in models(run)
     run("gc --changed --days 0 --delete")
     assert "computing" not in run("run videos --config report=table")
-    assert file.read_text() == config and row in json.loads(run("runs --json"))
+    assert file.read_text() == config and models(run).count("unusual") == 1 + trial.count("unusual")
 
     run(f"run {trial} report=table")
     run("run videos --config boxes=motion")  # on other frames

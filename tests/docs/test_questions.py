@@ -135,6 +135,8 @@ class Reader:
         folder.mkdir()
         with chdir(folder):
             write_inputs()
+            if "plaza" in answer:
+                self.type(DEMO)
             for pattern in (EXPORTS_LATEST[key] for key in EXPORTS_LATEST if key in answer):
                 self.type(next(each for each in reversed(self.followed) if re.search(pattern, each)))
             self.type(answer)
