@@ -14,7 +14,7 @@ from typing import Any
 from features.errors import Transient
 
 # What a seek gives for an offset from a damaged file.
-_INVALID_OFFSET = (errno.EINVAL, errno.EOVERFLOW)
+INVALID_OFFSET = (errno.EINVAL, errno.EOVERFLOW)
 
 
 def unreadable_error(path: Path, error: OSError) -> Transient:
@@ -49,7 +49,7 @@ class VideoFile(io.FileIO):
         try:
             return super().seek(offset, whence)
         except OSError as error:
-            if self._has_failed or error.errno in _INVALID_OFFSET:
+            if self._has_failed or error.errno in INVALID_OFFSET:
                 return -errno.EINVAL
             raise self._failure(error) from None
 

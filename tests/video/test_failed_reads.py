@@ -4,6 +4,7 @@ import os
 from contextlib import suppress
 from errno import EIO, ESTALE
 from pathlib import Path
+from types import SimpleNamespace
 
 import numpy as np
 import psutil
@@ -11,7 +12,10 @@ import pytest
 from PIL import Image
 
 from features.errors import SourceError, Transient
-from features.video import _source_file, decoding
+from features.video import _source_file, decoding, stream
+from features.video._live import growing_file
+from features.video._live.growing_file import GrowingFile
+from features.video._live.state import SourceState
 from features.video.packet_index import probe_packets
 from features.video.probe import probe_header, probe_source
 from features.video.readers import read_images, read_pyav
@@ -93,6 +97,38 @@ def test_matroska_does_not_end_at_an_error_of_the_system(tmp_path):
         break_descriptors(path)
         with pytest.raises(Transient, match="cannot be read"):
             list(decoding.DecodingPass(path, *opened).frames())
+
+
+def test_a_watched_matroska_file_stops_at_any_single_failed_read(tmp_path, monkeypatch):
+    path = write_video(tmp_path / "clip.mkv", FRAMES, options=LOSSLESS).rename(tmp_path / "clip.part")
+    for fault in each_fault(EIO):
+        failing = type("Failing", (GrowingFile, fault.file_class()), {})
+        monkeypatch.setattr(stream, "GrowingFile", lambda path, _, report, kind=failing: kind(path, -1, report))
+        state = SourceState()
+        try:
+            frames = list(stream.reconnecting_frames(str(path), Sampling(), _state=state))
+        except SourceError as error:
+            assert str(path) in str(error) and os.strerror(EIO) in str(error)
+        else:
+            assert not fault.path
+    assert len(frames) == FRAMES
+    assert "has not grown" in state.ending
+
+
+def test_a_watched_matroska_file_can_grow_and_be_interrupted(tmp_path, monkeypatch):
+    content = write_video(tmp_path / "whole.mkv", FRAMES, options=LOSSLESS).read_bytes()
+    parts = [content[50_000:], content[:50_000]]
+
+    def sleep(_):
+        if not parts:
+            raise KeyboardInterrupt
+        file.write(parts.pop())
+
+    monkeypatch.setattr(growing_file, "time", SimpleNamespace(monotonic=lambda: 0, sleep=sleep))
+    frames = []
+    with (tmp_path / "clip.mkv").open("wb", buffering=0) as file, pytest.raises(KeyboardInterrupt):
+        frames.extend(live_frames(file.name, Sampling()))
+    assert len(frames) == FRAMES
 
 
 def test_a_watched_file_does_not_end_at_an_error_of_the_system(tmp_path):
