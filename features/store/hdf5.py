@@ -354,14 +354,19 @@ class Hdf5Reader:
         except (MemoryError, Unreachable):
             raise
         except Exception as error:
-            if match := _SYSTEM_ERROR.search(str(error)):
-                raise OSError(int(match[1]), match[2], self._address) from error
+            _raise_system_error(error, self._address)
             raise self._damage_error(f"cannot read {part} ({error})") from error
 
     def _damage_error(self, problem: str) -> Damaged:
         return Damaged._with_remedy(
             f"{self._address}: {problem}", "delete it and run again, or check it with features verify"
         )
+
+
+def _raise_system_error(error: Exception, address: str | Path) -> None:
+    """Raise OSError if an h5py error of any class reports a failed system call."""
+    if match := _SYSTEM_ERROR.search(str(error)):
+        raise OSError(int(match[1]), match[2], address) from error
 
 
 def _first_bytes(address: str | Path) -> bytes:

@@ -11,6 +11,7 @@ from dataclasses import fields
 from errno import EINVAL
 from pathlib import Path
 from typing import Any, TypeVar
+from zipfile import BadZipFile
 
 from features.errors import FeaturesError, PackageMissing, SourceError, StoreError, Transient, Unreachable
 from features.utils.urls import redact
@@ -52,9 +53,11 @@ def reading(
     except FeaturesError as error:
         raise error if isinstance(error, raises) else raises(str(error)) from error
     except Exception as error:
-        if is_transient(error):
+        # zipfile reports a failed read as "not a zip file".
+        cause = error.__context__ if isinstance(error, BadZipFile) else error
+        if isinstance(cause, Exception) and is_transient(cause):
             kind = Transient if raises is SourceError else raises
-            raise kind(f"{path}: {error_text(error)}; check the file, its permissions and its disk") from error
+            raise kind(f"{path}: {error_text(cause)}; check the file, its permissions and its disk") from error
         raise raises(f"{path} is not a valid {expected}, or is damaged ({error_text(error)}); {advice}") from error
 
 

@@ -1,6 +1,7 @@
 """MIST's format: one HDF5 file for all videos."""
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -8,7 +9,7 @@ import numpy as np
 
 from features.datasets.clip_formats.base import ClipFile, ClipFormat, CropAxis
 from features.errors import SourceError
-from features.store.hdf5 import open_hdf5
+from features.store.hdf5 import _raise_system_error, open_hdf5
 from features.utils.atomic import atomic_write
 from features.utils.safe_read import reading
 from features.utils.subprocess_reader import read_in_subprocess
@@ -75,20 +76,31 @@ def _read(read: Callable[..., T], path: Path, *more: Any) -> T:
         return read_in_subprocess(read, path, *more)
 
 
+@contextmanager
+def _open_file(path: Path) -> Iterator["h5py.File"]:
+    """Open a file for reading. A failed read raises OSError, where h5py may raise KeyError or RuntimeError."""
+    try:
+        with open_hdf5(path) as file:
+            yield file
+    except Exception as error:
+        _raise_system_error(error, path)
+        raise
+
+
 def _list_videos(path: Path) -> list[str]:
-    with open_hdf5(path) as file:
+    with _open_file(path) as file:
         return [entry.removesuffix(".npy") for entry in file]
 
 
 def _describe(path: Path, video: str) -> tuple[str, tuple[int, ...], str]:
     """Return the name, shape and dtype kind of a video's features."""
-    with open_hdf5(path) as file:
+    with _open_file(path) as file:
         dataset = _open_dataset(file, path, video)
         return dataset.name.removeprefix("/"), dataset.shape, dataset.dtype.kind
 
 
 def _read_rows(path: Path, video: str, first: int, after: int) -> np.ndarray:
-    with open_hdf5(path) as file:
+    with _open_file(path) as file:
         rows: np.ndarray = _open_dataset(file, path, video)[first:after]
         return rows
 
