@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, TextIO
 from features._user_code.output import reserve_stdout
 from features.cli.shared import arguments, stores
 from features.cli.shared.trained_model import select_trained_model
-from features.errors import ConfigError, SourceError
+from features.errors import ConfigError, SourceError, Transient
 from features.live.alarm_archive import AlarmFolder
 from features.live.alarm_hook import AlarmCommand
 from features.live.alarm_log import print_status
@@ -233,5 +233,8 @@ def source_start_time(source: str, last: Chunk) -> str:
     from features.datasets.discovery.start_time import read_start_time
 
     if Path(source).is_file():
-        return read_start_time(Path(source))
+        try:
+            return read_start_time(Path(source))
+        except Transient as error:
+            raise _IncompleteDownload(str(error)) from None
     return (datetime.now() - timedelta(seconds=float(last.times[-1]))).isoformat(timespec="seconds")

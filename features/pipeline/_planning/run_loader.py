@@ -19,7 +19,7 @@ from features.datasets._splits import VALIDATION
 from features.datasets.base import Dataset, Video
 from features.datasets.precomputed.boxes import BOXES_ROLE, in_shared_file, input_digests
 from features.datasets.precomputed.matching import attach_precomputed, require_precomputed
-from features.errors import ConfigError
+from features.errors import ConfigError, Transient
 from features.pipeline._jobs.job import Job
 from features.pipeline._planning.split_folder import split_folder_notices
 from features.pipeline._state.configured_dataset import (
@@ -357,8 +357,15 @@ def _with_model_metadata(dataset: Dataset, stages: Stages, videos: list[Video]) 
         videos = _except_validation(videos, lambda video: replace(video, truth=dataset.truth_digest(video.id)))
 
     if any(stage.recipe.by_hour for stage in stages.models):
-        videos = [replace(video, began=dataset.began(video)) for video in videos]
+        videos = [_with_start_time(dataset, video) for video in videos]
     return videos
+
+
+def _with_start_time(dataset: Dataset, video: Video) -> Video:
+    try:
+        return replace(video, began=dataset.began(video))
+    except Transient as error:
+        return replace(video, _read_error=str(error))
 
 
 def _with_annotation(dataset: Dataset, video: Video) -> Video:

@@ -75,6 +75,8 @@ def lookup_videos(scans: ScanCache, listed: Sequence[Video], roles: Sequence[str
         files,
     )
     for row, video in enumerate(listed):
+        if video._read_error:  # its `index` job reports it
+            videos.digests[row] = ""
         if video.recording is not None and videos.digests[row]:
             _set_recording(videos, row, video.recording)
     videos.refuse_doubles()

@@ -4,7 +4,7 @@ import time
 
 from features.config.schema import open_store
 from features.datasets.base import Video
-from features.errors import SourceError
+from features.errors import SourceError, Transient
 from features.pipeline._jobs.job import Job
 from features.pipeline._jobs.job_logging import LOGGER
 from features.pipeline._jobs.progress import BatchProgress
@@ -31,6 +31,8 @@ class IndexJob:
     def work_on(self, number: int, last: bool) -> bool:
         """Build or reuse one video's frame index, and record the result in the receipt."""
         video = self.videos[number]
+        if video._read_error:
+            raise Transient(video._read_error)
         start = time.perf_counter()
         cached = cached_index(self.scans, video)
         index = (
