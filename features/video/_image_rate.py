@@ -18,6 +18,7 @@ from features.utils.atomic import atomic_write
 from features.utils.safe_read import error_text, reading
 from features.utils.text_files import decode_text
 from features.video._real_folders import RealFolders
+from features.video.header import IMAGE_FOLDER_CODEC, VideoHeader
 
 RATE_FILE = "image-fps.txt"
 MIN_FPS, MAX_FPS = Fraction(1, 1000), 1000
@@ -111,6 +112,12 @@ def remembering_rates() -> Iterator[None]:
 def stated_rate(folder: Path) -> StatedRate | None:
     """Return the rate of one folder's images; see `RateFinder.find`."""
     return rate_finder().find(folder)
+
+
+def with_stated_rate(header: VideoHeader, source: Path) -> VideoHeader:
+    """Put the stated rate, if there is one, into the header of an image folder."""
+    rate = stated_rate(source) if header.codec == IMAGE_FOLDER_CODEC else None
+    return header._replace(fps=float(rate.fps)) if rate else header
 
 
 def rate_tag(rate: StatedRate | None) -> bytes:

@@ -12,6 +12,7 @@ import numpy as np
 
 from features.errors import PackageMissing, SourceError
 from features.utils.run_lengths import encode_runs
+from features.video import _image_rate
 from features.video.buffers import MAX_POOLED_BLOCKS, BlockPool
 from features.video.checksums import frame_checksums
 from features.video.decoder import Decoder, DecoderLimits, RingShape, borrow_decoder
@@ -60,7 +61,8 @@ def make_index(path: Path, limits: DecoderLimits = DEFAULT_LIMITS) -> VideoIndex
 def read_header(path: Path, limits: DecoderLimits = DEFAULT_LIMITS) -> VideoHeader:
     """Read a source's header in the decoder process. Raises the same errors as `make_index`."""
     with borrow_decoder(limits) as decoder:
-        return decoder.header(str(path.absolute()))
+        header = decoder.header(str(path.absolute()))
+    return _image_rate.with_stated_rate(header, path)
 
 
 def _read_start(path: Path) -> PlayerStart:

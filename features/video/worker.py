@@ -34,7 +34,7 @@ from features.video.decord_reader import frame_checksum, read_decord
 from features.video.display import DisplayAdjustments, to_square_pixels
 from features.video.index import IndexMismatch
 from features.video.packet_index import probe_packets
-from features.video.probe import _probe_start, may_need_display, probe_header, probe_source
+from features.video.probe import _probe_files, _probe_start, may_need_display, probe_source
 from features.video.readers import READERS, read_pyav, resize_frame
 from features.video.seeking import LAST_VIDEO, SeekError, read_spans
 
@@ -99,7 +99,7 @@ def handle_request(request: dict[str, Any], shared: int, connection: ParentConne
             index = probe_packets(path, request["min_pixels"], connection.beat)
             connection.send(index=index and index.to_json())
         elif request["ask"] == "stated":
-            connection.send(stated=probe_header(path))
+            connection.send(stated=_probe_files(path))
         elif request["ask"] == "start":
             connection.send(start=_probe_start(path))
         elif request["ask"] == "display":
