@@ -13,6 +13,7 @@ import pytest
 import yaml
 
 from features.pipeline._commands import launcher
+from features.store.store import Store
 from tests.docs.documented import fenced
 from tests.support.in_process import in_this_process
 from tests.support.lab import write_video
@@ -86,6 +87,7 @@ def write_inputs():
 
     (idea,) = (each.text for each in fenced("python") if "class OddPose" in each.text)
     Path("idea.py").write_text(idea + EMBED)
+    Store("lab", create=True)
     write_configs()
 
 
