@@ -12,6 +12,13 @@ from pathlib import Path
 _NO_SUCH_FILE = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP)
 
 
+def is_failed_read(error: Exception) -> bool:
+    """Return whether an error, or its cause, is a system's failure that a second read of the file need not repeat."""
+    cause = error if isinstance(error, OSError) else error.__cause__
+    lasting = (None, errno.EINVAL, errno.EACCES, errno.EISDIR, *_NO_SUCH_FILE)
+    return isinstance(cause, OSError) and cause.errno not in lasting
+
+
 def exists(path: os.PathLike[str]) -> bool:
     """Return whether a file or folder exists, following links. Raises OSError if that is unknown."""
     try:

@@ -11,6 +11,8 @@ from features.datasets._file_facts import FileFacts
 from features.datasets.formats.coco_categories import PERSON, person_categories
 from features.datasets.formats.json_files import read_head
 from features.datasets.formats.skeletons import EXTENDED_SKELETONS, JointOrder
+from features.errors import Transient
+from features.utils._system_errors import is_failed_read
 
 _COCO_SECTION = re.compile(r'"(?:info|licenses|images|annotations|categories)"\s*:')
 _CATEGORIES = re.compile(r'"categories"\s*:\s*(?=\[\s*\{)')
@@ -22,8 +24,10 @@ _KEYPOINTS = re.compile(r'"keypoints"\s*:\s*\[\s*([-\d][^\]]*)\]')
 def _was_misread_cached(path: Path, facts: FileFacts) -> bool:
     try:
         return facts.get([path], lambda: _inspect(path))
-    except OSError:  # the reader reports it
-        return False
+    except OSError as error:
+        if is_failed_read(error):  # a guess could select the key of a misread artifact
+            raise Transient(f"{path}: cannot be read ({error.strerror}); check its disk, and run again") from error
+        return False  # the reader reports it
 
 
 def _inspect(path: Path) -> bool:

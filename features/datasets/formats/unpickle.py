@@ -57,7 +57,9 @@ def read_torch_pickle(path: Path) -> Any:
 
 
 def _unpickle_torch_file(path: Path) -> Any:
-    if zipfile.is_zipfile(path):
+    with path.open("rb") as file:
+        is_archive = file.read(4) == b"PK\x03\x04"  # as torch checks; `is_zipfile` would hide a failed read
+    if is_archive:
         with zipfile.ZipFile(path) as archive:
             return _unpickle(path, archive.read(f"{archive.namelist()[0].partition('/')[0]}/data.pkl"))
     with path.open("rb") as file:
