@@ -1,9 +1,10 @@
 """CPU time and peak memory of the pipeline's RAFT backend, against torchvision's model, from 240p to 4K.
 
-    python -m bench.raft [--model small] [--weights raft-small.pth] [--video FILE] [--start 0] [--rounds 3] [--no-4k]
+    python -m bench.raft [--model small] [--weights raft-small.pth] [--video FILE] [--start 0] [--rounds 3]
+                         [--compared 240 480 720 1080] [--alone 2160]
 
 Each measurement is one pair of frames on one thread, in a new process. The two sides take turns, so background load
-affects both. 4K runs once and alone, since torchvision's correlation volume would take 90 GB. For the scene cut, the
+affects both. torchvision needs 9 GB at 1080p, and its volume alone would take 90 GB at 4K. For the scene cut, the
 second frame is turned upside down.
 
 `seconds` includes the encoding of both frames. `seconds_in_video` leaves out that of the first, which a job has from
@@ -40,8 +41,7 @@ from features.extract.runtime.devices import set_num_threads
 from features.recipe import Context
 
 FULL_HD = (1920, 1080)
-ULTRA_HD = (3840, 2160)
-COMPARED_SIZES = ((360, 240), (856, 480), (1280, 720), FULL_HD)
+SIZES = {240: (360, 240), 480: (856, 480), 720: (1280, 720), 1080: FULL_HD, 2160: (3840, 2160)}
 Costs = dict[str, float]
 Measurement = tuple[Costs, np.ndarray]  # with the flow
 
@@ -151,7 +151,9 @@ def main() -> None:
     parser.add_argument("--video", type=Path, help="footage to take the pair from")
     parser.add_argument("--start", type=int, default=0, help="index of the pair's first frame")
     parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--no-4k", action="store_true", help="leave out the slowest size")
+    heights: dict[str, Any] = {"type": int, "nargs": "*", "choices": SIZES}
+    parser.add_argument("--compared", **heights, default=[240, 480, 720, 1080], help="heights with torchvision")
+    parser.add_argument("--alone", **heights, default=[2160], help="heights to run once, without torchvision")
     args = parser.parse_args()
     restart_with_huge_pages()
     set_num_threads(1)
@@ -159,14 +161,14 @@ def main() -> None:
     rows = []
     with tempfile.TemporaryDirectory() as folder:
         recipe = resolve_recipe(args.model, args.weights, Path(folder))
-        for size in COMPARED_SIZES:
+        for size in (SIZES[height] for height in args.compared):
             rows.append({"size": size, **compare(recipe, frame_pair(args.video, args.start, size), args.rounds)})
 
         first, second = frame_pair(args.video, args.start, FULL_HD)
         cut = np.stack([first, second[::-1, ::-1]])
         rows.append({"size": FULL_HD, "scene_cut": True, **measure_alone(recipe, cut, args.rounds)})
-        if not args.no_4k:
-            rows.append({"size": ULTRA_HD, **measure_alone(recipe, frame_pair(args.video, args.start, ULTRA_HD), 1)})
+        for size in (SIZES[height] for height in args.alone):
+            rows.append({"size": size, **measure_alone(recipe, frame_pair(args.video, args.start, size), 1)})
 
     result = {
         "model": args.model,
