@@ -36,7 +36,7 @@ def write_poses():
 
 
 def test_each_result_comes_from_the_latest_run_that_has_it(run):
-    of_first = ["view b.mp4 --kind cubes", "view b.mp4 --kind boxes", "export cubes videos/test/b"]
+    of_first = ["view b.mp4 --kind cubes", "view b.mp4 --kind boxes", "export cubes b.mp4"]
     of_latest = ["view b.mp4", "view videos/test/b.mp4 --kind flow", "export flow videos/test/b", "export flow videos"]
     run(f"run videos {FIRST}")
     alone = {line: output(run, line) for line in (*of_first, *of_latest)}
@@ -45,6 +45,7 @@ def test_each_result_comes_from_the_latest_run_that_has_it(run):
     assert all(output(run, line) == alone[line] for line in of_first)
     assert all(output(run, line) == output(run, f"{line} {SECOND}") != alone[line] for line in of_latest)
     assert all("max_side=64" in run(line) for line in ("view b.mp4", "export flow videos/test/b --out flow"))
+    assert "cubes=lbrspr" in run("view b.mp4 --kind boxes")
     run("show videos/test/b/flow", status=2)
     with pytest.raises(StoreError, match="differs between the configs"):
         package.open("store").read("videos", "test/b", "flow")
@@ -131,6 +132,6 @@ def test_a_video_in_which_nobody_was_tracked_is_exported(run):
     run(f"run {POSES} tracks.minimum_consecutive_frames=99")
     assert "15 poses" in run("export poses --format tracked-person --out pose")
     assert [json.loads(text) for text in read_folder("pose").values()] == [{}, {}]
-    run("export poses --layout stgnf --out stgnf")
+    assert "nobody is tracked in pose/test" in run("export poses --layout stgnf --out stgnf")
     (labels,) = Path("stgnf").rglob("*.npy")
     assert np.load(labels).sum() == 7

@@ -56,9 +56,8 @@ def reject_source_as_output(library: Library, out: Path, option: str) -> None:
     everything = Library(library.store, ALL_PROJECTS)
     for run in (*everything._last_written, *everything._read_manifests(earlier=True)):
         has_frame = bool(shared_folders and run.place) and Path(run.place).resolve() in shared_folders
-        for dataset, videos in run.datasets.items():
-            if has_frame or not digests.isdisjoint(videos.values()):
-                raise ConfigError(f"{out} is source footage of {dataset}, and would be lost; choose another {option}")
+        if has_frame or any(not digests.isdisjoint(videos.values()) for videos in run.datasets.values()):
+            raise ConfigError(f"{out} is source footage of a run, and would be lost; choose another {option}")
 
 
 def _is_grouped_frame(file: Path) -> bool:
