@@ -13,10 +13,10 @@ from features.store.naming import _DATA_KEYS, RESULT_KEYS
 
 
 class UnknownRun(NotStored):
-    """Its arguments are the lines of its message. Each run has one, which is never shortened, so it can be pasted."""
+    """Its message has a line for each run, which is never shortened, so it can be pasted."""
 
     def __str__(self) -> str:
-        return "\n  ".join(self.args)
+        return str(self.args[0])
 
 
 @dataclass(frozen=True)
@@ -34,7 +34,7 @@ class ExactRun:
         problem = f"no run on {self.dataset} has exactly these options, so nothing is deleted"
         if not runs:
             raise NotStored(f"{problem}; its manifest names no config, so release the whole dataset")
-        raise UnknownRun(f"{problem}; pass one of these:", *sorted(runs))
+        raise UnknownRun("\n  ".join([f"{problem}; pass one of these:", *sorted(runs)]))
 
 
 def read_exact_run(args: argparse.Namespace) -> ExactRun | None:
@@ -50,7 +50,7 @@ def read_exact_run(args: argparse.Namespace) -> ExactRun | None:
     words = args.config or []
     for word in words:
         if full_key(word.partition("=")[0]).partition(".")[0] not in (*RESULT_KEYS, *_DATA_KEYS):
-            raise ConfigError(f"{word!r} is not part of a run's name; `features gc DATASET` lists the runs' options")
+            raise ConfigError(f"{word!r} is not part of a run's name, so omit it; `features gc DATASET` lists the runs")
 
     # A name drops the quotes of its values. So a pasted one may parse to another name, or not at all.
     names = [parse_name(" ".join([run_name([args.config_file], {}), *words]))]

@@ -9,6 +9,7 @@ from features.errors import StoreError
 from features.store._links import writable_path
 from features.store._retention.roles import READER_MARK, REPLACED_MARK, Role, original_name, role_of
 from features.store._run_times import forget_run_time
+from features.store._runs.names import name_of
 from features.store.commit import as_store_error, delete_file
 from features.store.digest import digest
 from features.store.manifest import _READER_PREFIX, PIN_SUFFIX, Manifest, manifest_path
@@ -20,10 +21,12 @@ from features.store.store import OTHER_STORES_FOLDER, Store
 def keep_if_superseded(store: Store | RemoteStore, former: Manifest, current: Manifest) -> None:
     """Keep a manifest that is about to be overwritten: whole after an edit, otherwise the part that it loses."""
     other_recipes = former.recipes != current.recipes or former.origin not in ("", current.origin)
+    # The default detector has no origin, and a trial may have all of its results.
+    other_run = bool(former.data_digest) and name_of(former).config != name_of(current).config
     # The models of `learned` are part of a config, although they change with an edit of another one.
     same_models = former.frozen.get("learned") == current.frozen.get("learned")
     same_config = bool(former.config_digest) and former.config_digest == current.config_digest and same_models
-    if other_recipes or not (same_config or keys_of(former) <= keys_of(current)):
+    if other_recipes or other_run or not (same_config or keys_of(former) <= keys_of(current)):
         keep_copy(store, former.earlier_name, former)
     else:
         keep_replaced(store, former, current)
