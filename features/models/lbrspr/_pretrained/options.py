@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping
 from pathlib import Path
+from types import MappingProxyType
 from typing import Any
 
 from features.errors import ConfigError
@@ -14,7 +15,9 @@ FLOW = "of_training_scores"
 TRAINING_OPTIONS = ("epochs", "learning_rate", "warmup", "self_paced", "shrink_rate", "lambda_raw", "lambda_of", "seed")
 
 
-def with_pretrained_files(entry: Mapping[str, Any], defaults: Mapping[str, Any], context: Context) -> dict[str, Any]:
+def with_pretrained_files(
+    entry: Mapping[str, Any], context: Context, defaults: Mapping[str, Any] = MappingProxyType({})
+) -> dict[str, Any]:
     """Look up the files of a config entry. They decide `blocks`, and by default `use_flow`.
 
     Training options must have their `defaults`.
@@ -27,7 +30,7 @@ def with_pretrained_files(entry: Mapping[str, Any], defaults: Mapping[str, Any],
             raise ConfigError(f"model lbrspr: {name} needs 'weights'; set the model file, or remove {name!r}")
         return dict(entry)
 
-    if training_options := [name for name in entry.keys() & TRAINING_OPTIONS if entry[name] != defaults[name]]:
+    if training_options := [name for name in entry.keys() & TRAINING_OPTIONS if entry[name] != defaults.get(name)]:
         name = min(training_options)
         raise ConfigError(f"model lbrspr: {name} has no effect with pretrained weights; remove {name!r} or 'weights'")
 
