@@ -126,16 +126,16 @@ def test_a_page_runs(page: Path, known: dict[str, Any], monkeypatch: pytest.Monk
         Path("idea.py").write_text(text.partition("# %%")[0], encoding="utf-8")
         Path("idea.yaml").write_text(json.dumps(IDEA), encoding="utf-8")
         monkeypatch.setattr(launcher, "run_workflow", in_this_process)
-    if page.stem == "guides-training":  # it imports its first block, and needs labelled training videos
-        exec(text.partition("# %%")[0], vars(idea := ModuleType("idea")))
+    if "from idea import Weak" in text:  # it imports one of its blocks, and needs labelled training videos
+        exec(next(block for block in text.split("# %%") if "class Weak" in block), vars(idea := ModuleType("idea")))
         monkeypatch.setitem(sys.modules, "idea", idea)
         labelled = page.parents[2] / "labelled"  # later samples omit it
         sample = install_sample(labelled if labelled.exists() else RELEASES / "d23289df/labelled", tmp_path)
-        monkeypatch.chdir(sample)
+        text = text.replace('features.open("store")', f'features.open("{sample}/store")')
         text = text.replace('"plaza", "train"', '"videos", "train", "arnet"').replace(
             '"plaza", "test"', '"videos", "test", "arnet"'
         )
-    if page.stem == "guides-wrap":  # its first block is the repository's `train.py`
+    if "from train import" in text:  # its first block is the repository's `train.py`
         exec(text.partition("# %%")[0], vars(repository := ModuleType("train")))
         monkeypatch.setitem(sys.modules, "train", repository)
         monkeypatch.setattr(sys, "path", list(sys.path))
