@@ -50,7 +50,7 @@ def read_exact_run(args: argparse.Namespace) -> ExactRun | None:
     words = args.config or []
     for word in words:
         if full_key(word.partition("=")[0]).partition(".")[0] not in (*RESULT_KEYS, *_DATA_KEYS):
-            raise ConfigError(f"{word!r} is not part of a run's name, so omit it; `features gc DATASET` lists the runs")
+            raise ConfigError(f"{word!r} is not part of a run's name; `features gc DATASET` lists the runs' options")
 
     # A name drops the quotes of its values. So a pasted one may parse to another name, or not at all.
     names = [parse_name(" ".join([run_name([args.config_file], {}), *words]))]
