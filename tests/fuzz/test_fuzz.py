@@ -5,7 +5,8 @@ from collections import Counter
 
 import pytest
 
-from features.errors import LONGEST, ConfigErrors
+from features.datasets._folder import frame_labels
+from features.errors import _BEFORE_CHOICES, LONGEST, ConfigErrors
 from features.registry import BUILTIN
 from tests.fuzz.readers import DATASETS, readers
 from tests.fuzz.trials import MAX_MEMORY, MAX_SECONDS, Trial, trials
@@ -21,9 +22,15 @@ def messages(trial: Trial) -> list[str]:
     return [trial.said]
 
 
+def is_short(message: str) -> bool:
+    """A list of valid choices is never cut, but each choice is."""
+    problem, *lists = _BEFORE_CHOICES.split(message, maxsplit=1)
+    return all(len(part) <= LONGEST for part in (problem, *"".join(lists).split(", ")))
+
+
 def is_handled(trial: Trial) -> bool:
     """Return whether a file was read, or rejected in one line per error, within the time and memory limits."""
-    one_line = all("\n" not in message and len(message) <= LONGEST for message in messages(trial))
+    one_line = all("\n" not in message and is_short(message) for message in messages(trial))
     within_limits = trial.seconds < MAX_SECONDS and trial.memory < MAX_MEMORY
     return trial.outcome in ("read", "refused") and one_line and within_limits
 
@@ -54,3 +61,9 @@ def test_only_a_list_of_config_errors_may_span_lines(reader: str, message: str, 
 def test_every_dataset_has_a_sample() -> None:
     lacking = BUILTIN["dataset"].keys() - {*DATASETS, "plaza"}
     assert not lacking, f"add a small sample of {lacking} to DATASETS in tests/fuzz/readers.py"
+
+
+def test_a_label_file_that_is_a_device_is_never_read(tmp_path, monkeypatch) -> None:
+    (tmp_path / "c.txt").symlink_to("/dev/zero")
+    monkeypatch.setattr(frame_labels, "read_text", pytest.fail)
+    assert not frame_labels._lists_ranges(tmp_path / "c.txt")

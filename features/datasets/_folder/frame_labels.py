@@ -212,7 +212,7 @@ def _open_table(path: Path) -> Sheet | DatasetError:
 
 def _lists_ranges(file: Path) -> bool:
     """Return whether a video's own file has a column of starts, instead of a label per frame."""
-    if file.suffix.lower() not in (".csv", ".txt"):
+    if file.suffix.lower() not in (".csv", ".txt") or not file.is_file():  # a pipe or a device may never end
         return False
     try:
         header = read_text(file).lstrip().partition("\n")[0]
