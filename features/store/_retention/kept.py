@@ -10,7 +10,7 @@ from features.store._links import writable_path
 from features.store._retention.roles import READER_MARK, REPLACED_MARK, Role, original_name, role_of
 from features.store._run_times import forget_run_time
 from features.store._runs.names import name_of
-from features.store.commit import as_store_error, delete_file
+from features.store.commit import _move_file, delete_file
 from features.store.digest import digest
 from features.store.manifest import _READER_PREFIX, PIN_SUFFIX, Manifest, manifest_path
 from features.store.remote import RemoteStore
@@ -64,13 +64,11 @@ def keep_copy(store: Store | RemoteStore, name: str, manifest: Manifest) -> None
 def restore_manifest(store: Path, superseded: str) -> None:
     """Put a superseded manifest back in place of the current one, as if that had never run."""
     current = original_name(superseded)
-    target = writable_path(store, manifest_path(current))
-    with as_store_error(target):
-        writable_path(store, manifest_path(superseded)).replace(target)
+    _move_file(writable_path(store, manifest_path(superseded)), writable_path(store, manifest_path(current)))
     forget_run_time(store, current)
     with suppress(StoreError, OSError):  # most manifests have no list of other stores
         record = writable_path(store, Path(OTHER_STORES_FOLDER, f"{superseded}.json"))
-        record.replace(record.with_stem(current))
+        _move_file(record, record.with_stem(current))
 
 
 def write_reader_pin(store: Store, pin: Manifest, held: Collection[str]) -> None:
