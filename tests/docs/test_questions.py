@@ -47,7 +47,7 @@ DEMO = "features run"
 FOLLOWS = {"score new.mp4": "--name lobby", "gc videos": "flow=dis frames", "--layout rtfm": "clips.gain=2"}
 # A part of an answer that only exports -> the answers that may have computed it. The latest of them counts.
 EXPORTS_LATEST = {
-    "--layout rtfm": r"run .*(clips=|chain.yaml(?!.*limit))",
+    "--layout rtfm": r"run .*(clips=|stgnf.epochs|chain.yaml(?!.*limit))",
     "export scores plaza": rf"^{DEMO}$|stgnf.epochs",
 }
 
