@@ -210,7 +210,7 @@ def _publish(disk: Disk, temporary: Path, final: Path) -> None:
 def _move_file(source: Path, target: Path) -> None:
     """Replace a file with another of the same store, in one step. Raises StoreError on failure."""
     with as_store_error(target):
-        source.replace(target)
+        Disk().replace(source, target)
 
 
 def delete_file(path: Path) -> None:
