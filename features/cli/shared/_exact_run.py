@@ -1,13 +1,14 @@
 """The one run that --config-file and --config name. Unlike a reader, `gc` accepts no run with further overrides."""
 
 import argparse
-from collections.abc import Collection
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
 from features.cli.shared.arguments import DEFAULT_CONFIG
 from features.cli.shared.configs import parse_overrides
 from features.errors import ConfigError, NotStored
+from features.store._garbage.versions import StoredRun
 from features.store._runs.names import format_options, parse_name, run_name
 from features.store.naming import _DATA_KEYS, RESULT_KEYS
 
@@ -21,20 +22,23 @@ class UnknownRun(NotStored):
 
 @dataclass(frozen=True)
 class ExactRun:
-    """A run on a dataset. `spellings` are the forms that `selecting_options` may give it, the closest first."""
+    """A run on a dataset. `spellings` are its options as typed, and as a run would record them."""
 
     dataset: str
     spellings: tuple[str, ...]
 
-    def choose(self, runs: Collection[str]) -> str:
-        """Return this run's entry among the options of all runs. Raises NotStored, which lists them."""
-        for spelling in self.spellings:
-            if spelling in runs:
-                return spelling
-        problem = f"no run on {self.dataset} has exactly these options, so nothing is deleted"
+    def choose(self, runs: Sequence[StoredRun]) -> StoredRun:
+        """Return the one run with these options. Raises NotStored, which lists the runs to choose from."""
+        matches = [run for run in runs if not set(run.spellings).isdisjoint(self.spellings)]
+        if len(matches) == 1:
+            return matches[0]
+
+        count = f"{len(matches)} runs on {self.dataset} have" if matches else f"no run on {self.dataset} has exactly"
+        problem = f"{count} these options, so nothing is deleted"
         if not runs:
             raise NotStored(f"{problem}; its manifest names no config, so release the whole dataset")
-        raise UnknownRun("\n  ".join([f"{problem}; pass one of these:", *sorted(runs)]))
+        choices = sorted(run.options for run in matches or runs)
+        raise UnknownRun("\n  ".join([f"{problem}; pass one of these:", *choices]))
 
 
 def read_exact_run(args: argparse.Namespace) -> ExactRun | None:
@@ -56,5 +60,4 @@ def read_exact_run(args: argparse.Namespace) -> ExactRun | None:
     names = [parse_name(" ".join([run_name([args.config_file], {}), *words]))]
     with suppress(ConfigError):
         names.append(parse_name(run_name([args.config_file], parse_overrides(words))))
-    forms = [True] if has_file else [False, True]
-    return ExactRun(args.dataset, tuple(format_options(name, with_file) for with_file in forms for name in names))
+    return ExactRun(args.dataset, tuple(format_options(name, has_file) for name in names))
