@@ -157,5 +157,13 @@ def test_make_clean_frees_only_the_demo(run):
     run("run")
     work = files("work/**/*")
 
+    stored = files("store/objects/*/*")
+    damaged = Path("store/roots/damaged.json")
+    damaged.write_text("{")
+    with pytest.raises(subprocess.CalledProcessError) as failure:
+        clean()
+    assert "nothing is deleted" in failure.value.output and files("store/objects/*/*") == stored
+    damaged.unlink()
+
     assert "deleted from" in clean() and "nothing is deleted" in clean()
     assert files("store/objects/*/*") == own and files("work/**/*") == work
