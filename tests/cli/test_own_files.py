@@ -42,6 +42,17 @@ def test_a_generated_config_avoids_each_file_of_the_user(tmp_path, monkeypatch):
     assert generated_file(first.rename("moved")) == Path("moved/config.yaml")
 
 
+@pytest.mark.parametrize("edit", ["# my notes\n{}", "{}# my notes\n", "{}work: study\n"])
+def test_an_edited_copy_stays_the_users_without_its_original(tmp_path, monkeypatch, edit):
+    monkeypatch.chdir(tmp_path)
+    write_config(Path("work/config.yaml"), {"root": "videos"})
+    copy = Path("work").rename("study") / "config.yaml"
+    assert generated_file(copy.parent) == copy
+
+    copy.write_text(edit.format(copy.read_text()))
+    assert generated_file(copy.parent) == Path("study/config-generated.yaml")
+
+
 @integration
 @pytest.mark.parametrize("work", [".", "study"])
 def test_a_trial_keeps_the_users_config_in_its_work_folder(run, work):
