@@ -28,6 +28,7 @@ from features.cli.shared.run_setup import (
     DEFAULT_WEIGHT_DIRS,
     _origin,
     _requested_features,
+    _with_tried_models,
     prepare_config,
     uses_defaults,
 )
@@ -90,6 +91,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     """Generate a config if needed, run it, and print the results."""
     with _rare_collections(), text_output(args.json):
+        args = _with_tried_models(args)
         file, values = prepare_config(args)
         changes = configs.parse_overrides(args.config)
         _check_request(args, file, values, changes)

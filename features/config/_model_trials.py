@@ -4,14 +4,15 @@ The detector's generated config is the only record of its options, marks and reg
 """
 
 import re
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Set
 from pathlib import Path
 from typing import Any
 
-from features.config._only import list_models
+from features.config._only import list_models, model_labels
 from features.config._origin import TRIAL_STEM, generated_file, read_origin, replaceable_file, was_origin_read
 from features.config.defaults import DEFAULT_MODEL, read_marks, read_regions
 from features.config.schema import read_config_keys
+from features.store.naming import _OVERRIDE_START
 
 _DETECTORS = ([DEFAULT_MODEL], ["attributes"])  # the choices of `default_model`
 
@@ -33,6 +34,24 @@ def file_for_run(work: Path, overrides: Collection[str], values: Mapping[str, An
 def holds_model_trial(file: Path, values: Mapping[str, Any]) -> bool:
     """Return whether a generated config is that of a trial, which ran before there was a default detector."""
     return " models=" in read_origin(file) and model_names(values) not in _DETECTORS
+
+
+def detector_labels(work: Path) -> set[str]:
+    """Return the labels of the models that a run without `models=` may get in a work folder."""
+    file = generated_file(work)
+    values = read_config_keys(file) if file.exists() else {}
+    kept = [] if holds_model_trial(file, values) else model_labels(values.get("models"))
+    return set(kept).union(*_DETECTORS)
+
+
+def overrides_of_tried_models(work: Path, labels: Set[str]) -> list[str]:
+    """Return the KEY=VALUE words that chose the models of a work folder's last trial, if it has all of these labels."""
+    for file in (replaceable_file(work, TRIAL_STEM), generated_file(work)):
+        words = [word for word in re.split(_OVERRIDE_START, read_origin(file))[1:] if word.startswith("models")]
+        is_trial = any(word.startswith("models=") for word in words)
+        if is_trial and labels <= set(model_labels(read_config_keys(file).get("models"))):
+            return words
+    return []
 
 
 def model_names(values: Mapping[str, Any]) -> list[Any]:

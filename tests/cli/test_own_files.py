@@ -141,6 +141,28 @@ def test_a_trial_of_another_model_leaves_the_detector(run, trial):
 
 
 @integration
+@pytest.mark.parametrize("has_detector", [False, True])
+def test_an_option_of_the_tried_model_continues_its_trial(run, has_detector):
+    if has_detector:
+        run("run videos --config report=table")
+    before = {file: file.read_text() for file in Path().glob("work/videos/config.yaml")}
+    run("run videos --config models=idea.py:Late report=table")
+    assert "no model 'early'" in run("run videos --config models.early.factor=2", status=2)
+
+    planned = json.loads(run("plan videos --config models.late.factor=2 --json"))
+    assert "late" in json.dumps(planned["reasons"])
+    for factor in (2, 3):
+        assert "models=idea.py:Late" in run(f"run videos --config models.late.factor={factor} report=table")
+        run(f"export scores --out {factor} --config models=idea.py:Late models.late.factor={factor}")
+        scores = np.genfromtxt(f"{factor}/b_scores.csv", delimiter=",", names=True)["late"]
+        assert len(scores) > 2 and list(scores) == list(factor * np.arange(len(scores)))
+    assert {file: file.read_text() for file in before} == before
+
+    run("run videos --config report=table models.unusual.false_alarms=10")
+    assert "idea.py" not in Path("work/videos/config.yaml").read_text()
+
+
+@integration
 def test_a_trial_before_the_first_plain_run_does_not_persist(run):
     run("run videos --config models=idea.py:Late report=table")
     run("run videos --config report=table")
