@@ -16,9 +16,12 @@ def free_demo() -> int:
         return 0
     try:
         return main(["gc", "plaza", "--config-file", "config.yaml", "--store", STORE, "--delete", "--debug"])
+    except NotStored as error:
+        _report_error("gc", error)
+        print("nothing to delete: this project has no run of the demo")
+        return 0
     except (FeaturesError, OSError) as error:
-        status = _report_error("gc", error)
-        return 0 if isinstance(error, NotStored) else status
+        return _report_error("gc", error)
 
 
 if __name__ == "__main__":
