@@ -16,7 +16,7 @@ import features as package
 from features.config._origin import generated_file
 from features.config.writer import write_config
 from tests.support.lab import write_video
-from tests.support.one_folder import one_folder  # noqa: F401
+from tests.support.one_folder import one_folder, read_folder  # noqa: F401
 from tests.support.paths import PROJECT
 
 OWN = "# my notes\nroot: videos\nwork: {work}\nreport: table\nfeatures: {{flow: dis}}\n"
@@ -51,6 +51,38 @@ def test_an_edited_copy_stays_the_users_without_its_original(tmp_path, monkeypat
 
     copy.write_text(edit.format(copy.read_text()))
     assert generated_file(copy.parent) == Path("study/config-generated.yaml")
+
+
+@pytest.mark.parametrize("has_original", [False, True])
+def test_a_copy_stays_the_users_when_marks_are_added_to_it(tmp_path, monkeypatch, has_original):
+    monkeypatch.chdir(tmp_path)
+    write_config(Path("work/config.yaml"), {"root": "videos"})
+    copy = Path(shutil.copytree("work", "study"), "config.yaml")
+    copy.write_text(copy.read_text().replace("{root", "# my notes\n{root"))
+    if not has_original:
+        shutil.rmtree("work")
+
+    write_config(copy, {"root": "videos", "models": "unusual"})
+    assert "# my notes" in copy.read_text() and yaml.safe_load(copy.read_text())["models"] == "unusual"
+    assert generated_file(copy.parent) == Path("study/config-generated.yaml")
+
+
+@integration
+def test_a_copy_in_its_own_work_folder_is_a_run_of_its_own(run):
+    run("run videos --config flow=dis")
+    run("export flow --config flow=dis --out before")
+    text = Path("work/videos-flow/config.yaml").read_text()
+    Path("study").mkdir()
+    text = text.replace(str(Path("work/videos-flow").absolute()), "study")
+    Path("study/config.yaml").write_text(text.replace("{flow: dis}", "{flow: {backend: dis, quality: fast}}"))
+    run("run --config-file study/config.yaml")
+
+    run("export flow --config flow=dis --out after")
+    run("export flow --config-file study/config.yaml --out copy")
+    assert read_folder("after") == read_folder("before") != read_folder("copy")
+    run("gc videos --config flow=dis --delete")
+    run("export flow --config-file study/config.yaml --out kept")
+    assert read_folder("kept") == read_folder("copy")
 
 
 @integration
