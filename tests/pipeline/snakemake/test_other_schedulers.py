@@ -19,7 +19,7 @@ def programs(tmp_path_factory, monkeypatch):
     """A folder for mock programs, first on PATH, on a machine without SLURM."""
     folder = tmp_path_factory.mktemp("bin")
     monkeypatch.setenv("PATH", str(folder), prepend=":")
-    for name in ("sinfo", "scontrol", "qdel"):
+    for name in ("sinfo", "squeue", "scontrol", "qdel"):  # with `sinfo` alone, the SLURM plugin fails on import
         write_program(folder / name, "exit 1")
     return folder
 
