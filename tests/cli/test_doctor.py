@@ -23,6 +23,7 @@ def _without_torch(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(doctor, "run_guarded", lambda name, look: doctor.DoctorCheck(name, "ok", "not looked at"))
 
 
+@pytest.mark.integration
 def test_disk_checks_leave_no_files(features: Run, tmp_path: Path) -> None:
     before = sorted(tmp_path.rglob("*"))
     checks = {row["what"]: row for row in json.loads(features("doctor", "--json")[1])}
@@ -56,6 +57,7 @@ def test_store_with_another_layout_is_broken(tmp_path: Path) -> None:
     assert doctor.check_store_layout(tmp_path).state == "broken"
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("name", ["folder/notes.txt", "file"])
 def test_store_path_with_unrelated_content_is_broken(features: Run, tmp_path: Path, name: str) -> None:
     (tmp_path / name).parent.mkdir(exist_ok=True)
@@ -65,6 +67,7 @@ def test_store_path_with_unrelated_content_is_broken(features: Run, tmp_path: Pa
     assert "contains unrelated files; use a separate folder for the store" in out
 
 
+@pytest.mark.integration
 def test_reports_partition_limits_and_preemption_modes(
     features: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -70,6 +70,7 @@ def test_without_slurm_there_is_no_partition(monkeypatch: pytest.MonkeyPatch) ->
     assert common_limits([]) is common_limits([], ["gpu"]) is None
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("setting", "names"),
     [

@@ -202,6 +202,7 @@ def test_a_released_grid_that_its_seeds_take_over_the_limit_still_resolves_with_
     assert not large_grid_notices(model.grid for model in models[:1000])
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("fused", [False, True])
 def test_too_many_own_models_are_rejected_before_each_is_parsed(tmp_path, monkeypatch, fused):
     monkeypatch.chdir(tmp_path)

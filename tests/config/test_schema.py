@@ -116,6 +116,7 @@ def test_missing_file_is_reported(tmp_path: Path) -> None:
         load_config(tmp_path / "nothing.yaml")
 
 
+@pytest.mark.integration
 @pytest.mark.shared
 def test_every_shipped_config_can_be_planned(project: Path, shared: Path) -> None:
     weights = (shared / "weights", shared / "data" / "ucsdped2")

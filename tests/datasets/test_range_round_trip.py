@@ -178,6 +178,7 @@ def true_labels(spans, stamps):
 SEEDS = [range(20), pytest.param(range(20, 500), marks=pytest.mark.slow)]
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("seeds", SEEDS, ids=["few", "many"])
 @pytest.mark.parametrize("name", ["t.csv", "t.xlsx", "t.ods"])
 def test_ordinary_forms_give_the_true_labels(videos, tmp_path, name, seeds):

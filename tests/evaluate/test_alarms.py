@@ -46,6 +46,7 @@ def test_state_is_reset_after_a_stream_break() -> None:
     assert alarms.current == AnomalyEvent(40, 57, 40, 3.0)
 
 
+@pytest.mark.integration
 @given(st.lists(st.integers(0, 30), max_size=12), st.integers(0, 99))
 def test_result_is_independent_of_chunk_sizes(sizes: list[int], seed: int) -> None:
     scores = np.repeat(np.random.default_rng(seed).choice([0.0, 2.0, 3.0], 40), 6)

@@ -131,6 +131,7 @@ def test_alarm_metrics(rng, kind):
         assert [result.false_alarms.value, result.detections.value] == close_to(rates)
 
 
+@pytest.mark.integration
 @each_kind
 def test_audit_has_the_same_metrics(rng, kind):
     labels = draw_labels(rng, [20, 50])
@@ -185,6 +186,7 @@ def spatial_systems(videos):
     return [System("boxes", "model", {}, objects=objects), System("cells", "model", {}, maps=maps)]
 
 
+@pytest.mark.integration
 @each_kind
 @pytest.mark.parametrize("unknown", [False, True])
 def test_localisation_metrics(rng, kind, unknown):

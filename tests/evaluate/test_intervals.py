@@ -25,6 +25,7 @@ def left_out(metric, labels, scores):
     return whole, np.array(without)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(("frames", "decimals"), [(30, 9), (3000, 0), (3000, 9)])
 def test_leaving_out_a_video_gives_the_metric_of_the_others(frames, decimals):
     labels = labelled(10, frames) | {"all abnormal": np.ones(7, np.int8)}

@@ -68,6 +68,7 @@ CHANGES = {
 }
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("change", CHANGES)
 def test_a_changed_input_is_evaluated_again(tmp_path, measured, change):
     evaluate(**arguments(), cache=tmp_path)

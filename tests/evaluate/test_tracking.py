@@ -119,6 +119,7 @@ tracks = st.lists(
 )
 
 
+@pytest.mark.integration
 @given(truth=tracks, found=tracks)
 def test_counts_are_consistent(truth, found):
     counted = count_tracking_errors(trajectories(*truth), trajectories(*found))
@@ -134,6 +135,7 @@ def test_global_id_matching_can_exceed_per_frame_matching():
     assert (counted.truth - counted.missed, counted.identified) == (4, 5)
 
 
+@pytest.mark.integration
 @given(truth=tracks, found=tracks)
 def test_id_values_do_not_matter(truth, found):
     renamed = [{9 - who: place for who, place in frame.items()} for frame in found]

@@ -86,6 +86,7 @@ class TestCrops:
 
 
 class TestTime:
+    @pytest.mark.integration
     @given(st.integers(1, 60), st.integers(1, 60))
     @settings(max_examples=50)
     def test_every_row_of_a_candidate_map_is_a_mean_of_clips(self, clips: int, rows: int) -> None:
@@ -148,6 +149,7 @@ class TestVectors:
 
 
 class TestChannels:
+    @pytest.mark.integration
     def test_network_is_recognised_by_its_channels_in_another_video(self) -> None:
         one, other = features(synthetic_video(1)), features(synthetic_video(2))
         assert (correlation := correlate_channels(one, other)) is not None and correlation.same

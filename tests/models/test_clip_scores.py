@@ -46,6 +46,7 @@ def test_frame_score_is_the_mean_of_its_clips_or_the_nearest_clip(
 ROWS = st.lists(st.tuples(st.floats(0, 1), st.integers(0, 30), st.integers(1, 9)), min_size=1, max_size=8)
 
 
+@pytest.mark.integration
 @given(ROWS, st.integers(0, 9))
 def test_matches_a_brute_force_search(rows: list[tuple[float, int, int]], beyond: int) -> None:
     clips = [(score, start, start + length) for score, start, length in rows]

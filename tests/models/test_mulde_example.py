@@ -3,6 +3,7 @@
 from types import SimpleNamespace
 
 import numpy as np
+import pytest
 import torch
 
 from examples.mulde.mulde import Mulde
@@ -23,6 +24,7 @@ def video(velocity):
     return SimpleNamespace(frames=len(velocity) + 1, open=lambda kind: Objects(velocity=velocity.astype(np.float32)))
 
 
+@pytest.mark.integration
 def test_outlier_scores_highest():
     torch.manual_seed(0)
     np.random.seed(0)

@@ -38,6 +38,7 @@ def test_a_failed_model_is_named_and_its_page_is_written_again(tmp_path, monkeyp
     assert not read_report_digest(tmp_path / "work/report.html")
 
 
+@pytest.mark.integration
 def test_a_skipped_model_is_not_a_failure():
     skipped = {"arnet": "no training video is labelled abnormal"}
     text = format_summary("t", WORK, [], skipped_models=skipped)

@@ -18,6 +18,7 @@ def test_downsampling_leaves_short_curves_unchanged():
     assert y.tolist() == [3.0, 1.0, 2.0]
 
 
+@pytest.mark.integration
 @given(st.lists(st.floats(-1e6, 1e6), min_size=1, max_size=400), st.integers(4, 60))
 def test_downsampling_keeps_the_extremes(values, points):
     curve = np.array(values)

@@ -133,6 +133,7 @@ def test_a_deep_config_file(tmp_path: Path, text: str) -> None:
         read_yaml(tmp_path / "deep.yaml")
 
 
+@pytest.mark.integration
 def test_deep_values_from_the_command_line_and_from_snakemake() -> None:
     assert parse_key_values([f"features={nested(MAX_DEPTH)}"]) == {"features": json.loads(nested(MAX_DEPTH))}
     with pytest.raises(ConfigError, match="nested more than 64 levels deep"):

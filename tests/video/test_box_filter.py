@@ -28,6 +28,7 @@ def test_every_possible_sum_is_rounded_as_by_opencv(factor: int) -> None:
     assert np.array_equal(box_downscale(frame, factor), by_opencv(frame, 1, len(sums)))
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("factor", FACTORS)
 @pytest.mark.parametrize("size", [(1, 1), (STRIP_ROWS + 1, 7), (360, 640)])
 def test_upright_rotated_and_mirrored_frames_equal_opencvs(factor: int, size: tuple[int, int]) -> None:

@@ -84,6 +84,7 @@ def assert_each_fault_is_transient(module, file_class, path, step, lasting=False
                 assert not fault.path
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("lasting", [False, pytest.param(True, marks=pytest.mark.integration)])
 @pytest.mark.parametrize("step", STEPS)
 def test_video_file(video, step, lasting, capfd):
@@ -151,6 +152,7 @@ def test_an_invalid_file_is_rejected_for_good_and_closed(tmp_path, content):
     assert not descriptors_of(path)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("suffix", ["png", "jpg", "tif"])
 @pytest.mark.filterwarnings("ignore::UserWarning")  # Pillow only warns if it cannot read a TIFF's tags
 def test_image_folder(tmp_path, suffix):

@@ -85,6 +85,7 @@ def test_a_clip_is_abnormal_if_any_of_its_frames_is() -> None:
     assert clip_labels(np.array([0, 0, 0, 1, 0, 0]), length=2).tolist() == [0, 1, 0]
 
 
+@pytest.mark.integration
 @given(labelled, st.integers(0, 8), st.sampled_from(["last", "zero"]))
 def test_alignment_keeps_labels_and_pads_with_a_constant(labels: np.ndarray, clips: int, pad: Pad) -> None:
     aligned = align_to_clips(labels, clips, length=8, pad=pad)

@@ -66,6 +66,7 @@ def test_packed_masks_store_only_abnormal_frames(tmp_path: Path) -> None:
     assert [bool(mask.any()) for mask in dataset.masks("testing/08")] == [False, True, False, True]
 
 
+@pytest.mark.integration
 @pytest.mark.shared
 def test_official_masks_match_published_totals(shared: Path, tmp_path: Path) -> None:
     layouts.files(tmp_path, *(f"testing_videos/{number:02d}.avi" for number in range(1, 22)))

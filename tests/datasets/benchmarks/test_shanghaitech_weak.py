@@ -223,6 +223,7 @@ def test_segment_archives_become_a_dataset(tmp_path: Path) -> None:
     assert np.load(dataset.videos()[0].path).dtype == np.float32
 
 
+@pytest.mark.integration
 @pytest.mark.shared
 def test_official_split_matches_published_totals(shared: Path, tmp_path: Path) -> None:
     assert shanghaitech_weak(shared / "data" / "shanghaitech_i3d", tmp_path) == 437

@@ -189,6 +189,7 @@ def test_archive_values_are_preserved_exactly(tmp_path: Path, archive: Callable[
     assert written.read_text().startswith("0.000000000000000000e+00,")
 
 
+@pytest.mark.integration
 @pytest.mark.shared
 def test_real_archive_of_one_camera_converts(shared: Path, tmp_path: Path) -> None:
     source = shared / "data" / "hr_shanghaitech_skeletons"

@@ -212,6 +212,7 @@ def test_the_published_lists_name_all_videos(shared: Path) -> None:
     assert counts == [186, 82, 26, 38, 53, 158]
 
 
+@pytest.mark.integration
 @pytest.mark.shared
 def test_stgnf_arrays_match_published_totals(shared: Path, tmp_path: Path) -> None:
     samples = shared / "data" / "pose_samples" / "ubnormal"

@@ -99,6 +99,7 @@ def test_damaged_lists_are_reported(tree: Path, content: str) -> None:
         open_dataset(tree).videos()
 
 
+@pytest.mark.integration
 @pytest.mark.shared
 def test_official_lists_match_published_totals(shared: Path, tmp_path: Path) -> None:
     data = shared / "data" / "xd_violence"

@@ -26,6 +26,7 @@ def lengths(root, **options):
     return {video.id: len(list_frames(video.path).names) for video in videos}
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("pattern, videos", [
     ("@_{}.png", {"Abuse001_x264": 12, "Abuse002_x264": 13, "Abuse030_x264": 1}),
     ("@_{:03}.jpg", {"01_0014": 20, "01_0015": 20}),

@@ -81,6 +81,7 @@ def test_only_unpadded_keys_are_reported_as_permuted(clip: str, permuted: bool, 
     assert validate_poses(file.people, 60, 480, 856, path.name) == ()
 
 
+@pytest.mark.integration
 @pytest.mark.shared
 @pytest.mark.parametrize("name", ["syn", "real", "ubn", "aihub"])
 def test_all_stgnf_golden_files_round_trip(name: str, shared: Path, tmp_path: Path) -> None:

@@ -89,6 +89,7 @@ def test_empty_input_gives_empty_output():
     assert drop_covered(filter_by_score_and_area(rows(np.empty((0, 4))), 0.2, 100), 0.6).shape == (0, 6)
 
 
+@pytest.mark.integration
 @given(tables())
 def test_kept_boxes_are_sorted_by_area(table):
     assert (np.diff(box_areas(drop_covered(table, 0.6))) >= 0).all()
@@ -101,6 +102,7 @@ def test_the_largest_box_is_always_kept(table):
     assert len(table) == 0 or box_areas(kept).max() == box_areas(table).max()
 
 
+@pytest.mark.integration
 @given(tables())
 def test_drop_covered_is_idempotent(table):
     once = drop_covered(table, 0.6)
@@ -115,6 +117,7 @@ def test_the_order_of_detections_does_not_matter(table, random):
     assert as_set(drop_covered(table[order], 0.6)) == as_set(drop_covered(table, 0.6)) or has_ties(table)
 
 
+@pytest.mark.integration
 @given(tables(), st.floats(0.1, 0.9), st.floats(0.1, 0.9))
 def test_higher_threshold_keeps_a_superset(table, one, other):
     low, high = sorted((one, other))

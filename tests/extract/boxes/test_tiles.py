@@ -114,6 +114,7 @@ def test_a_person_of_any_size_gets_exactly_one_box_anywhere():
         assert detect(draw([person], width=600), tile=80) == [person]
 
 
+@pytest.mark.integration
 def test_a_person_on_every_seam_is_joined():
     for y in range(0, 200, 3):
         person = [200, y, 213, y + 40]

@@ -10,6 +10,7 @@ from features.config.schema import read_config
 from features.store.store import Store
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(("patch", "cubes"), [(32, 1100), (128, 70)])
 def test_the_digest_is_that_of_chunks_of_64(tmp_path, patch, cubes):
     features = {"flow": "dis", "boxes": "motion", "cubes": {"preset": "lbrspr", "patch": patch}}

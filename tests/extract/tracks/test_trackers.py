@@ -240,6 +240,7 @@ class TestBotSortWithAMovingCamera:
     def rows(self):
         return table([[walk(0, x=90 - jump)] for jump in self.jumps])
 
+    @pytest.mark.integration
     @pytest.mark.parametrize("camera", ["flow", "orb"])
     def test_camera_motion_compensation_keeps_one_id(self, video, rows, camera):
         ids = ids_of(tracker({"backend": "botsort", "camera": camera}), video, rows)

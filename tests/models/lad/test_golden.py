@@ -38,6 +38,7 @@ def test_outputs_losses_and_gradients_match_the_reference(steps: int, channels: 
         np.testing.assert_allclose(gradient, GOLDEN[f"{tag}/grad/{name}"], rtol=1e-3, atol=1e-4 * norm, err_msg=name)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(("rule", "name"), [("ordered", "ordered"), ("published", "released")])
 @pytest.mark.parametrize("clips", [4, 5, 13, 15])
 def test_window_scores_match_the_reference_for_both_rules(rule: WindowRule, name: str, clips: int) -> None:

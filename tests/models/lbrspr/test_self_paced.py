@@ -38,6 +38,7 @@ def test_two_cubes_are_enough_for_thresholds() -> None:
     np.testing.assert_allclose(thresholds, [5.5 + deviation, 5.5 + 3.5 * deviation], rtol=1e-6)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("mode", WEIGHT_FUNCTIONS)
 @given(st.lists(st.floats(0.5, 1e4, width=32), min_size=2, max_size=40), st.integers(0, 2000))
 def test_weights_are_between_0_and_1_and_non_increasing_in_the_error(mode: str, values: list[float], step: int) -> None:

@@ -67,6 +67,7 @@ def test_full_flow_with_and_without_labels(seg_len: int, centre: float) -> None:
         torch.testing.assert_close(flow.inverse(flowed[0]), x, atol=3e-6, rtol=0)
 
 
+@pytest.mark.integration
 def test_the_log_determinant_is_that_of_the_jacobian() -> None:
     flow, x = filled(4).double(), windows(1, 4).double()
     jacobian = torch.autograd.functional.jacobian(lambda window: flow(window)[0], x).reshape(144, 144)

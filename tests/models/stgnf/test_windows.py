@@ -67,6 +67,7 @@ def test_window_records_its_first_pose_row(rule: PoseWindowRule, rows: list[int]
     assert rule.cut(person([0, 1, 3, 4, 5, 6]), 4, 1).rows.tolist() == rows
 
 
+@pytest.mark.integration
 @given(st.sets(st.integers(0, 40), min_size=1), st.integers(1, 8))
 def test_sound_window_misses_at_most_two_frames(frames: set[int], stride: int) -> None:
     first_frames = starts(SOUND, sorted(frames), seg_len=8, stride=stride)
@@ -134,6 +135,7 @@ def test_sound_flip_swaps_left_and_right_joints() -> None:
     assert (flipped[0, 0, 0, 5] > flipped[0, 0, 0, 2]) == left_of_right
 
 
+@pytest.mark.integration
 @given(st.floats(0.2, 5), st.floats(-500, 500), st.floats(-500, 500))
 def test_sound_windows_are_translation_and_scale_invariant(size: float, x: float, y: float) -> None:
     joints = SOUND.cut(person(np.arange(30)), 24, 1).joints

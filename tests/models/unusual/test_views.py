@@ -190,6 +190,7 @@ NO_OUTAGE = {
 }
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("case", NO_OUTAGE)
 def test_ordinary_events_are_no_outage(case: str) -> None:
     images = NO_OUTAGE[case]()

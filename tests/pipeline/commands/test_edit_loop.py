@@ -123,6 +123,7 @@ def test_table_replaces_the_page_and_a_later_page_is_written(idea, capsys):
     assert Path("work/report.html").exists()
 
 
+@pytest.mark.integration
 def test_a_stage_with_a_failed_video_is_not_done_and_the_failure_comes_last(idea, capsys):
     (idea.videos / "test/broken.mp4").write_bytes(b"no video")
     assert run(70, report="table") == 1
@@ -131,6 +132,7 @@ def test_a_stage_with_a_failed_video_is_not_done_and_the_failure_comes_last(idea
     assert re.match(r"1 failure .*\n  clips  test/broken", printed.out.split("\n\n")[-1])
 
 
+@pytest.mark.integration
 def test_table_says_what_it_cannot_give(idea, capsys):
     assert run(70, words=["--json"], report="table") != 0
     assert "--config report=page" in capsys.readouterr().err and not Path("work").exists()

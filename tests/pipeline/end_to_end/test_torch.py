@@ -85,6 +85,7 @@ def test_workers_of_any_kind_give_the_same_batches(store: str, start: str) -> No
         assert len(expected["boxes"]["window"]) == len(expected["boxes"]["frame"]) == len(expected["boxes"]["boxes"])
 
 
+@pytest.mark.integration
 def test_unpacked_windows_are_the_same(store: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def values(window: dict[str, Any]) -> list[Any]:
         return [window[kind] for kind in KINDS]

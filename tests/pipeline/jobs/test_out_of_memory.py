@@ -62,6 +62,7 @@ def run_flow(lab: Lab, monkeypatch: pytest.MonkeyPatch, error: Exception, fits: 
     return batch
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("error", [GPU, RuntimeError(GPU_SHORTAGES[1]), RuntimeError(AMBIGUOUS[0])])
 def test_a_gpu_batch_is_halved_until_it_fits(lab: Lab, monkeypatch: pytest.MonkeyPatch, error: Exception) -> None:
     batch = run_flow(lab, monkeypatch, error, fits=5)
@@ -81,6 +82,7 @@ def test_a_host_allocation_of_cudnn_needs_no_larger_gpu() -> None:
     assert is_out_of_memory(error) and "GPU" not in out_of_memory_message(error, "flow")
 
 
+@pytest.mark.integration
 def test_an_error_that_halving_does_not_cure_keeps_its_text(lab: Lab, monkeypatch, caplog) -> None:
     with pytest.raises(FeaturesError, match="see the error above"):
         run_flow(lab, monkeypatch, RuntimeError(AMBIGUOUS[0]), fits=0)

@@ -38,6 +38,7 @@ def log_of(plan: Plan) -> str:
     return (plan.folder / "logs" / "flow" / "b.log").read_text(encoding="utf-8")
 
 
+@pytest.mark.integration
 @given(st.builds(
     Receipt, st.just("flow"), st.just("b"), st.lists(any_text), st.lists(any_text), st.lists(any_text),
     st.dictionaries(any_text, any_text), st.integers(0), st.floats(0, 1e9), st.integers(0), any_text, any_text,

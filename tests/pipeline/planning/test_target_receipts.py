@@ -38,6 +38,7 @@ def run(lab, *targets, **config):
     return inputs if targets else inputs["flow"]
 
 
+@pytest.mark.integration
 def test_each_change_of_the_videos_gives_new_receipts_once(lab):
     new, before = lab.videos / "test" / "new.mp4", run(lab)
     changes = [
@@ -62,6 +63,7 @@ def test_a_return_to_stored_parameters_is_a_change_and_another_feature_is_not(la
     assert run(lab, features={"flow": "dis", "motion": "dis"}) == third
 
 
+@pytest.mark.integration
 def test_a_video_that_another_run_has_computed_is_a_change(lab):
     before = run(lab)
     write_video(lab.videos / "test" / "new.mp4", seed=20)

@@ -13,6 +13,7 @@ from tests.support.lab import Lab
 CONFIG: dict[str, Any] = {"features": {"boxes": "motion", "tracks": {"of": "boxes"}}, "models": []}
 
 
+@pytest.mark.integration
 def test_only_a_video_with_a_gap_has_a_new_key(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     lab = Lab(tmp_path)

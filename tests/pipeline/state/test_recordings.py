@@ -34,6 +34,7 @@ def project(folder, frames, channels=4, **changes):
     return read_config({"dataset": "ucf_crime", "features": {"clips": SEGMENTS}, **paths, **changes})
 
 
+@pytest.mark.integration
 def test_manifest_and_plan_do_not_grow_with_the_frames(tmp_path):
     plan = make_plan(project(tmp_path, 30_000), cores=1)
     do_all(plan)
@@ -54,6 +55,7 @@ def test_forecast_follows_the_files_and_not_the_frames(tmp_path):
     assert wide[2] == pytest.approx(4 * 32 * 4096 * 4, rel=0.01)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("fps", [10, 15])
 def test_sampled_recordings_are_found_by_the_next_run(tmp_path, fps):
     config = project(tmp_path, 1000, features={"frames": {"fps": fps}, "clips": SEGMENTS})

@@ -82,6 +82,7 @@ def test_boxes(run):
         assert centre_of(image, overlays.DEFAULT_COLOUR) == low.get(frame), frame
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("block", [1, 500, FRAMES])
 @pytest.mark.parametrize("tracked", [True, False], ids=["tracks", "no tracks"])
 def test_skeletons(run, monkeypatch, block, tracked):

@@ -4,11 +4,14 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from features.store.manifest import Manifest
 from features.store.store import Store
 from tests.store.engine.mocks import key_of, put
 
 
+@pytest.mark.integration
 def test_the_example_prints_what_the_features_hold(project: Path, tmp_path: Path) -> None:
     store = Store(tmp_path, create=True)
     put(store, key_of(1))

@@ -103,6 +103,7 @@ def test_both_formats_of_an_artifact_are_discarded(store: Store) -> None:
     assert [Store(store.path, form).has("flow", KEY) for form in FORMATS] == [False, False]
 
 
+@pytest.mark.integration
 def test_two_processes_may_discard_one_artifact_at_once(store: Store) -> None:
     """Threads simulate processes."""
     workers = 8

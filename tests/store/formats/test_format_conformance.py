@@ -56,6 +56,7 @@ def test_arrays_round_trip(form: str, given: tuple[ArraySpec, list[np.ndarray]])
         assert verify_artifact(path) == []
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("form", SUFFIXES)
 @SETTINGS
 @given(hnp.arrays("int16", (9, 2, 7, 5)))

@@ -37,6 +37,7 @@ def test_basic_indexing_matches_numpy(artifact: Artifact, values: np.ndarray, in
     np.testing.assert_array_equal(artifact["a"][index], values[index])
 
 
+@pytest.mark.integration
 @settings(max_examples=100, suppress_health_check=UNTIMED)
 @given(rows=st.lists(st.integers(-11, 10), max_size=15), column=st.integers(-5, 4))
 def test_integer_array_indexing_matches_numpy(
