@@ -68,6 +68,36 @@ def test_a_copy_stays_the_users_when_marks_are_added_to_it(tmp_path, monkeypatch
 
 
 @integration
+@pytest.mark.parametrize("command", ["normal test/b 0:01", "score videos/test --cores 1 --ignore '0,0 9,0 9,9'"])
+def test_a_command_that_changes_a_copy_backs_up_its_comments(run, command, caplog):
+    for video, frames, speed in (("train/a", 100, 1), ("train/c", 105, 1), ("test/b", 75, 4)):
+        write_video(Path(f"videos/{video}.mp4"), frames=frames, speed=speed)
+    run(f"run videos --ignore '{REGION}' --config report=table models.unusual.false_alarms=10")
+    copy = Path("study.yaml")
+    text = Path("work/videos/config.yaml").read_text()
+    own = text.replace("report: table", "report: table  # für Tabelle 2").encode()
+    copy.write_bytes(own)
+    run("run --config-file study.yaml")
+
+    run(command)
+    assert yaml.safe_load(copy.read_text())["models"] != yaml.safe_load(own)["models"]
+    (backup,) = Path().glob("study.yaml.*.bak")
+    assert backup.read_bytes() == own and backup.name in caplog.text
+
+
+def test_each_commented_version_of_a_copy_has_one_backup(tmp_path):
+    write_config(tmp_path / "config.yaml", {"root": "videos"})
+    copy = Path(shutil.copy(tmp_path / "config.yaml", tmp_path / "study.yaml"))
+    commented = set()
+    for comment in (b"# first\r\n", b"", b"# f\xfcr later\n"):
+        copy.write_bytes(copy.read_bytes() + comment)
+        if comment:
+            commented.add(copy.read_bytes())
+        write_config(copy, {"root": "videos", "limit": len(comment)})
+    assert sorted(file.read_bytes() for file in tmp_path.glob("*.bak")) == sorted(commented)
+
+
+@integration
 def test_a_copy_in_its_own_work_folder_is_a_run_of_its_own(run):
     run("run videos --config flow=dis")
     run("export flow --config flow=dis --out before")
