@@ -5,6 +5,8 @@ import gc
 import os
 import shutil
 import signal
+import socketserver
+import sys
 import tempfile
 from collections.abc import Generator
 from pathlib import Path
@@ -64,6 +66,18 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
 def _default_sigterm() -> None:
     """Remove the handler that commands and jobs install. A forked pool worker that inherits it can miss the signal."""
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
+
+
+@pytest.fixture(autouse=True, scope="session")
+def _clients_may_hang_up() -> None:
+    """Keep mock servers silent when a client hangs up. Their threads would print it during whichever test is next."""
+    print_error = socketserver.BaseServer.handle_error
+
+    def handle_error(server, request, address):
+        if not isinstance(sys.exception(), ConnectionError):
+            print_error(server, request, address)
+
+    socketserver.BaseServer.handle_error = handle_error
 
 
 @pytest.fixture(scope="session")
