@@ -19,6 +19,7 @@ the parts whose stored form is new in the release. The four files at the end are
     trials        a project with a second config, a deleted video, and trials with another model option and other labels
     moved         a project whose folder has moved, with a trial with `limit` on the new one
     two_flows     a project with two short-form runs in one work folder, which differ in an option of the flow
+    large_chunks  a Zarr and an HDF5 store of boxes, poses, tracks and objects, in chunks of thousands of rows
     programs      the examples, the Python blocks of the documentation, and the config files
     workflow      the Snakefile, the rules and the scripts, which users copy and edit
     surface.json  commands, options, config keys, names in configs, targets, documented imports
@@ -74,6 +75,19 @@ PEOPLE_CONFIG: dict[str, Any] = {
     "features": {"poses": "import", "tracks": "import"},
     "models": [{"name": "stgnf", "epochs": 1}],
 }
+TABLES_CONFIG: dict[str, Any] = {
+    "dataset": {"name": "plaza", "clips": 1, "frames": 40},
+    "root": None,
+    "features": {
+        "frames": {"every": 4},
+        "boxes": "motion",
+        "poses": "import",
+        "tracks": "bytetrack",
+        "objects": {"look": {"backend": "colour.py:embed", "side": 8}},
+    },
+    "models": [],
+}
+TABLE_STORES = {"zarr": "store", "hdf5": "store-hdf5"}
 LABELLED_CONFIG: dict[str, Any] = {
     "features": {
         "flow": {"backend": "dis", "size": 36, "stored_size": "working"},
@@ -220,7 +234,7 @@ LOBBY_FEATURES = (
 )
 # Files that a project does not need.
 DISPOSABLE = (
-    *("store/leases", "store/refused", "store/sources", "store/trash", ".snakemake"),
+    *("store*/leases", "store*/refused", "store*/sources", "store*/trash", ".snakemake"),
     *("work/*/films", "work/*/*.html", "work/*/*.log"),
     *("work/*/plans/*/logs", "work/*/plans/*/*.log", "work/*/plans/*/benchmarks"),
 )
@@ -405,6 +419,14 @@ def keep_two_flows(folder: Path) -> None:
         assert main(["run", "videos", "--cores", "1", "--config", *overrides]) == 0
 
 
+def keep_large_chunks(folder: Path) -> None:
+    """Record the same tables in both file formats."""
+    (folder / "colour.py").write_text(COLOUR_CODE, encoding="utf-8")
+    for file_format, store in TABLE_STORES.items():
+        Lab(folder).run(**TABLES_CONFIG, format=file_format, store=store)
+    shutil.rmtree(folder / "work")
+
+
 def keep_programs(folder: Path) -> None:
     """Record the examples, configs and Python blocks. The blocks of each page form one program."""
     shutil.copytree(PROJECT / "examples", folder / "examples", ignore=shutil.ignore_patterns("__pycache__"))
@@ -506,6 +528,7 @@ JSON_COMMANDS = {
     ),
     "moved": ("runs --project all", "ls --project all", "ls v --project all", "du", "gc --changed", "verify"),
     "two_flows": ("ls --project all", "ls videos --project all", "du", "verify"),
+    "large_chunks": ("ls plaza --project all", "show plaza/test/1/objects --project all", "du", "verify"),
     "lobby": (
         *("ls --project all", "ls lobby --project all", "du", "gc", "verify"),
         *(f"{command} lobby/run/flow --project all" for command in ("show", "why", "provenance")),
@@ -548,6 +571,7 @@ PARTS: dict[str, Callable[[Path], None]] = {
     "trials": keep_trials,
     "moved": keep_moved,
     "two_flows": keep_two_flows,
+    "large_chunks": keep_large_chunks,
     "programs": keep_programs,
     "workflow": keep_workflow,
 }
