@@ -1,7 +1,7 @@
 """The config key `limit`, which runs the first few videos of a dataset. The others are neither decoded nor hashed."""
 
 from collections import Counter
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Container, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -51,15 +51,16 @@ class LeftOut:
     def total(self) -> int:
         return sum(self.counts.values())
 
-    def with_frame_offsets(self, videos: Sequence[Video], frames: Sequence[int]) -> Sequence[Video]:
+    def with_frame_offsets(
+        self, videos: Sequence[Video], frames: Sequence[int], broken: Container[str] = ()
+    ) -> Sequence[Video]:
         """Give the videos of a run the offsets in shared files that they have in the whole dataset."""
         if not self.boxes:
-            return with_frame_offsets(videos, frames)
+            return with_frame_offsets(videos, frames, broken)
         others = [Video(each.video, Path(), each.split, {BOXES_ROLE: Path(each.file)}) for each in self.boxes]
+        lengths = [*frames, *(each.frames for each in self.boxes)]
         try:
-            return with_frame_offsets([*videos, *others], [*frames, *(each.frames for each in self.boxes)])[
-                : len(videos)
-            ]
+            return with_frame_offsets([*videos, *others], lengths, broken)[: len(videos)]
         except ConfigError as error:
             raise ConfigError(f"{error}; with 'limit', some lengths come from headers, so try without it") from None
 

@@ -2,7 +2,7 @@
 
 - Before a run, collected by `_dry_run.summary.run_warnings`: `code_changes`, with `checkpoints` and `renamed_videos`.
 - On stored features, collected by `steps.caveats.collect_caveats`: `clip_shapes`, `coordinates`, `missed_people`,
-  `moving_camera`, `resized_flow`, and `unscored`, with `unscored_advice` and `weak_poses`.
+  `moving_camera`, `resized_flow`, `unchecked_boxes`, and `unscored`, with `unscored_advice` and `weak_poses`.
 - In a run's summary: `repeated_frames`, some of `code_changes`, and `work_rows` for the table.
 
 A problem that must stop the run belongs in `checks`, and a caveat that enters the evaluation's key in

@@ -33,6 +33,7 @@ from features.pipeline._state.evaluation_scope import needs_test_annotations
 from features.pipeline._state.plan import Plan
 from features.pipeline._state.rate_notes import describe_rates, require_usable_video
 from features.pipeline._state.run import Run
+from features.pipeline._state.shared_boxes import with_box_offsets
 from features.pipeline._state.sources import gapped_rows, keep_roles, lookup_videos, scan_cache_for
 from features.pipeline._state.timed_labels import use_indexes_of
 from features.pipeline._state.validation_videos import (
@@ -83,11 +84,11 @@ def open_run(config: Config, named: str = "") -> Run:
     if any(recipe.splits_at_gaps for recipe in stages.features.values()):
         videos = replace(videos, gapped=gapped_rows(scans, videos))
     left_out = LeftOut.of(rest, lambda video: _known_frames(scans, video) or stated_frames(dataset, video))
-    videos = replace(videos, listed=left_out.with_frame_offsets(listed, videos.frames.tolist()))
 
     retry = config.retry == "failed"
     if retry:
         videos = videos.untried()
+    videos = with_box_offsets(videos, left_out, scans)
     run = build_run(config, named, dataset, stages, store, videos, retry=retry)
     run = replace(run, _labeler=labeler, _left_out=left_out)
     try:
@@ -126,10 +127,7 @@ def open_job_run(job: Job) -> Run:
     if inherited := _preloaded.pop(plan.folder, None):
         return inherited
 
-    videos = read_videos(plan)
-    # One file may hold the boxes of many videos. A video's offset in it depends on the lengths of the others.
-    videos = replace(videos, listed=_with_offsets(plan, videos))
-    return _run_from_plan(plan, videos, groups=None)
+    return _run_from_plan(plan, _read_with_offsets(plan), groups=None)
 
 
 def _preload_run(job: Job) -> None:  # keep the name: users' copies of the scripts of 0.8.0 call it
@@ -148,16 +146,20 @@ def open_batch_run(job: Job) -> Run:
     """Open a job's run with only the videos of its batch. Rows are numbered within the batch."""
     plan = job.plan
     members = plan.members(job.rule, job.batch)
+    videos = read_videos(plan, members)
     if any(map(in_shared_file, members.values())):
-        listed = _with_offsets(plan, read_videos(plan))
-        members = {row: listed[row] for row in members}
+        whole = _read_with_offsets(plan)
+        problems = [whole.problems[row] for row in members]
+        videos = replace(videos, listed=[whole[row] for row in members], problems=problems)
 
     batch = plan.batch(job.rule, job.batch)
-    return _run_from_plan(plan, read_videos(plan, members), groups=batch._groups)
+    return _run_from_plan(plan, videos, groups=batch._groups)
 
 
-def _with_offsets(plan: Plan, videos: RunVideos) -> Sequence[Video]:
-    return LeftOut.unfrozen(plan._left_out).with_frame_offsets(videos.listed, videos.frames.tolist())
+def _read_with_offsets(plan: Plan) -> RunVideos:
+    """Read all videos of a plan. A video's offset in a shared file of boxes depends on the lengths of the others."""
+    scans = scan_cache_for(plan.config, open_store(plan.config))
+    return with_box_offsets(read_videos(plan), LeftOut.unfrozen(plan._left_out), scans)
 
 
 def _run_from_plan(plan: Plan, videos: RunVideos, groups: Sequence[int] | None) -> Run:
