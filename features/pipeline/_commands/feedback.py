@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
+from features.config._origin import TRIAL_STEM
 from features.config._own_configs import own_config
 from features.config.defaults import DEFAULT_MODEL, with_marks
 from features.config.schema import expand_paths, load_config, read_config_keys
@@ -75,7 +76,9 @@ class FeedbackModel:
     @property
     def file(self) -> Path:
         """The path of its config file: the one that `name` gives, even if the run used a generated copy."""
-        if self.root.origin_read != "no" and _is_name_of(self.name, self.root.origin, self.root):
+        # The next trial overwrites a trial's generated file, and would erase marks in it.
+        is_trial = self.root.origin_read == "yes" and Path(str(self.root.config)).name.startswith(TRIAL_STEM)
+        if is_trial or (self.root.origin_read != "no" and _is_name_of(self.name, self.root.origin, self.root)):
             return Path(self.root.path, name_of(self.root).file)
         return Path(self.root.path, str(self.root.config))
 
