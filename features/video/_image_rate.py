@@ -26,6 +26,8 @@ MAX_DENOMINATOR = 100_000  # turns 29.97002997 into 30000/1001. Digests depend o
 MAX_FILE_BYTES = 1 << 16
 # The start of a file that `inherit_rate` wrote. The path of a folder follows.
 REDIRECT = b"same as the folder "
+# `score`, `learned` and `watch` use a model as it was trained, with speeds at the earlier rate.
+RETRAIN_ADVICE = "then repeat the run that trained your model"
 ADVICE = "write only the images per second into it, such as 10, 29.97 or 30000/1001"
 
 UNIT = r"(?:(?:image[-_ ])?fps|hz|(?:frame[-_ ]?)?rate|(?:frames?|images?)(?:/| per )s(?:ec(?:ond)?)?)"

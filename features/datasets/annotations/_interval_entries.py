@@ -16,7 +16,7 @@ from features.datasets.discovery.videos import normalize_nfc
 from features.errors import DatasetError
 from features.utils.safe_read import reading
 from features.utils.text_files import read_json
-from features.video._image_rate import RATE_FILE
+from features.video._image_rate import RATE_FILE, RETRAIN_ADVICE
 
 SECONDS_HINT = 'add "unit": "seconds" and "fps" to the file (video files need no "fps")'
 UNITS = {"frames": False, "frame": False, "seconds": True, "second": True, "sec": True, "s": True}
@@ -77,7 +77,7 @@ class IntervalEntry:
         if timeline is None or not timeline.timed:
             advice = 'add "fps": 25 to the file, with its true rate'
             if timeline:
-                advice += f", or write that into {RATE_FILE} in or above the folder of images"
+                advice += f", or write that into {RATE_FILE} in or above the folder of images, {RETRAIN_ADVICE}"
             raise DatasetError(f"{where}: intervals in seconds need a frame rate; {advice}")
         return timeline.frames_between(first, last, f"{where}: [{first:g}, {last:g}]", included)
 

@@ -5,7 +5,7 @@ from collections.abc import Collection
 
 from features.errors import DatasetError, SourceError
 from features.utils.formatting import format_count
-from features.video._image_rate import RATE_FILE, Outcome, StatedRate
+from features.video._image_rate import RATE_FILE, RETRAIN_ADVICE, Outcome, StatedRate
 from features.video.rate import DEFAULT_FPS
 
 MAX_LISTED_FILES = 3
@@ -36,7 +36,7 @@ def describe_rates(outcomes: Collection[Outcome], own: bool) -> list[str]:
     if unstated and (own or stated):
         notes.append(
             f"{_count_as(unstated)} {DEFAULT_FPS:g} fps; for another rate, write it into {RATE_FILE} "
-            "in or above the folder (for a link, its target)"
+            f"in or above the folder (for a link, its target), {RETRAIN_ADVICE}"
         )
 
     if problems := Counter(str(each) for each in outcomes if isinstance(each, SourceError)):
