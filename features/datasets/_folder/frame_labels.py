@@ -32,12 +32,14 @@ class FolderFrameLabels:
     unreadable  video ID -> what is wrong
     notes       how a table of ranges or times in seconds were read, or why they were not
     table_name  the file name of the table of ranges, if one is used
+    remedy      how to have a table of ranges used, if one was rejected
     """
 
     def __init__(self, split: FolderSplit, unreadable: dict[str, str], timelines: Timelines) -> None:
         self.split, self.files, self.unreadable, self._timelines = split, split.files, unreadable, timelines
         self.notes: list[str] = []
         self.table_name = ""
+        self.remedy = ""
         self._opened: dict[str, FrameLabels | None] = {}
 
     @cached_property
@@ -60,6 +62,7 @@ class FolderFrameLabels:
         elif len(tables) > 1:
             listed = format_first_few([path.name for path in tables])
             self.notes.append(f"several tables of ranges are ignored: {listed}; keep one, or set the option labels")
+            self.remedy = f"keep only one table of ranges in {tables[0].parent}"
         elif named:
             return self._use_table(_open_table(named))
         elif found:
@@ -68,6 +71,7 @@ class FolderFrameLabels:
                 return self._use_table(found[path])
             except DatasetError as error:
                 self.notes.append(f"{path.name} is ignored: {error}")
+                self.remedy = f"correct {path}, as the note on that file says"
         return None
 
     def _use_table(self, sheet: Sheet | DatasetError) -> RangeLabels:
@@ -178,7 +182,7 @@ class FolderFrameLabels:
         if self.table:
             return f"add a row for each anomaly of {video_id} to {self.table_name}"
         if not self.sources:
-            return TABLE_ADVICE
+            return self.remedy or TABLE_ADVICE
 
         example = next(iter(self.sources.values()))
         if isinstance(example, Path):
