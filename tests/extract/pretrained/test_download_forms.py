@@ -283,6 +283,13 @@ def test_hf_endpoint_comes_first(web: Web, hosts: list[str], monkeypatch: pytest
     assert hosts == ["mirror.test"] * 4
 
 
+@pytest.mark.parametrize("with_hub_copy", [False, True])
+def test_hf_endpoint_is_advised_only_for_files_on_the_hub(web, hosts, capsys, with_hub_copy):
+    assert main(["weights", "get", "vgg16-397923af.pth", *["yolox_s.onnx"] * with_hub_copy]) == 2
+    errors = capsys.readouterr().err
+    assert "could not download" in errors and ("HF_ENDPOINT" in errors) == with_hub_copy
+
+
 def test_wrong_files_on_hf_endpoint_are_discarded(
     web: Web, hosts: list[str], monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
