@@ -71,7 +71,7 @@ def test_the_plan_counts_jobs(chain, tmp_path, capsys, monkeypatch):
     assert all(5 * row["jobs"] <= row["seconds"] / 10 for row in rows if row["feature"] in ON_GPU)
 
 
-@settings(derandomize=True, max_examples=100)
+@settings(max_examples=100)
 @given(
     seconds=st.lists(st.sampled_from([0.0, 0.5, 7.0, 40.0, 300.0, 5000.0]), min_size=1, max_size=60).map(np.array),
     jobs=st.integers(0, 40),
