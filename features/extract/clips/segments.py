@@ -5,12 +5,21 @@ video has fewer clips than segments, some clips are repeated.
 """
 
 from collections.abc import Callable, Mapping
+from typing import Protocol
 
 import numpy as np
 
 SEGMENTS = 32
 
 Bounds = tuple[np.ndarray, np.ndarray]
+
+
+class _LazyRows(Protocol):
+    """Rows that are read when they are sliced, such as a `LazyArray`."""
+
+    def __len__(self) -> int: ...
+
+    def __getitem__(self, index: slice, /) -> np.ndarray: ...
 
 
 def linspace_bounds(clips: int, count: int = SEGMENTS) -> Bounds:
@@ -54,11 +63,11 @@ SEGMENT_RULES: Mapping[str, Callable[[int, int], Bounds]] = {
 }
 
 
-def average_segments(features: np.ndarray, count: int = SEGMENTS) -> np.ndarray:
+def average_segments(features: np.ndarray | _LazyRows, count: int = SEGMENTS) -> np.ndarray:
     """Average a video's clips into a fixed number of segments, as RTFM, DeepMIL, UR-DMU and MGFN do.
 
     Args:
-        features: Clip features of shape (clips, ...).
+        features: Clip features of shape (clips, ...). A lazy array is read one segment at a time.
         count: Number of segments. Their bounds come from `linspace_bounds`.
 
     Returns:
@@ -78,7 +87,7 @@ def sultani_segments(features: np.ndarray, count: int = SEGMENTS) -> np.ndarray:
     return segment_means(features, sultani_bounds(len(features), count))
 
 
-def segment_means(features: np.ndarray, bounds: Bounds) -> np.ndarray:
+def segment_means(features: np.ndarray | _LazyRows, bounds: Bounds) -> np.ndarray:
     """Average clips (clips, ...) over each (start, stop) range in `bounds`, giving (count, ...)."""
     return np.stack([features[first:after].mean(axis=0) for first, after in zip(*bounds, strict=True)])
 
