@@ -23,6 +23,7 @@ import numpy as np
 from features.errors import Damaged, Newer, StoreError
 from features.store._chunks.borrowed_table import BorrowedArrays
 from features.store._chunks.cache import ReadCache
+from features.store._chunks.tables import rows_per_write
 from features.store._jpeg_frames import JpegFrames
 from features.store.arrays import Array, ArraySpec, ValueStatistics, chunk_shape, to_stored
 from features.store.checksums import LeafHasher, artifact_digest
@@ -51,35 +52,37 @@ _MAX_DISPLAYED = 10  # arrays; a model may have hundreds
 
 
 class _ArrayBuffer:
-    """The write state of one array: its block hashes, its statistics, and the rows of the incomplete chunk."""
+    """The write state of one array: its block hashes, its statistics, and the rows that are not yet written."""
 
     def __init__(self, spec: ArraySpec) -> None:
         self.spec = spec
         self.statistics = ValueStatistics()
         self.leaves = LeafHasher(spec)
         self._chunk_rows = chunk_shape(spec)[0]
+        self.rows_per_write = rows_per_write(spec)
         self._pending: list[Array] = []
         self._pending_rows = 0
         self._written = 0
 
     def append(self, rows: Array, out: "FormatWriter") -> None:
-        """Buffer rows and write every chunk that they complete."""
+        """Buffer rows and write them whenever `rows_per_write` have gathered."""
         stored = to_stored(self.spec, rows, self.statistics)
         self.leaves.update(stored)
 
         while len(stored):
-            part = stored[: self._chunk_rows - self._pending_rows]
+            part = stored[: self.rows_per_write - self._pending_rows]
             stored = stored[len(part) :]
 
             # Copy buffered rows, because the caller may reuse its array.
-            is_whole_chunk = len(part) == self._chunk_rows
-            self._pending.append(part if is_whole_chunk else part.copy())
+            is_written_now = len(part) == self.rows_per_write
+            self._pending.append(part if is_written_now else part.copy())
             self._pending_rows += len(part)
-            if self._pending_rows == self._chunk_rows:
+            if self._pending_rows == self.rows_per_write:
                 self.flush(out)
 
     def append_encoded(self, row: Array, chunks: Sequence[bytes], out: "ZarrWriter") -> None:
         """Write one stored row, (1, *row_shape), that is already compressed into `chunks`."""
+        self.flush(out)
         self.leaves.update(to_stored(self.spec, row, self.statistics))
         out.write_encoded(self.spec.name, self._written, chunks)
         self._written += 1
@@ -88,7 +91,8 @@ class _ArrayBuffer:
         """Write the buffered rows."""
         if self._pending_rows:
             rows = self._pending[0] if len(self._pending) == 1 else np.concatenate(self._pending)
-            out.write(self.spec.name, self._written, rows)
+            for start in range(0, len(rows), self._chunk_rows):
+                out.write(self.spec.name, self._written + start, rows[start : start + self._chunk_rows])
             self._written += self._pending_rows
             self._pending = []
             self._pending_rows = 0
@@ -97,7 +101,7 @@ class _ArrayBuffer:
 class ArtifactWriter:
     """A row-by-row writer of a new artifact, returned by `Store.create`.
 
-    It buffers at most one chunk per array.
+    It buffers at most one chunk per array, or about 16 MiB of a table's small chunks.
 
     Attributes:
         key: Key of the artifact.
@@ -169,8 +173,8 @@ class ArtifactWriter:
             self._copy_encoded(source, name)
             return
 
-        for start in range(0, len(rows), chunk_rows):
-            array.append(rows[start : start + chunk_rows], self._out)
+        for start in range(0, len(rows), array.rows_per_write):
+            array.append(rows[start : start + array.rows_per_write], self._out)
 
     def _copy_encoded(self, source: "Artifact", name: str) -> None:
         """Copy an array's compressed chunks. Its rows are decoded only for the checksums and statistics."""

@@ -195,7 +195,7 @@ class LazyArray:
         latest: tuple[int, Array] | None = cache.get(("chunk", self.name))
         if latest and latest[0] == start:
             return latest[1]
-        del latest  # a chunk of poses has 30 MB, which need not wait for the next one
+        del latest  # a chunk may have 16 MiB, which need not wait for the next one
         cache.take(("chunk", self.name))
         rows = slice(start, min(start + self.spec.chunk_rows, len(self)))
         chunk = self._decode((rows, *(slice(0, size) for size in self.shape[1:])))

@@ -19,6 +19,7 @@ from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import FrameBasedRecipe, input_frames_recipe
 from features.extract.parameters import validate_options
 from features.recipe import Context
+from features.store._chunks.tables import with_small_chunks
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
 from features.store.table import TableWriter
@@ -30,7 +31,7 @@ PRESETS: dict[str, dict[str, Any]] = {
     "hf2vad": {"context": 4, "border": "predict", "patch": 32},
 }
 ENTRY_KEYS = ("preset", "context", "border", "patch", "with_flow")
-CHUNK_ROWS = 8  # cubes per chunk; a random read decodes a whole chunk
+CHUNK_ROWS = 8  # consecutive cubes that a size forecast compresses as one sample
 # A checksum covers the cubes that fit in a block, in whole units if one fits. The content digest depends on both.
 _BLOCK_UNIT_ROWS = 64
 _BLOCK_BYTES = 16 * 2**20
@@ -93,9 +94,9 @@ class CubesRecipe(PlainRecipe, FrameBasedRecipe, Extractor, RowPerObject):
     @property
     def _row_arrays(self) -> list[RowArray]:
         pixels = self.length * self.patch**2
-        arrays = [BOX_ROWS, RowArray("cubes", pixels * 3, 2.0 / 3, CHUNK_ROWS)]
+        arrays = [BOX_ROWS, RowArray("cubes", pixels * 3, 2.0 / 3)]
         if self.flow:
-            arrays.append(RowArray("flow_cubes", pixels * 4, 0.7 / 4, CHUNK_ROWS))
+            arrays.append(RowArray("flow_cubes", pixels * 4, 0.7 / 4))
         return arrays
 
     @property
@@ -162,26 +163,24 @@ class CubesRecipe(PlainRecipe, FrameBasedRecipe, Extractor, RowPerObject):
             "cubes",
             "uint8",
             (self.length, self.patch, self.patch, 3),
-            CHUNK_ROWS,
-            ("cube", "frame", "y", "x", "channel"),
+            dims=("cube", "frame", "y", "x", "channel"),
             level=4,  # level 5 takes twice as long and saves 2 %
             block_rows=_block_rows(pixels * 3),
         )
         if self.flow is None:
-            return [cubes]
+            return [with_small_chunks(cubes)]
 
         flow_cubes = ArraySpec(
             "flow_cubes",
             "int16",
             (self.length, 2, self.patch, self.patch),
-            CHUNK_ROWS,
-            ("cube", "frame", "component", "y", "x"),
+            dims=("cube", "frame", "component", "y", "x"),
             units="pixel",
             scale_factor=1 / self.flow.steps_per_pixel,
             fill_value=FILL_VALUE,
             block_rows=_block_rows(pixels * 2 * np.dtype(np.int16).itemsize),
         )
-        return [cubes, flow_cubes]
+        return [with_small_chunks(cubes), with_small_chunks(flow_cubes)]
 
     def _windows(self, video: VideoInput) -> Iterator[tuple[list[np.ndarray], list[np.ndarray] | None]]:
         """Return the window of frames and of flow around each frame."""

@@ -21,13 +21,15 @@ from features.extract.parameters import validate_options
 from features.extract.poses.recipe import PosesRecipe
 from features.extract.poses.table import JOINTS, POSES
 from features.recipe import Context
+from features.store._chunks.tables import with_small_chunks
 from features.store.arrays import ArraySpec
 from features.store.artifact import ArtifactWriter
 from features.store.table import Table
 from features.validation import require_known
 
 ABNORMAL_JOINTS = "abnormal_joints"
-_CHUNK_ROWS = 65_536
+# A checksum covers a multiple of this many rows, if they fit in 16 MiB. Content digests depend on it.
+_BLOCK_UNIT_ROWS = 65_536
 
 
 def mask_paths(video: VideoInput) -> list[Path]:
@@ -101,7 +103,7 @@ class PersonLabelsRecipe(PlainRecipe, FeatureRecipe, Extractor, RowPerObject):
 
     @property
     def _row_arrays(self) -> list[RowArray]:
-        return [RowArray(ABNORMAL_JOINTS, 2, 0.02, _CHUNK_ROWS)]
+        return [RowArray(ABNORMAL_JOINTS, 2, 0.02)]
 
     @property
     def _row_source(self) -> str:
@@ -117,7 +119,7 @@ class PersonLabelsRecipe(PlainRecipe, FeatureRecipe, Extractor, RowPerObject):
 
     def extract(self, video: VideoInput, out: ArtifactWriter, progress: Progress) -> None:
         """Write one count per pose. Masks are read only for frames with both people and anomalous objects."""
-        out.add(ArraySpec(ABNORMAL_JOINTS, "int16", (), _CHUNK_ROWS, ("row",)))
+        out.add(with_small_chunks(ArraySpec(ABNORMAL_JOINTS, "int16", (), _BLOCK_UNIT_ROWS, ("row",))))
         poses = video.upstream["poses"].table(POSES)
         counts = np.zeros(len(poses), np.int16)
         if set(self.roles) & set(video.files):

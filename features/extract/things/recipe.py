@@ -36,6 +36,7 @@ from features.extract.frames.stored import encode_jpeg
 from features.extract.objects.appearance import preprocess_crops, resolve_appearance_network
 from features.extract.parameters import _with_precision, validate_options
 from features.recipe import Context
+from features.store._chunks.tables import with_small_chunks
 from features.store.arrays import ArraySpec
 from features.store.artifact import ArtifactWriter
 from features.store.invariants import Invariant
@@ -57,7 +58,8 @@ DUPLICATE_IOU = 0.6  # two crops with a higher IoU show the same object
 # An object is unchanged if its IoU reaches the first value and the mean difference in grey levels is below the second,
 # which even people standing still exceed.
 UNCHANGED_IOU, UNCHANGED_DIFFERENCE = 0.8, 3.0
-_CHUNK_ROWS = 1024
+# A checksum covers a multiple of this many rows, if they fit in 16 MiB. Content digests depend on it.
+_BLOCK_UNIT_ROWS = 1024
 
 
 class ThingsRecipe(FrameBasedRecipe):
@@ -230,8 +232,10 @@ def crop_square(frame: np.ndarray, square: np.ndarray) -> np.ndarray:
 def _write_crops(crops: Sequence[EmbeddedCrop], out: ArtifactWriter, first: bool) -> None:
     embeddings = np.stack([crop.vector for crop in crops]).astype(np.float16)
     if first:
-        out.add(ArraySpec(LOOK, "float16", embeddings.shape[1:], _CHUNK_ROWS, ("thing", "channel")))
-        out.add(ArraySpec(PICTURE, "uint8", (THUMBNAIL_BYTES,), _CHUNK_ROWS // 16, ("thing", "byte")))
+        spec = ArraySpec(LOOK, "float16", embeddings.shape[1:], _BLOCK_UNIT_ROWS, ("thing", "channel"))
+        out.add(with_small_chunks(spec))
+        spec = ArraySpec(PICTURE, "uint8", (THUMBNAIL_BYTES,), _BLOCK_UNIT_ROWS // 16, ("thing", "byte"))
+        out.add(with_small_chunks(spec))
     out.append(LOOK, embeddings)
     out.append(PICTURE, np.stack([encode_thumbnail(crop.pixels) for crop in crops]))
 

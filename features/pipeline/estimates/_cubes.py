@@ -102,7 +102,12 @@ def _crop(images: Iterable[np.ndarray], boxes: np.ndarray, windows: np.ndarray, 
     return np.asarray(crops[np.arange(len(boxes))[:, None], np.searchsorted(positions, windows)])
 
 
-def _compressed_bytes(chunk: np.ndarray, spec: ArraySpec, file_format: str) -> int:
+def _compressed_bytes(cubes: np.ndarray, spec: ArraySpec, file_format: str) -> int:
+    starts = range(0, len(cubes), spec.chunk_rows)
+    return sum(_compressed_chunk_bytes(cubes[start : start + spec.chunk_rows], spec, file_format) for start in starts)
+
+
+def _compressed_chunk_bytes(chunk: np.ndarray, spec: ArraySpec, file_format: str) -> int:
     """Compress a chunk like the store: with the array's codec, or in HDF5 with gzip after a byte shuffle."""
     chunk = np.ascontiguousarray(chunk)
     if file_format != "hdf5":

@@ -14,7 +14,7 @@ from features.errors import FeaturesError
 from features.extract._row_sizes import RowPerObject
 from features.extract.feature import FeatureRecipe
 from features.pipeline._state.run import Run
-from features.store.arrays import CHUNK_BYTES
+from features.store._chunks.tables import TABLE_CHUNK_BYTES
 from features.store.artifact import Artifact
 
 # The most artifacts that are opened for one count: of the videos in question, and of others that stand in for them.
@@ -144,7 +144,7 @@ def _overhead_bytes(run: Run, name: str, recipe: RowPerObject, videos: int, none
     """Estimate what artifacts hold besides their rows. In a nearly empty scene, that is most of their size."""
     arrays, offset_arrays = recipe._row_arrays, int(recipe._has_frame_offsets)
     if run.store.format == "hdf5":
-        padding = sum(min(CHUNK_BYTES, array.row_bytes * array.chunk_rows) for array in arrays) / GZIP_BEST_RATIO
+        padding = len(arrays) * TABLE_CHUNK_BYTES / GZIP_BEST_RATIO
         empty = HDF5_EMPTY_BYTES + offset_arrays * HDF5_ARRAY_BYTES
         return videos * empty + nonempty_videos * (len(arrays) * HDF5_ARRAY_BYTES + padding)
     recipe_bytes = len(json.dumps(run.stages.feature(name).content()))
