@@ -67,8 +67,9 @@ def read_frame_range(
     names = tuple(name for name in names if name != OFFSETS)
     if OFFSETS in _cache.contents(table)[1]:
         offsets = _cache.read(table, OFFSETS, start, stop + 1)
-        columns = {name: _cache.read(artifact, name, offsets[0], offsets[-1]) for name in names}
-        return columns | {"frame": np.repeat(np.arange(stop - start), np.diff(offsets))}
+        first, last = offsets.item(0), offsets.item(-1)
+        columns = {name: _cache.read(artifact, name, first, last) for name in names}
+        return columns | {"frame": np.arange(stop - start).repeat(offsets[1:] - offsets[:-1])}
     if "start" in names:
         starts = _cache.read(artifact, "start")
         first, last = np.searchsorted(starts, (start, stop)).tolist()

@@ -19,9 +19,12 @@ from typing import Any
 import numpy as np
 
 from features.errors import Damaged, PackageMissing, StoreError, Unreachable
+from features.store._chunks.deflate import locate_chunks
+from features.store._chunks.tables import has_grouped_chunks, row_bytes
 from features.store.arrays import Array, ArraySpec, chunk_shape, spec_from_file
 from features.store.checksums import SEAL_LENGTH, USER_BLOCK_SIZE, format_user_block, hash_file_range, is_seal
-from features.store.ranges import RangesFile, is_remote, open_ranges
+from features.store.codecs import Decode
+from features.store.ranges import Ranges, RangesFile, RemoteRanges, is_remote, open_ranges
 
 
 def import_h5py() -> Any:
@@ -44,12 +47,12 @@ def open_hdf5(path: Path | str, mode: str = "r") -> Any:
     except OSError as error:
         if mode != "r" or not _ALREADY_OPEN.search(str(error)):
             raise
-    return _open_ranges(path)
+    return _open_ranges(open_ranges(path))
 
 
-def _open_ranges(address: str | Path) -> Any:
+def _open_ranges(ranges: Ranges) -> Any:
     """Open a file or URL for reading through a Python file object, which HDF5 shares with no other handle."""
-    return import_h5py().File(io.BufferedReader(RangesFile(open_ranges(address)), _READ_AHEAD), "r")
+    return import_h5py().File(io.BufferedReader(RangesFile(ranges), _READ_AHEAD), "r")
 
 
 METADATA = "metadata.json"
@@ -64,6 +67,8 @@ _GZIP = {"compression": "gzip", "compression_opts": 4}
 _READ_AHEAD = 65_536
 # The metadata cache of a file that is one of many. HDF5 counts bytes on disk; in memory, they take ten times as much.
 _SMALL_METADATA_CACHE = 32_768
+# Earlier versions of HDF5 cannot list chunks, or leave the user block out of their addresses.
+_CHUNK_ADDRESSES_SINCE = (1, 14, 4)
 
 Region = tuple[slice, ...]
 RowBlock = tuple[int, Array]
@@ -262,10 +267,12 @@ class Hdf5Reader:
         self._arrays: dict[str, Any] = {}
         self._specs: dict[str, ArraySpec] = {}
         self._access: Any = None
-        if not is_seal(_first_bytes(address)):
+        self._seal = _first_bytes(address)
+        if not is_seal(self._seal):
             raise Damaged._with_remedy(f"{address}: the file is incomplete (no seal)", "delete it and run again")
         try:
-            self._h5 = _open_ranges(address) if is_remote(address) else open_hdf5(address)
+            self._remote = RemoteRanges(self._address) if is_remote(address) else None
+            self._h5 = _open_ranges(self._remote) if self._remote else open_hdf5(address)
         except (OSError, RuntimeError) as error:
             if isinstance(error, OSError) and error.errno:  # a failed system call: the file may be intact
                 raise OSError(error.errno, os.strerror(error.errno), self._address) from error
@@ -333,8 +340,19 @@ class Hdf5Reader:
 
     def read(self, name: str, region: Region) -> Array:
         """Read the stored values of a region, given as one slice per axis. Only overlapping chunks are read."""
+        if self._remote:  # HDF5 asks for one chunk at a time
+            spec = self.spec(name)
+            rows = region[0].stop - region[0].start
+            self._remote._expect(rows * row_bytes(spec) if has_grouped_chunks(spec) else 0)
         with self._reading(f"rows {region[0].start} to {region[0].stop} of {name!r}"):
             return np.asarray(self._array(name)[region])
+
+    def _locate_chunks(self, name: str) -> tuple[Decode, Array] | None:
+        """Return an array's decoder and the (start, stop) of each chunk; None if only HDF5 can read them."""
+        if import_h5py().version.hdf5_built_version_tuple < _CHUNK_ADDRESSES_SINCE:
+            return None
+        with self._reading(f"array {name!r}"):
+            return locate_chunks(self._array(name))
 
     def _array(self, name: str) -> Any:
         """Return a dataset, kept open so that HDF5 caches its chunk index."""

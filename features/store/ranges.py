@@ -16,6 +16,7 @@ from features.utils._system_errors import naming_file
 _MAX_GAP = 65_536
 # Read-ahead for sequential reads from a server, in bytes.
 _READ_AHEAD = 4 * 2**20
+_MAX_READ_AHEAD = 20 * 2**20
 
 
 class LocalRanges:
@@ -75,6 +76,7 @@ class RemoteRanges:
         if info.get("size") is None:
             self._copy = _temporary_copy(lambda file: call_with_retries(address, lambda: self._download(file)))
         self.size = int(info["size"]) if self._copy is None else self._copy.size
+        self._read_ahead = _READ_AHEAD
         self._last = (0, 0)
         self._buffer = (0, b"")
 
@@ -89,9 +91,13 @@ class RemoteRanges:
             if not sequential:
                 return self._fetch_with_retries(start, stop)
             buffered = buffer[start - first :] if first <= start else b""
-            buffer = buffered + self._fetch_with_retries(start + len(buffered), min(stop + _READ_AHEAD, self.size))
+            buffer = buffered + self._fetch_with_retries(start + len(buffered), min(stop + self._read_ahead, self.size))
             first, self._buffer = start, (start, buffer)
         return buffer[start - first : stop - first]
+
+    def _expect(self, size: int) -> None:
+        """Read further ahead if the next reads will cover up to `size` bytes in small steps."""
+        self._read_ahead = min(max(_READ_AHEAD, size), _MAX_READ_AHEAD)
 
     def _fetch_with_retries(self, start: int, stop: int) -> bytes:
         return call_with_retries(self._address, lambda: self._fetch_range(start, stop)) if start < stop else b""

@@ -12,6 +12,7 @@ from typing import Any
 import numpy as np
 
 from features.errors import StoreError
+from features.store._chunks.unpacked_rows import UnpackedRows
 from features.store.arrays import Array, ArraySpec
 from features.store.artifact import Artifact
 from features.store.commit import Disk, new_file, sweep_temporary_files
@@ -29,12 +30,12 @@ class UnpackedArtifact(Artifact):
     def __init__(self, address: str | Path, folder: Path) -> None:
         super().__init__(address)
         self.folder = folder
-        self._arrays: dict[tuple[str, bool], LazyArray] = {}
+        self._arrays: dict[tuple[str, bool], _MappedArray] = {}
 
     def __reduce__(self) -> Any:
         return type(self), (self.address, self.folder)
 
-    def _lazy(self, name: str, raw: bool) -> LazyArray:
+    def _lazy(self, name: str, raw: bool) -> "_MappedArray":
         """Return an array that is memory-mapped from an uncompressed `.npy` copy."""
         if (name, raw) not in self._arrays:
             packed = super()._lazy(name, raw)
@@ -43,6 +44,11 @@ class UnpackedArtifact(Artifact):
                 raise StoreError(f"{self.address} has the invalid name {file!r}; delete it and run the pipeline again")
             self._arrays[name, raw] = _MappedArray(packed, self.folder / self.key[:2] / file)
         return self._arrays[name, raw]
+
+    def _locate_rows(self, name: str) -> UnpackedRows:
+        """Unpack an array in physical units if necessary, and return where its rows are."""
+        mapped = self._lazy(name, raw=False)._map_file()
+        return UnpackedRows(str(mapped.filename), mapped.offset + mapped.nbytes, mapped.shape, mapped.dtype)
 
 
 class _MappedArray(LazyArray):
@@ -68,10 +74,13 @@ class _MappedArray(LazyArray):
 
     @cached_property
     def _memory_map(self) -> Array:
-        """The memory-mapped `.npy` copy, which is written on first use."""
+        return np.asarray(self._map_file())
+
+    def _map_file(self) -> Any:
+        """Map the `.npy` copy, which is written on first use."""
         if not self._path.exists():
             unpack_array(self._packed, self._path)
-        return np.asarray(np.load(self._path, "r"))
+        return np.load(self._path, "r")
 
 
 def unpack_array(array: LazyArray, path: Path) -> None:

@@ -5,6 +5,7 @@ import errno
 import gc
 import os
 import pickle
+import tracemalloc
 
 import numpy as np
 import pytest
@@ -12,8 +13,13 @@ import torch
 from torch.utils.data import DataLoader
 
 from features.extract.clips.segments import average_segments
+from features.extract.clips.table import ClipRows, ClipsWriter
+from features.models.base import Features
+from features.store.arrays import ArraySpec
+from features.store.artifact import Artifact
 from features.torch import Bags
 from tests.support.lab import Lab, do_all
+from tests.support.stored_rows import stored
 
 pytestmark = pytest.mark.integration
 CLIPS = [3, 9, 40]
@@ -95,3 +101,28 @@ def test_a_full_disk_is_one_warning_and_the_items_are_right(project, monkeypatch
     monkeypatch.setattr(os, "pwrite", full)
     assert_items([*bags, *bags], 2 * project[1])
     assert len(caplog.messages) == 1 and "No space left" in caplog.text and "TMPDIR" in caplog.text
+
+
+@pytest.mark.parametrize("kind", ["clips", "motion"])
+def test_one_segment_at_a_time_is_in_memory(tmp_path, kind):
+    values = np.random.default_rng(0).random((1001, 10, 256), np.float32)
+    starts = np.arange(len(values))
+
+    def write(out):
+        if kind == "clips":
+            ClipsWriter(out, 10, 256).add(ClipRows(values, starts, starts + 1, np.ones_like(starts)))
+        else:
+            out.add(ArraySpec(kind, "float32", (10, 256), 4, level=1))
+            out.append(kind, values)
+
+    address = stored(tmp_path, kind, write).address
+    bags = Bags([Features("a", len(values), 6, 8, "train", lambda _: Artifact(address))], kind, 32)
+    tracemalloc.start()
+    try:
+        item = bags[0]
+        _, peak = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+
+    assert peak < 0.2 * values.nbytes
+    assert_items([item], [[part.mean(axis=0) for part in np.split(values, np.arange(1, 32) * 1001 // 32)]])
