@@ -26,12 +26,13 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
+import av
 import numpy as np
 import psutil
 
+from bench._support.loading_data import dis
 from bench._support.machine import save, shared
 from bench._support.sparse_stores import DATASET, STEPS_PER_PIXEL, SparseVideo, write_sparse
-from bench.window_reads import dis, grey_frames
 from features.extract.rows import MAX_OPEN_FILES
 from features.torch import Windows
 
@@ -53,12 +54,19 @@ def main() -> None:
     print(f"saved {save('large_store', {'videos': VIDEOS, 'frames': sum(lengths['long']), 'rows': rows})}")
 
 
+def grey_frames(path: Path, first: int, count: int) -> list[np.ndarray]:
+    """Read consecutive frames as uint8 (h, w)."""
+    with av.open(str(path)) as container:
+        frames = islice(container.decode(video=0), first, first + count)
+        return [np.ascontiguousarray(frame.to_ndarray(format="gray")) for frame in frames]
+
+
 def compare(flow: np.ndarray, lengths: dict[str, list[int]]) -> list[dict[str, Any]]:
     """Write and measure each format for each list of lengths."""
     runs: dict[tuple[str, str], list[dict[str, float]]] = {variant: [] for variant in product(FORMATS, lengths)}
     windows = {name: draw_windows(frames) for name, frames in lengths.items()}
     context = multiprocessing.get_context("forkserver")  # a fork of this process would reuse its freed memory
-    context.set_forkserver_preload(["bench._support.sparse_stores", "bench.window_reads", "features.torch"])
+    context.set_forkserver_preload(["bench._support.sparse_stores", "bench._support.loading_data", "features.torch"])
     with tempfile.TemporaryDirectory() as folder, context.Pool(1, maxtasksperchild=1) as pool:
         for form, name in runs:
             write_sparse(Path(folder, form + name), form, flow, sparse_videos(lengths[name], windows[name] + SLIDING))
