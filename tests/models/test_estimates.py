@@ -11,6 +11,7 @@ from features.models.base import Workload
 from features.models.gru.recipe import GruRecipe
 from features.models.lad.recipe import LadRecipe
 from features.models.lbrspr.recipe import LbrsprRecipe
+from features.models.rtfm.recipe import RtfmRecipe
 from features.models.stgnf.recipe import StgnfRecipe
 
 CLIPS = np.array([70, 10, 50, 20, 90, 40, 30])  # 310 in all. The longest of four videos is expected to have 70
@@ -58,6 +59,12 @@ def test_bfloat16_lowers_the_estimate_only_on_a_cpu_that_supports_it(monkeypatch
 def test_lbrspr_needs_the_memory_of_its_cubes(use_flow):
     cube = np.empty((32, 32, 15), np.uint8).nbytes + use_flow * np.empty((32, 32, 10), np.int16).nbytes
     assert LbrsprRecipe(use_flow=use_flow).estimated_training_memory(WORKLOAD) == OBJECTS * cube
+
+
+def test_rtfm_needs_the_memory_of_all_segments_and_of_the_longest_ones_clips():
+    workload = Workload(frames=16 * CLIPS, abnormal=3, clips=CLIPS, crops=5, channels=100)
+    expected = np.empty((7 * 4 + 23, 5, 100), np.float32).nbytes
+    assert RtfmRecipe(segments=4).estimated_training_memory(workload) == expected
 
 
 @pytest.mark.parametrize(

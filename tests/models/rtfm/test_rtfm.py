@@ -1,7 +1,9 @@
 """RTFM: training, scoring, sampling and losses."""
 
+import tracemalloc
 from pathlib import Path
 from typing import Any, ClassVar
+from unittest.mock import patch
 
 import numpy as np
 import pytest
@@ -38,6 +40,23 @@ class TestRtfm(ClipModelConformance):
             DatasetError, match="rtfm: features have 12 dimensions, but the network needs a multiple of 8"
         ):
             self.train(store, "a", self.made(), balanced_videos(store, channels=12), tmp_path / "resume")
+
+    def test_a_video_is_pooled_one_segment_at_a_time(self, store: Store, tmp_path: Path) -> None:
+        videos = [clips_video(store, "long", 3210, odd, crops=10, channels=128) for odd in ((), (4,))]
+        recipe = RtfmRecipe(sample_size=1)
+        with patch("features.models.rtfm.model.train_on_bags") as train_on_bags:
+            tracemalloc.start()
+            try:
+                self.train(store, "a", recipe, videos, tmp_path / "resume")
+                _, peak = tracemalloc.get_traced_memory()
+            finally:
+                tracemalloc.stop()
+
+        clips = videos[0].open("clips")["features"][:]
+        expected = [part.mean(axis=0) for part in np.split(clips, np.arange(1, 32) * 3210 // 32)]
+        bags = train_on_bags.call_args.args[0]
+        np.testing.assert_array_equal(bags[1], expected)
+        assert peak < 0.2 * clips.nbytes
 
 
 def test_defaults_are_the_published_settings() -> None:

@@ -47,7 +47,7 @@ def test_stored_cubes_are_counted(tmp_path):
 
 def test_bags_are_sized_by_the_feature_files(tmp_path):
     plan = draft_plan(ucf_crime(tmp_path, (4, 10, 2048), [{"name": "arnet"}, {"name": "rtfm"}]), 1).plan
-    expected = [64 * 4 * 2048 * 4 // 10**6, (64 * 32 + 4) * 10 * 2048 * 4 // 10**6]
+    expected = [64 * 4 * 2048 * 4 // 10**6, (64 * 32 + 1) * 10 * 2048 * 4 // 10**6]
     assert [batch.extra_memory for batch in plan.batches["train"]] == expected
 
 
