@@ -73,5 +73,6 @@ extern "C" void rebind(TensorImpl* target, TensorImpl* source, int index) {
   if (target != source) target->set_sizes_and_strides(source->sizes(), source->strides(), source->storage_offset());
   target->set_allow_tensor_metadata_change(allowed);
 }
+extern "C" int64_t live_bytes() { return live; }
 extern "C" int64_t peak_bytes(int reset) { return reset ? peak.exchange(live) : peak.load(); }
 extern "C" int current_device(int index) { return current = index < 0 ? current : index; }
