@@ -1,9 +1,18 @@
 """Moving the tensors of a nested value to host memory and back, without importing torch."""
 
+import re
 import sys
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
+
+from features.utils.system import reports_out_of_memory
+
+# torch skips the convolution algorithms whose workspace does not fit, and cuBLAS needs memory to start. An unsupported
+# card or data type gives the same errors.
+POSSIBLE_GPU_SHORTAGE = re.compile(
+    "unable to find (an engine|a valid cuDNN algorithm)|CUBLAS_STATUS_NOT_INITIALIZED.*cublasCreate", re.IGNORECASE
+)
 
 
 @dataclass(frozen=True)
@@ -12,6 +21,11 @@ class HostCopy:
 
     tensor: Any
     device: Any
+
+
+def may_lack_memory(error: BaseException) -> bool:
+    """Return whether a failed computation is worth repeating once other data have left the GPU."""
+    return reports_out_of_memory(str(error)) or bool(POSSIBLE_GPU_SHORTAGE.search(str(error)))
 
 
 def offload(value: Any) -> Any:

@@ -96,3 +96,14 @@ def test_4k_fits_a_gpu_frame_by_frame(tmp_path):
     with gpu():
         shapes = [rows.shape for rows, _ in recipe.load(GPU).rows(video)]
     assert shapes == [(1, 2, 2160, 3840)] * 3
+
+
+@pytest.mark.integration
+def test_only_large_frames_and_their_flow_are_copied(tmp_path):
+    recipe = random_recipe(tmp_path, iterations=1)
+    frames = np.zeros((3, 1080, 1920, 3), np.uint8)
+    with gpu() as device:
+        backend = recipe.load(GPU)
+        device.copied = 0
+        flow_bytes = sum(rows.nbytes for rows, _ in backend.rows(ArrayVideo(frames)))
+    assert 1 <= device.copied / (frames.nbytes + flow_bytes) < 1.01
