@@ -1,5 +1,7 @@
 """Tests that need the mock CUDA devices. `test_mock_cuda.py` runs them, in a process that starts with the mock."""
 
+import gc
+
 import mock_cuda
 import numpy as np
 import pytest
@@ -10,9 +12,12 @@ from features.extract.feature import Machine
 from features.extract.flow import raft_network
 from features.extract.patches.stored import read_patches
 from features.models import training
+from features.models.arnet.recipe import ArNetRecipe
+from features.models.rtfm.recipe import RtfmRecipe
 from features.registry import find, names
-from tests.extract.conformance import ArrayVideo
+from tests.extract.conformance import ArrayVideo, panned
 from tests.extract.device_results import MAX_RELATIVE_ERROR, relative_error, results_on
+from tests.extract.flow.test_raft_large_frames import random_recipe
 from tests.extract.gpu_networks import (  # noqa: F401
     COMMON_OPTIONS,
     ENTRIES,
@@ -23,9 +28,11 @@ from tests.extract.gpu_networks import (  # noqa: F401
 )
 from tests.extract.patches import test_patches
 from tests.extract.poses.alphapose_inputs import checkout  # noqa: F401
+from tests.models.bags import clips_video
 from tests.models.conftest import store  # noqa: F401
 from tests.models.gpu_models import LEFT_OUT, short, videos  # noqa: F401
 from tests.models.lbrspr.conftest import video as video_with_cubes  # noqa: F401
+from tests.models.resident_bags import BothPaths, assert_same_training, counting_gathers, full_gpu
 from tests.models.stgnf.conftest import video as video_with_poses  # noqa: F401
 from tests.models.training import Stop, assert_equal, score, train
 from tests.support.hub_folders import saved
@@ -58,6 +65,24 @@ def assert_computed_on_the_gpu(precision="float32"):
     mock_cuda.COUNTS.clear()
 
 
+def with_peak_bytes(function):
+    """Return a function's result, and the size of the smallest GPU on which it would have run in the same way."""
+    gc.collect()
+    torch.cuda.reset_peak_memory_stats()
+    result = function()
+    gc.collect()
+    return result, torch.cuda.max_memory_allocated()
+
+
+def test_the_mock_runs_out_of_memory(monkeypatch):
+    gc.collect()
+    monkeypatch.setenv("MOCK_CUDA_BYTES", str(torch.cuda.memory_allocated() + 1000))
+    values = torch.ones(150).cuda()
+    assert torch.cuda.mem_get_info()[0] == 400 and mock_cuda.counted("bytes").total() == 600
+    with pytest.raises(torch.OutOfMemoryError):
+        values.clone()
+
+
 def test_the_mock_computes_real_values_and_counts():
     values = torch.arange(4.0).reshape(2, 2)
     product = values.to("cuda:1") @ values.to("cuda:1")
@@ -85,6 +110,24 @@ def test_backend_agrees_with_the_cpu(kind, name, context, tmp_path):
 def test_backend_raft_on_large_frames_agrees_with_the_cpu(context, tmp_path, monkeypatch):
     monkeypatch.setattr(raft_network, "CORRELATION_BYTES", 0)
     test_backend_agrees_with_the_cpu("flow", "raft", context, tmp_path)
+
+
+def test_backend_raft_fits_a_gpu_without_memory_for_waiting_videos(tmp_path, monkeypatch):
+    monkeypatch.setattr(raft_network, "CORRELATION_BYTES", 0)
+    recipe = random_recipe(tmp_path)
+
+    def take_turns(batch):
+        backend = recipe.load(Machine(GPU.device, batch))
+        streams = [backend.rows(ArrayVideo(panned(4, 128, 136, (speed, 1)))) for speed in (1, 2, 3)]
+        return list(zip(*streams, strict=True))
+
+    expected, smallest = with_peak_bytes(lambda: take_turns(1))
+    flow, largest = with_peak_bytes(lambda: take_turns(16))
+    np.testing.assert_equal(flow, expected)
+    assert largest > smallest
+
+    monkeypatch.setenv("MOCK_CUDA_BYTES", str(smallest))
+    np.testing.assert_equal(take_turns(16), expected)
 
 
 @pytest.mark.parametrize("precision", ["float32", "tf32"])
@@ -159,3 +202,38 @@ def test_model_rarely_waits_for_the_gpu(name, videos, store, tmp_path, monkeypat
     train(store, "a", recipe.model_copy(update=small), videos(recipe.reads[0]), tmp_path / "resume", machine=GPU)
     # The last two steps belong to one epoch, so no checkpoint lies between them.
     assert (waits[-1] - waits[-2]).total() <= MAX_SYNCHRONISATIONS, waits[-1] - waits[-2]
+
+
+class TestResidentBags(BothPaths):
+    machine = GPU
+
+
+@pytest.mark.parametrize(
+    "recipe", [ArNetRecipe(epochs=2, sample_size=1), RtfmRecipe(steps=4, sample_size=4)], ids=["arnet", "rtfm"]
+)
+def test_model_fits_a_gpu_that_just_holds_its_largest_step(recipe, store, tmp_path, monkeypatch):
+    known = [clips_video(store, str(n), 200 if n == 0 else 4, range(n % 2)) for n in range(8)]
+    with full_gpu():
+        expected, peak = with_peak_bytes(lambda: train(store, "a", recipe, known, tmp_path / "a", machine=GPU))
+
+    before = torch.cuda.memory_allocated()
+    monkeypatch.setenv("MOCK_CUDA_BYTES", str(peak))
+    with counting_gathers() as gather:
+        assert_same_training(train(store, "b", recipe, known, tmp_path / "b", machine=GPU), expected)
+    short_steps = 1 if recipe.backend == "arnet" else 0  # at least, before the long video is drawn
+    assert short_steps < gather.call_count < expected.meta["statistics"]["steps"] - 1
+    gc.collect()
+    assert torch.cuda.memory_allocated() == before
+
+
+def test_model_trains_if_the_upload_of_its_bags_fails(store, tmp_path, monkeypatch):
+    recipe = ArNetRecipe(epochs=1, sample_size=1, max_seqlen=3)
+    known = [clips_video(store, str(n), 2000, range(n % 2)) for n in range(4)]
+    with full_gpu():
+        expected, peak = with_peak_bytes(lambda: train(store, "a", recipe, known, tmp_path / "a", machine=GPU))
+
+    monkeypatch.setenv("MOCK_CUDA_BYTES", str(peak))
+    monkeypatch.setattr(torch.cuda, "mem_get_info", lambda device: (2**30, 2**30))  # it ignores a limit per process
+    with counting_gathers() as gather:
+        assert_same_training(train(store, "b", recipe, known, tmp_path / "b", machine=GPU), expected)
+    assert not gather.called
