@@ -20,9 +20,7 @@ MAX_BATCH_CORES = 16  # one video uses no more threads than this; other cores st
 FEEDING_CORES = 4
 # Memory in MB for each additional video that a GPU job processes concurrently.
 VIDEO_MEMORY_MB = 700
-UNKNOWN_LIMITS_NOTE = (
-    "slurm_partition varies by job, so the resource limits are unknown; pass --config device=cuda to use GPUs"
-)
+UNKNOWN_LIMITS_NOTE = "slurm_partition varies by job, so the resource limits are unknown; set device: cuda to use GPUs"
 # Memory in MB of the two Snakemake processes in each cluster job.
 SNAKEMAKE_MEMORY_MB = 800
 
@@ -149,7 +147,7 @@ def _choose_device(device: str, site: Site, cpu: Placement, executor: str) -> Re
     if executor != "slurm" and any(each.gpus for each in site.known):  # its command may name another partition
         return _within(site.expected, device)
     gpu = site.place_gpu_jobs()
-    refusal = f"device: cuda, but {gpu.problem}; {gpu.remedy or 'pass --config device=cpu'}" if gpu.problem else ""
+    refusal = f"device: cuda, but {gpu.problem}; {gpu.remedy or 'set device: cpu'}" if gpu.problem else ""
     return _within(gpu.limits, device, note=gpu.note, refusal=refusal)
 
 
@@ -160,7 +158,7 @@ def _use_gpus_if_possible(site: Site, cpu: Placement, executor: str) -> Resource
         remedy = f"to use GPUs, {gpu.remedy}" if gpu.remedy else "set device: cpu to hide this note"
         return _within(cpu.limits, "cpu", note=f"{gpu.problem}, so networks will run on CPUs; {remedy}")
     if gpu.problem or (gpu.limits is None and not gpu.asked):
-        note = "no GPU is known where the jobs go, so networks will run on CPUs; pass --config device=cuda to use GPUs"
+        note = "no GPU is known where the jobs go, so networks will run on CPUs; set device: cuda to use GPUs"
         return _within(cpu.limits, "cpu", note=note)
     if not torch_has_cuda():
         offer = f"partition {gpu.limits.name} has GPUs" if gpu.limits else "the cluster may have GPUs"

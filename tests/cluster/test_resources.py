@@ -165,7 +165,7 @@ def test_cluster_without_gpus_is_reported(cluster: Path) -> None:
     program(cluster / "sinfo", "main*|infinite|64|500000|(null)\n")
     for executor in ("slurm", "cluster-generic"):
         allocation = resources_of_run("cuda", ON_CLUSTER, SubmissionOptions(executor))
-        assert allocation.refusal == "device: cuda, but no node of this cluster has a GPU; pass --config device=cpu"
+        assert allocation.refusal == "device: cuda, but no node of this cluster has a GPU; set device: cpu"
 
 
 def test_partitions_may_be_chosen_from_a_file(cluster: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

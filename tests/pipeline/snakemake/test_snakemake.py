@@ -92,7 +92,7 @@ def test_dry_run_rejects_cuda_on_a_cluster_without_gpus(lab: Lab, monkeypatch: p
     profile = str(PROJECT / "profiles" / "slurm")
     result = snakemake(lab, "--profile", profile, "--dry-run", device="cuda")
     assert result.returncode == 1
-    no_gpu = "features: device: cuda, but no node of this cluster has a GPU; pass --config device=cpu"
+    no_gpu = "features: device: cuda, but no node of this cluster has a GPU; set device: cpu"
     assert result.stderr.splitlines()[-1] == no_gpu
 
 
