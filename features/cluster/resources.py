@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from features.cluster._rule_names import computed_by
 from features.cluster._site.placement import Placement, Site
 from features.cluster._site.sample_job import PLACEMENT, sample_job
 from features.cluster.options import UNKNOWN_SUBMISSION, SubmissionOptions, configured_partitions
@@ -109,10 +110,10 @@ def resources_of_rules(
     placement = PLACEMENT if sent.executor == "slurm" else ("slurm_partition",)
     own = {rule: resources for rule, resources in rules.items() if any(name in resources for name in placement)}
     available = list_partitions() if own else []
-    # Rule `flow_batch` maps to `flow`, and `train_model` to `train`.
     return {
-        rule.rpartition("_")[0] or rule: _on_cluster(device, settings, each, available, sent)
+        name: _on_cluster(device, settings, each, available, sent)
         for rule, each in own.items()
+        if (name := computed_by(rule))
     }
 
 

@@ -214,6 +214,16 @@ def test_a_banner_or_a_lost_reply_submits_no_job_twice(shared: Path, local: dict
     assert same(run.flow(), local)
 
 
+@pytest.mark.slow
+def test_a_target_that_asks_for_arrays_gets_single_jobs_and_needs_no_other_weights(shared, local):
+    run = Run(shared, "arrays")
+    run.configure("config.yaml", {"batch": 1, "weights": ".", "features": {"flow": "dis", "clips": "i3d"}})
+    run.end(run.submit("flow", "--jobs", "3", "--slurm-array-jobs", "all"))
+    assert run.log().count("slurm-array-jobs is ignored") == 1
+    assert [job.isdigit() for (job,) in run.accounted("JobID")] == [True] * 9  # the survey, and two for each video
+    assert same(run.flow(), local)
+
+
 NETWORK = """
 import torch
 
@@ -751,7 +761,7 @@ def kill_a_writer(run: Run) -> None:
 def test_a_job_that_needs_more_memory_gets_it(shared: Path, local: dict[str, np.ndarray]) -> None:
     run = Run(shared, "memory")
     run.end(run.submit("--set-resources", "flow_batch:mem_mb=300 if attempt == 1 else 3000"))
-    assert re.search("its job was killed .*xceeded.*flow_batch:mem_mb=N", (run.folder / "log.txt").read_text())
+    assert re.search("its job was killed .*xceeded.*flow_batch: {mem_mb: N}", run.log())
     assert same(run.flow(), local)
 
 

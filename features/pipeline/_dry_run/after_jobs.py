@@ -1,7 +1,7 @@
 """The table and the reasons at the end of `snakemake -n`, where the list of jobs cannot push them off the screen."""
 
 import atexit
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -24,13 +24,16 @@ class DryRunSummary:
 
     Snakemake has no hook for the end of a dry run. Only then is it known which jobs the targets need, but it has left
     its working folder and no thread can start, so everything is computed beforehand.
+
+    `requested` are the features and steps of the targets. The caller may add to them until Snakemake exits.
     """
 
     @gc_disabled()
-    def __init__(self, draft: PlanDraft) -> None:
+    def __init__(self, draft: PlanDraft, requested: Collection[str] = ()) -> None:
         forecast = draft._forecast
         assert forecast is not None
         self._draft = draft
+        self._requested = requested
         self._rows = list(forecast_rows(forecast))
         self._reasons = find_reasons(draft.run)
         self._notes = list(cost_notes(forecast, self._rows))
@@ -55,7 +58,11 @@ class DryRunSummary:
         is_whole_plan = all(len(scheduled[rule]) == len(batches) for rule, batches in plan.batches.items())
         if is_whole_plan:
             return [*format_table_and_reasons(run, self._rows, self._reasons, self._free), *self._notes]
-        rows = [self._scheduled_row(row, scheduled) for row in self._rows]
+        needed = {*self._requested, *(rule for rule, batches in scheduled.items() if batches)}
+        for name in reversed(plan.stages.features):
+            if name in needed:
+                needed.update(plan.reads[name])
+        rows = [self._scheduled_row(row, scheduled) for row in self._rows if row["feature"] in needed]
         reasons = list(_scheduled_reasons(self._reasons, plan, scheduled))
         note = "this is only the work for these targets; `features plan` shows all, with the time of models"
         return [*format_table_and_reasons(run, rows, reasons, self._free), note]
@@ -85,7 +92,7 @@ def _scheduled_batches(plan: Plan, dag: Any) -> Scheduled:
 def _scheduled_reasons(reasons: Sequence[Reason], plan: Plan, scheduled: Scheduled) -> Iterator[Reason]:
     """Yield the reasons of the features and steps that have a job."""
     for reason in reasons:
-        rule = reason.name if reason.step == "compute" else reason.step
+        rule = reason.rule
         names = {batch.name for batch in plan.batches.get(rule, ()) if batch.id in scheduled[rule]}
         is_model = reason.step in ("train", "score")
         has_job = reason.name in names if is_model else bool(names)

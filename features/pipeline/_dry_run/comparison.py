@@ -35,6 +35,11 @@ class Reason:
     reads: Sequence[str] = ()
     repeated: bool = True
 
+    @property
+    def rule(self) -> str:
+        """The feature or step whose job comes first."""
+        return self.name if self.step == "compute" else self.step
+
 
 class Comparison:
     """A run with its baselines.

@@ -42,7 +42,7 @@ class Difference:
     """
 
     path: Location
-    topic: Literal["value", "version", "file", "added", "missing"]
+    topic: Literal["value", "version", "file", "added", "missing", "found"]
     before: str = ""
     now: str = ""
 
@@ -54,13 +54,15 @@ class Difference:
             return f"the key now covers {self.path[-1]}"
         if self.topic == "missing":
             return f"{self.path[-1]} is missing, so it cannot be compared"
+        if self.topic == "found":
+            return f"{self.path[-1]} is now available"
         return f"{self._subject} changed from {self.before} to {self.now}"
 
     def as_contrast(self) -> str:
         """Describe it as a difference from another config."""
         if self.topic == "file":
             return f"{self.path[-1]} differs"
-        if self.topic in ("added", "missing"):
+        if self.topic in ("added", "missing", "found"):
             return self.as_edit()
         return f"{self._subject} is {self.before} there and {self.now} here"
 
@@ -215,7 +217,9 @@ def _compare_files(
 def _compare_weights(before: Mapping[str, Any], now: Mapping[str, Any], path: Location) -> Iterator[Difference]:
     if before["sha256"] == now["sha256"]:
         return
-    if before["name"] != now["name"]:
+    if is_placeholder(Weights(**before)) and not is_placeholder(Weights(**now)):  # a target did not need them
+        yield Difference((*path, now["name"]), "found")
+    elif before["name"] != now["name"]:
         yield Difference(path, "value", _format(before), _format(now))
     elif is_placeholder(Weights(**now)):
         yield Difference((*path, now["name"]), "missing")

@@ -17,6 +17,7 @@ from features.pipeline._planning.moved_folders import folder_notices
 from features.pipeline._planning.split_folder import split_folder_notices
 from features.pipeline._state.backend_names import backend_label
 from features.pipeline._state.run import Run
+from features.pipeline._state.scope import NO_JOBS, WHOLE_PLAN, Scope
 from features.pipeline._state.validation_notes import without_unused_notes
 from features.pipeline.checks._label_lengths import label_warnings
 from features.pipeline.checks.required_weights import describe_missing_weights, required_weights
@@ -135,10 +136,17 @@ def describe_computation(run: Run, names: Sequence[str]) -> str:
     return printable(f"computing {', '.join(parts)}")
 
 
-def opening_lines(run: Run, rules: Collection[str]) -> list[str]:
-    """Return what Snakemake says before it starts the jobs of these rules: the features' backends, and the causes."""
-    causes = root_causes(find_reasons(run))
-    computed = [name for name in run.stages.features if name in rules]
+def opening_lines(run: Run, rules: Collection[str], scope: Scope = WHOLE_PLAN, announced: Scope = NO_JOBS) -> list[str]:
+    """Return what Snakemake says before it starts the jobs of these rules: the features' backends, and the causes.
+
+    They cover the work in `scope` that is not `announced` yet.
+    """
+
+    def is_new(rule: str, name: str) -> bool:
+        return scope.has_work(rule, name) and not announced.has_work(rule, name)
+
+    causes = root_causes([reason for reason in find_reasons(run) if is_new(reason.rule, reason.name)])
+    computed = [name for name in run.stages.features if name in rules and is_new(name, name)]
     return [describe_computation(run, computed), *causes] if computed else causes
 
 
@@ -210,6 +218,12 @@ def run_warnings(run: Run, weights: bool = True) -> list[str]:
     lines += map(printable, code_notices(run))
     lines += map(printable, without_unused_notes(run, run.dataset._checked_input_warnings()))
     lines += map(printable, run.videos._rate_notes)
-    if weights and (missing := required_weights(run)):
-        lines.append(f"before a run, {describe_missing_weights(missing, run.config)}")
+    if weights:
+        lines += weights_warnings(run)
     return lines
+
+
+def weights_warnings(run: Run, scope: Scope = WHOLE_PLAN) -> list[str]:
+    """Return the warning about the weights that a real run would lack, if there are any."""
+    missing = required_weights(run, scope=scope)
+    return [f"before a run, {describe_missing_weights(missing, run.config)}"] if missing else []

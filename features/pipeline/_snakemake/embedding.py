@@ -10,11 +10,9 @@ from types import SimpleNamespace
 from typing import Any
 from urllib.parse import unquote
 
+from features.cluster._rule_names import STEP_RULES
 from features.config.schema import Config
 from features.pipeline._state.plan import PLAN_VARIABLE
-
-# The rules that start jobs, other than the features' batches.
-_STEP_RULES = ("prepare", "index_batch", "survey", "train_model", "score_model", "evaluate_scores", "report")
 
 
 @dataclass(frozen=True, eq=False)
@@ -69,10 +67,14 @@ class Import:
         """Return Snakemake's settings with `set-resources` only for this import's rules, under their original names."""
         settings = self.run.resource_settings
         before, _, after = map(re.escape, self.modifier.modify_rulename("*").partition("*"))
-        pattern = re.compile(rf"{before}(.+_batch|{'|'.join(_STEP_RULES)}){after}")
+        pattern = re.compile(rf"{before}(.+_batch|{'|'.join(STEP_RULES.values())}){after}")
         overrides = (settings.overwrite_resources or {}).items()
         own = {match[1]: resources for rule, resources in overrides if (match := pattern.fullmatch(rule))}
         return replace(settings, overwrite_resources=own)
+
+    def foreign_rules(self) -> set[str]:
+        """Return the names of the other workflow's own rules, which may replace ours, as `all` often does."""
+        return {rule.name for rule in self.run.rules if not _own_file(rule.snakefile, self.source)}
 
     def forces_artifacts(self, dry: bool) -> bool:
         """Return whether the user forces what only the store decides. The report and foreign rules may be forced."""

@@ -6,6 +6,7 @@ from functools import cached_property
 from typing import Any
 
 from features._user_code.references import split_reference
+from features.cluster._rule_names import computed_by
 from features.cluster.resources import VIDEO_MEMORY_MB, Resources
 from features.config.schema import OFF
 from features.errors import ConfigError
@@ -170,7 +171,7 @@ class JobResources:
     def refusal(self) -> str:
         """Explain why the cluster would reject this plan's jobs; "" if it would not."""
         overrides = (self._settings().overwrite_resources or {}) if self._run else {}
-        overridden = {rule.rpartition("_")[0] for rule, resources in overrides.items() if "gpu" in resources}
+        overridden = {computed_by(rule) for rule, resources in overrides.items() if "gpu" in resources}
         reasons = [each.refusal for each in self._cluster_resources_without_gpu()]  # these quote GPU jobs too
         reasons += [self._resources(rule).refusal for rule in self._gpu_rules() if rule not in overridden]
         return next(filter(None, reasons), "")
@@ -178,7 +179,7 @@ class JobResources:
     def notes(self) -> list[str]:
         """Return notices about the resources of the planned jobs."""
         models = ("train", "score") if any(stage.recipe.uses_gpu for stage in self.plan.stages.models) else ()
-        rules = [rule for rule in (*self.plan.gpus, *models) if rule in self.plan.batches]
+        rules = [rule for rule in (*self.plan.gpus, *models) if rule in self.plan._batches_in_scope]
         overwritten = overwritten_gpu_build_note(self._pending_features(), self.plan.config.device)
         used = [*map(self._resources, rules), *self._cluster_resources_without_gpu()]
         return sorted({overwritten, *(each.note for each in used)} - {""})
@@ -187,7 +188,7 @@ class JobResources:
         """Return the resources of each rule that submits a job without a GPU."""
         return [
             resources
-            for rule, batches in self.plan.batches.items()
+            for rule, batches in self.plan._batches_in_scope.items()
             if (resources := self._resources(rule)._without_gpu)
             and not all(self._gpus_of_job(rule, batch) for batch in batches)
         ]
@@ -196,18 +197,20 @@ class JobResources:
         return self._gpus_of_model(rule, batch) if rule in ("train", "score") else self.gpus(rule)
 
     def _pending_features(self) -> dict[str, FeatureRecipe]:
-        return {name: recipe for name, recipe in self.plan.stages.features.items() if name in self.plan.batches}
+        return {
+            name: recipe for name, recipe in self.plan.stages.features.items() if name in self.plan._batches_in_scope
+        }
 
     def _gpu_rules(self) -> list[str]:
         """Return the planned rules that have a job with a GPU."""
-        planned = self.plan.batches.items()
+        planned = self.plan._batches_in_scope.items()
         return [rule for rule, batches in planned if any(self._gpus_of_job(rule, each) for each in batches)]
 
     def _preflight(self) -> str:
         """Explain why a job of this plan is certain to fail once it starts; "" if none is."""
         settings = self._settings()
         problems = []
-        for rule in self.plan.stages.features:
+        for rule in self._pending_features():
             resources = self._resources(rule)._for_job(self.gpus(rule))
             host = local_memory() if resources._shared else (resources.memory or math.inf)
             problems.append(memory_problem(self.plan, rule, MAX_GPU_MEMORY_MB if self.gpus(rule) else host))

@@ -146,7 +146,10 @@ def test_omit_from_takes_a_target(finished, target, kept):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("flag", "command"), [("--summary", "features ls"), ("--delete-all-output", "features gc")])
+@pytest.mark.parametrize(
+    ("flag", "command"),
+    [("--summary", "features ls"), ("--delete-all-output", "features gc"), ("--list-untracked", "delete nothing")],
+)
 @pytest.mark.integration
 def test_flags_on_output_files_point_to_the_store(finished, flag, command):
     assert command in snakemake(finished, flag, "--cores", "1").stderr

@@ -97,6 +97,13 @@ def test_dry_run_rejects_cuda_on_a_cluster_without_gpus(lab: Lab, monkeypatch: p
 
 
 @pytest.mark.slow
+def test_a_target_without_gpu_jobs_needs_no_gpu_partition(lab, monkeypatch):
+    mock_cluster_without_gpus(lab, monkeypatch)
+    result = snakemake(lab, "flow", "--profile", str(PROJECT / "profiles" / "slurm"), "--dry-run", device="cuda")
+    assert result.returncode == 0, result.stderr
+
+
+@pytest.mark.slow
 def test_workflow_catalog_snakefile_targets_the_report(lab: Lab) -> None:
     result = snakemake(lab, "--snakefile", str(PROJECT / "workflow" / "Snakefile"), "--dry-run")
     assert result.returncode == 0, result.stderr
