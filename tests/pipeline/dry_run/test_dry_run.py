@@ -126,7 +126,7 @@ def test_a_target_announces_only_its_own_work(project):
     CHANGES["feature code"]()
     CHANGES["feature"]()
     _, table = summary("clips", *LOCAL)
-    assert dict(re.findall(r"^(\w+) +4 +0 +0 +(\d) ", table, re.MULTILINE)) == {"boxes": "0", "clips": "4"}
+    assert dict(re.findall(r"^(\w+) +4 +0 +0 +(\d) ", table, re.MULTILINE)) == {"clips": "4"}
     assert "clips: idea.py changed" in table and "boxes:" not in table and "distance:" not in table
     for option in ("--dag", "--rulegraph", "--summary"):
         assert "to do" not in snakemake(*LOCAL, "-n", option).stdout
