@@ -8,6 +8,7 @@ import pytest
 import yaml
 
 from features.cli import main
+from features.pipeline.estimates.forecast import Forecast
 from tests.support.lab import Lab
 
 pytestmark = pytest.mark.integration
@@ -65,6 +66,22 @@ def test_table_shows_estimates_and_disk_space(plan: PlanCommand) -> None:
     assert "needed" in out and "free" in out
     assert "4 videos are not indexed yet, which takes about" in out
     assert "~ estimated from frame size and codec; this recipe has not been timed" in out
+
+
+@pytest.mark.parametrize(
+    ("device", "flow", "measured", "is_named"),
+    [
+        ("cuda", "raft", False, True),
+        ("cuda", "raft", True, False),
+        ("cuda", "dis", False, False),
+        ("cpu", "raft", False, False),
+    ],
+)
+def test_footnote_names_the_assumed_speed_of_a_gpu(plan, device, flow, measured, is_named, monkeypatch):
+    monkeypatch.setattr(Forecast, "measured", lambda self, rule: measured and rule == "flow")
+    code, out, _ = plan("--config", f"device={device}", f"flow={flow}")
+    assert code == 0 and "has not been timed" in out
+    assert ("~ assumes a GPU 20 times as fast as one core" in out) == is_named
 
 
 def test_planning_computes_nothing_and_saves_no_plan(plan: PlanCommand) -> None:

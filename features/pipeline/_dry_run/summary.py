@@ -22,6 +22,7 @@ from features.pipeline._state.validation_notes import without_unused_notes
 from features.pipeline.checks._label_lengths import label_warnings
 from features.pipeline.checks.required_weights import describe_missing_weights, required_weights
 from features.pipeline.estimates._advice import cheaper_choices, feature_notes, is_long_run, unread_work
+from features.pipeline.estimates.costs import GPU_SPEEDUP
 from features.pipeline.estimates.forecast import Forecast
 from features.pipeline.estimates.sizes import _scratch_bytes, free_bytes
 from features.pipeline.estimates.steps import StepsEstimate, estimate_steps
@@ -150,6 +151,15 @@ def opening_lines(run: Run, rules: Collection[str], scope: Scope = WHOLE_PLAN, a
     return [describe_computation(run, computed), *causes] if computed else causes
 
 
+def _time_footnotes(forecast: Forecast, rows: Sequence[Row]) -> Iterator[str]:
+    """Yield the assumptions behind the table's unmeasured times."""
+    unmeasured = [row["feature"] for row in rows if row["to_do"] and not row["measured"]]
+    if unmeasured:
+        yield "~ estimated from frame size and codec; this recipe has not been timed on this machine yet"
+    if any(map(forecast.on_gpu, unmeasured)):
+        yield f"~ assumes a GPU {GPU_SPEEDUP:g} times as fast as one core; a current card may be several times faster"
+
+
 def cost_notes(forecast: Forecast, rows: Sequence[Row]) -> Iterator[str]:
     """Yield the lines below the table: further costs, and advice."""
     run = forecast.run
@@ -158,8 +168,7 @@ def cost_notes(forecast: Forecast, rows: Sequence[Row]) -> Iterator[str]:
     if unknown := int(np.count_nonzero(~run.videos.known)):
         indexing = format_duration(remaining_work(forecast, "index")["seconds"])
         yield f"{format_count(unknown, 'video is', 'videos are')} not indexed yet, which takes about {indexing}"
-    if any(row["to_do"] and not row["measured"] for row in rows):
-        yield "~ estimated from frame size and codec; this recipe has not been timed on this machine yet"
+    yield from _time_footnotes(forecast, rows)
     if any(row["bytes_assumed"] for row in rows):
         yield "~ before a size: assumes a typical number of people and objects; a crowd needs several times as much"
     for row in rows:

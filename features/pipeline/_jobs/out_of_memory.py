@@ -2,6 +2,7 @@
 
 import re
 
+from features.extract.runtime._offload import POSSIBLE_GPU_SHORTAGE
 from features.utils.system import memory_advice, reports_out_of_memory
 
 # The setting that saves the most memory for each feature or step. For all others it is the frame size.
@@ -13,11 +14,6 @@ MEMORY_SETTINGS = {
 }
 # onnxruntime names its device allocator, the BFC arena.
 _GPU_LIBRARY = re.compile("cuda|cublas|cudnn|cufft|curand|cusolver|cusparse|gpu memory|bfc_?arena", re.IGNORECASE)
-# torch skips the convolution algorithms whose workspace does not fit, and cuBLAS needs memory to start. An unsupported
-# card or data type gives the same errors.
-_POSSIBLE_GPU_SHORTAGE = re.compile(
-    "unable to find (an engine|a valid cuDNN algorithm)|CUBLAS_STATUS_NOT_INITIALIZED.*cublasCreate", re.IGNORECASE
-)
 
 
 def is_out_of_memory(error: BaseException) -> bool:
@@ -32,7 +28,7 @@ def is_gpu_error(error: BaseException) -> bool:
 
 def _may_be_out_of_gpu_memory(error: BaseException) -> bool:
     """Return whether a lack of GPU memory is one of several causes of an error, so a smaller batch is worth a try."""
-    return bool(_POSSIBLE_GPU_SHORTAGE.search(str(error)))
+    return bool(POSSIBLE_GPU_SHORTAGE.search(str(error)))
 
 
 def memory_setting_advice(kind: str) -> str:
