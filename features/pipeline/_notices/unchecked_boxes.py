@@ -7,6 +7,9 @@ from features.pipeline._state.shared_boxes import rows_without_length
 
 def unchecked_box_warnings(run: Run) -> list[str]:
     """Return one message for each shared box file that has a video of unknown length."""
+    if BOXES_ROLE not in run.stages.roles:
+        return []
+
     broken = {run.videos[row].files[BOXES_ROLE]: run.videos[row].id for row in rows_without_length(run.videos)}
     return [
         f"Unchecked boxes: without the length of {video}, that of {file.name} cannot be checked. The other videos' "
