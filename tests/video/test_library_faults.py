@@ -73,3 +73,5 @@ def test_a_remembered_failure_says_so(tmp_path):
             lab.run(**FLOW, retry=retry)
         messages.append(str(error.value))
     assert ["remembered" in text and "retry=failed" in text for text in messages] == [False, True, False]
+    # Snakemake would drop the user's own --config for a second one, and a profile's `config` for any.
+    assert "add retry=failed to --config, or on a cluster to the config file" in messages[1]

@@ -122,6 +122,6 @@ def test_plan_that_exceeds_the_disk_space_is_rejected(finished: Lab, monkeypatch
     monkeypatch.setattr("shutil.disk_usage", lambda path: usage)
     flow = next((finished.folder / "store" / "objects").glob("*/*.flow.zarr.zip"))
     flow.unlink()
-    with pytest.raises(NoSpace, match="pass --config force=true"):
+    with pytest.raises(NoSpace, match="add force=true to --config"):
         make_plan(finished.config(), 2)
     assert planned(finished.plan(force=True)) == {"flow": 1}
