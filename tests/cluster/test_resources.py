@@ -133,10 +133,13 @@ def test_a_login_node_may_do_the_work_itself(cluster: Path) -> None:
     assert resources_of_run("cpu", ResourceSettings(nodes=2, cores=2), SubmissionOptions("local")).cores == 2
 
 
+NO_GPUS = "partition cpu has no GPUs; set slurm_partition: gpu in the profile's default-resources or set-resources"
+
+
 @pytest.mark.parametrize(
     ("device", "partition", "executor", "refused"),
     [
-        ("cuda", "cpu", "slurm", "partition cpu has no GPUs; set slurm_partition: gpu in the profile"),
+        ("cuda", "cpu", "slurm", NO_GPUS),
         ("cuda", "gpu", "slurm", ""),
         ("cuda", "cpu,gpu", "slurm", ""),
         ("auto", "cpu", "slurm", ""),

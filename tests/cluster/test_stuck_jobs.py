@@ -6,7 +6,7 @@ import pytest
 
 from features.cluster import slurm_executor
 from features.cluster._site import stuck_jobs
-from features.cluster._site.reasons import describe_rejection, describe_wait
+from features.cluster._site.reasons import INTO_PROFILE, describe_rejection, describe_wait
 from features.cluster._site.stuck_jobs import CONFIRM_SECONDS, StuckJobs
 from features.cluster.slurm_jobs import query_statuses
 from tests.support.schedulers import write_program
@@ -43,7 +43,7 @@ def watch(tmp_path, monkeypatch):
         ("PartitionTimeLimit", "runtime"),
         ("QOSMaxMemoryPerNode", "{train_model: {mem_mb: N}}"),
         ("MaxMemPerLimit", "mem_mb"),
-        ("AssocMaxCpuPerJobLimit", "set-threads: {train_model: N} to the profile, and the same for score_model"),
+        ("AssocMaxCpuPerJobLimit", f"set-threads: {{train_model: N}} {INTO_PROFILE}, and the same for score_model"),
         ("PartitionConfig", "set-threads"),
         ("QOSMaxGRESPerJob", "qos"),
         ("QOSMinCpuNotSatisfied", "change qos"),

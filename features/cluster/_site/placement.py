@@ -130,10 +130,11 @@ class Site:
         quoted = f" ({answer.message})" if answer.verdict is Verdict.NO_NODE else ""
         problem = f"partition {partition.name} has no GPUs{quoted}"
         names = [each.name for each in self._with_gpus]
+        where = "in the profile's default-resources or set-resources"
         if len(names) == 1:
-            return Placement(partition, problem, f"set slurm_partition: {names[0]} in the profile")
+            return Placement(partition, problem, f"set slurm_partition: {names[0]} {where}")
         # Any of them may be another group's, and `sbatch --test-only` would not tell.
-        remedy = f"set slurm_partition in the profile to one that you may use: {', '.join(names)}"
+        remedy = f"set slurm_partition {where} to one that you may use: {', '.join(names)}"
         return Placement(partition, problem, remedy)
 
     def _may_route(self, job: Mapping[str, Any], answer: Answer) -> bool:

@@ -10,6 +10,8 @@ REJECTED = "SLURM rejected its job"
 CHECK_PROFILE = "check slurm_partition, slurm_account, qos and gpu_model in the profile"
 CHECK_ACCOUNT = "check slurm_account in the profile's default-resources"
 SEPARATE_SETTINGS = "put the settings for CPU jobs in default-resources, and those for GPU jobs in set-resources"
+# Snakemake accepts a profile with two sections of one name, and reads only the last.
+INTO_PROFILE = "into the profile (a repeated key replaces the first)"
 
 # The codes of https://slurm.schedmd.com/job_reason_codes.html that fault the request itself, and the sentence that
 # `squeue` prints in place of two of them. Limits per user, account or group are not among them, since those count other
@@ -25,10 +27,10 @@ SUBMIT_LIMIT = re.compile("SubmitJob")
 # A pending reason or an error of `sbatch` -> advice. The first match counts.
 _TOO_LARGE = {
     r"MaxWall|MinutesPerJob|PartitionTimeLimit|time limit is invalid": (
-        "to request less time, set resources: {runtime: MINUTES} in the profile"
+        "to request less time, merge resources: {runtime: MINUTES} " + INTO_PROFILE
     ),
-    r"MaxMem|Memory specification": "to request less memory, add set-resources: {RULE: {mem_mb: N}} to the profile",
-    r"MaxCpu|More processors|CPU count": "to request fewer cores, add set-threads: {RULE: N} to the profile",
+    r"MaxMem|Memory specification": "to request less memory, merge set-resources: {RULE: {mem_mb: N}} " + INTO_PROFILE,
+    r"MaxCpu|More processors|CPU count": "to request fewer cores, merge set-threads: {RULE: N} " + INTO_PROFILE,
     r"MaxBilling|PartitionConfig": "lower the rule's set-threads or mem_mb in the profile, or change slurm_partition",
 }
 _MISPLACED = {
