@@ -74,6 +74,8 @@ def test_a_duplicate_model_is_traced_to_its_entry(typed):
 def test_invalid_poses_are_not_also_called_missing(typed):
     screen = typed("plan . --config poses=rtmpos tracks=bytetrack", 2)
     assert "rtmpos" in screen and "needs 'poses'" not in screen
+    screen = typed("plan . --config boxes=motion poses=rtmpose tracks=bytetrack", 2)
+    assert "no boxes come from detector" in screen and "needs 'poses'" not in screen
 
 
 def test_overrides_of_the_demos_entry_reach_its_defaults(typed):
