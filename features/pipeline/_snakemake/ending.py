@@ -1,6 +1,7 @@
 """The Snakefile's `onsuccess` and `onerror` hooks."""
 
 import sys
+from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -8,14 +9,27 @@ from features.errors import FeaturesError
 from features.pipeline._jobs.killed_jobs import describe_killed_jobs
 from features.pipeline._state.plan import Plan
 from features.pipeline._state.receipts import failed_models, failed_videos
+from features.pipeline._state.run import Run
 from features.pipeline.steps._partial_report import only_models_failed, record_failures, write_partial_report
 from features.utils.formatting import format_count
 
 
-def exit_on_failures(plan: Plan) -> None:
-    """Name the failed models and the first failed video, and exit with status 1 if there are any."""
+def earlier_failures(run: Run, rules: Collection[str]) -> dict[str, str]:
+    """Return video ID -> reason, for the videos that these features and steps skip because they have failed before."""
+    if not rules:
+        return {}
+    names = [name for name in run.stages.features if name in rules]
+    failed = run._select_usable_videos(names, range(len(run.videos))).failed
+    return {run.videos[row].id: reason for row, reason in failed.items()}
+
+
+def exit_on_failures(plan: Plan, earlier: Mapping[str, str]) -> None:
+    """Name the failed models and the first failed video, and exit with status 1 if there are any.
+
+    `earlier` are the failures of videos that no job has tried again.
+    """
     models = _print_failed_models(plan)
-    if failed := failed_videos(plan.folder):
+    if failed := {**earlier, **failed_videos(plan.folder)}:
         video, reason = next(iter(failed.items()))
         sys.exit(f"features: {format_count(len(failed), 'video')} failed, all others are done; {video}: {reason}")
     if models:

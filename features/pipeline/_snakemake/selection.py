@@ -11,7 +11,7 @@ from features.pipeline._planning.job_dependencies import Dependencies, JobId
 from features.pipeline._snakemake.stored_work import jobs_from, with_stored_work
 from features.pipeline._state.plan import Plan
 from features.pipeline._state.run import Run
-from features.pipeline._state.scope import WHOLE_PLAN, Scope
+from features.pipeline._state.scope import NO_JOBS, WHOLE_PLAN, Scope
 
 _REPORT: JobId = ("report", "")  # it has no batch, and waits for all jobs
 
@@ -53,7 +53,7 @@ def select_scope(
     if _REPORT in jobs:
         return WHOLE_PLAN
     models = {plan.batch(rule, batch).name for rule, batch in jobs if rule in ("train", "score")}
-    return Scope(sorted({rule for rule, _ in jobs}), sorted(models))
+    return Scope(sorted({rule for rule, _ in jobs}), sorted(models)) if jobs else NO_JOBS
 
 
 def _all_jobs(plan: Plan) -> set[JobId]:

@@ -115,6 +115,40 @@ def test_snakemake_runs_only_the_targets_that_have_their_weights(lab):
 
 
 @pytest.mark.integration
+def test_a_repeated_target_still_fails_for_the_videos_that_it_lacks(lab):
+    config = {"features": {"boxes": "motion", "flow": "dis"}, "models": []}
+    run = draft_plan(lab.run(**config).config, 1, "config.yaml").run
+    key = run.keys["flow"][0]
+    next(Path("store/objects").glob(f"*/*{key[2:]}*")).unlink()
+    run.store.fail("flow", key, "it has no motion", name=run.videos[0].id)
+    lab.run(**config)
+
+    def failure(*words):
+        done = snakemake(lab, *words, "--cores", "1", asked=config)
+        lines = re.findall("features: (.* failed, all others are done; .*)", done.stderr)
+        assert done.returncode == len(lines), done.stderr
+        return "".join(lines)
+
+    for words in ("flow", "--omit-from boxes"):
+        assert re.match(f"1 video .*; {run.videos[0].id}: it has no motion", failure(*words.split()))
+    assert not failure("boxes")
+
+    # The user's own rule still runs, and then the hook reports the failure.
+    Path("own.smk").write_text(f"""
+include: {str(PROJECT / "Snakefile")!r}
+rule mine:
+    default_target: True
+    input: rules.flow.input
+    output: touch("mine.txt")
+""")
+    assert failure("--snakefile", "own.smk") and Path("mine.txt").exists()
+
+    (lab.videos / "test" / "broken.mp4").write_bytes(b"no video")
+    for _ in range(2):
+        assert re.match("1 video .*; test/broken: ", failure("boxes"))
+
+
+@pytest.mark.integration
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("words", "rows"),
