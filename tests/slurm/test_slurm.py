@@ -555,7 +555,7 @@ def test_a_training_that_hides_the_time_limit_is_repeated(shared):
     wait_for((run.folder / "waiting").exists, 300)
     time_out(output_of("squeue", "-h", "-t", "running", "-o", "%i"))
     run.end(process)
-    assert re.search("TIMEOUT.*train_model:runtime=", (run.folder / "log.txt").read_text())
+    assert re.search("TIMEOUT.*train_model: {runtime: MINUTES}", run.log())
     logs = "".join(log.read_text() for log in run.folder.glob("work/plans/*/logs/slurm/**/*.log"))
     assert "terminated by SIGTERM" in logs, "the job must have had the time to store its three epochs"
     store = Store(run.folder / "store")
