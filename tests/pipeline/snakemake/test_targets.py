@@ -147,6 +147,14 @@ rule mine:
     for _ in range(2):
         assert re.match("1 video .*; test/broken: ", failure("boxes"))
 
+    # In a copy of the Snakefile, a stored target does not end the run before the next one is known.
+    edited = (PROJECT / "Snakefile").read_text(encoding="utf-8").replace('include: "', f'include: "{PROJECT}/')
+    Path("edited.smk").write_text(edited.replace("PIPELINE.report,", 'PIPELINE.all("boxes"), PIPELINE.all("flow"),'))
+    next(Path("store/objects").glob("*/*.flow.*")).unlink()
+    stored = len(list(Path("store/objects").glob("*/*.flow.*")))
+    assert failure("--snakefile", "edited.smk")
+    assert len(list(Path("store/objects").glob("*/*.flow.*"))) == stored + 1
+
 
 @pytest.mark.integration
 @pytest.mark.slow
