@@ -3,6 +3,7 @@
 import sys
 from collections.abc import Collection, Mapping
 from pathlib import Path
+from types import MappingProxyType
 from typing import Any
 
 from features.errors import FeaturesError
@@ -23,7 +24,7 @@ def earlier_failures(run: Run, rules: Collection[str]) -> dict[str, str]:
     return {run.videos[row].id: reason for row, reason in failed.items()}
 
 
-def exit_on_failures(plan: Plan, earlier: Mapping[str, str]) -> None:
+def exit_on_failures(plan: Plan, earlier: Mapping[str, str] = MappingProxyType({})) -> None:
     """Name the failed models and the first failed video, and exit with status 1 if there are any.
 
     `earlier` are the failures of videos that no job has tried again.
