@@ -145,6 +145,21 @@ def test_gc_names_a_renamed_project_and_its_advice_frees_the_dataset(inside, tmp
     assert not stored("../lab")
 
 
+@pytest.mark.parametrize("options", ["", "--store ../lab", "--config-file lab.yaml"])
+def test_the_advice_to_unpin_frees_what_a_pin_of_another_dataset_keeps(inside, tmp_path, options):
+    root = manifest(tmp_path / "owner", {"a": FIRST}, config="lab.yaml")
+    root = replace(root, datasets={"yard": root.datasets["lobby"]}, features={"yard": root.features["lobby"]}, facts={})
+    Store(tmp_path / "lab").write_root(root.name, root)
+    assert inside("owner", "pin lobby")[0] == 0
+    (tmp_path / "owner/lab.yaml").write_text("store: ../lab")
+    if options:
+        (tmp_path / "owner/config.yaml").write_text("store: ../mine")
+
+    advice = inside("owner", f"gc yard {options}")[1].partition("to unpin, run: features ")[2]
+    assert inside("owner", advice)[0] == 0
+    assert not list(tmp_path.glob("lab/roots/*.pin.json"))
+
+
 KEYS = {"a": FIRST, "b": SECOND, "private": PRIVATE}
 
 
