@@ -11,6 +11,7 @@ from datetime import datetime
 from pathlib import Path
 
 from features.cli.shared import arguments, output, stores
+from features.cli.shared._advice import format_command
 from features.errors import NotStored, StoreError
 from features.store._retention.kept import delete_pin
 from features.store._retention.pins import Pin, PinResult, find_pins, holder_folder, holder_id, pin_manifest
@@ -19,7 +20,7 @@ from features.store.manifest import project_id
 from features.store.naming import ALL_PROJECTS, resolve_folder_alias
 from features.store.store import Store
 from features.utils.formatting import format_count
-from features.utils.quoting import quote_shell, shell_command
+from features.utils.quoting import quote_shell
 
 EXAMPLE = """
 features pin ucsdped2
@@ -86,23 +87,15 @@ def _pin_dataset(args: argparse.Namespace, store: Store, name: str, unavailable:
         reason = "you cannot write to" if is_listed else "the config does not list"
         count = format_count(len(artifacts), "artifact")
         kinds = ", ".join(sorted({kind for kind, _ in artifacts}))
+        push = format_command(args, "push", str(store.path), name)
         yield (
             f"not protected: {count} of {name} ({kinds}) in {path}, which {reason}; "
-            f"copy them and pin again: {_command(args, 'push', str(store.path), name)} && {_command(args, 'pin', name)}"
+            f"copy them and pin again: {push} && {format_command(args, 'pin', name)}"
         )
     if result.absent:
         yield from (
             f"{name} is not pinned in {path}, which does not open; mount it and pin again" for path in unavailable
         )
-
-
-def _command(args: argparse.Namespace, command: str, *names: str) -> str:
-    """Format a command that selects the same stores and names as this one."""
-    options = [("--project", args.project), ("--store", args.store), *(("--config", each) for each in args.config)]
-    if args.config_file is not arguments.DEFAULT_CONFIG:
-        options.append(("--config-file", args.config_file))
-    stated = [f"{option}={quote_shell(str(value))}" for option, value in options if value]
-    return shell_command(" ".join(["features", command, *stated]), *names)
 
 
 def _unpin_dataset(args: argparse.Namespace, store: Store, name: str, unavailable: Sequence[Path]) -> Iterator[str]:
