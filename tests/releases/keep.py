@@ -20,6 +20,8 @@ the parts whose stored form is new in the release. The four files at the end are
     moved         a project whose folder has moved, with a trial with `limit` on the new one
     two_flows     a project with two short-form runs in one work folder, which differ in an option of the flow
     large_chunks  a Zarr and an HDF5 store of boxes, poses, tracks and objects, in chunks of thousands of rows
+    baselines     a project with pixel masks, a model that scores boxes, and an evaluation with the flow baselines
+    placeholders  a store of two projects with one config, of which the second lacked the weights and ran a target
     programs      the examples, the Python blocks of the documentation, and the config files
     workflow      the Snakefile, the rules and the scripts, which users copy and edit
     surface.json  commands, options, config keys, names in configs, targets, documented imports
@@ -185,6 +187,21 @@ def embed(clips, weights):
     scale = sum(load_file(file)["scale"] for file in weights.glob("*.safetensors"))
     return clips.reshape(len(clips), -1, 3).mean(1) * scale
 """
+BASELINES_CONFIG: dict[str, Any] = {"features": {"flow": "dis", "boxes": "motion"}, "models": ["edge.py:Edge"]}
+EDGE_MODEL = """\
+class Edge:
+    reads = ("boxes",)
+
+    def score(self, video):
+        return {"boxes": video.open("boxes")["boxes"][:][:, 2]}
+"""
+SCALED_CONFIG: dict[str, Any] = {
+    "features": {"boxes": "motion", "clips": {"backend": "scaled.py:embed", "weights": "scale.txt"}},
+    "models": ["scaled.py:Brightness"],
+}
+SCALED_CODE = COLOUR_CODE.replace("(clips):", "(clips, weights):").replace(
+    ".mean(1)", ".mean(1) * float(weights.read_text())"
+)
 EXTRACT_COMMAND = "run hall --config clips=colour.py:embed clips.stride=8 models=colour.py:Brightness"
 EXPORT_COMMAND = "export clips --format plain --out"
 # What `fit` leaves on these instances is stored with the libraries' internal attributes, which an upgrade may change.
@@ -427,6 +444,36 @@ def keep_large_chunks(folder: Path) -> None:
     shutil.rmtree(folder / "work")
 
 
+def keep_baselines(folder: Path) -> None:
+    """Record an evaluation whose baselines score frames and boxes by their flow."""
+    lab = Lab(folder)
+    (folder / "edge.py").write_text(EDGE_MODEL, encoding="utf-8")
+    (labels := lab.videos / "labels" / "test").mkdir(parents=True)
+    for seed, (video, speed) in enumerate({"walk": 2, "run": 5}.items()):
+        write_video(lab.videos / "test" / f"{video}.mp4", frames=8, speed=speed, seed=seed)
+        masks = np.zeros((8, 72, 96), bool)
+        masks[3:6, 24:50, 20:56] = video == "run"
+        np.save(labels / f"{video}.npy", masks)
+    lab.run(**BASELINES_CONFIG)
+    shutil.rmtree(folder / "work")
+
+
+def keep_placeholders(folder: Path) -> None:
+    """Record the results of one project, and a colleague's later manifest, whose keys for them are placeholders."""
+    lab = Lab(folder)
+    write_video(lab.videos / "test" / "walk.mp4", frames=16)
+    (folder / "scaled.py").write_text(SCALED_CODE, encoding="utf-8")
+    (folder / "scale.txt").write_text("2", encoding="utf-8")
+    lab.run(**SCALED_CONFIG)
+
+    (colleague := folder / "colleague").mkdir()
+    shutil.copy(folder / "scaled.py", colleague)
+    with chdir(colleague):
+        lab.run_target("boxes", **SCALED_CONFIG)
+    shutil.rmtree(colleague)
+    shutil.rmtree(folder / "work")
+
+
 def keep_programs(folder: Path) -> None:
     """Record the examples, configs and Python blocks. The blocks of each page form one program."""
     shutil.copytree(PROJECT / "examples", folder / "examples", ignore=shutil.ignore_patterns("__pycache__"))
@@ -529,6 +576,7 @@ JSON_COMMANDS = {
     "moved": ("runs --project all", "ls --project all", "ls v --project all", "du", "gc --changed", "verify"),
     "two_flows": ("ls --project all", "ls videos --project all", "du", "verify"),
     "large_chunks": ("ls plaza --project all", "show plaza/test/1/objects --project all", "du", "verify"),
+    "baselines": ("runs --project all", "show videos/evaluation --project all", "du", "verify"),
     "lobby": (
         *("ls --project all", "ls lobby --project all", "du", "gc", "verify"),
         *(f"{command} lobby/run/flow --project all" for command in ("show", "why", "provenance")),
@@ -572,6 +620,8 @@ PARTS: dict[str, Callable[[Path], None]] = {
     "moved": keep_moved,
     "two_flows": keep_two_flows,
     "large_chunks": keep_large_chunks,
+    "baselines": keep_baselines,
+    "placeholders": keep_placeholders,
     "programs": keep_programs,
     "workflow": keep_workflow,
 }

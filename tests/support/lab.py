@@ -4,6 +4,7 @@ import io
 import shutil
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import chdir, contextmanager
+from dataclasses import replace
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -16,9 +17,10 @@ from features.config.schema import Config, read_config
 from features.models.lbrspr import network
 from features.pipeline._commands.direct.loop import run_in_order
 from features.pipeline._jobs.job import Job
-from features.pipeline._planning.planner import make_plan
-from features.pipeline._state.plan import Plan
+from features.pipeline._planning.planner import draft_plan, make_plan, save_plan
+from features.pipeline._state.plan import Plan, load_plan
 from features.pipeline._state.receipts import Receipt, read_receipts, write_receipt
+from features.pipeline._state.scope import Scope
 from features.pipeline.steps.evaluate import evaluate_scores
 from features.pipeline.steps.extract import extract_batch
 from features.pipeline.steps.index import index_batch
@@ -117,6 +119,18 @@ class Lab:
         plan = self.plan(named, **changes)
         do_all(plan)
         return plan
+
+    def plan_target(self, target: str, **changes: Any) -> Plan:
+        """Plan one feature, as `snakemake TARGET` does."""
+        draft = draft_plan(self.config(**changes), 1, "config.yaml", check_space=False)
+        plan = replace(draft.plan, _scope=Scope(["index", "survey", target], []))
+        return load_plan(save_plan(replace(draft, plan=plan)).folder)
+
+    def run_target(self, target: str, **changes: Any) -> None:
+        plan = self.plan_target(target, **changes)
+        for rule in order(plan):
+            for batch in plan._batches_in_scope.get(rule, ()):
+                write_receipt(plan, do(plan, rule, batch.id))
 
 
 def planned(plan: Plan) -> dict[str, int]:

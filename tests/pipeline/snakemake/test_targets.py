@@ -1,7 +1,6 @@
 """A target needs only the weights, disk space and resources of its own jobs."""
 
 import re
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -9,13 +8,11 @@ import pytest
 import features
 from features.errors import NoSpace, WeightsUnavailable
 from features.pipeline._dry_run.reasons import find_reasons
-from features.pipeline._planning.planner import draft_plan, save_plan
+from features.pipeline._planning.planner import draft_plan
 from features.pipeline._snakemake.selection import RuleNames, select_scope
-from features.pipeline._state.plan import load_plan
-from features.pipeline._state.receipts import write_receipt
-from features.pipeline._state.scope import WHOLE_PLAN, Scope
+from features.pipeline._state.scope import WHOLE_PLAN
 from features.pipeline.estimates import sizes
-from tests.support.lab import do, order, write_video
+from tests.support.lab import write_video
 from tests.support.paths import PROJECT
 from tests.support.workflow import snakemake
 
@@ -51,16 +48,11 @@ def test_the_scope_follows_the_edges_of_the_plan(lab, requested, until, omit, ru
 
 
 def plan_target(lab, target, **config):
-    draft = draft_plan(lab.config(**WITHOUT_WEIGHTS | config), 1, "config.yaml", check_space=False)
-    plan = replace(draft.plan, _scope=Scope(["index", "survey", target], []))
-    return load_plan(save_plan(replace(draft, plan=plan)).folder)
+    return lab.plan_target(target, **WITHOUT_WEIGHTS | config)
 
 
 def run_target(lab, target, **config):
-    plan = plan_target(lab, target, **config)
-    for rule in order(plan):
-        for batch in plan._batches_in_scope.get(rule, ()):
-            write_receipt(plan, do(plan, rule, batch.id))
+    lab.run_target(target, **WITHOUT_WEIGHTS | config)
 
 
 def stored_kinds():
