@@ -1,7 +1,7 @@
 """The config key `limit`, which runs the first few videos of a dataset. The others are neither decoded nor hashed."""
 
 from collections import Counter
-from collections.abc import Callable, Container, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -14,6 +14,13 @@ from features.errors import ConfigError, DatasetError, SourceError
 from features.video.reading import read_header
 
 
+class Length(NamedTuple):
+    """A video's frame count. It is not exact if it comes from a header, or if the video has lost frames."""
+
+    frames: int
+    is_exact: bool
+
+
 class BoxEntries(NamedTuple):
     """The frames that a video has in a file of boxes which it shares with others."""
 
@@ -21,6 +28,7 @@ class BoxEntries(NamedTuple):
     split: Split
     file: str
     frames: int
+    is_exact: bool = False
 
 
 @dataclass(frozen=True)
@@ -35,9 +43,9 @@ class LeftOut:
     boxes: Sequence[BoxEntries] = ()
 
     @classmethod
-    def of(cls, videos: Sequence[Video], count_frames: Callable[[Video], int]) -> "LeftOut":
+    def of(cls, videos: Sequence[Video], find_length: Callable[[Video], Length]) -> "LeftOut":
         shared = filter(in_shared_file, videos)
-        boxes = [BoxEntries(each.id, each.split, str(each.files[BOXES_ROLE]), count_frames(each)) for each in shared]
+        boxes = [BoxEntries(each.id, each.split, str(each.files[BOXES_ROLE]), *find_length(each)) for each in shared]
         return cls(dict(Counter(video.split for video in videos)), boxes)
 
     @classmethod
@@ -52,15 +60,18 @@ class LeftOut:
         return sum(self.counts.values())
 
     def with_frame_offsets(
-        self, videos: Sequence[Video], frames: Sequence[int], broken: Container[str] = ()
+        self, videos: Sequence[Video], frames: Sequence[int], broken: Collection[str] = ()
     ) -> Sequence[Video]:
         """Give the videos of a run the offsets in shared files that they have in the whole dataset."""
         if not self.boxes:
             return with_frame_offsets(videos, frames, broken)
         others = [Video(each.video, Path(), each.split, {BOXES_ROLE: Path(each.file)}) for each in self.boxes]
-        lengths = [*frames, *(each.frames for each in self.boxes)]
+        # Only a file's total confirms an inexact length, and a broken video leaves that total unknown.
+        unchecked = {str(video.files[BOXES_ROLE]) for video in videos if video.id in broken}
+        unknown = {each.video for each in self.boxes if each.file in unchecked and not each.is_exact}
+        lengths = [*frames, *(0 if each.video in unknown else each.frames for each in self.boxes)]
         try:
-            return with_frame_offsets([*videos, *others], lengths, broken)[: len(videos)]
+            return with_frame_offsets([*videos, *others], lengths, unknown.union(broken))[: len(videos)]
         except ConfigError as error:
             raise ConfigError(f"{error}; with 'limit', some lengths come from headers, so try without it") from None
 
@@ -84,14 +95,14 @@ def limited_videos(dataset: Dataset, limit: int | None) -> list[Video]:
     return split_by_limit(dataset, dataset.videos(), limit)[0]
 
 
-def stated_frames(dataset: Dataset, video: Video) -> int:
+def stated_length(dataset: Dataset, video: Video) -> Length:
     """Return a video's length by its labels or its header. Raises ConfigError if neither has it."""
     if video.recording:
-        return video.recording.frames
+        return Length(video.recording.frames, is_exact=True)
     labelled = None if dataset.open_ended else dataset.label_frames(video.id)
     with suppress(SourceError):
         if frames := labelled or read_header(video.path).frames:
-            return frames
+            return Length(frames, is_exact=bool(labelled))
     raise ConfigError(
         f"{video.files[BOXES_ROLE]} cannot be split without the length of {video.id}, which its header lacks; "
         "run without 'limit'"

@@ -13,7 +13,7 @@ from features.config.event_labeler import resolve_labeler
 from features.config.schema import Config, open_store
 from features.config.stages import ModelStage, Stages, unfreeze_recipe
 from features.datasets._holdout import HoldOut, whole_dataset
-from features.datasets._limit import LeftOut, split_by_limit, stated_frames
+from features.datasets._limit import LeftOut, split_by_limit
 from features.datasets._missing_files import MissingData
 from features.datasets._splits import VALIDATION
 from features.datasets.base import Dataset, Video
@@ -33,7 +33,7 @@ from features.pipeline._state.evaluation_scope import needs_test_annotations
 from features.pipeline._state.plan import Plan
 from features.pipeline._state.rate_notes import describe_rates, require_usable_video
 from features.pipeline._state.run import Run
-from features.pipeline._state.shared_boxes import with_box_offsets
+from features.pipeline._state.shared_boxes import left_out_length, with_box_offsets
 from features.pipeline._state.sources import gapped_rows, keep_roles, lookup_videos, scan_cache_for
 from features.pipeline._state.timed_labels import use_indexes_of
 from features.pipeline._state.validation_videos import (
@@ -50,7 +50,6 @@ from features.store.store import Failure, Store
 from features.utils._fixed_failures import as_remembered
 from features.utils._local_paths import relative_if_inside
 from features.video._image_rate import rate_finder, remembering_rates
-from features.video.scan import ScanCache
 
 _preloaded: dict[Path, Run] = {}  # by plan folder
 
@@ -83,7 +82,7 @@ def open_run(config: Config, named: str = "") -> Run:
     videos = replace(videos, _rate_notes=describe_rates(image_folders.values(), dataset.own))
     if any(recipe.splits_at_gaps for recipe in stages.features.values()):
         videos = replace(videos, gapped=gapped_rows(scans, videos))
-    left_out = LeftOut.of(rest, lambda video: _known_frames(scans, video) or stated_frames(dataset, video))
+    left_out = LeftOut.of(rest, lambda video: left_out_length(dataset, scans, video))
 
     retry = config.retry == "failed"
     if retry:
@@ -96,11 +95,6 @@ def open_run(config: Config, named: str = "") -> Run:
     except UntrainableModels as error:
         explained = UntrainableModels(*error.args, *split_folder_notices(config), *dataset._ignored_labels())
         raise _with_training_list(explained, whole_dataset(dataset)) from None
-
-
-def _known_frames(scans: ScanCache, video: Video) -> int:
-    """Return a video's length if a run has indexed it, and otherwise 0."""
-    return int(lookup_videos(scans, [video], ()).frames[0])
 
 
 class _MissingTrainingList(MissingData, UntrainableModels):

@@ -1,0 +1,107 @@
+"""Whichever videos of a shared box file are damaged, every stored box belongs to its own video and frame."""
+
+import json
+import random
+from pathlib import Path
+
+import cv2
+import numpy as np
+import pytest
+
+import features as package
+from features.store.store import Store
+from tests.datasets.formats.box_files import save_boxes
+from tests.support.lab import Lab, write_video
+from tests.support.one_folder import one_folder  # noqa: F401
+
+pytestmark = pytest.mark.integration
+
+SOUND = ("file", "folder")
+DAMAGED = ("unreadable", "cut", "gap")
+IMPORT = {"root": "data", "features": {"boxes": "import"}, "published": {"boxes": "rows"}, "models": []}
+
+
+def write_source(path, frames, state):
+    if state in ("folder", "gap"):
+        path.mkdir(parents=True)
+        for frame in set(range(frames)) - ({4, 5} if state == "gap" else set()):
+            cv2.imwrite(str(path / f"{frame:03}.png"), np.full((72, 96, 3), (frames, frame, 0), np.uint8))
+        return
+
+    write_video(file := path.with_suffix(".avi"), frames=frames)
+    size = file.stat().st_size
+    file.write_bytes(file.read_bytes()[: {"file": size, "cut": size * 3 // 4, "unreadable": 900 + frames}[state]])
+
+
+def write_split(split, states, first=16):
+    """Write videos that are named after their lengths. Each box holds its video's length and its frame."""
+    lengths = range(first, first + len(states))
+    for frames, state in zip(lengths, states, strict=True):
+        write_source(Path(f"data/{split}/v{frames}"), frames, state)
+    Path("rows").mkdir(exist_ok=True)
+    boxes = [np.float32([[frames, frame, 60, 60]]) for frames in lengths for frame in range(frames)]
+    save_boxes(Path(f"rows/bboxes_{split}.npy"), boxes)
+    return [f"{split}/v{frames}" for frames in lengths]
+
+
+def assert_stored(videos):
+    assert sum(file.kind == "boxes" for file in Store("store").artifacts()) == len(videos)
+    for video in videos:
+        frames = int(video[-2:])
+        with package.open("store").read("data", video, "boxes") as boxes:
+            assert boxes["boxes"][:][:, :2].tolist() == [[frames, frame] for frame in range(frames)]
+
+
+def import_failures(run, status=1):
+    return json.loads(run("import boxes rows --json --config root=data", status))["imported"][0]["failed"]
+
+
+def from_first_to_last_damaged(videos, states):
+    damaged = [row for row, state in enumerate(states) if state in DAMAGED]
+    return videos[damaged[0] : damaged[-1] + 1] if damaged else []
+
+
+@pytest.mark.parametrize("seed", range(12))
+def test_any_mix_of_damaged_videos(run, seed):
+    generator = random.Random(seed)
+    videos, failed = [], []
+    for split, first in (("train", 16), ("test", 24)):
+        states = generator.choices(SOUND + DAMAGED, [3, 2, 2, 1, 1], k=5)
+        states.insert(generator.choice([0, 5]), "file")  # so that a video is left
+        written = write_split(split, states, first)
+        videos += written
+        failed += from_first_to_last_damaged(written, states)
+
+    for _ in range(2):  # the second import takes the indexes from the scan cache
+        assert import_failures(run, int(bool(failed))).keys() == set(failed)
+        assert_stored(set(videos) - set(failed))
+
+
+@pytest.mark.parametrize("shortened", ["cut", "gap"])
+@pytest.mark.parametrize("step", [1, -1])
+def test_a_video_between_a_shortened_and_an_unreadable_one_fails(run, shortened, step):
+    write_split("test", ["file", shortened, "file", "unreadable", "file"][::step])
+    assert "cannot be located" in import_failures(run)["test/v18"]
+    assert_stored(["test/v16", "test/v20"])
+    assert "the video has failed" in run("show data/test/v18/boxes", status=2)
+
+
+@pytest.mark.parametrize("damage", ["unreadable", "cut"])
+def test_a_file_that_was_made_from_a_shortened_video_ignores_the_damage_in_another(run, damage):
+    write_split("train", ["file", damage])
+    write_split("test", ["gap"], first=24)
+    save_boxes(Path("rows/bboxes_test.npy"), [np.float32([[1, 1, 60, 60]])] * 22)
+    assert import_failures(run).keys() == {"train/v17"}
+
+
+@pytest.mark.parametrize(
+    ("left_out", "is_indexed", "located"),
+    [("gap", False, []), ("gap", True, []), ("cut", True, []), ("file", True, ["test/v18"])],
+)
+def test_a_shortened_video_that_limit_leaves_out_shifts_no_boxes(run, tmp_path, left_out, is_indexed, located):
+    write_split("test", ["file", "unreadable", "file", left_out])
+    if is_indexed:
+        Lab(tmp_path).run(root="data", features={"motion": "dis"}, models=[])
+    Lab(tmp_path).run(**IMPORT, limit=3)
+    assert_stored(["test/v16", *located])
+    assert ("run without 'limit'" in Path("work/summary.txt").read_text()) == (not located)
