@@ -29,7 +29,7 @@ def _local_time(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
         "NVR_ch1_main_20261224085300_20261224090000.mp4", "2026-12-24T08.53.00.ts", "24-12-2026_08-53-00.mp4",
         "192.168.1.64_01_20261224085300123.mp4", "Door 2026_12_24 at 08.53.00", "2026-12-24/08-53-00.mp4",
         "20261224-085300-1766566380.mp4", "cam1.20261224_085300.mp4", "12-24-2026 08.53.00.mp4",
-        "2026-12-24_08h53m00.mp4",
+        "2026-12-24_08h53m00.mp4", "2026-12-24_085300.mp4", "24-12-2026_085300.mp4",
     ],
 )  # fmt: skip
 def test_start_time_from_recorder_file_names(name: str) -> None:
@@ -46,7 +46,7 @@ def test_start_time_from_recorder_file_names(name: str) -> None:
         "2026-12-24/25/porch/53.00.mp4", "2026/03/04/03-04-2026_08-53-00.mp4", "2020/01/01/1798098780.mp4",
         "PXL_20261224_085300123.mp4",  # these phones write UTC
         "20261224_085300_20261222_085300.mp4",  # ambiguous: two timestamps
-        "1766566380085300123456.mp4",
+        "1766566380085300123456.mp4", "03-04-2026_08-53-00-250113.mp4",
     ],
 )  # fmt: skip
 def test_other_names_give_no_start_time(name: str) -> None:
@@ -101,6 +101,19 @@ def test_sibling_files_distinguish_counters_from_times(tmp_path: Path, names: li
     for name in names:
         (folder / f"{name}.mp4").touch()
     assert read_start_time(folder / f"{names[0]}.mp4") == expected
+
+
+@pytest.mark.parametrize(
+    "layout",
+    [
+        "yard/2026-12-24_08-53-00-{}.mp4", "2026-12-24/08-53-00-{}.mp4", "2026-12-24/08/53-00-{}.mp4",
+        "2026/12/24/porch_08-53-00_{}.mp4", "2026-12-24T08:53:00.{}+0100.ts", "24-12-2026 08.53.00.{}",
+        "20261224085300_{}.mp4", "20261224_085300_{}.mp4",
+    ],
+)  # fmt: skip
+def test_microseconds_do_not_hide_the_time(layout: str) -> None:
+    for microseconds in ("250113", "000123", "101010", "999999"):
+        assert read_start_time(Path("/videos", layout.format(microseconds))) == CHRISTMAS_EVE
 
 
 def test_header_is_used_only_if_it_agrees_with_the_path(tmp_path: Path) -> None:
