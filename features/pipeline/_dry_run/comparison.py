@@ -14,7 +14,7 @@ from features.pipeline._planning.planner import _has_scores
 from features.pipeline._state.run import Run
 
 ADDED = "added to the config"
-MISSING = "deleted or never finished"
+MISSING = "not computed yet, or deleted"
 
 Step = Literal["compute", "train", "score", "evaluate"]
 

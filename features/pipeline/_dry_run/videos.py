@@ -35,7 +35,7 @@ PHRASES = {
     "files": "precomputed files changed for {count:video} ({names})",
     "files, unindexed": "precomputed files changed for up to {count:video}, not indexed yet ({names})",
     "needed": "now needed for {count:more video} ({names})",
-    "missing": "deleted or never finished for {count:video} ({names})",
+    "missing": "not computed yet, or deleted, for {count:video} ({names})",
     "key": "the name, frame rate or recording gaps give another key for {count:video} ({names})",
 }
 

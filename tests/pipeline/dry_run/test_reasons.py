@@ -159,7 +159,7 @@ class Editor:
         state = planned()
         row = [video.id for video in state.videos].index("test/slow")
         delete("boxes", state.keys["boxes"][row])
-        return "boxes", "deleted or never finished for 1 video (test/slow)"
+        return "boxes", "not computed yet, or deleted, for 1 video (test/slow)"
 
 
 EDITS = [name for name in vars(Editor) if not name.startswith("_")]
@@ -271,7 +271,7 @@ def test_removed_videos_protocols_and_deleted_models(project):
     run()
     state = planned()
     delete("scores", state.scores_key(state.stages.models[0]))
-    assert lines() == ["distance: the scores were deleted or never finished"]
+    assert lines() == ["distance: the scores were not computed yet, or deleted"]
     run()
     set_option("motion", backend="dis")
     assert lines()[0] == "motion: added to the config"

@@ -50,3 +50,5 @@ def test_the_temporary_file_of_training_counts_against_the_disk(lab: Lab, monkey
     monkeypatch.setattr(sizes, "free_bytes", lambda folder: 8 * 10**9)
     with pytest.raises(NoSpace, match="training lbrspr needs a temporary file of about 8,602 MB"):
         sizes.check_disk_space(run)
+
+    sizes.check_disk_space(run, lab.plan_target("flow"))  # it trains nothing
