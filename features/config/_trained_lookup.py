@@ -47,6 +47,7 @@ def training_manifests(library: Library, learned: str) -> list[Manifest]:
         (_former_trainings(each, learned) for each in libraries if not _applies_models(library, learned)),
     )
     roots = latest_first(next(filter(None, searches), []))
+    roots = [root for root in roots if not _is_provisional(library, root)] or roots
     newest = {root.project: root for root in reversed(roots)}.values()
     if len({frozenset(root.named["model"].values()) for root in newest}) > 1:
         choices = ", ".join(sorted(quote_shell(f"{root.path}/{next(iter(root.datasets))}") for root in newest))
@@ -54,6 +55,11 @@ def training_manifests(library: Library, learned: str) -> list[Manifest]:
     if len(newest) == 1 and not is_own_config and learned in library.datasets():
         library.roots_of(learned)  # raises if the name stands for two datasets
     return roots
+
+
+def _is_provisional(library: Library, run: Manifest) -> bool:
+    """Return whether a run lacked the weights for one of its models. The others may be stored."""
+    return any(library._is_provisional(run, "model", [key]) for key in run.named["model"].values())
 
 
 def _current_trainings(library: Library, learned: str) -> list[Manifest]:

@@ -112,7 +112,6 @@ def test_a_run_continues_beside_an_undecodable_video(run, kind, broken):
 
     restore(broken)
     run("run")
-    run("run --config retry=failed")  # it has a manifest of its own
     assert_imported(kind, set())
     assert_trained_and_scored(set())
 

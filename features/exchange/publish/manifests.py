@@ -10,6 +10,7 @@ from typing import Any, get_args
 from features.config.stages import Stages
 from features.errors import ConfigError
 from features.registry import find
+from features.store._runs.repeats import with_latest_results
 from features.store._runs.trials import without_superseded
 from features.store.copying import ArtifactId
 from features.store.layout import kind_of
@@ -27,7 +28,7 @@ def public_manifests(
     Manifests that merely share keys with the selection are excluded.
     """
     roots: dict[str, Manifest] = {}
-    for root in without_superseded(library.roots):
+    for root in with_latest_results(without_superseded(library.roots)):
         selection = select_by_names(root, names)
         datasets = [name for name in root.datasets if name in selection.videos or selection.results_of(name)]
         selected = replace(root, features=selection.features, named=selection.named)

@@ -23,6 +23,7 @@ from features.exchange.publish.croissant import croissant_metadata
 from features.exchange.publish.manifests import public_manifests
 from features.exchange.publish.portable import PortableStore, reading_code, require_same_format, required_packages
 from features.exchange.publish.video_table import COLUMNS, format_video_table, store_relative_path, video_rows
+from features.store._runs.repeats import with_latest_results
 from features.store._runs.trials import without_superseded
 from features.store.artifact import read_artifact
 from features.store.copying import ArtifactId, CopyResult, copy_all, open_or_create_store, select_artifacts
@@ -57,7 +58,7 @@ def publish(
     Raises NotStored if a name selects nothing, and StoreError if the target is not a store, is a working store, holds
     artifacts in another format, or is unreachable.
     """
-    runs = without_superseded(library.roots)
+    runs = with_latest_results(without_superseded(library.roots))
     wanted = {artifact: None for name in names for root in runs for artifact in select_artifacts(root, name)}
     files = {artifact: _artifact_path(library.store, *artifact) for artifact in wanted if library.store.has(*artifact)}
     roots = public_manifests(library, names, files, about.title)

@@ -73,7 +73,9 @@ def open_video(
     Raises NotStored if these scores are not stored or do not cover the video.
     """
     model = (scores or "")[len(dataset) + 1 :]
-    manifests = [root for root in library._current_roots(dataset) if scores in root.named.get("scores", {})]
+    scores_key = library.named_key(scores, "scores") if scores else None
+    roots = library._current_roots(dataset)
+    manifests = [root for root in roots if (scores, scores_key) in root.named.get("scores", {}).items()]
     own = manifests[0].features.get(dataset, {}) if manifests else {}
     kinds = dict.fromkeys(map(kind_of, [*own, *library.kinds(dataset)]))
     names = {kind: manifests[0].feature(model, kind) if manifests else kind for kind in kinds}

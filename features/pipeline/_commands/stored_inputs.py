@@ -116,10 +116,25 @@ def _reader(library: Library, dataset: str, model: str | None, supervision: Any,
 
 def _candidate_manifests(library: Library, dataset: str, for_training: bool) -> Sequence[Manifest]:
     """Return a dataset's manifests, newest first. For training, prefer those that trained their own models."""
-    manifests = library._current_roots(dataset)
+    manifests = _without_provisional(library, dataset)
     if for_training:
         return [each for each in manifests if not each.frozen.get("learned")] or manifests
     return manifests
+
+
+def _without_provisional(library: Library, dataset: str) -> list[Manifest]:
+    """List a dataset's manifests. One that lacked the weights of a feature gives way to one with the same settings."""
+
+    def is_final(run: Manifest) -> bool:
+        columns = run.features[dataset].items()
+        return not any(library._is_provisional(run, name, keys.values()) for name, keys in columns)
+
+    def settings(run: Manifest) -> tuple[Any, ...]:
+        return run.asked, *run.frozen.get("models", ())
+
+    runs = library._current_roots(dataset)
+    final = [settings(run) for run in runs if is_final(run)]
+    return [run for run in runs if is_final(run) or settings(run) not in final]
 
 
 def _find_models(manifests: Sequence[Manifest], dataset: str, model: str | None) -> tuple[Manifest, dict[str, Any]]:
