@@ -12,6 +12,7 @@ from features.config.schema import OFF
 from features.errors import ConfigError
 from features.extract._user_code import UserCodeRecipe, read_source
 from features.extract.feature import FeatureRecipe
+from features.pipeline._planning.job_dependencies import Dependencies
 from features.pipeline._snakemake.retries import request_factor
 from features.pipeline._state.plan import Batch, Plan
 from features.pipeline.checks._packages import overwritten_gpu_build_note, package_problem
@@ -41,10 +42,15 @@ class JobResources:
     """
 
     def __init__(self, plan: Plan, resources: Resources, run: Any, by_rule: Mapping[str, Resources]) -> None:
-        self.plan = plan
+        self._use_plan(plan)
         self.resources = resources
-        self._run = run
+        self._snakemake = run
         self._by_rule = by_rule
+
+    def _use_plan(self, plan: Plan) -> None:
+        """Set the plan that the rules see, and with it the edges between its jobs."""
+        self.plan = plan
+        self._dependencies = Dependencies(plan)
 
     def minutes(self, rule: str, unknown: int = 10) -> Callable[..., int]:
         """Return a resource function for the run time in minutes: 3 times the estimate, or `unknown`.
@@ -144,7 +150,7 @@ class JobResources:
 
     def _runs_models_serially(self) -> bool:
         """Return whether each job that trains or scores would take all cores of this host, and so run alone."""
-        settings, rules = self._run.resource_settings, ("train", "score")
+        settings, rules = self._snakemake.resource_settings, ("train", "score")
         if not all(self._resources(rule)._shared for rule in rules):
             return False
         overridden = any(name.endswith(("train_model", "score_model")) for name in settings.overwrite_threads or ())
@@ -170,7 +176,7 @@ class JobResources:
 
     def refusal(self) -> str:
         """Explain why the cluster would reject this plan's jobs; "" if it would not."""
-        overrides = (self._settings().overwrite_resources or {}) if self._run else {}
+        overrides = (self._settings().overwrite_resources or {}) if self._snakemake else {}
         overridden = {computed_by(rule) for rule, resources in overrides.items() if "gpu" in resources}
         reasons = [each.refusal for each in self._cluster_resources_without_gpu()]  # these quote GPU jobs too
         reasons += [self._resources(rule).refusal for rule in self._gpu_rules() if rule not in overridden]
@@ -215,7 +221,7 @@ class JobResources:
             host = local_memory() if resources._shared else (resources.memory or math.inf)
             problems.append(memory_problem(self.plan, rule, MAX_GPU_MEMORY_MB if self.gpus(rule) else host))
         # With conda or a container, jobs get an environment that matches their device.
-        if not self._run.deployment_settings.deployment_method:
+        if not self._snakemake.deployment_settings.deployment_method:
             problems.append(package_problem(self._pending_features()))
             on_gpu = (rule for rule in self._gpu_rules() if self.plan.device(rule).startswith("cuda"))
             problems += [software_problem(self.plan, rule) for rule in on_gpu]
@@ -225,7 +231,7 @@ class JobResources:
 
     def _settings(self) -> Any:
         """Return Snakemake's resource settings for the pipeline's rules."""
-        return self._run.resource_settings
+        return self._snakemake.resource_settings
 
     def _resources(self, name: str) -> Resources:
         """Return the resources of a feature or step."""
