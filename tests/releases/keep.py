@@ -25,7 +25,7 @@ the parts whose stored form is new in the release. The four files at the end are
     programs      the examples, the Python blocks of the documentation, and the config files
     workflow      the Snakefile, the rules and the scripts, which users copy and edit
     surface.json  commands, options, config keys, names in configs, targets, documented imports
-    names.json    every importable name without an underscore, with its signature
+    names.json    every public name that a module defines or lists in `__all__`, with its signature
     answers.json  the fields that commands print with --json
     version.txt   the package version
 
