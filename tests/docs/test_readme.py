@@ -1,4 +1,4 @@
-"""The README's idea works as written."""
+"""The README's examples work as written."""
 
 import re
 import shlex
@@ -11,6 +11,7 @@ from sklearn.metrics import roc_auc_score
 
 import features
 from features.cli import main
+from features.errors import StoreError
 from features.extract.poses.table import read_people
 from features.pipeline._commands import launcher
 from tests.docs.documented import FENCE
@@ -19,6 +20,7 @@ from tests.support.paths import PROJECT
 
 BLOCKS = [text for _, text in FENCE.findall((PROJECT / "README.md").read_text(encoding="utf-8"))]
 (IDEA,) = (text for text in BLOCKS if "def fit" in text)
+(READING,) = (text for text in BLOCKS if "features.open" in text)
 (COMMAND,) = re.findall(r"^\$ features (.*idea\.py.*)$", "".join(BLOCKS), re.MULTILINE)
 CONFIG = {"dataset": {"name": "plaza", "clips": 1, "frames": 40, "size": [96, 64]}, "features": {"poses": "import"}}
 
@@ -47,6 +49,23 @@ def test_idea_gets_the_auc_of_plain_python(tmp_path, monkeypatch, capsys):
     scores = np.full(len(labels), -1.0)
     np.maximum.at(scores, frames, distances.sum((1, 2)))
     assert float(printed[1]) == pytest.approx(100 * roc_auc_score(labels, scores), abs=0.05)
+
+
+@pytest.mark.integration
+def test_reading_gives_the_same_flow_after_a_trial_of_the_flow(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(launcher, "run_workflow", in_this_process)
+    config = CONFIG | {"features": {"flow": "dis"}, "models": [], "report": "table"}
+    Path("config.yaml").write_text(yaml.safe_dump(config))
+    before, after = {}, {}
+    for options, names in (([], before), (["--config", "flow.quality=fast"], after)):
+        assert main(["run", "--cores", "1", *options]) == 0
+        exec(READING, names)
+    assert after["window"].shape[:2] == (5, 2)
+    np.testing.assert_array_equal(after["window"], before["window"])
+
+    with pytest.raises(StoreError, match="differs between the configs"):
+        exec(READING.replace(', config="config.yaml"', ""), {})
 
 
 def test_the_chain_is_the_shipped_config_and_not_a_copy():
