@@ -117,7 +117,7 @@ def test_a_later_run_without_weights_hides_no_stored_result(run, tmp_path, weigh
     assert stored == {name: locate(name) for name in stored}
     assert locate("test/b/boxes") == locate("test/b/boxes", config="config.yaml")
     run("export clips --config-file work/config.yaml --format plain --out clips")  # by default, of the latest run
-    run("view videos/test/b --model brightness")
+    run("view videos/test/b --model brightness --config-file work/config.yaml")
 
 
 @integration
