@@ -12,7 +12,7 @@ from tests.support.stored_poses import CROWD_FRAMES, crowd, stored_crowd
 
 SIZES = {
     "extract.poses._reader.BATCH_ROWS": 7,
-    "evaluate.baselines.FLOW_CHUNK_FRAMES": 7,
+    "evaluate._flow_baselines.FLOW_CHUNK_FRAMES": 7,
     "evaluate.by_place.MOTION_CHUNK_FRAMES": 7,
 }
 READ_AT_ONCE = {"boxes", "pixels"}

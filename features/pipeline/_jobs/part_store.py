@@ -75,6 +75,11 @@ class PartStore:
             out.note(layout={name: [array.dtype.name, array.shape] for name, array in arrays.items()}, facts=facts)
         self._used[key] = None
 
+    def keep(self, part: Part) -> None:
+        """Count a part as used without reading it, if it is stored."""
+        if self._store.has(PART_KIND, part.key):
+            self._used[part.key] = None
+
     def list_in(self, out: ArtifactWriter) -> None:
         """Record the parts that were used in the artifact assembled from them, which protects them from `gc`."""
         if self._used:
