@@ -131,9 +131,10 @@ def cost_cells(plan: Forecast) -> dict[str, str]:
     on_gpu = sum(seconds[name] for name in plan.run.stages.features if plan.on_gpu(name))
     scratch = max(_scratch_bytes(plan.run, plan.footage.videos).values(), default=0)
     disk = format_size(sum(map(plan.stored_bytes, plan.run.stages.features)))
+    steps = estimate_steps(plan)
     return {
-        "gpu_hours": format_hours(on_gpu + estimate_steps(plan).seconds),
-        "cpu_hours": format_hours(sum(seconds.values()) - on_gpu),
+        "gpu_hours": format_hours(on_gpu + steps.seconds - steps.baselines),
+        "cpu_hours": format_hours(sum(seconds.values()) - on_gpu + steps.baselines),
         "disk": disk + (f" + {format_size(scratch)}" if scratch else ""),
     }
 

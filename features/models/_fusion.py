@@ -29,6 +29,7 @@ class FusionRecipe(ModelRecipe):
     reads: ClassVar[tuple[str, ...]] = ()
     trains_on: ClassVar[tuple[str, ...]] = ()
     uses_gpu: ClassVar[bool] = False
+    _retries_cheaply: ClassVar[bool] = True
 
     of: dict[str, FiniteFloat]
     standardise: bool = True

@@ -14,7 +14,8 @@ from scipy.ndimage import uniform_filter
 
 from features.errors import DatasetError
 from features.extract.cells.recipe import COLUMNS
-from features.models.base import Features, Model, ModelRecipe, ProgressCallback, Supervision, _ScoreContext
+from features.models._classical import ClassicalModelRecipe
+from features.models.base import Features, Model, ProgressCallback, Supervision, _ScoreContext
 from features.models.cell_regions import find_regions, label_cells
 from features.models.scores import CELL_SCORES, ScoresWriter
 from features.recipe import Context
@@ -33,7 +34,7 @@ TOP_K_CELLS = 5
 NODE_COLUMNS = ("feature", "limit", "left", "right", "leaf", "value")
 
 
-class CellsModelRecipe(ModelRecipe):
+class CellsModelRecipe(ClassicalModelRecipe):
     """Gradient-boosted trees on the `cells` feature.
 
     share          fraction of anomalous pixels at which a cell is labelled anomalous
@@ -48,7 +49,6 @@ class CellsModelRecipe(ModelRecipe):
     backend: ClassVar[str] = "cells"
     reads: ClassVar[tuple[str, ...]] = ("cells",)
     taught: ClassVar[Supervision] = "pixels"
-    uses_gpu: ClassVar[bool] = False
     worker: ClassVar[str] = "features.models.cells:CellsModel"
 
     share: float = Field(0.5, gt=0, le=1)

@@ -93,6 +93,7 @@ class SentencesRecipe(ModelRecipe):
     reads: ClassVar[tuple[str, ...]] = ("clips",)
     trains_on: ClassVar[tuple[str, ...]] = ()
     worker: ClassVar[str] = "features.models.sentences:Sentences"
+    _retries_cheaply: ClassVar[bool] = True
 
     network: ClipModelName | None = Field(None, exclude_if=lambda network: network is None)
     weights: Weights | None = None

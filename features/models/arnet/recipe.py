@@ -29,6 +29,7 @@ class ArNetRecipe(BagModelRecipe):
     taught: ClassVar[Supervision] = "videos"
     worker: ClassVar[str] = "features.models.arnet.model:ArNet"
     published_schedule: ClassVar[Mapping[str, str]] = {"epochs": "epochs"}
+    _retries_cheaply: ClassVar[bool] = True
 
     network: Literal["single", "mean", "sequence"] = "single"
     dropout: float = Field(0.7, ge=0, lt=1)

@@ -9,7 +9,8 @@ from features.errors import ConfigError
 from features.extract.boxes.backend import DETECTOR
 from features.extract.objects.recipe import ObjectsRecipe
 from features.extract.parameters import validate_options
-from features.models.base import ModelRecipe, _ScoreContext, entry_parameters
+from features.models._classical import ClassicalModelRecipe
+from features.models.base import _ScoreContext, entry_parameters
 from features.recipe import Context
 from features.validation import require_known
 
@@ -29,7 +30,7 @@ REFERENCE_DATASET_SETTINGS: dict[str, dict[str, Any]] = {
 PRESETS = ("corrected", "published")
 
 
-class AttributesRecipe(ModelRecipe):
+class AttributesRecipe(ClassicalModelRecipe):
     """AI-VAD: objects are scored by their distance from a memory bank of normal objects.
 
     The defaults are the `corrected` preset.
@@ -54,7 +55,6 @@ class AttributesRecipe(ModelRecipe):
 
     backend: ClassVar[str] = "attributes"
     version: ClassVar[int] = 3
-    uses_gpu: ClassVar[bool] = False
     worker: ClassVar[str] = "features.models.attributes.model:Attributes"
 
     use: tuple[str, ...] = Field(min_length=1)

@@ -28,6 +28,7 @@ class GruRecipe(ModelRecipe):
     reads: ClassVar[tuple[str, ...]] = ("maps",)
     taught: ClassVar[Supervision] = "pixels"
     worker: ClassVar[str] = "features.models.gru.model:Gru"
+    _retries_cheaply: ClassVar[bool] = True
 
     share: float = Field(0.5, gt=0, le=1)
     frames: int = Field(16, ge=2, le=1000)

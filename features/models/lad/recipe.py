@@ -41,6 +41,7 @@ class LadRecipe(BagModelRecipe):
     worker: ClassVar[str] = "features.models.lad.model:Lad"
     scoring_revision: ClassVar[int] = 1
     published_schedule: ClassVar[Mapping[str, str]] = {"max_epoch": "epochs", "max_steps": "steps"}
+    _retries_cheaply: ClassVar[bool] = True
 
     max_seqlen: int = Field(5, ge=1)
     class_weight: float = Field(1.0, ge=0)

@@ -10,8 +10,8 @@ import numpy as np
 from features.pipeline._dry_run.earlier_runs import Baseline, Baselines, EarlierRun
 from features.pipeline._dry_run.settings import Difference
 from features.pipeline._dry_run.videos import VideoChange, describe_videos
-from features.pipeline._planning.planner import _has_scores
 from features.pipeline._state.run import Run
+from features.pipeline.estimates._models import has_scores
 
 ADDED = "added to the config"
 MISSING = "not computed yet, or deleted"
@@ -54,7 +54,7 @@ class Comparison:
         self.baselines = Baselines(run)
         self.missing = {name: np.flatnonzero(run.missing(name)).tolist() for name in run.stages.features}
         self.settled = bool(run.videos.known.all())
-        self.unscored = {stage.label for stage in run.stages.models if not _has_scores(run, stage, self.settled)}
+        self.unscored = {stage.label for stage in run.stages.models if not has_scores(run, stage, self.settled)}
 
     def without_baseline(self, name: str, step: Step) -> Reason:
         """Return the reason of a feature or model with which nothing can be compared."""

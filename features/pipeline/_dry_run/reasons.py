@@ -9,9 +9,10 @@ from features.pipeline._dry_run.comparison import (
 from features.pipeline._dry_run.of_evaluation import EVALUATION, evaluation_causes
 from features.pipeline._dry_run.of_features import feature_reason
 from features.pipeline._dry_run.of_models import model_reason
-from features.pipeline._planning.planner import _has_model, gc_disabled
+from features.pipeline._planning.planner import gc_disabled
 from features.pipeline._state.evaluation_key import _stored_evaluation
 from features.pipeline._state.run import Run
+from features.pipeline.estimates._models import has_model
 
 
 @gc_disabled()
@@ -30,7 +31,7 @@ def _all_reasons(comparison: Comparison) -> Iterator[Reason]:
         if rows:
             yield feature_reason(comparison, name)
     for stage in run.stages.models:
-        if not stage.learned and not _has_model(run, stage, comparison.settled):
+        if not stage.learned and not has_model(run, stage, comparison.settled):
             yield model_reason(comparison, stage, "train")
         elif stage.label in comparison.unscored:
             yield model_reason(comparison, stage, "score")

@@ -180,6 +180,8 @@ def cost_notes(forecast: Forecast, rows: Sequence[Row]) -> Iterator[str]:
     if steps.seconds:
         yield f"models, report and start-up: about {format_rough_duration(steps.seconds)}{_untimed(steps)}"
         yield from (f"  training {label}: ~{format_duration(seconds)}" for label, seconds in steps.training.items())
+    if steps.baselines >= 60:
+        yield f"  baselines on flow: ~{format_duration(steps.baselines)}"
     yield from advice(forecast, steps)
     yield from map(printable, label_warnings(run))
 

@@ -53,16 +53,17 @@ class JobResources:
         self._dependencies = Dependencies(plan)
 
     def minutes(self, rule: str, unknown: int = 10) -> Callable[..., int]:
-        """Return a resource function for the run time in minutes: 3 times the estimate, or `unknown`.
+        """Return a resource function for the run time in minutes: 3 times the estimate.
 
-        A retry gets more if that could help. It is capped at the cluster's limit, since a job that requests more would
-        never start. A job that times out resumes where it stopped.
+        Without an estimate, or with a mere guess, it is at least `unknown`. A retry gets more if that could help. It is
+        capped at the cluster's limit, since a job that requests more would never start.
         """
 
         def runtime(wildcards: Wildcards, attempt: int) -> int:
             batch = self.plan.batch(rule, wildcards.batch)
-            shortest = _UNMEASURED_MINUTES if batch.unmeasured else 10
-            requested = max(shortest, round(3 * batch.seconds / 60)) if batch.seconds or batch.unmeasured else unknown
+            default = _UNMEASURED_MINUTES if batch.unmeasured and rule in self.plan.stages.features else unknown
+            shortest = default if batch.unmeasured or not batch.seconds else 10
+            requested = max(shortest, round(3 * batch.seconds / 60))
             factor = request_factor(self.plan.folder, wildcards.batch, "runtime", attempt)
             return int(min(requested * factor, self._limits(rule, wildcards).minutes))
 

@@ -58,9 +58,13 @@ def evaluation_inputs(recipe: EvaluationRecipe, run: Run) -> dict[str, list[str]
     }
 
 
+def _has_labels(run: Run, video: Video) -> bool:
+    return bool(video._listed_annotation) or run.dataset.labels_for(video.id, 0) is not None
+
+
 def _results_input(run: Run, videos: Sequence[Video], sources: Sequence[str]) -> dict[str, list[str]]:
     """Return the input that covers video-level labels, caveats and seed families; none if nothing is labelled."""
-    if not any(video._listed_annotation or run.dataset.labels_for(video.id, 0) is not None for video in videos):
+    if not any(_has_labels(run, video) for video in videos):
         return {}
     annotations = {video.id: video._listed_annotation for video in videos}
     abnormal = [each.abnormal if each else None for each in annotations.values()]

@@ -88,6 +88,16 @@ def evaluated_features(recipe: EvaluationRecipe, stages: Stages) -> list[str]:
     return list(dict.fromkeys([*recipe.reads, *(name for stage in stages.models for name in stage.reads.values())]))
 
 
+def select_baselines(
+    recipe: EvaluationRecipe, stages: Stages, test: Sequence[int], labelled: Sequence[int]
+) -> tuple[list[str], Sequence[int]]:
+    """Return the baselines to compute, and for which rows. Without a model, the report plots one for every video."""
+    names = list(recipe.baselines)
+    if stages.models:
+        return (names if labelled else []), labelled
+    return (names if labelled else names[:1]), test
+
+
 def merges_training(config: Config) -> bool:
     """Return whether a protocol of the config also evaluates the training videos."""
     return any(protocol.merges for protocol in find_protocols(config.protocols))

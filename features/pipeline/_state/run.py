@@ -100,6 +100,10 @@ class Run:
     _model_keys: dict[tuple[str, str], str] = field(default_factory=dict, init=False, repr=False)
     # Row -> final index. A step asks for each video's index many times, and parsing it costs more than using it.
     _indexes: dict[int, VideoIndex] = field(default_factory=dict, init=False, repr=False)
+    # (feature, videos, frames) -> an estimate that opens many artifacts, and that all models of a grid ask for.
+    _objects_per_frame: dict[tuple[str, bytes, bytes], float | None] = field(
+        default_factory=dict, init=False, repr=False
+    )
 
     __setstate__ = restore_dataclass
 

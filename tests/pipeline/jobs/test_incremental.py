@@ -16,10 +16,10 @@ from features.models.unusual import video_scores
 from features.pipeline._jobs.part_store import Part, PartStore
 from features.pipeline._jobs.score_cache import StoredScoreCache
 from features.pipeline._planning.inspection import inspect_run
-from features.pipeline._state.manifest import stored_manifest
 from features.pipeline._state.model_inputs import open_features
 from features.pipeline._state.receipts import Receipt
 from features.pipeline.estimates import steps
+from features.pipeline.estimates._models import pending_steps
 from features.pipeline.estimates.forecast import Forecast
 from features.pipeline.estimates.measurements import MeasuredRates
 from features.pipeline.steps.previews import render_previews
@@ -198,9 +198,9 @@ def test_the_plan_counts_the_scoring_of_new_videos_only(lab: Lab) -> None:
     def pending(**changes: Any) -> tuple[dict[str, int], float]:
         with chdir(lab.folder):
             run = inspect_run(lab.config(**(CONFIG | changes)), "config.yaml")
-            rules = steps._pending_steps(run, run.stages.models[0], lambda: stored_manifest(run))
-            seconds = steps.estimate_steps(Forecast(run, MeasuredRates([]))).seconds
-        return {rule: len(rows) for rule, rows in rules.items()}, seconds
+            forecast = Forecast(run, MeasuredRates([]))
+            counts = {step.rule: len(step.rows) for step in pending_steps(forecast, run.videos.known.all())}
+            return counts, steps.estimate_steps(forecast).seconds
 
     score(lab)
     assert pending() == ({}, 0)

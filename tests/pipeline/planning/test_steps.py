@@ -145,19 +145,20 @@ def test_a_step_takes_as_long_as_it_did_on_the_same_device(stored, model, traine
         Receipt("score", "b", frames=10, seconds=1, recipe=stage.scores.digest, device="cpu"),
     ]
     steps = steps_of(run, receipts=receipts, train="cuda")
-    assert (steps["train"].seconds, steps["score"].seconds) == (56 / 5, 56 / 10)
+    assert (steps["train"].seconds, steps["score"].seconds) == (28 / 5, 28 / 10)
 
 
-def test_without_measurements_only_the_training_of_a_network_is_estimated(stored, monkeypatch):
+def test_without_measurements_a_step_takes_what_its_recipe_declares(stored, monkeypatch):
     run = inspect_run(stored.config(plan="all"), "config.yaml")
     recipe = type(run.stages.models[0].recipe)
     monkeypatch.setattr(recipe, "estimated_training_seconds", lambda self, workload: workload.frames.sum())
+    monkeypatch.setattr(recipe, "estimated_scoring_seconds", lambda self, workload: 5.0)
     steps = steps_of(run)
-    assert (steps["train"].seconds, steps["score"].seconds) == (28, 0)
+    assert (steps["train"].seconds, steps["score"].seconds) == (28, 5)
     assert steps_of(run, train="cuda")["train"].seconds == 28 / GPU_SPEEDUP
     with monkeypatch.context() as patch:
         patch.setattr(recipe, "uses_gpu", False)
-        assert steps_of(run)["train"].seconds == 0
+        assert steps_of(run, train="cuda")["train"].seconds == 28
     monkeypatch.setattr(recipe, "estimated_training_seconds", lambda self, workload: None)
     assert steps_of(run)["train"].seconds == 0
 
