@@ -833,7 +833,7 @@ def test_chain_small_runs_on_both_nodes(shared: Path) -> None:
     (run.folder / "config.yaml").write_text(yaml.safe_dump(config), encoding="utf-8")
     run.end(run.submit(), timeout=1500)
     kinds = Counter(each.kind for each in Store(run.folder / "store").artifacts())
-    assert kinds == dict.fromkeys(config["features"], 3) | {"model": 4, "scores": 4, "video_scores": 2, "evaluation": 1}
+    assert kinds == dict.fromkeys(config["features"], 3) | {"model": 4, "scores": 4, "video_scores": 3, "evaluation": 1}
     jobs = [line for line in (shared.parent / "jobs.txt").read_text().splitlines() if f"{run.folder} " in line]
     assert {re.findall(r"NodeList=(\w+)", job)[0] for job in jobs} == {"node1", "node2"}
     assert (run.folder / "work" / "report.html").is_file()
