@@ -131,7 +131,7 @@ def test_the_test_has_the_settings_of_the_real_jobs(plan_at):
     own = {rule: {"slurm_account": "lab", "gpu_model": "a100-40"} for rule in ("flow_batch", "train_model")}
     defaults = GPU | {"qos": "normal", "constraint": "a|b"}
     planned = plan_at("gpu_account no_memory", defaults, resources={"mem_mb": 0}, overwrite_resources=own)
-    assert (planned.gpus, planned.refusal, planned.notes, len(planned.calls)) == (1, "", "", 4)
+    assert (planned.gpus, planned.refusal, planned.notes, len(planned.calls)) == (1, "", "", 5)  # one is repeated
     assert {"lab", "--gpus=a100-40:1", "--qos=normal", "a|b"} <= set(planned.calls[1].split())
 
 

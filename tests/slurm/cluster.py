@@ -160,6 +160,17 @@ def qos(name: str, *limits: str) -> Iterator[None]:
         wait_for(lambda: not subprocess.run(["sacctmgr", "-i", "delete", "qos", name], check=False).returncode, 60)
 
 
+@contextmanager
+def without_munge() -> Iterator[None]:
+    """Stop the service that authenticates every request, for the duration of the block."""
+    folder = Path(os.environ["SLURM_CONF"]).parent
+    _terminate(folder / "munge.pid")
+    try:
+        yield
+    finally:
+        _start_munge(folder)
+
+
 def manage(*words: str) -> None:
     """Change the accounts or their limits."""
     output_of("sacctmgr", "--immediate", *words)
@@ -174,11 +185,7 @@ def _start(folder: Path, shared: Path, real: Path, password: str) -> None:
     key = folder / "munge.key"
     key.write_bytes(os.urandom(1024))
     key.chmod(0o600)
-    paths = [
-        f"--{option}={folder}/munge.{option.partition('-')[0]}"
-        for option in ("key-file", "socket", "pid-file", "log-file")
-    ]
-    call("munged", "--force", *paths, f"--seed-file={folder}/munge.seed")
+    _start_munge(folder)
     _start_accounting(folder, password)
     call("sh", "-c", MOUNT, shared, real, folder / "mount1.pid")
     call("slurmctld")
@@ -187,6 +194,14 @@ def _start(folder: Path, shared: Path, real: Path, password: str) -> None:
     second = f'umount "$0" && {{ {MOUNT}; }} && exec slurmd -N node2'
     call("unshare", "--mount", "--propagation", "private", "sh", "-c", second, shared, real, folder / "mount2.pid")
     wait_for(lambda: output_of("sinfo", "-h", "-t", "idle", "-o", "%D") == "2", 60)
+
+
+def _start_munge(folder: Path) -> None:
+    paths = [
+        f"--{option}={folder}/munge.{option.partition('-')[0]}"
+        for option in ("key-file", "socket", "pid-file", "log-file")
+    ]
+    call("munged", "--force", *paths, f"--seed-file={folder}/munge.seed")
 
 
 def _start_accounting(folder: Path, password: str) -> None:
@@ -210,11 +225,15 @@ def _stop(folder: Path, shared: Path) -> None:
         _empty_queue()
     for name in ("node1", "node2", "slurmctld", "slurmdbd", "mariadb", "munge", "mount1", "mount2"):
         with suppress(FileNotFoundError, ProcessLookupError):
-            process = int((folder / f"{name}.pid").read_text())
-            os.kill(process, signal.SIGTERM)
-            wait_for(lambda process=process: _ended(process), 30)  # type: ignore[misc]
+            _terminate(folder / f"{name}.pid")
     if shared.is_mount():  # bindfs unmounts it on SIGTERM
         subprocess.run(["umount", shared], check=False)
+
+
+def _terminate(pid_file: Path) -> None:
+    process = int(pid_file.read_text())
+    os.kill(process, signal.SIGTERM)
+    wait_for(lambda: _ended(process), 30)
 
 
 def _ended(process: int) -> bool:

@@ -33,11 +33,22 @@ from features.cluster.slurm_jobs import query_statuses
 from features.extract.flow.raft_network import Raft
 from features.pipeline._state.receipts import read_receipts
 from features.store.store import Store
-from tests.slurm.cluster import BANNER, PROGRAMS, cluster, manage, output_of, partition, qos, site, wait_for
+from tests.slurm.cluster import (
+    BANNER,
+    PROGRAMS,
+    cluster,
+    manage,
+    output_of,
+    partition,
+    qos,
+    site,
+    wait_for,
+    without_munge,
+)
 from tests.support import top_k
 from tests.support.lab import write_video
 from tests.support.paths import SHARED
-from tests.support.schedulers import documented_options
+from tests.support.schedulers import documented_options, write_program
 from tests.support.segments import contents, lease_holder
 
 ROOT = Path(__file__).parents[2]
@@ -788,6 +799,30 @@ def test_site_may_limit_submissions_to_one_job(shared: Path, local: dict[str, np
         output_of(*limit, "MaxSubmitJobs=-1")
     assert "is not accepting more jobs (AssocMaxSubmitJobLimit)" in (run.folder / "log.txt").read_text()
     assert same(run.flow(), local)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("program", "warning", "failed"),
+    [("sbatch", "the rest will be submitted later", []), ("srun", "they will be resubmitted", ["FAILED"])],
+    ids=["sbatch", "srun"],
+)
+def test_a_run_outlasts_a_minute_without_munge(program, warning, failed, shared):
+    run = Run(shared, f"munge-{program}")
+    # The program's call for the second job waits for the outage.
+    wait = "mkdir first 2> /dev/null || { touch second; until [ -e outage ]; do sleep 0.2; done; }"
+    (run.folder / "bin").mkdir()
+    write_program(run.folder / "bin" / program, f'[ "$1" = --test-only ] || {wait}\nexec {which(program)} "$@"')
+
+    process = run.submit("index", "--jobs=1", "--retries=0")
+    wait_for((run.folder / "second").exists, 300)
+    with without_munge():
+        (run.folder / "outage").touch()
+        time.sleep(60)
+    run.end(process)
+
+    assert run.log().count(f"Protocol authentication error); {warning}") == 1
+    assert run.accounted("State,Partition") == [[state, "day"] for state in ("COMPLETED", *failed, "COMPLETED")]
 
 
 @pytest.mark.slow

@@ -61,7 +61,7 @@ class Site:
             return self._place_rejected(self.job, answer)
         if self.named and self._may_have_gpus and answer.verdict in (Verdict.UNDECIDED, Verdict.NOT_ASKED):
             MAY_LEAVE.add(Destination.of(job).queue)
-        return Placement(self._limits(job, answer) or self.expected, note=_account_note(answer))
+        return Placement(self._limits(job, answer) or self.expected, note=_undecided_note(answer))
 
     def _place_rejected(self, job: SampleJob, rejection: Answer) -> Placement:
         gpu = self.sbatch.test(job.with_gpu) if self._with_gpus or not self.known else rejection
@@ -102,7 +102,7 @@ class Site:
         resources = job.with_gpu if partition.gpus else job.without_gpu
         answer = self.sbatch.test({**resources, "slurm_partition": partition.name})
         note = f"SLURM rejects jobs in partition {partition.name} ({answer.message}); check the partition file"
-        return Placement(partition, note=note if answer.verdict is Verdict.REJECTED else _account_note(answer))
+        return Placement(partition, note=note if answer.verdict is Verdict.REJECTED else _undecided_note(answer))
 
     def place_gpu_jobs(self) -> Placement:
         """Place the jobs with a GPU. In doubt they request it, since a network on CPUs may take weeks."""
@@ -173,8 +173,10 @@ class Site:
         return chosen if longer.partition in ("", chosen.name) else replace(chosen, minutes=longest)
 
 
-def _account_note(answer: Answer) -> str:
-    """Warn of a missing account. SLURM gives the same answer as when the user has too many jobs in the queue."""
-    if not SUBMIT_LIMIT.search(answer.message):
+def _undecided_note(answer: Answer) -> str:
+    """Quote an answer that decides nothing. A missing account gets the same one as too many jobs in the queue."""
+    if answer.verdict is not Verdict.UNDECIDED:
         return ""
+    if not SUBMIT_LIMIT.search(answer.message):
+        return f"SLURM cannot confirm a job now ({answer.message}); jobs keep their settings"
     return f"SLURM accepts no job now ({answer.message}); unless you have too many queued, {CHECK_ACCOUNT}"

@@ -9,6 +9,7 @@ from features.utils.formatting import format_count
 REJECTED = "SLURM rejected its job"
 CHECK_PROFILE = "check slurm_partition, slurm_account, qos and gpu_model in the profile"
 CHECK_ACCOUNT = "check slurm_account in the profile's default-resources"
+CHECK_CLUSTER = "check the cluster with sinfo"
 SEPARATE_SETTINGS = "put the settings for CPU jobs in default-resources, and those for GPU jobs in set-resources"
 # Snakemake accepts a profile with two sections of one name, and reads only the last.
 INTO_PROFILE = "into the profile (a repeated key replaces the first)"
@@ -47,7 +48,7 @@ _MISPLACED = {
         "and constraint in the profile"
     ),
     r"BadConstraints|Invalid feature": "check constraint in the profile",
-    r"Unable to contact|partition not available": "check the cluster with sinfo",
+    r"partition not available": CHECK_CLUSTER,
     r"Dependency": "check slurm_extra in the profile",
 }
 
@@ -55,6 +56,11 @@ _MISPLACED = {
 def is_too_large(reason: str) -> bool:
     """Return whether a job was rejected for its time, memory or cores."""
     return any(re.search(pattern, reason) for pattern in _TOO_LARGE)
+
+
+def concerns_job(error: str) -> bool:
+    """Return whether an error is known to be about a job's settings, so that no outage can have caused it."""
+    return any(re.search(pattern, error) for pattern in (PERMANENT.pattern, *_TOO_LARGE, *_MISPLACED))
 
 
 def describe_rejection(reason: str, rule: str, resources: Mapping[str, Any], has_moved: bool = False) -> str:
