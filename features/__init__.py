@@ -126,8 +126,9 @@ def compute(
     """
     from os import fspath
 
-    from features.utils._packages import require_opencv
+    from features.utils._packages import require_opencv, require_pipeline
 
+    require_pipeline("features.compute")
     require_opencv()  # before the modules that import it
 
     from features.pipeline._commands.compute import compute_features

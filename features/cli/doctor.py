@@ -40,11 +40,11 @@ features doctor
 features doctor --store /data/store --json
 """
 
-READER_PACKAGES = ("numpy", "zarr", "numcodecs", "pcodec", "h5py")
+READER_PACKAGES = ("numpy", "zarr", "numcodecs", "pcodec", "h5py", "rfc8785")
 PIPELINE_PACKAGES = (
     "av", "filelock", "huggingface-hub", "jinja2", "matplotlib", "numba", "onnxruntime", "open-clip-torch",
     "opencv-contrib-python-headless", "packaging", "pillow", "psutil", "pydantic", "pygments", "python-calamine",
-    "PyYAML", "requests", "rfc8785", "rich", "safetensors", "scikit-learn", "scipy", "snakemake", "supervision",
+    "PyYAML", "requests", "rich", "safetensors", "scikit-learn", "scipy", "snakemake", "supervision",
     "threadpoolctl", "timm", "torch", "torchvision", "trackers",
 )  # fmt: skip
 OPTIONAL_PACKAGES = {

@@ -9,10 +9,11 @@ import sys
 from contextlib import suppress
 from importlib import import_module
 from importlib.metadata import PackageNotFoundError, requires, version
+from importlib.util import find_spec
 from typing import Any
 
 from features.errors import PackageMissing
-from features.installation import workflow_folder
+from features.installation import pipeline_install_command, workflow_folder
 from features.utils.telemetry import disable_telemetry
 
 OPENCV = "opencv-contrib-python-headless"
@@ -49,6 +50,12 @@ def tested_version_remedy(package: str) -> str:
         return f"reinstall {package}"
     force = "--force-reinstall --no-deps " if installed_version(package) == tested[1] else ""
     return f"the tested version of {package} is {tested[1]}: run pip install {force}{package}=={tested[1]}"
+
+
+def require_pipeline(user: str) -> None:
+    """Raise PackageMissing in an installation without extras, where adding the first missing package would not help."""
+    if find_spec("pydantic") is None:  # every recipe needs it
+        raise PackageMissing(f"{user} needs the extra 'pipeline'; {pipeline_install_command()}")
 
 
 def opencv_problem(user: str = "", contrib: str = "") -> str:

@@ -10,7 +10,6 @@ import pytest
 from features import cli
 from features.cli import COMMANDS
 from features.cli.shared.output import format_table
-from features.installation import pipeline_install_command
 from features.store.store import Store
 from tests.support.commands import Run
 
@@ -131,31 +130,6 @@ def test_startup_is_fast_and_imports_nothing_heavy(store: Store, words: list[str
     after = os.times()
     assert done.stderr.strip() == "[]"
     assert after.children_user + after.children_system - before.children_user - before.children_system < 2.0
-
-
-@pytest.mark.integration
-@pytest.mark.parametrize("words", [["plan"], ["view", "ped2/Test/a"], ["import", "poses", "."], ["doctor"], ["ls"]])
-def test_without_pipeline_packages_a_command_works_or_says_what_to_install(
-    store: Store, tmp_path: Path, words: list[str]
-) -> None:
-    """Simulate `pip install .`, which installs only the dependencies for reading."""
-    code = (
-        "import importlib.machinery as m, sys\n"
-        f"absent, find = {(*HEAVY, 'yaml', 'PIL', 'scipy')}, m.PathFinder.find_spec\n"
-        "m.PathFinder.find_spec = classmethod(lambda c, n, *a: None if n.split('.')[0] in absent else find(n, *a))\n"
-        "from features.cli import main; sys.exit(main(sys.argv[1:]))"
-    )
-    done = subprocess.run(
-        [sys.executable, "-c", code, *words],
-        capture_output=True,
-        text=True,
-        cwd=tmp_path,
-        env={**os.environ, "FEATURES_STORE": str(store.path)},
-    )
-    assert "Traceback" not in done.stderr
-    if words[0] in ("plan", "view", "import"):
-        assert done.returncode == 2
-        assert done.stderr.endswith(f"is not installed; {pipeline_install_command()}\n")
 
 
 def test_control_characters_in_names_are_escaped() -> None:

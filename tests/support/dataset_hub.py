@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any, ClassVar
-from urllib.parse import unquote
+from urllib.parse import parse_qs, unquote
 
 import pytest
 import yaml
@@ -88,6 +88,8 @@ class Hub(BaseHTTPRequestHandler):
         elif path == "/api/validate-yaml":
             errors = [{"message": text} for text in card_errors(json.loads(body)["content"])]
             self._json({"errors": errors, "warnings": []}, 400 if errors else 200)
+        elif "/paths-info/" in path:
+            self._paths_info(self.repositories[name], parse_qs(body.decode())["paths"])
         elif "/preupload/" in path:
             files = json.loads(body)["files"]
             modes = {file["path"]: "lfs" if file["path"].endswith(".zip") else "regular" for file in files}
@@ -131,6 +133,11 @@ class Hub(BaseHTTPRequestHandler):
         if folder and not entries:
             return self._json({"error": "not found"}, 404, "EntryNotFound")
         return self._json([*entries.values()])
+
+    def _paths_info(self, files: dict[str, bytes], paths: list[str]) -> None:
+        """Describe those of the files that exist. The oldest supported client asks for this."""
+        found = [path for path in paths if path in files]
+        self._json([{"type": "file", "path": path, "size": len(files[path]), "oid": "0" * 40} for path in found])
 
     def _body(self) -> bytes:
         return self.rfile.read(int(self.headers.get("Content-Length", 0)))
