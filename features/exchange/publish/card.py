@@ -20,6 +20,8 @@ HUB_MODEL = re.compile(r"([\w.-]+/[\w.-]+)@([0-9a-f]{40})")
 
 
 VIDEO_TABLE = "videos.csv"
+# URL scheme -> what pip must install, besides this package, to read from there.
+_CLIENTS = {"http": "'fsspec[http]'", "https": "'fsspec[http]'", "hf": "'huggingface-hub>=1.13'", "s3": "s3fs"}
 
 
 @dataclass(frozen=True)
@@ -95,14 +97,22 @@ def render_card(
         again="\n\n".join(reproduce) or UNKNOWN_CONFIG_TEXT,
         networks=describe_weights(recipes) or "None.",
         recipes=code_block(json.dumps(recipes, indent=1, ensure_ascii=False), "json"),
-        read=code_block(
-            READ_CODE.format(place=quote_python(place), names=", ".join(map(quote_python, example.values()))), "python"
-        ),
+        read=code_block(_reading_example(place, example), "python"),
         pull=code_block(pull),
         plain=code_block(plain, "python"),
         readers=describe_readers(kinds),
         table=VIDEO_TABLE,
     )
+
+
+def _reading_example(place: str, example: Mapping[str, Any]) -> str:
+    """Return the code that reads an artifact. Its `pip install` includes the client that `place` needs."""
+    code = READ_CODE.format(place=quote_python(place), names=", ".join(map(quote_python, example.values())))
+    scheme, is_url, _ = place.partition("://")
+    if not is_url:
+        return f"# Run this, and `features pull`, in the parent of this card's folder.\n{code}"
+    client = _CLIENTS.get(scheme, "fsspec")  # which names any other package that it lacks
+    return code.replace("pip install FOLDER", f"pip install FOLDER {client}", 1)
 
 
 def card_header(videos: int, about: PublicationMetadata) -> dict[str, Any]:
@@ -191,7 +201,8 @@ To copy the features into your own store:
 
 {pull}
 
-The files can also be read without this package. The table above lists the Python packages required.
+The files can also be read without this package, inside a copy of this folder.
+The table above lists the Python packages required.
 
 {plain}
 
@@ -219,7 +230,7 @@ with store.read({names}) as artifact:
     print(artifact.names)"""
 
 REPRODUCE_TEXT = """`{file}` is the config that produced the features. Copy it into the project folder, and replace the
-upper-case placeholders with your own folders.
+upper-case placeholders with your own folders. Computing needs the whole pipeline: `pip install 'FOLDER[pipeline]'`.
 
 {config}
 

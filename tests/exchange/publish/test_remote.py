@@ -66,6 +66,7 @@ def test_the_hub_gets_one_commit_in_a_private_repository(
     (commit,) = hub.commits
     assert commit[-1] == "README.md" and sum(path.startswith("objects/") for path in commit) == 4
     assert hub.private == {"ann/walkers": True}
+    assert b"pip install FOLDER 'huggingface-hub>=" in hub.repositories["ann/walkers"]["README.md"]
     assert features.open(HUB).read("videos", "test/läufer", "flow")["flow"][2:5].shape == (3, 2, 72, 96)
     assert main(["match", HUB]) == 0
     metadata = json.loads(hub.repositories["ann/walkers"]["croissant.json"])
