@@ -83,6 +83,7 @@ def test_a_video_between_a_shortened_and_an_unreadable_one_fails(run, shortened,
     write_split("test", ["file", shortened, "file", "unreadable", "file"][::step])
     assert "cannot be located" in import_failures(run)["test/v18"]
     assert_stored(["test/v16", "test/v20"])
+    assert "without the length of test/v17, test/v19," in run("import boxes rows --config root=data", status=1)
     assert "the video has failed" in run("show data/test/v18/boxes", status=2)
 
 
