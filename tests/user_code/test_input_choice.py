@@ -1,5 +1,6 @@
 """Which config and feature variants `Library.inputs` follows, with mock manifests."""
 
+from collections import defaultdict
 from types import SimpleNamespace
 
 import pytest
@@ -16,7 +17,12 @@ def mock_recipes(monkeypatch):
 def manifest(learned=False, **variants):
     """Each keyword names a user's model and the variant of clips that it reads."""
     models = {label: {"backend": "idea.py:Model", "parameters": {}} for label in variants}
-    return SimpleNamespace(frozen={"learned": learned, "models": models}, feature=lambda label, kind: variants[label])
+    return SimpleNamespace(
+        features=defaultdict(dict),
+        asked={},
+        frozen={"learned": learned, "models": models},
+        feature=lambda label, kind: variants[label],
+    )
 
 
 def chosen_variant(*manifests, model=None, training=True):
