@@ -151,7 +151,8 @@ class JobResources:
 
     def _runs_models_serially(self) -> bool:
         """Return whether each job that trains or scores would take all cores of this host, and so run alone."""
-        settings, rules = self._snakemake.resource_settings, ("train", "score")
+        settings = self._snakemake.resource_settings
+        rules = ("train", "score")
         if not all(self._resources(rule)._shared for rule in rules):
             return False
         overridden = any(name.endswith(("train_model", "score_model")) for name in settings.overwrite_threads or ())
