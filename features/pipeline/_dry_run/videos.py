@@ -29,6 +29,7 @@ PHRASES = {
     "replaced, unindexed": "up to {count:replaced video}, not indexed yet ({names})",
     "unindexed": "up to {count:video} not indexed here, which may be the stored ones ({names})",
     "removed": "{count:removed video} ({names})",
+    "failed": "{count:failed video} ({names})",
     "renamed": "{count:renamed video} ({names})",
     "retried": "retrying {count:failed video} ({names})",
     "relabelled": "labels changed for {count:video} ({names})",
@@ -142,7 +143,15 @@ class VideoChanges:
                 yield self.new_rows.get(row, "new"), video
         unlisted = [video for video in earlier if video not in current]
         current_sources = {source for _, source in current.values()} if unlisted else set()
-        yield from (("removed", video) for video in unlisted if earlier[video] not in current_sources)
+        yield from (self._why_unused(video) for video in unlisted if earlier[video] not in current_sources)
+
+    def _why_unused(self, video: str) -> VideoChange:
+        return "failed" if video in self._failed_ids else "removed", video
+
+    @cached_property
+    def _failed_ids(self) -> set[str]:
+        videos = self._run.videos
+        return {videos[row].id for row, problem in enumerate(videos.problems) if problem}
 
     def renamed(self) -> Iterator[VideoChange]:
         """Yield ("renamed", video ID) for the videos whose content the manifest has under another name."""

@@ -262,6 +262,15 @@ def test_versions_frames_and_defaults_of_own_code(project, monkeypatch):
 
 
 @pytest.mark.integration
+def test_a_failed_video_is_not_called_removed(project):
+    Path("v/train/b.mp4").write_bytes(b"damaged")
+    shutil.copy("config.yaml", "other.yaml")
+    other = load_config(Path("other.yaml")).model_copy(update={"models": ()})
+    do_all(make_plan(other, 1, "other.yaml"))  # finds the damage, and trains nothing
+    assert lines() == ["distance: 1 failed video (train/b); training again"]
+
+
+@pytest.mark.integration
 def test_removed_videos_protocols_and_deleted_models(project):
     Path("v/train/b.mp4").unlink()
     assert lines() == ["distance: 1 removed video (train/b); training again"]
