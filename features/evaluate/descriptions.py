@@ -53,7 +53,7 @@ def describe_frequency(score: float, normal: float) -> str:
     """
     if not normal:
         return ""
-    if score > np.log(NEVER_SEEN_FACTOR * normal):
+    if score > np.log(NEVER_SEEN_FACTOR * normal) and not is_common(score, normal):
         return f"never seen in {format_rough_duration(normal)} of normal footage"
     seconds = float(np.exp(score))
     period = format_rough_duration(min(seconds, normal)).removeprefix("1 ")

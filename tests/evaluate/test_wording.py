@@ -45,6 +45,17 @@ def test_event_without_a_measurement_gives_only_its_reason() -> None:
     assert description(9.0, (0.0, 9.0), np.full(len(OBJECTS), np.nan), 0) == "unusual posture"
 
 
+@pytest.mark.parametrize(
+    ("period", "expected"),
+    [
+        (100, "nothing unusual; seen at most once every 3 seconds in normal footage"),
+        (1000, "unusual posture; never seen in 3 seconds of normal footage"),
+    ],
+)
+def test_a_common_event_is_not_called_never_seen_in_short_footage(period, expected):
+    assert description(np.log(period), (0.0, 9.0), np.full(len(OBJECTS), np.nan), normal=3) == expected
+
+
 def test_estimated_threshold_states_the_amount_of_footage() -> None:
     rule = AlarmThreshold(0.999, 8.2, per_hour=1.0, hours=1 / 15, estimated=True).rule
     assert rule == (
