@@ -64,6 +64,11 @@ def test_reading_gives_the_same_flow_after_a_trial_of_the_flow(tmp_path, monkeyp
     assert after["window"].shape[:2] == (5, 2)
     np.testing.assert_array_equal(after["window"], before["window"])
 
+    guide = (PROJECT / "docs/guides/store.md").read_text(encoding="utf-8")
+    trial = re.search(r'config="(config.yaml .*?)"', guide)[1]
+    with features.open("store", config=trial).read("plaza", "test/1", "flow") as flow:
+        assert flow.meta["recipe"]["parameters"]["quality"] == "fast"
+
     with pytest.raises(StoreError, match="differs between the configs"):
         exec(READING.replace(', config="config.yaml"', ""), {})
 

@@ -66,6 +66,14 @@ def test_each_config_keeps_its_own_names(project: Path, store: Store) -> None:
         features.open(store.path, config="c.yaml").datasets()
 
 
+def test_the_first_store_with_a_run_of_a_config_gives_its_names(project, store, tmp_path):
+    later = Store(tmp_path / "later", create=True)
+    write(store, make_manifest(project, "a.yaml", key_of(1)))
+    write(later, make_manifest(project, "a.yaml", key_of(2)))
+    assert features.open([store.path, later.path], config="a.yaml").key(*VIDEO) == key_of(1)
+    assert features.open([later.path, store.path], config="a.yaml").key(*VIDEO) == key_of(2)
+
+
 def test_config_with_command_line_overrides_is_a_separate_config(project: Path, store: Store) -> None:
     changed = config_name([project / "a.yaml"], {"features": {"boxes": {"join": [3, "15"]}}, "device": "cpu"})
     assert changed == "a.yaml features={boxes: {join: [3, 15]}}"
