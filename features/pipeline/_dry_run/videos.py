@@ -131,22 +131,32 @@ class VideoChanges:
             yield from ((new, videos[row].id) for row, new in self.new_rows.items() if videos[row].split in splits)
             return
         earlier = {video: self._source_of.get(video) for video, row in self._facts.items() if row[SPLIT] in splits}
-        columns = enumerate(zip(videos.listed, videos.digests, videos.problems, strict=True))
-        current = {
-            video.id: (row, source)
-            for row, (video, source, problem) in columns
-            if video.split in splits and not problem
-        }
+        current = self._usable_videos(splits)
         earlier_sources = set(earlier.values())
         for video, (row, source) in current.items():
             if source not in earlier_sources:
                 yield self.new_rows.get(row, "new"), video
+        yield from self._dropped_videos(earlier, current)
+
+    def _usable_videos(self, splits: Collection[str]) -> dict[str, tuple[int, str]]:
+        """Return video ID -> row and content digest, for the videos of these splits that have not failed."""
+        videos = self._run.videos
+        columns = enumerate(zip(videos.listed, videos.digests, videos.problems, strict=True))
+        return {
+            video.id: (row, source)
+            for row, (video, source, problem) in columns
+            if video.split in splits and not problem
+        }
+
+    def _dropped_videos(
+        self, earlier: Mapping[str, str | None], current: Mapping[str, tuple[int, str]]
+    ) -> Iterator[VideoChange]:
+        """Yield the earlier videos that match no current one by name or content."""
         unlisted = [video for video in earlier if video not in current]
         current_sources = {source for _, source in current.values()} if unlisted else set()
-        yield from (self._why_unused(video) for video in unlisted if earlier[video] not in current_sources)
-
-    def _why_unused(self, video: str) -> VideoChange:
-        return "failed" if video in self._failed_ids else "removed", video
+        for video in unlisted:
+            if earlier[video] not in current_sources:
+                yield "failed" if video in self._failed_ids else "removed", video
 
     @cached_property
     def _failed_ids(self) -> set[str]:
