@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.releases.samples import releases_since
 from tests.support.releases import git
 from tests.support.typed_commands import typed as typed
 from tests.support.typed_commands import write_videos
@@ -29,7 +30,7 @@ STORE = "--store ../owner/store"
 READING = [f"ls {STORE}", f"ls folder {STORE}", f"runs --json {STORE}", f"ls --json {STORE}"]
 
 
-@pytest.fixture(params=["205738d8", "d23289df", "243e31c1", "5063933d", "5706b654", "e31c76fe", "dcdb80c3", "6562be81"])
+@pytest.fixture(params=releases_since(0, 5))
 def old(request, tmp_path):
     """A function that runs commands of a release in a project, and returns their outputs."""
     try:
