@@ -1,0 +1,85 @@
+"""After any short sequence of commands, nothing is lost, and each reader gets the run that it means."""
+
+import json
+import os
+import subprocess
+import sys
+from pathlib import Path
+from typing import NamedTuple
+
+import pytest
+
+from tests.store.census.oracle import LIMIT
+from tests.store.census.project import STEPS
+from tests.support.paths import PROJECT
+
+pytestmark = pytest.mark.integration
+
+PLAIN_RUNS = ("run", "snakemake", "edit+run")
+TRIALS = ("feature", "model")
+
+
+class Fault(NamedTuple):
+    steps: list[str]
+    reader: str
+    question: str
+    verdict: str
+    answer: object
+
+
+def census(folder, *arguments):
+    path = os.pathsep.join([str(Path(sys.executable).parent), os.environ["PATH"]])
+    environment = os.environ | {"PYTHONPATH": str(PROJECT), "PATH": path}
+    command = [sys.executable, "-m", "tests.store.census", folder, *arguments]
+    return json.loads(subprocess.check_output(command, env=environment))
+
+
+def is_trial_left_behind(fault):
+    """`push` and `pin` take a trial with `limit`, or one that another run has displaced, only by its options."""
+    if fault.verdict != "false refusal" or fault.reader not in ("pushed, config=TRIAL", "pinned, config=TRIAL"):
+        return False
+    generated = [STEPS[step] for step in fault.steps if STEPS[step] not in ("", LIMIT)]
+    return fault.question.endswith(LIMIT) or not fault.question.endswith(generated[-1])
+
+
+def follows_a_target_without_weights(fault):
+    """Its manifest has placeholder keys, so a read may be refused, and `view` may show an older trial."""
+    is_tolerated = fault.verdict == "false refusal" or (fault.verdict, fault.reader) == ("silently wrong", "view")
+    return is_tolerated and "unweighted" in fault.steps
+
+
+def is_rivalled_by_the_run_before_an_edit(fault):
+    """A trial has displaced the edited config's run, so the plain run from before the edit competes for a name."""
+    if fault.verdict != "false refusal" or fault.reader not in ("by name", "pushed, by name") or len(fault.steps) < 3:
+        return False
+    first, second, third = fault.steps[:3]
+    return first in PLAIN_RUNS and second == "edit+device" and third in TRIALS
+
+
+def has_equal_rows(fault):
+    """A run with `device` or `retry` has a row beside the plain run's, since a program may select either label."""
+    return (fault.verdict, fault.reader) == ("repeated row", "runs")
+
+
+ALLOWED = (
+    is_trial_left_behind,
+    follows_a_target_without_weights,
+    is_rivalled_by_the_run_before_an_edit,
+    has_equal_rows,
+)
+
+
+@pytest.mark.xfail(strict=True, reason="a trial displaces the own run")
+@pytest.mark.parametrize(("depth", "sequences"), [(2, 253), pytest.param(3, 2794, marks=pytest.mark.slow)])
+def test_only_the_known_kinds_of_fault_remain(tmp_path, depth, sequences):
+    played, faults = census(tmp_path, str(depth))
+
+    assert played == sequences
+    unexpected = [fault for fault in map(Fault._make, faults) if not any(allows(fault) for allows in ALLOWED)]
+    shortest = {(fault.reader, fault.verdict): fault for fault in reversed(unexpected)}
+    assert not shortest, "\n".join(map(str, shortest.values()))
+
+
+@pytest.mark.slow
+def test_the_steps_without_jobs_stand_for_the_real_commands(tmp_path):
+    assert census(tmp_path, "snakemake,edit+device,feature,unweighted,gc", "commands") == []
