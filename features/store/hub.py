@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from features.errors import StoreError
+from features.store.manifest import Manifest, manifest_path, parse_manifest
 from features.store.remote import RemoteStore
 from features.store.retry import (
     call_with_retries,
@@ -56,6 +57,16 @@ class HubStore(RemoteStore):
     def write(self, name: str, content: bytes) -> None:
         """Queue a small file for the next commit."""
         self._queue_upload(name, content)
+
+    def _manifest_names(self) -> list[str]:
+        """Include the queued manifests: a copy decides on each manifest by those that it has already added."""
+        queued = (Path(name) for name in self._pending)
+        return sorted({*super()._manifest_names(), *(path.stem for path in queued if path.match("roots/*.json"))})
+
+    def root(self, name: str) -> Manifest:
+        """Read a manifest, also one that is queued. Raises StoreError if it is damaged."""
+        queued = self._pending.get(manifest_path(name))
+        return parse_manifest(queued, f"{self.path}/{name}") if isinstance(queued, bytes) else super().root(name)
 
     def _queue_upload(self, name: str, content: Path | bytes) -> None:
         self._pending[name] = content
