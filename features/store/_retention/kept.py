@@ -7,6 +7,7 @@ from pathlib import Path
 
 from features.errors import StoreError
 from features.store._links import writable_path
+from features.store._retention.partial_copies import IsStored, joined
 from features.store._retention.roles import READER_MARK, REPLACED_MARK, Role, original_name, role_of
 from features.store._run_times import forget_run_time
 from features.store._runs.names import name_of
@@ -16,6 +17,7 @@ from features.store.manifest import _READER_PREFIX, PIN_SUFFIX, Manifest, manife
 from features.store.remote import RemoteStore
 from features.store.selection import restrict_to_videos
 from features.store.store import OTHER_STORES_FOLDER, Store
+from features.utils.safe_read import read_each
 
 
 def keep_if_superseded(store: Store | RemoteStore, former: Manifest, current: Manifest) -> None:
@@ -49,16 +51,36 @@ def write_replaced(store: Store | RemoteStore, manifest: Manifest) -> None:
     store.write_root(f"{manifest.name}{REPLACED_MARK}{_keys_digest(manifest)}", manifest)
 
 
+def keep_displaced(store: Store | RemoteStore, run: Manifest, is_stored: IsStored) -> None:
+    """Add another store's run as a superseded manifest, so that no name moves. It joins this store's latest copy."""
+    names = (name for name in store._manifest_names() if role_of(name) is Role.SUPERSEDED)
+    versions = read_each((name for name in names if original_name(name) == run.name), lambda n: (n, store.root(n)))
+    copies = [(name, copy) for name, copy in versions if copy.origin == run.origin]
+    name, existing = max(copies, key=lambda pair: pair[1].time, default=(run.earlier_name, run))
+
+    run = replace(run, config_digest="")  # so that it never counts as an unchanged config
+    whole = replace(joined(existing, run, is_stored), config_digest="")
+    keep_copy(store, name if whole.time == existing.time else run.earlier_name, whole)
+    if whole.time != run.time:
+        keep_if_superseded(store, run, whole)
+
+
 def keep_copy(store: Store | RemoteStore, name: str, manifest: Manifest) -> None:
-    """Write a superseded or pinned manifest. If `name` protects other artifacts, it is named after its keys instead."""
+    """Write a superseded or pinned manifest. If `name` protects something else, it is named after its keys instead."""
     try:
-        is_free = name not in store._manifest_names() or keys_of(store.root(name)) <= keys_of(manifest)
+        is_free = name not in store._manifest_names() or _covers(manifest, store.root(name))
     except StoreError:  # damaged, or of a newer version
         is_free = False
     if not is_free:
         suffix = PIN_SUFFIX if role_of(name) is Role.PIN else ""
         name = f"{manifest.name}.{_keys_digest(manifest)}{suffix}"
     store.write_root(name, manifest)
+
+
+def _covers(manifest: Manifest, other: Manifest) -> bool:
+    """A trial may have all the artifacts of its config's own run, but it does not have that run's name."""
+    is_other_run = bool(other.data_digest) and name_of(other).config != name_of(manifest).config
+    return not is_other_run and keys_of(other) <= keys_of(manifest)
 
 
 def restore_manifest(store: Path, superseded: str) -> None:

@@ -69,7 +69,6 @@ ALLOWED = (
 )
 
 
-@pytest.mark.xfail(strict=True, reason="a trial displaces the own run")
 @pytest.mark.parametrize(("depth", "sequences"), [(2, 253), pytest.param(3, 2794, marks=pytest.mark.slow)])
 def test_only_the_known_kinds_of_fault_remain(tmp_path, depth, sequences):
     played, faults = census(tmp_path, str(depth))
