@@ -48,7 +48,7 @@ from tests.slurm.cluster import (
 from tests.support import top_k
 from tests.support.lab import write_video
 from tests.support.paths import SHARED
-from tests.support.schedulers import documented_options, write_program
+from tests.support.schedulers import SPECIAL_NAME, documented_options, write_program
 from tests.support.segments import contents, lease_holder
 
 ROOT = Path(__file__).parents[2]
@@ -901,3 +901,13 @@ def test_generic_executor_detects_a_killed_job(shared: Path, local: dict[str, np
     cancel(run.job())
     run.end(process)
     assert same(run.flow(), local)
+
+
+def test_the_names_of_the_project_and_the_work_folder_stay_text(shared: Path) -> None:
+    run = Run(shared, SPECIAL_NAME)
+    work = f"work/{SPECIAL_NAME}".replace("%j", "%x")
+    run.configure("config.yaml", {"work": work})
+    run.end(run.submit("index", "--slurm-array-jobs=all", "--slurm-keep-successful-logs"))
+    assert not list(shared.rglob("MARKER"))
+    logs = (run.folder / work).glob("plans/*/logs/slurm/rule_index_batch/*/*.log")
+    assert {log.stem for log in logs} == {job for (job,) in run.accounted("JobID")} != set()

@@ -1,6 +1,7 @@
 """The parts of `workflow`, which is what the Snakefile and the rules call.
 
 - From Snakemake's settings to a plan: `snakemake_config`, `drafting`, `settings`; `embedding` if it is a module.
+- The paths of rules: `literal_paths`.
 - What the command line asks for: `invocation` acts on it, with `selection`, `dropped_options` and `notes`.
 - What a job requests: `job_resources`, `retries`.
 - The graph: `job_labels`, `stored_work`.
