@@ -1,8 +1,10 @@
 """`features normal`: marking false alarms as normal."""
 
 import json
+import shlex
 from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
 
 import av
 import cv2
@@ -12,6 +14,7 @@ import pytest
 from features.cli import main
 from features.cli.normal import parse_video_and_time
 from features.config.defaults import read_marks, with_marks
+from features.errors import ConfigError
 from features.pipeline._commands import feedback, launcher
 from tests.support.commands import Run, commands
 from tests.support.in_process import in_this_process
@@ -87,6 +90,15 @@ def test_live_alarm_is_identified_by_its_image(features: Run, tmp_path: Path) ->
     assert features(*watch)[1] == ""
     assert features("normal", "--undo", image.with_suffix(".mp4"))[0] == 0
     assert features(*watch)[1] != ""
+
+
+@pytest.mark.parametrize(("name", "words"), [("it's $HOME", ["--name", "it's $HOME"]), ("-1a", ["--name=-1a"])])
+def test_the_advice_for_a_model_without_feedback_quotes_its_name(monkeypatch, name, words):
+    manifest = SimpleNamespace(frozen={"models": {"gru": {"backend": "gru"}}})
+    monkeypatch.setattr(feedback, "find_training_manifest", lambda *_: manifest)
+    with pytest.raises(ConfigError) as error:
+        feedback.feedback_model(None, name)
+    assert shlex.split(str(error.value).split("`")[1]) == ["features", "run", "VIDEOS", *words]
 
 
 def test_model_without_feedback_support_is_rejected(features: Run, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -32,6 +32,7 @@ from features.store.manifest import Manifest
 from features.store.naming import _is_name_of
 from features.store.remote import RemoteStore
 from features.store.store import Store
+from features.utils.quoting import quote_shell
 
 
 @dataclass(frozen=True)
@@ -93,9 +94,11 @@ def feedback_model(library: Library, name: str) -> FeedbackModel:
     for label, recipe in models.items():
         if recipe["backend"] == DEFAULT_MODEL:
             return FeedbackModel(name, label, manifest)
+    # After a space, a name that starts with a hyphen would be taken for an option.
+    option = "--name=" if name.startswith("-") else "--name "
     raise ConfigError(
         f"the model {next(iter(models))} of {name} does not accept feedback, only the model {DEFAULT_MODEL!r} "
-        f"does; train that one with `features run VIDEOS --name {name}`"
+        f"does; train that one with `features run VIDEOS {option}{quote_shell(name)}`"
     )
 
 

@@ -9,7 +9,7 @@ from typing import Any
 from features import registry
 from features.pipeline._state.backend_names import backend_label, own_backends
 from features.pipeline._state.plan import Plan
-from features.utils.formatting import format_count
+from features.utils.formatting import format_count, printable
 
 
 def job_label(plan: Plan, rule: str, batch_id: str) -> str:
@@ -55,9 +55,10 @@ def _render_with_labels(
 
 def _for_dot(label: str) -> str:
     """Escape a node label for Graphviz DOT."""
-    return re.sub(r'["\\]', r"\\\g<0>", label)
+    return re.sub(r'["\\]', r"\\\g<0>", printable(label))
 
 
 def _for_mermaid(label: str) -> str:
-    """Quote and escape a node label for Mermaid."""
-    return '"' + label.replace('"', "#quot;") + '"'
+    """Quote and escape a node label for Mermaid, which renders HTML, entities and Markdown even within quotes."""
+    escaped = re.sub(r"[#&<>`*$\\]", lambda match: f"#{ord(match[0])};", printable(label))
+    return '"' + escaped.replace('"', "#quot;") + '"'

@@ -9,7 +9,7 @@ import pytest
 import features
 from features.pipeline._planning.job_dependencies import Dependencies
 from features.pipeline._planning.planner import draft_plan
-from features.pipeline._snakemake.job_labels import job_label
+from features.pipeline._snakemake.job_labels import _for_mermaid, job_label
 from features.pipeline._state.plan import Plan
 from features.pipeline._state.receipts import failed_models, write_receipt
 from features.pipeline.steps._partial_report import only_models_failed, record_failures, write_partial_report
@@ -223,3 +223,7 @@ def test_a_model_that_cannot_be_trained_stops_only_the_targets_that_need_it(lab:
     assert whole.returncode == 1 and "features: model 'arnet' " in whole.stderr
     assert clips.returncode == 0 and "clips_batch" in clips.stdout + clips.stderr
     assert "features weights get rgb_imagenet.pt" in clips.stderr, "a dry run needs no weights, and names them"
+
+
+def test_a_label_is_text_in_mermaid():
+    assert _for_mermaid('train <b> "#1;" &lt; `x`') == '"train #60;b#62; #quot;#35;1;#quot; #38;lt; #96;x#96;"'
