@@ -4,11 +4,15 @@ import re
 import sys
 
 import pytest
+from snakemake.cli import parse_args
 from snakemake.settings.types import ResourceSettings
 
 from features.cluster._rule_names import computed_by
-from features.pipeline._snakemake.dropped_options import command_line_notes, target_setting_notes
+from features.pipeline._snakemake.dropped_options import command_line_notes, default_cores_notes, target_setting_notes
 from features.pipeline._snakemake.selection import RuleNames
+from tests.support.lab import Lab, write_video
+from tests.support.mock_site import install_site
+from tests.support.workflow import snakemake
 
 
 @pytest.mark.parametrize(
@@ -41,3 +45,58 @@ def test_only_a_rule_with_jobs_stands_for_a_feature_or_step():
     rules = ("person_labels_batch", "flow-raft_batch", "train_model", "survey")
     assert [*map(computed_by, rules)] == ["person_labels", "flow-raft", "train", "survey"]
     assert not any(map(computed_by, ("flow", "train", "person_labels", "flow_plot", "train_batch")))
+
+
+@pytest.mark.parametrize(
+    ("setting", "cores"),
+    [
+        ("cpus_per_task=1", ["1 core"]),
+        ("cpus_per_task=3*attempt", ["3 cores"]),
+        ("cpus_per_task=max(threads,2)", []),
+        ("cpus_per_task=int(-1)", []),
+        ("runtime=5", []),
+    ],
+)
+def test_default_cores_are_named_unless_they_follow_the_threads(setting, cores):
+    _, options = parse_args(["--default-resources", setting])
+    notes = default_cores_notes(ResourceSettings(default_resources=options.default_resources))
+    assert re.findall(r"request (\d+ cores?) ", "".join(notes)) == cores
+
+
+@pytest.fixture
+def on_site(tmp_path, monkeypatch):
+    """Return a function for a dry run of RAFT on a mock site."""
+    install_site(tmp_path, "")
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
+    write_video(tmp_path / "videos/test/a.mp4")
+
+    def dry_run(*options, device="cpu"):
+        asked = {"features": {"flow": "raft"}, "models": [], "device": device}
+        return snakemake(Lab(tmp_path), "flow", "-n", *options, asked=asked)
+
+    return dry_run
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(
+    ("options", "notes"),
+    [
+        ("--executor slurm --jobs 2 --default-resources cpus_per_task=1", 1),
+        ("--executor slurm --jobs 2 --set-resources flow_batch:cpus_per_task=1", 0),
+        ("--cores 2 --default-resources cpus_per_task=1", 0),
+    ],
+)
+def test_default_cores_get_one_note_on_a_cluster(on_site, options, notes):
+    result = on_site(*options.split())
+    assert result.returncode == 0, result.stderr
+    assert (result.stdout + result.stderr).count("cpus_per_task under default-resources") == notes
+
+
+@pytest.mark.integration
+def test_environment_modules_leave_the_package_checks_on(on_site):
+    if pytest.importorskip("torch").version.cuda:
+        pytest.skip("needs a CPU-only build of torch")
+    options = ["--executor=slurm", "--jobs=2", "--use-envmodules", "--default-resources", "slurm_partition=gpu"]
+    result = on_site(*options, device="cuda")
+    assert result.returncode == 1
+    assert "torch here is built for CPUs" in result.stderr
