@@ -60,9 +60,12 @@ class _ShellPath(str):
 
 
 def _wrap(owner: Any, name: str, replacement: Callable[..., Any]) -> None:
-    """Replace a function or method by one that gets the original as its first argument."""
-    original = getattr(owner, name)
-    setattr(owner, name, lambda *arguments, **options: replacement(original, *arguments, **options))
+    """Replace a function or method by one that gets the original as its first argument.
+
+    If a later Snakemake lacks it, runs still start; `tests/slurm/test_folder_names.py` shows whether names stay text.
+    """
+    if original := getattr(owner, name, None):
+        setattr(owner, name, lambda *arguments, **options: replacement(original, *arguments, **options))
 
 
 def _format_value(original: Callable[..., str], value: Any, quote: bool = False, base64_encode: bool = False) -> str:

@@ -906,6 +906,7 @@ def test_generic_executor_detects_a_killed_job(shared: Path, local: dict[str, np
 def test_the_names_of_the_project_and_the_work_folder_stay_text(shared: Path) -> None:
     run = Run(shared, SPECIAL_NAME)
     work = f"work/{SPECIAL_NAME}".replace("%j", "%x")
+    (run.folder / work).mkdir(parents=True)  # or $HOME in the config would be a variable
     run.configure("config.yaml", {"work": work})
     run.end(run.submit("index", "--slurm-array-jobs=all", "--slurm-keep-successful-logs"))
     assert not list(shared.rglob("MARKER"))

@@ -1,5 +1,6 @@
 """Keeping the name of a work folder as text in the paths of rules. Snakemake has no escape for its `<pathvars>`."""
 
+from collections.abc import Callable
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -16,11 +17,11 @@ def protect_from_pathvars(*folders: Path) -> None:
 def _protect(prefix: str) -> None:
     from snakemake.pathvars import Pathvars
 
-    apply = Pathvars.apply
+    apply: Callable[[Any, str], str] = Pathvars.apply
 
     def apply_after_prefix(pathvars: Any, path: str) -> str:
         if not path.startswith(prefix):
             return apply(pathvars, path)
         return prefix + apply(pathvars, path.removeprefix(prefix))
 
-    Pathvars.apply = apply_after_prefix  # type: ignore[method-assign,assignment]
+    Pathvars.apply = apply_after_prefix
