@@ -4,6 +4,7 @@ Snakemake quotes most paths with `repr`, and that of Python not at all. A shell 
 of a doubled backslash, and runs `$(...)` in a name with an apostrophe, which gets double quotes.
 """
 
+import os
 import re
 import shlex
 import sys
@@ -13,6 +14,7 @@ from typing import Any
 
 _GENERIC_PLUGIN = "snakemake_executor_plugin_cluster_generic"
 _JOBSTEP_PLUGIN = "snakemake_executor_plugin_slurm_jobstep"
+_PREFIX_OPTION = re.compile(r" --(?:shadow|conda|apptainer)-prefix '?[^ ']+")
 
 
 @cache
@@ -41,8 +43,10 @@ def quote_job_commands() -> None:
 def escape_for_wrap(command: str, precommand: str) -> str:
     """Escape a job's command for `sbatch --wrap="..."`, except for double quotes, which the SLURM plugin escapes.
 
-    The user's `precommand` is shell code, and is left alone.
+    The user's `precommand` is shell code, and is left alone. The variables in an option such as `--shadow-prefix` get
+    the values of this host, as they would from the plugin's shell.
     """
+    command = _PREFIX_OPTION.sub(lambda option: os.path.expandvars(option[0]), command)
     parts = command.split(precommand, 1) if precommand else [command]
     return precommand.join(re.sub(r"[\\$`]", r"\\\g<0>", part) for part in parts)
 

@@ -111,3 +111,10 @@ def test_only_the_precommand_is_expanded_on_the_way_to_sbatch():
     wrapped = escape_for_wrap(f"{precommand} && {job}", precommand).replace('"', '\\"')
     received = subprocess.check_output(f'HERE=login; printf %s "{wrapped}"', shell=True, text=True)
     assert received == f"echo login $NODE && {job}"
+
+
+def test_a_variable_in_a_prefix_option_is_expanded_but_not_one_in_a_name(monkeypatch):
+    monkeypatch.setenv("SCRATCH", "/scratch/ann")
+    wrapped = escape_for_wrap("run --shadow-prefix '$SCRATCH/a' --configfiles '$SCRATCH/b'", "")
+    received = subprocess.check_output(f'printf %s "{wrapped}"', shell=True, text=True)
+    assert received == "run --shadow-prefix '/scratch/ann/a' --configfiles '$SCRATCH/b'"
