@@ -4,6 +4,7 @@ import json
 import random
 from pathlib import Path
 
+import av
 import cv2
 import numpy as np
 import pytest
@@ -18,10 +19,35 @@ pytestmark = pytest.mark.integration
 
 SOUND = ("file", "folder")
 DAMAGED = ("unreadable", "cut", "gap")
+# The index of these records only damaged frames, although the first has also lost some.
+SPOILED = ("cut stream", "spoiled frame")
 IMPORT = {"root": "data", "features": {"boxes": "import"}, "published": {"boxes": "rows"}, "models": []}
 
 
+def write_spoiled_stream(file, frames, state):
+    """Write MPEG-TS that ends inside a frame, or in which a part of one frame is overwritten."""
+    generator = np.random.default_rng(frames)
+    file.parent.mkdir(parents=True, exist_ok=True)
+    with av.open(str(file), "w") as out:
+        stream = out.add_stream("libx264", rate=25, options={"g": "5", "preset": "ultrafast"})
+        stream.width, stream.height, stream.pix_fmt = 96, 72, "yuv420p"
+        for _ in range(frames):
+            image = generator.integers(0, 255, (72, 96, 3), np.uint8)
+            out.mux(stream.encode(av.VideoFrame.from_ndarray(image, "rgb24")))
+        out.mux(stream.encode())
+
+    with av.open(str(file)) as written:
+        inside = [packet.pos for packet in written.demux()][12] + 5 * 188  # a transport packet has 188 bytes
+    data = file.read_bytes()
+    rest = b"" if state == "cut stream" else data[inside : inside + 8] + bytes(170) + data[inside + 178 :]
+    file.write_bytes(data[:inside] + rest)
+
+
 def write_source(path, frames, state):
+    if state in SPOILED:
+        write_spoiled_stream(path.with_suffix(".ts"), frames, state)
+        return
+
     if state in ("folder", "gap"):
         path.mkdir(parents=True)
         for frame in set(range(frames)) - ({4, 5} if state == "gap" else set()):
@@ -57,8 +83,10 @@ def import_failures(run, status=1):
 
 
 def from_first_to_last_damaged(videos, states):
-    damaged = [row for row, state in enumerate(states) if state in DAMAGED]
-    return videos[damaged[0] : damaged[-1] + 1] if damaged else []
+    if set(DAMAGED).isdisjoint(states):  # the file's total confirms every length
+        return []
+    damaged = [row for row, state in enumerate(states) if state not in SOUND]
+    return videos[damaged[0] : damaged[-1] + 1]
 
 
 @pytest.mark.parametrize("seed", range(12))
@@ -66,7 +94,9 @@ def test_any_mix_of_damaged_videos(run, seed):
     generator = random.Random(seed)
     videos, failed = [], []
     for split, first in (("train", 16), ("test", 24)):
-        states = generator.choices(SOUND + DAMAGED, [3, 2, 2, 1, 1], k=5)
+        states = generator.choices(SOUND + DAMAGED + SPOILED, [3, 2, 2, 1, 1, 1, 1], k=5)
+        if "cut stream" in states and set(DAMAGED).isdisjoint(states):  # the import would be rejected
+            states[states.index("cut stream") - 1] = "unreadable"
         states.insert(generator.choice([0, 5]), "file")  # so that a video is left
         written = write_split(split, states, first)
         videos += written
@@ -77,7 +107,7 @@ def test_any_mix_of_damaged_videos(run, seed):
         assert_stored(set(videos) - set(failed))
 
 
-@pytest.mark.parametrize("shortened", ["cut", "gap"])
+@pytest.mark.parametrize("shortened", ["cut", "gap", "cut stream"])
 @pytest.mark.parametrize("step", [1, -1])
 def test_a_video_between_a_shortened_and_an_unreadable_one_fails(run, shortened, step):
     write_split("test", ["file", shortened, "file", "unreadable", "file"][::step])
@@ -85,6 +115,20 @@ def test_a_video_between_a_shortened_and_an_unreadable_one_fails(run, shortened,
     assert_stored(["test/v16", "test/v20"])
     assert "without the length of test/v17, test/v19," in run("import boxes rows --config root=data", status=1)
     assert "the video has failed" in run("show data/test/v18/boxes", status=2)
+
+
+def test_a_damaged_frame_fails_nothing_if_the_total_fits(run):
+    videos = write_split("test", ["file", "spoiled frame", "file"])
+    assert not import_failures(run, status=0)
+    assert_stored(videos)
+
+
+@pytest.mark.parametrize("state", SPOILED)
+def test_a_damaged_frame_does_not_explain_an_absent_video(run, state):
+    write_split("test", ["file", state, "file", "file"])
+    Path("data/test/v19.avi").unlink()
+    assert "some of them are missing" in run("import boxes rows --config root=data", status=2)
+    assert_stored([])
 
 
 @pytest.mark.parametrize("damage", ["unreadable", "cut"])
@@ -97,7 +141,7 @@ def test_a_file_that_was_made_from_a_shortened_video_ignores_the_damage_in_anoth
 
 @pytest.mark.parametrize(
     ("left_out", "is_indexed", "located"),
-    [("gap", False, []), ("gap", True, []), ("cut", True, []), ("file", True, ["test/v18"])],
+    [("gap", False, []), ("gap", True, []), ("cut", True, []), ("cut stream", True, []), ("file", True, ["test/v18"])],
 )
 def test_a_shortened_video_that_limit_leaves_out_shifts_no_boxes(run, tmp_path, left_out, is_indexed, located):
     write_split("test", ["file", "unreadable", "file", left_out])
