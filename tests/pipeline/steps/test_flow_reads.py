@@ -6,6 +6,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from features.evaluate._flow_baselines import BOX_FLOW
+from features.evaluate.evaluation import Evaluation
 from features.pipeline.estimates._evaluation import SECONDS_PER_FLOW_MEGAPIXEL
 from features.pipeline.steps._flow_parts import EACH_BOX
 from features.store.lazy import LazyArray
@@ -33,6 +35,17 @@ class Frames:
 class Boxes(Frames):
     def score(self, state, video):
         return {"boxes": video.open("boxes").table("boxes").values[:, self.column]}
+"""
+# The variable stands for other hardware, which finds other rows under the same key.
+DETECTOR = """
+import os
+import numpy as np
+
+# Boxes are stored by area, so the first, in which the square moves, changes its row if the third replaces the second.
+BOXES = np.float32([[10, 20, 58, 56, 0.9, 0], [64, 0, 95, 70, 0.8, 0], [62, 0, 95, 50, 0.8, 0]])
+
+def detect(frames, rows=None):
+    return [BOXES[[int(row) for row in rows or os.environ["DETECTED_ROWS"].split()]] for _ in frames]
 """
 
 
@@ -147,3 +160,37 @@ def test_a_damaged_part_is_computed_again(evaluate):
         path.unlink()
         path.write_bytes(b"damaged")
     assert [evaluate("Boxes", column)[0] for column in (2, 3)] == [FIELDS, 0]
+
+
+def box_flow_localisation(folder):
+    """Return the localisation metrics of the baseline on boxes, from a store's only evaluation."""
+    store = Store(folder)
+    (stored,) = (each for each in store.artifacts() if each.kind == "evaluation")
+    with store.open(stored.kind, stored.key) as artifact:
+        places = Evaluation.from_json(artifact.meta["statistics"]["result"]).places
+    (metrics,) = (each.metrics for each in places if each.system == BOX_FLOW)
+    return {name: metrics[name].value for name in ("rbdc", "tbdc")}
+
+
+@pytest.mark.parametrize("rows", ["0 2", "0"], ids=["as many", "fewer"])
+@pytest.mark.parametrize("change", ["option", "recomputed"])
+def test_changed_boxes_get_their_own_mean_flow(evaluate, monkeypatch, change, rows):
+    Path("detector.py").write_text(DETECTOR)
+    features = {"flow": "dis", "boxes": {"backend": "detector.py:detect"}}
+    monkeypatch.setenv("DETECTED_ROWS", "0 1")
+    evaluate("Boxes", features=features)
+
+    removed = {"evaluation"}
+    if change == "option":
+        features["boxes"]["rows"] = [int(row) for row in rows.split()]
+    else:
+        monkeypatch.setenv("DETECTED_ROWS", rows)
+        removed.add("boxes")
+    for stored in list(Store("store").artifacts()):
+        if stored.kind in removed:
+            stored.path.unlink()
+
+    assert evaluate("Boxes", column=1, features=features)[0] == FIELDS
+    evaluate("Boxes", column=1, features=features, store="fresh", work="fresh-work")
+    assert box_flow_localisation("store") == box_flow_localisation("fresh")
+    assert box_flow_localisation("fresh")["rbdc"] > 0
