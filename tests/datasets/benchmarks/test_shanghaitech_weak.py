@@ -195,6 +195,50 @@ def test_no_listed_video_found_error_names_feature_folders(tree: Path) -> None:
         open_dataset(tree).videos()
 
 
+def search_advice(root: Path, **options: object) -> str:
+    with pytest.raises(DatasetError, match="none of the 4 listed videos") as raised:
+        open_dataset(root, **options).videos()
+    return str(raised.value).partition(" or features in ")[2].splitlines()[0]
+
+
+@pytest.mark.parametrize("folder", ["clips", "rgb"])
+def test_feature_files_of_other_names_are_found_under_the_advised_name(tree: Path, folder: str) -> None:
+    files = (tree / "clips").rename(tree / folder)
+    for file in list(files.iterdir()):
+        file.rename(file.with_suffix(".mp4.npy"))
+    (files / "0 README.md").touch()
+    options = {"clips": files} if folder == "rgb" else {}
+
+    advice = search_advice(tree, **options)
+    assert advice.startswith(f"{files}, which has 01_001.mp4.npy; name its files after the videos, such as ")
+    advised = files / advice.rpartition("such as ")[2]
+    advised.parent.mkdir()
+    (files / f"{advised.stem}.mp4.npy").rename(advised)
+    assert ids(open_dataset(tree, **options)) == IDS[:1]
+
+
+def test_entries_of_other_names_are_found_under_the_advised_name(tree: Path) -> None:
+    (folder := tree / "rgb").mkdir()
+    with h5py.File(folder / "all.h5", "w") as file:
+        file["first.npy"] = np.ones((1, 8), np.float32)
+    advice = search_advice(tree, clips=folder)
+    assert advice.startswith(f"{folder}, which has first in all.h5; name its entries after the videos, such as ")
+
+    with h5py.File(folder / "all.h5", "r+") as file:
+        file.move("first.npy", advice.rpartition("such as ")[2])
+    assert ids(open_dataset(tree, clips=folder)) == IDS[:1]
+
+
+def test_an_empty_folder_and_an_unknown_format_are_named(tree: Path) -> None:
+    (folder := tree / "rgb").mkdir()
+    assert search_advice(tree, clips=folder).startswith(f"{folder}, which is empty; put the features there")
+
+    (folder / "01_0014.mat").touch()
+    assert "only files in an unknown format, such as 01_0014.mat; convert them" in search_advice(tree, clips=folder)
+    np.save(folder / "01_0014.npy", np.ones((1, 8), np.float32))
+    assert ids(open_dataset(tree, clips=folder)) == IDS[:1]
+
+
 def test_damaged_feature_file_is_still_listed(tree: Path) -> None:
     (tree / "clips" / "01_002.npy").write_bytes(b"not numpy")
     assert by_id(open_dataset(tree))["train/01_002"].recording.frames == 16
