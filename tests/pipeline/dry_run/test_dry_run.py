@@ -116,6 +116,7 @@ def test_a_dry_run_ends_with_the_table_and_reasons_of_plan(project, cluster, cap
     CHANGES["feature code"]()
     jobs, table = summary(*options)
     assert "clips_batch" in jobs and "Reason:" not in jobs and "clips_batch" not in table
+    assert re.findall(r"^computing (\w+) \(.+\)$", table, re.MULTILINE) == ["clips"]
     assert "\nclips: idea.py changed\ndistance: reads clips; training again\n" in table
     assert main(["plan"]) == 0
     assert table_and_reasons(capsys.readouterr().out) == table_and_reasons(table)
@@ -127,6 +128,7 @@ def test_a_target_announces_only_its_own_work(project):
     CHANGES["feature"]()
     _, table = summary("clips", *LOCAL)
     assert dict(re.findall(r"^(\w+) +4 +0 +0 +(\d) ", table, re.MULTILINE)) == {"clips": "4"}
+    assert re.search(r"^computing clips \([^,]+\)$", table, re.MULTILINE)
     assert "clips: idea.py changed" in table and "boxes:" not in table and "distance:" not in table
     for option in ("--dag", "--rulegraph", "--summary"):
         assert "to do" not in snakemake(*LOCAL, "-n", option).stdout
