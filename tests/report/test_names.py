@@ -1,13 +1,16 @@
 """Object labels in the page and the summary, from a detector that runs only on the displayed events."""
 
+import re
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import ClassVar
 
 import numpy as np
 import pytest
+import yaml
 
 from features import installation, registry
+from features.config import event_labeler
 from features.config.event_labeler import DEFAULT_LABELER, default_labeler_keys, inherit_labeler_keys, resolve_labeler
 from features.config.schema import read_config
 from features.errors import ConfigError, MissingWeights, SourceError, WeightsError
@@ -136,6 +139,22 @@ def test_unconfigured_labeler_shows_the_download_command(lab):
     assert f"(167 MB) and rerun: {DOWNLOAD_COMMAND}\n" in summary
     assert DOWNLOAD_COMMAND not in run(lab, False)[0]  # YAML parses `off` as False
     assert not Red.looked
+
+
+def test_the_advised_key_labels_the_events_of_a_config_file(lab, monkeypatch):
+    model = lab.folder / "weights" / DEFAULT_LABELER
+    model.mkdir(parents=True)
+    (model / "config.json").write_text('{"id2label": {"1": "person"}}')
+    (model / "model.safetensors").write_bytes(b"weights")
+    _, summary = run(lab, "")
+    assert "a bicycle, " not in events(summary), "the download alone does not suffice"
+
+    (advised,) = re.findall("add `(.*)` to your config file", summary)
+    keys = yaml.safe_load(advised)
+    assert event_labeler.labeler_name(resolve_labeler(lab.config(**keys))) == DEFAULT_LABELER
+    monkeypatch.setattr(event_labeler, "_entry", lambda name: {DEFAULT_LABELER: {"backend": "red"}}[name])
+    _, summary = run(lab, **keys)
+    assert "a bicycle, " in events(summary) and "to label events" not in summary
 
 
 def test_config_selects_the_detector(tmp_path, monkeypatch):
