@@ -67,9 +67,9 @@ IDEA: dict[str, Any] = {
     "features": {"clips": {"backend": "idea.py:embed", "length": 8, "resize": [72, 96]}},
     "models": ["idea.py:Distance"],
 }
-# External URLs, folders and the demo's model -> their replacements here.
+# External URLs, folders and the demo's model and config -> their replacements here.
 REPLACEMENTS = {"https://example.org/store": "store", "/scratch/plain": "plain", "/my/videos": "lobby"}
-REPLACEMENTS |= {"plaza/unusual": "plaza/attributes"}
+REPLACEMENTS |= {"plaza/unusual": "plaza/attributes", 'config="config.yaml"': 'config="plaza.yaml"'}
 REPLACEMENTS |= {'h5py.File(files["test/1"]["flow"]': 'h5py.File("<key>.flow.h5"'}  # the store here has Zarr files
 # Pages that list outputs which no single model has. Their lines may raise this error, but no other.
 LISTS = {"evaluation": NotStored, "reference-metrics": NotStored}

@@ -103,7 +103,7 @@ def test_a_pin_protects_both_runs_also_after_an_edit(displaced):
 
     displaced("pin --remove yard")
     displaced("gc --changed --days 0 --delete")
-    assert len([*Path("store").glob("objects/*/*.flow.*")]) == 2
+    assert len([*Path("store").glob("objects/*/*.flow.*")]) == 4  # the edited run's and the trial's
 
 
 @integration
