@@ -47,6 +47,11 @@ class TrackBackendRecipe(BackendRecipe):
         """Whether frames are decoded. Most trackers use only boxes."""
         return False
 
+    @property
+    def _passes(self) -> int:
+        """How many times the tracker runs through a video."""
+        return 1
+
 
 class TrackBackend(ABC):
     """Base class of trackers. Each backend has its own module, together with its recipe."""

@@ -33,7 +33,7 @@ class ByteTrackRecipe(OnlineTrackerRecipe):
 
         estimator = with_box_recording(XYXYStateEstimator)
         return ByteTrackTracker(
-            **self.model_dump(exclude={"iou_buffer"}),
+            **self.model_dump(exclude={"iou_buffer", "two_way"}),
             iou=buffered_iou(self.iou_buffer),
             frame_rate=fps,
             state_estimator_class=estimator,

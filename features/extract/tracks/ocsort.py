@@ -31,4 +31,4 @@ class OcSortRecipe(OnlineTrackerRecipe):
         from trackers.utils.state_representations import XCYCSRStateEstimator
 
         estimator = with_box_recording(XCYCSRStateEstimator)
-        return OCSORTTracker(**self.model_dump(), frame_rate=fps, state_estimator_class=estimator)
+        return OCSORTTracker(**self.model_dump(exclude={"two_way"}), frame_rate=fps, state_estimator_class=estimator)

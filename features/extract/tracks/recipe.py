@@ -101,6 +101,10 @@ class TracksRecipe(FeatureRecipe, RowPerObject):
         """Estimate the size as a dozen int64 IDs and an offset per frame, compressed to about a quarter."""
         return frames * (TYPICAL_BOXES_PER_FRAME + 1) * 2
 
+    def estimated_frame_seconds(self, height: int, width: int, speedup: float = 1.0) -> float:
+        """Estimate the seconds per frame of all the tracker's passes."""
+        return self.tracker._passes * super().estimated_frame_seconds(height, width, speedup)
+
     def load(self, machine: Machine) -> TrackExtractor:
         """Load the tracker and return the extractor."""
         return TrackExtractor(self.rows.kind, self.tracker.load(machine))
