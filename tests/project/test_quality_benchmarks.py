@@ -43,9 +43,10 @@ def test_each_video_replays_its_own_detections(tmp_path: Path) -> None:
     assert [rows.tolist() for rows in boxes] == [[], [[10, 20, 40, 70, 0.5, 0]], []]
 
 
+@pytest.mark.parametrize("fps", [5, 10])
 @pytest.mark.parametrize("rate", [14, 25, 30])
-def test_ground_truth_has_the_frames_that_a_run_samples(rate: int) -> None:
+def test_ground_truth_has_the_frames_that_a_run_samples(rate: int, fps: int) -> None:
     frames = np.arange(62)
     index = VideoIndex("", "pyav", len(frames), 8, 8, 0, tuple(frames / rate), (0,))
-    truth = mot17.sampled_truth(mot17.Clip("a", len(frames), rate, frames[:, None] + 1, np.empty(0)), fps=5)
-    np.testing.assert_array_equal(truth[:, 0] - 1, sampled_frames(index, Sampling("fps", fps=5)))
+    truth = mot17.sampled_truth(mot17.Clip("a", len(frames), rate, frames[:, None] + 1, np.empty(0)), fps)
+    np.testing.assert_array_equal(truth[:, 0] - 1, sampled_frames(index, Sampling("fps", fps=fps)))

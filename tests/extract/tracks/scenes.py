@@ -22,6 +22,7 @@ BACKENDS = {name: {"backend": name} for name in backends("tracks", "import")}
 BACKENDS["botsort"]["camera"] = "still"
 # Backends from the `trackers` library.
 LIBRARY = [name for name in BACKENDS if issubclass(find("tracks", name), OnlineTrackerRecipe)]
+TWO_WAY = {f"{name}-two-way": BACKENDS[name] | {"two_way": True} for name in ("bytetrack", "ocsort", "botsort")}
 
 
 @dataclass

@@ -21,6 +21,7 @@ from tests.extract.tracks.scenes import (
     BACKENDS,
     CONTEXT,
     LIBRARY,
+    TWO_WAY,
     Pictured,
     UndecodableVideo,
     ids_of,
@@ -30,14 +31,14 @@ from tests.extract.tracks.scenes import (
 )
 
 
-@pytest.fixture(params=BACKENDS)
+@pytest.fixture(params=[*BACKENDS, *TWO_WAY])
 def backend(request):
-    return tracker(BACKENDS[request.param])
+    return tracker((BACKENDS | TWO_WAY)[request.param])
 
 
-@pytest.fixture(params=LIBRARY)
+@pytest.fixture(params=[*LIBRARY, *TWO_WAY])
 def online(request):
-    return tracker(BACKENDS[request.param])
+    return tracker((BACKENDS | TWO_WAY)[request.param])
 
 
 def boxes():
@@ -263,6 +264,8 @@ class TestBotSortWithAMovingCamera:
     ({"backend": "botsort", "camera": "moving"}, r"camera: .*'flow', 'orb' or 'still'; found 'moving'"),
     ({"backend": "botsort", "camera": "still", "downscale": 2}, r"'downscale' applies only to a moving camera"),
     ({"backend": "botsort", "frames": {}}, r"reads the config's frames; remove its 'frames' parameter"),
+    ({"backend": "botsort", "two_way": True}, r"'two_way' cannot read frames backwards; .* or set camera: still$"),
+    ({"backend": "botsort", "two_way": True, "camera": "orb"}, r"'two_way' cannot read frames backwards"),
 ])  # fmt: skip
 def test_invalid_parameters_are_rejected(choice, problem):
     with pytest.raises(ConfigError, match=problem):

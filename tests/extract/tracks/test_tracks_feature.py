@@ -15,7 +15,7 @@ from features.recipe import Context, Recipe
 from features.store.digest import artifact_key
 from features.store.store import Store
 from features.store.table import TableWriter
-from tests.extract.tracks.scenes import UndecodableVideo, walk
+from tests.extract.tracks.scenes import TWO_WAY, UndecodableVideo, walk
 
 FRAMES = 12
 
@@ -130,7 +130,8 @@ def test_a_pose_without_a_box_is_tracked_by_its_visible_joints(extract, poses):
     assert tracks.meta["statistics"]["rows_without_box"] == FRAMES
 
 
-def test_boxes_can_be_tracked_instead_of_poses(extract, store):
+@pytest.mark.parametrize("two_way", [False, True])
+def test_boxes_can_be_tracked_instead_of_poses(extract, store, two_way):
     key = artifact_key(BOXES.digest, ["boxes"])
     with store.create("boxes", key, recipe=BOXES, inputs={"source": "0" * 64}) as out:
         table = TableWriter(out, "boxes", COLUMNS)
@@ -138,13 +139,14 @@ def test_boxes_can_be_tracked_instead_of_poses(extract, store):
             table.frame(np.array([[*box[:4], np.nan, -1, 1] for box in crossing(frame)]))
         table.close()
     with store.open("boxes", key) as boxes:
-        tracks = extract({"of": "boxes", "backend": "botsort", "camera": "still"}, boxes)
+        tracks = extract({"of": "boxes", "backend": "botsort", "camera": "still", "two_way": two_way}, boxes)
     assert tracks["ids"][:].tolist() == [1, 0] * FRAMES
 
 
 @pytest.mark.parametrize("frames", [0, 1, 5])
-def test_video_without_persons_has_offsets_and_no_ids(extract, poses, frames):
-    tracks = extract("bytetrack", poses([pose_rows([])] * frames))
+@pytest.mark.parametrize("two_way", [False, True])
+def test_video_without_persons_has_offsets_and_no_ids(extract, poses, frames, two_way):
+    tracks = extract({"two_way": two_way}, poses([pose_rows([])] * frames))
     assert tracks["ids"][:].tolist() == [] and tracks["frame_offsets"][:].tolist() == [0] * (frames + 1)
 
 
@@ -169,6 +171,13 @@ def test_recipe_includes_defaults_and_the_tracked_table():
     assert recipe.digest == TracksRecipe.resolve("bytetrack", CONTEXT).digest
     others = [{"of": "boxes"}, "ocsort", "botsort", {"lost_track_buffer": 60}, {"backend": "botsort", "camera": "orb"}]
     assert len({recipe.digest, *(TracksRecipe.resolve(choice, CONTEXT).digest for choice in others)}) == 6
+
+
+@pytest.mark.parametrize("choice", TWO_WAY.values(), ids=TWO_WAY)
+def test_two_way_is_in_the_key_only_if_it_is_set(choice):
+    two_way, one_way = (TracksRecipe.resolve(choice | {"two_way": option}, CONTEXT) for option in (True, False))
+    assert two_way.digest != one_way.digest
+    assert "two_way" not in one_way.tracker.content()["parameters"]
 
 
 @pytest.mark.parametrize(("choice", "reads"), [
