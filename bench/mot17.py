@@ -19,18 +19,47 @@ import numpy as np
 from bench._support import replay
 from bench._support.machine import save
 from bench._support.quality import parse_data_folder, require_evaluator, run_and_export
+from features.config.schema import read_config_keys
+from features.installation import find_config_file
 
 NAMES = [f"MOT17-{number:02}" for number in (2, 4, 5, 9, 10, 11, 13)]
 TRUTH = "gt/{}-FRCNN/gt/gt.txt"
 INFO = "gt/{}-FRCNN/seqinfo.ini"
 DETECTIONS = "detections/{}-SDP.txt"
 
+BOXES = {"backend": "replay.py:detect", "weights": "detections.npy"}
 # ByteTrack's reference code uses all boxes above 0.1, and MOT17's boxes extend beyond the frame.
-BOXES = {"backend": "replay.py:detect", "weights": "detections.npy", "score": 0.1, "min_area": 0, "clip": False}
-TRACKERS = [{"backend": "bytetrack"}, {"backend": "ocsort"}, {"backend": "botsort", "camera": "still"}]
+UNFILTERED = {"score": 0.1, "min_area": 0, "cover": 1, "clip": False}
+# The boxes that get a pose in config/chain.yaml: `score` is the poses' `min_score`.
+CHAIN_FILTER = {"score": 0.3, "min_area": 64, "cover": 0.6, "clip": True}
+CHAIN_TRACKER = read_config_keys(find_config_file("chain"))["features"]["tracks"]
+
+BYTETRACK = {"backend": "bytetrack"}
+BOTSORT = {"backend": "botsort", "camera": "still"}
+TWO_WAY = {"two_way": True}
+TRACKERS = [BYTETRACK, {"backend": "ocsort"}, BOTSORT]
+
+
+class Run(NamedTuple):
+    """The settings of one row: the entry of `tracks`, the filter of `boxes`, and the rate of `frames`."""
+
+    tracker: dict[str, Any]
+    filter: dict[str, Any]
+    fps: int | None = None
+
+
 RUNS = [
-    *({"tracker": tracker, "cover": 1, "fps": fps} for fps in (None, 5) for tracker in TRACKERS),
-    {"tracker": TRACKERS[0], "cover": 0.6, "fps": None},
+    *(Run(tracker, UNFILTERED, fps) for fps in (None, 5) for tracker in TRACKERS),
+    *(Run(tracker | TWO_WAY, UNFILTERED) for tracker in TRACKERS),
+    Run(BYTETRACK, UNFILTERED | {"cover": 0.6}),
+    Run(CHAIN_TRACKER, CHAIN_FILTER),
+    Run(CHAIN_TRACKER | BOTSORT, CHAIN_FILTER),
+    Run(CHAIN_TRACKER | TWO_WAY, CHAIN_FILTER),
+    # From `chain` to the config of docs/features/tracks.md, one setting at a time.
+    Run(CHAIN_TRACKER, CHAIN_FILTER | {"cover": 1}),
+    Run(CHAIN_TRACKER | TWO_WAY, CHAIN_FILTER | {"cover": 1}),
+    Run(CHAIN_TRACKER | TWO_WAY, CHAIN_FILTER | {"cover": 1, "clip": False}),
+    Run(CHAIN_TRACKER | TWO_WAY | BOTSORT, CHAIN_FILTER | {"cover": 1, "clip": False}),
 ]
 
 
@@ -53,7 +82,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as folder:
         videos = write_project(Path(folder), clips)
         for run in RUNS:
-            rows.append(run | evaluate(track(videos, **run), clips, run["fps"]))
+            rows.append(run._asdict() | evaluate(track(videos, run), clips, run.fps))
             print(rows[-1], flush=True)
     save("mot17", {"evaluator": evaluator, "frames": sum(clip.frames for clip in clips), "rows": rows})
 
@@ -95,11 +124,11 @@ def write_video(path: Path, numbers: range, fps: int) -> None:
         container.mux(stream.encode())
 
 
-def track(videos: Path, tracker: dict[str, Any], cover: float, fps: int | None) -> Path:
+def track(videos: Path, run: Run) -> Path:
     """Run a tracker, and return the folder of its exported tracks."""
-    features = {"boxes": BOXES | {"cover": cover}, "tracks": tracker | {"of": "boxes"}}
-    if fps:
-        features["frames"] = {"fps": fps}
+    features = {"boxes": BOXES | run.filter, "tracks": run.tracker | {"of": "boxes"}}
+    if run.fps:
+        features["frames"] = {"fps": run.fps}
     return run_and_export(videos, features, "tracks", "mot", weights=videos.parent)
 
 

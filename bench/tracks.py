@@ -1,13 +1,17 @@
 """Tracking accuracy and speed (excluding detection) under camera motion, on the plaza dataset's synthetic drone.
 
-    python -m bench.tracks
+    python -m bench.tracks [--cost]
 
 Uses six test clips, at 25 and 10 frames per second. Detections are simulated from the ground truth (`fair`: the noise
 model of tests/extract/tracks/scenes.py, three seeds). For real video, see `bench.mot17`.
 Writes bench/results/tracks.json.
+
+`--cost` measures the time and memory of `two_way` instead, on up to an hour of a crowd, for tracks_cost.json.
 """
 
+import argparse
 import time
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -15,6 +19,7 @@ import cv2
 import numpy as np
 
 from bench._support.machine import save
+from bench._support.two_way_cost import PEOPLE, measure_costs
 from features.config.schema import read_config_keys
 from features.evaluate.tracking import TrackingCounts, Trajectories, count_tracking_errors
 from features.extract.tracks.backend import Detections
@@ -37,6 +42,25 @@ TRACKERS: dict[str, dict[str, Any]] = {
 
 def main() -> None:
     """Run the benchmark, then print and save the results."""
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--cost", action="store_true", help="measure the time and memory of two_way")
+    if parser.parse_args().cost:
+        save("tracks_cost", {"people": PEOPLE, "rows": print_rows(measure_costs())})
+    else:
+        save("tracks", {"clips": len(CLIPS), "rows": print_rows(measure_drone())})
+
+
+def print_rows(rows: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
+    """Print each row as soon as it is measured, and return them all."""
+    printed = []
+    for row in rows:
+        print(*row.values(), sep="  ", flush=True)
+        printed.append(row)
+    return printed
+
+
+def measure_drone() -> Iterator[dict[str, Any]]:
+    """Yield the results of each tracker at each frame rate."""
     cv2.setNumThreads(1)
     plaza = Plaza(None, Path("unrendered"), camera="drone")
     clips = [filmed(plaza.truth(f"test/{number}")) for number in CLIPS]
@@ -44,12 +68,9 @@ def main() -> None:
         "fair": simulate_detector(clips),
         "fair, 10 fps": simulate_detector([resample(*clip, fps=10) for clip in clips]),
     }
-    rows = []
     for boxes, inputs in detections.items():
         for name in TRACKERS:
-            rows.append({"camera": "drone", "boxes": boxes, "tracker": name, **evaluate_tracker(name, inputs)})
-            print(*rows[-1].values(), sep="  ", flush=True)
-    save("tracks", {"clips": len(CLIPS), "rows": rows})
+            yield {"camera": "drone", "boxes": boxes, "tracker": name, **evaluate_tracker(name, inputs)}
 
 
 TrackerInputs = list[tuple[Trajectories, Pictured, Detections]]

@@ -23,6 +23,7 @@ COMMANDS = [
         "blind_baselines",
         "detectors",
         "small_people",
+        "tracks_real",
     ),
     *("xclip", "smolvlm", "lbrspr_released", "summary lbrspr-no-flow", "peers", "throughput", "frame_prediction"),
     *("false_alarms shanghaitech", "false_alarms avenue", "quiet_cameras", "large_store", "tvl1"),

@@ -11,6 +11,10 @@ import pytest
 from bench import middlebury, mot17
 from bench._support import replay
 from bench._support.quality import require_evaluator
+from features.config.resolve import resolve
+from features.config.schema import read_config, read_config_keys
+from features.extract.pretrained.weights import allow_missing_weights
+from features.installation import find_config_file
 from features.video.index import VideoIndex
 from features.video.sampling import Sampling, sampled_frames
 
@@ -43,10 +47,18 @@ def test_each_video_replays_its_own_detections(tmp_path: Path) -> None:
     assert [rows.tolist() for rows in boxes] == [[], [[10, 20, 40, 70, 0.5, 0]], []]
 
 
-@pytest.mark.parametrize("fps", [5, 10])
+def test_the_chains_filter_is_that_of_its_config(tmp_path: Path) -> None:
+    entries = read_config_keys(find_config_file("chain"))["features"]
+    features = {name: entries[name] for name in ("boxes", "poses")}
+    with allow_missing_weights():
+        stages = resolve(read_config({"root": tmp_path, "features": features, "models": []}), "folder")
+    used = dict(stages.feature("boxes").keep) | {"score": stages.feature("poses").estimator.min_score}
+    assert mot17.CHAIN_FILTER.items() <= used.items()
+
+
 @pytest.mark.parametrize("rate", [14, 25, 30])
-def test_ground_truth_has_the_frames_that_a_run_samples(rate: int, fps: int) -> None:
+def test_ground_truth_has_the_frames_that_a_run_samples(rate: int) -> None:
     frames = np.arange(62)
     index = VideoIndex("", "pyav", len(frames), 8, 8, 0, tuple(frames / rate), (0,))
-    truth = mot17.sampled_truth(mot17.Clip("a", len(frames), rate, frames[:, None] + 1, np.empty(0)), fps)
-    np.testing.assert_array_equal(truth[:, 0] - 1, sampled_frames(index, Sampling("fps", fps=fps)))
+    truth = mot17.sampled_truth(mot17.Clip("a", len(frames), rate, frames[:, None] + 1, np.empty(0)), fps=5)
+    np.testing.assert_array_equal(truth[:, 0] - 1, sampled_frames(index, Sampling("fps", fps=5)))
