@@ -50,7 +50,7 @@ class Run(NamedTuple):
 
 RUNS = [
     *(Run(tracker, UNFILTERED, fps) for fps in (None, 5) for tracker in TRACKERS),
-    *(Run(tracker | TWO_WAY, UNFILTERED) for tracker in TRACKERS),
+    *(Run(tracker | TWO_WAY, UNFILTERED, fps) for fps in (None, 5) for tracker in TRACKERS),
     Run(BYTETRACK, UNFILTERED | {"cover": 0.6}),
     Run(CHAIN_TRACKER, CHAIN_FILTER),
     Run(CHAIN_TRACKER | BOTSORT, CHAIN_FILTER),
