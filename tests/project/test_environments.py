@@ -185,6 +185,12 @@ def test_torchvision_and_timm_can_be_imported(install: Any, tmp_path: Path, star
     subprocess.run([sys.executable, "-S", "-c", code], cwd=tmp_path, check=True)
 
 
+def test_the_jobs_that_run_integration_tests_have_the_history_of_the_releases() -> None:
+    jobs = yaml.safe_load((PROJECT / ".github/workflows/ci.yml").read_text(encoding="utf-8"))["jobs"]
+    depths = {name: job["steps"][0].get("with", {}).get("fetch-depth") for name, job in jobs.items() if name != "wheel"}
+    assert set(depths.values()) == {0}
+
+
 def test_a_weekly_job_runs_the_demo_from_a_freely_resolved_wheel() -> None:
     job = yaml.safe_load((PROJECT / ".github/workflows/ci.yml").read_text(encoding="utf-8"))["jobs"]["wheel"]
     commands = "\n".join(step.get("run", "") for step in job["steps"])

@@ -77,6 +77,26 @@ def test_wheel_and_sdist_include_the_workflow(built: Path, project: Path, tmp_pa
     assert zipfile.ZipFile(next(tmp_path.glob("*.whl"))).namelist() == names
 
 
+def test_a_rebuilt_wheel_lacks_the_files_that_were_deleted_since(project: Path, tmp_path: Path) -> None:
+    """pip builds inside a clone. A module that stayed in the wheel after a move would hide its alias."""
+    for name in FILES:
+        shutil.copy(project / name, tmp_path)
+    deleted = {"features/moved.py": "features/moved.py", "rules/moved.smk": "features/workflow/rules/moved.smk"}
+    for name in ("features/__init__.py", *deleted):
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).touch()
+
+    def build(folder: str) -> set[str]:
+        subprocess.run([sys.executable, "-c", BUILD, folder], cwd=tmp_path, check=True, capture_output=True)
+        with zipfile.ZipFile(next((tmp_path / folder).glob("*.whl"))) as wheel:
+            return set(wheel.namelist())
+
+    first = build("first")
+    for name in deleted:
+        (tmp_path / name).unlink()
+    assert first - build("second") == set(deleted.values())
+
+
 def test_it_runs_from_any_folder(bash: Bash, tmp_path: Path) -> None:
     write_video(tmp_path / "videos" / "walk.mp4", frames=25)
     output = bash("features run videos --cores 2 --config 'features={flow: dis}' 'models=[]'", tmp_path)
