@@ -2,6 +2,7 @@
 
 import io
 import os
+import weakref
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from tempfile import NamedTemporaryFile
@@ -24,8 +25,10 @@ class LocalRanges:
 
     def __init__(self, path: str) -> None:
         self._path = path
-        self._handle: int | None = None
-        self._handle = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
+        self._handle: int | None = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
+        # Unlike `__del__`, a finalizer needs no module's globals, which are cleared at exit.
+        self._close_handle = weakref.finalize(self, os.close, self._handle)
+        self._close_handle.atexit = False  # a program's own exit handlers may still read
         with naming_file(path):
             self.size = os.fstat(self._handle).st_size
 
@@ -49,12 +52,8 @@ class LocalRanges:
 
     def close(self) -> None:
         """Close the file."""
-        handle, self._handle = self._handle, None
-        if handle is not None:
-            os.close(handle)
-
-    def __del__(self) -> None:
-        self.close()
+        self._handle = None
+        self._close_handle()
 
 
 class RemoteRanges:

@@ -1,6 +1,7 @@
 """Edge cases of the zip layer: many entries, large files and invalid archives."""
 
 import io
+import os
 import zipfile
 from pathlib import Path
 
@@ -73,3 +74,14 @@ def test_compressed_and_duplicate_entries_are_rejected(tmp_path: Path) -> None:
     path.write_bytes(whole.getvalue())
     with pytest.raises(Damaged, match="invalid or compressed"):
         reader(path)
+
+
+def test_a_file_is_closed_even_after_the_interpreter_has_cleared_its_modules(tmp_path, monkeypatch):
+    (tmp_path / "file").write_bytes(b"12")
+    file = LocalRanges(str(tmp_path / "file"))
+    descriptor = file._handle
+
+    monkeypatch.setattr("features.store.ranges.os", None)
+    del file
+    with pytest.raises(OSError, match="Bad file descriptor"):
+        os.fstat(descriptor)
