@@ -1,0 +1,11 @@
+# `bench.acceptance` on all 86 clips: frames, I3D, AR-Net, and short runs of RTFM and LAD.
+dataset: folder
+
+features:
+  frames: {codec: jpeg, max_side: 428}
+  clips: {preset: i3d, weights: rgb_scratch.pt}
+
+models:
+  - arnet
+  - {name: rtfm, steps: 100, segments: 8}
+  - {name: lad, max_epoch: 4}
