@@ -11,13 +11,14 @@ import psutil
 import pytest
 from PIL import Image
 
+from features._compat.unused.video import probe_header
 from features.errors import SourceError, Transient
 from features.video import _source_file, decoding, stream
 from features.video._live import growing_file
 from features.video._live.growing_file import GrowingFile
 from features.video._live.state import SourceState
 from features.video.packet_index import probe_packets
-from features.video.probe import probe_header, probe_source
+from features.video.probe import probe_source
 from features.video.readers import read_images, read_pyav
 from features.video.reading import seek_plan
 from features.video.sampling import Sampling

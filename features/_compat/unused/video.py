@@ -2,9 +2,16 @@
 
 from pathlib import Path
 
+from features.video import _image_rate
 from features.video.decoder import DecoderLimits, borrow_decoder
-from features.video.probe import probe_header
+from features.video.header import VideoHeader
+from features.video.probe import _probe_files
 from features.video.reading import DEFAULT_LIMITS
+
+
+def probe_header(path: Path) -> VideoHeader:
+    """Read the header of a video, or the first image of a folder. Raises SourceError if it is neither."""
+    return _image_rate.with_stated_rate(_probe_files(path), path)
 
 
 def probe_stated_shape(path: Path) -> tuple[int, int, int]:
