@@ -18,10 +18,10 @@ import torch
 from torch import Tensor, nn
 
 from bench._support.machine import restart_with_huge_pages, save
-from features.extract.clips.inception import InceptionI3d
+from features.extract.clips._networks.inception import InceptionI3d
+from features.extract.clips._networks.resnet3d import ResNet3d
 from features.extract.clips.network import NetworkBackend, NetworkRecipe
 from features.extract.clips.recipe import ClipsRecipe
-from features.extract.clips.resnet3d import ResNet3d
 from features.extract.feature import Machine
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.runtime.devices import BATCH_SIZES

@@ -31,9 +31,9 @@ from features.evaluate.scores import Scores
 from features.extract.feature import Machine
 from features.installation import find_config_file
 from features.models.base import Features
+from features.models.unusual._cues.speed_cue import peak_region
 from features.models.unusual.recipe import UnusualRecipe
 from features.models.unusual.smoothing import smooth_measurements
-from features.models.unusual.speed_cue import peak_region
 from features.store.library import Library
 from features.store.store import Store
 

@@ -22,8 +22,8 @@ from features.pipeline._state.plan import load_plan
 from features.report import charts
 from features.store.digest import digest
 from features.store.store import Store
+from features.video._scan_cache.signature import signature_of
 from features.video.scan import ScanCache
-from features.video.signature import signature_of
 
 PROJECT = Path(__file__).resolve().parent.parent
 SIZES = (100, 1000, 10_000, 100_000)

@@ -8,7 +8,7 @@ import pytest
 import features
 from features._user_code.object_graph import NotCarried, find_lost_value
 from features.errors import ConfigError, Damaged
-from features.store.verify import _describe_error
+from features.store._inspection.verify import _describe_error
 from tests.support.lab import write_video
 
 

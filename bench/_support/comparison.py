@@ -9,7 +9,7 @@ import numpy as np
 from features.evaluate.evaluation import Evaluation, ResultRow, System, evaluate
 from features.evaluate.protocols import find_protocols
 from features.evaluate.scores import Scores
-from features.models.unusual.speeds import gated_window_speeds
+from features.models.unusual._measurements.speeds import gated_window_speeds
 from features.report.columns import HEADLINE_METRIC
 from features.report.results import best_baseline
 from features.store.library import Library

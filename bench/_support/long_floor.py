@@ -19,10 +19,10 @@ from features.extract.frames.recipe import FramesRecipe
 from features.extract.motion.recipe import MotionExtractor, MotionRecipe, VelocityEstimator
 from features.recipe import Context
 from features.store.store import Store
+from features.video._decoding.readers import resize_frame
+from features.video._decoding.seek_points import pixel_checksum
+from features.video._pixels.frame_converter import FrameConverter
 from features.video.confirmation import make_provisional_index
-from features.video.frame_converter import FrameConverter
-from features.video.readers import resize_frame
-from features.video.seek_points import pixel_checksum
 
 # Exact seeking needs the checksums. Frames are shrunk once more, to the size that flow is computed at.
 PARTS = ("checksums", "conversion", "shrinking", "flow")

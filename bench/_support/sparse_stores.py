@@ -17,12 +17,12 @@ import h5py
 import numpy as np
 
 from features.extract.flow.backend import flow_array_spec
+from features.store._formats.hdf5 import METADATA
+from features.store._formats.zipped import _LOCAL, ZipEntry, ZipWriter, _central_header, _end_records
 from features.store.artifact import open_writer
-from features.store.hdf5 import METADATA
 from features.store.layout import SUFFIXES, object_path
 from features.store.manifest import Manifest, project_id
 from features.store.store import Store
-from features.store.zipped import _LOCAL, ZipEntry, ZipWriter, _central_header, _end_records
 
 DATASET, STEPS_PER_PIXEL = "large", 64
 

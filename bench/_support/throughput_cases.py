@@ -24,9 +24,9 @@ import features
 from bench._support import scale_chain
 from bench._support.machine import shared
 from features.config.schema import read_config
+from features.extract.clips._preprocessing.streams import FlowStream
 from features.extract.clips.network import NetworkBackend
 from features.extract.clips.presets import PRESETS
-from features.extract.clips.streams import FlowStream
 from features.extract.clips.view import View
 from features.extract.feature import Machine
 from features.extract.frames.stored import StoredFrames

@@ -9,7 +9,7 @@ from dataclasses import asdict
 from typing import Any
 
 from features.cli.shared import arguments, output, stores
-from features.store.usage import disk_usage, overhead_bytes
+from features.store._inspection.usage import disk_usage, overhead_bytes
 from features.utils.formatting import format_size
 from features.utils.quoting import quote_shell
 

@@ -19,9 +19,9 @@ from features.cli.provenance import format_recipe_line
 from features.cli.shared import arguments, configs, output
 from features.errors import ConfigError, FeaturesError
 from features.forensics.match_store import PublishedRecipe, is_store, published_recipes
+from features.store._inspection.provenance import iter_weights
+from features.store._inspection.recipe_diff import RecipeDifference, diff_metadata, format_value
 from features.store.library import Library
-from features.store.provenance import iter_weights
-from features.store.recipe_diff import RecipeDifference, diff_metadata, format_value
 from features.utils.formatting import format_count, printable
 from features.utils.urls import redact
 

@@ -11,8 +11,8 @@ from textwrap import shorten
 from typing import Any
 
 from features.cli.shared import arguments, output, stores
-from features.store.provenance import _describe_software, input_digests, iter_weights, trace_provenance
-from features.store.recipe_diff import format_value
+from features.store._inspection.provenance import _describe_software, input_digests, iter_weights, trace_provenance
+from features.store._inspection.recipe_diff import format_value
 from features.utils.formatting import printable
 
 EXAMPLE = """

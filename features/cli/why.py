@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING
 
 from features.cli.shared import arguments, configs, output, stores
 from features.errors import FeaturesError
+from features.store._inspection.recipe_diff import RecipeComparison, compare_with_nearest
 from features.store.library import Library
 from features.store.manifest import Manifest, project_id
 from features.store.naming import config_name
-from features.store.recipe_diff import RecipeComparison, compare_with_nearest
 from features.utils.formatting import printable
 
 if TYPE_CHECKING:

@@ -17,7 +17,7 @@ from typing import Any, Self, TypeVar
 
 from features import __version__
 from features.utils.atomic import write_text
-from features.video.signature import SETTLED_NS
+from features.video._scan_cache.signature import SETTLED_NS
 
 T = TypeVar("T")
 # Timestamps with fractions of a second advance with the kernel's clock, which ticks at least every 10 ms.

@@ -9,8 +9,8 @@ from typing import Any
 import numpy as np
 
 from features.evaluate.baselines import MOTION_CHUNK_FRAMES
-from features.models.unusual.camera_signature import CameraSignature, match_camera
-from features.models.unusual.speeds import SpeedHistograms, usual_speeds, window_speeds
+from features.models.unusual._measurements.speeds import SpeedHistograms, usual_speeds, window_speeds
+from features.models.unusual._views.camera_signature import CameraSignature, match_camera
 from features.store.artifact import Artifact
 
 

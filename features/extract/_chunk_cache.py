@@ -11,9 +11,9 @@ from features.errors import Damaged
 from features.store._chunks.index import ChunkIndex, index_chunks
 from features.store._chunks.tables import TABLE_CHUNK_BYTES, has_grouped_chunks
 from features.store._chunks.unpacked_rows import UnpackedRows
+from features.store._formats.ranges import is_remote
 from features.store.arrays import chunk_shape
 from features.store.artifact import Artifact
-from features.store.ranges import is_remote
 from features.store.unpacked import UnpackedArtifact
 
 Address = Path | str

@@ -15,7 +15,7 @@ from features.forensics.compare.clips import ClipSet
 from features.registry import find, names
 from features.utils.safe_read import reading
 from features.utils.text_files import read_json
-from features.video.frame_names import natural_sort_key
+from features.video._image_folders.frame_names import natural_sort_key
 from features.video.index import VideoIndex
 from features.video.reading import make_index
 

@@ -10,7 +10,7 @@ from tempfile import TemporaryDirectory
 
 import numpy as np
 
-from features.extract.clips.clip_indices import split_into_clips
+from features.extract.clips._preprocessing.clip_indices import split_into_clips
 from features.extract.clips.network import NetworkRecipe
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.feature import Extractor, Machine, VideoInput

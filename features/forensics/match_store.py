@@ -8,15 +8,15 @@ from typing import Any
 
 from features.errors import NotStored
 from features.recipe import recipe_digest
+from features.store._formats.ranges import is_remote
+from features.store._inspection.provenance import input_digests
+from features.store._inspection.verify import find_mismatches
+from features.store._sharing.remote import RemoteStore
 from features.store.artifact import Artifact
 from features.store.digest import artifact_key
 from features.store.layout import _is_store, kind_of
 from features.store.library import Library
-from features.store.provenance import input_digests
-from features.store.ranges import is_remote
-from features.store.remote import RemoteStore
 from features.store.store import Store
-from features.store.verify import find_mismatches
 
 # Artifacts checked per feature, and the fraction of their rows (at least one block of each array).
 SAMPLE_ARTIFACTS, SAMPLE_FRACTION = 2, 0.01

@@ -10,7 +10,7 @@ from features.errors import StoreError
 from features.report.columns import HEADLINE_METRIC, METRICS, MetricColumn
 from features.report.results import SeedFamily
 from features.report.runs import RunEntry, StoredRun
-from features.store.recipe_diff import _ABSENT, RecipeDifference, diff_mappings
+from features.store._inspection.recipe_diff import _ABSENT, RecipeDifference, diff_mappings
 
 # Fields of `Recipe.frozen` that hold machine-specific paths and do not affect results.
 PATH_FIELDS = ("path", "checkout")

@@ -6,8 +6,8 @@ from features.evaluate.events import DescribedEvent
 from features.evaluate.scores import AlarmThreshold
 from features.report import alarm_status
 from features.report._results.failures import failure_lines, model_lines
+from features.report._sections.cards import highlighted_events
 from features.report.alarm_status import _describe_uncalibrated
-from features.report.cards import highlighted_events
 from features.report.data import ReportData, VideoFailure, WorkStats
 from features.report.event_table import EventTable, Span, event_span
 from features.utils._text import align_columns

@@ -7,8 +7,8 @@ from errno import EACCES, EIO
 import pytest
 
 from features.errors import Damaged, StoreError
-from features.store._damage import discard_damaged
 from features.store._garbage.active_runs import announce_run
+from features.store._inspection.damage import discard_damaged
 from features.store.parts import PART_KIND, PARTS
 from features.store.segments import SegmentFolder
 from features.store.store import Store

@@ -16,9 +16,9 @@ from features.datasets.folder import Folder
 from features.exchange.view.overlays import _as_frames
 from features.exchange.view.videos import open_video
 from features.pipeline._commands import launcher
+from features.report._sections.framecharts import time_ticks
 from features.report.data import ReportVideo
 from features.report.event_table import Span, Stretch
-from features.report.framecharts import time_ticks
 from features.video.reading import make_index
 from features.video.scan import ScanCache
 from tests.support.commands import commands

@@ -57,7 +57,7 @@ def watch() -> Any:
 def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
     """An empty project. The scan cache trusts its files at once, instead of hashing them again for two seconds."""
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("features.video.signature.SETTLED_NS", 0)
+    monkeypatch.setattr("features.video._scan_cache.signature.SETTLED_NS", 0)
     return Lab(tmp_path)
 
 

@@ -5,7 +5,7 @@ import pytest
 
 from features.evaluate.baselines import BASELINES
 from features.evaluate.by_place import fit_usual_speeds
-from features.models.unusual.speeds import SpeedHistograms, usual_speeds, window_speeds
+from features.models.unusual._measurements.speeds import SpeedHistograms, usual_speeds, window_speeds
 from features.store.store import Store
 from tests.support.parts import assert_same_in_parts
 from tests.support.stored_poses import CROWD_FRAMES, crowd, stored_crowd

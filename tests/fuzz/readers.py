@@ -27,7 +27,7 @@ from features.datasets.precomputed.boxes import read_box_file
 from features.extract.adapters.huggingface import read_class_names
 from features.extract.boxes.imported import read_clip_boxes
 from features.extract.boxes.onnx_graph import was_misread
-from features.extract.clips.resnet3d_weights import read_parameters
+from features.extract.clips._networks.resnet3d_weights import read_parameters
 from features.extract.feature import Machine
 from features.extract.flow.imported import ImportedFlowBackend, ImportedFlowRecipe
 from features.extract.frames.recipe import FramesRecipe
@@ -40,7 +40,7 @@ from features.models.lbrspr._pretrained.networks import read_state_dicts
 from features.models.stgnf.weights import read_checkpoint
 from features.recipe import Context, Weights
 from features.registry import find, names
-from features.video._image_rate import stated_rate
+from features.video._image_folders.image_rate import stated_rate
 from features.video.reading import make_index
 from tests.datasets import layouts, posed_layouts, weak_layouts
 from tests.datasets.clip_formats.samples import clips, table

@@ -4,8 +4,8 @@ import numpy as np
 import pytest
 
 import features as package
+from features.store._inspection.verify import verify_artifact
 from features.store.store import Store
-from features.store.verify import verify_artifact
 from tests.releases.keep import TABLE_STORES, TABLES_CONFIG
 from tests.releases.samples import install_sample, release_samples
 from tests.support.lab import Lab, computed

@@ -3,6 +3,8 @@
 import numpy as np
 import pytest
 
+from features.report._media.overlays import DEFAULT_COLOUR, HIGHLIGHT_COLOUR
+from features.report._media.text import Pen
 from features.report.annotate import (
     PANEL_COLOUR,
     TARGET_SHORT_SIDE,
@@ -12,8 +14,6 @@ from features.report.annotate import (
     resample_scores,
 )
 from features.report.frame_info import FrameDetection, FrameInfo, ScoreCurve
-from features.report.overlays import DEFAULT_COLOUR, HIGHLIGHT_COLOUR
-from features.report.text import Pen
 from tests.report.sample import walkers
 
 FRAME = np.full((480, 640, 3), 90, np.uint8)

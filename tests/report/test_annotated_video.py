@@ -17,8 +17,8 @@ from features.extract.poses.recipe import PosesRecipe
 from features.extract.poses.table import PosesWriter, people_to_rows
 from features.pipeline._state.sources import recording_index
 from features.recipe import Context
+from features.report._media.footage import BLANK_COLOUR
 from features.report.colours import ID_COLOURS, score_range
-from features.report.footage import BLANK_COLOUR
 from features.report.view import apply_layers, box_label, clip_flow_limit, draw_cubes, flow_layer, write_clip
 from features.store.arrays import ArraySpec
 from features.store.manifest import new_manifest

@@ -14,8 +14,9 @@ import pytest
 from features.exchange.view.videos import read_predictions
 from features.pipeline.steps import alarm_clips
 from features.pipeline.steps.scored_events import ModelScores, with_events
-from features.report import previews, summary
-from features.report.camera_timeline import camera_timelines
+from features.report import summary
+from features.report._media import previews
+from features.report._sections.camera_timeline import camera_timelines
 from features.report.data import ModelInfo, Preview, ReportData, ReportVideo
 from features.report.event_files import event_document, write_event_files
 from features.report.event_table import build_event_table

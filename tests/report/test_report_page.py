@@ -16,7 +16,7 @@ from features.evaluate.evaluation import Evaluation
 from features.evaluate.events import DescribedEvent
 from features.evaluate.metrics import MetricValue
 from features.models.events import AnomalyEvent
-from features.report.cards import MAX_CARDS
+from features.report._sections.cards import MAX_CARDS
 from features.report.data import (
     PersonTimeline,
     Preview,

@@ -10,14 +10,14 @@ import pytest
 
 from features.errors import Damaged
 from features.extract.rows import open_cached
+from features.store._formats.ranges import LocalRanges
+from features.store._formats.zipped import ZipWriter
+from features.store._inspection.verify import verify_artifact
+from features.store._sharing.copying import copy_all
 from features.store.arrays import ArraySpec
 from features.store.artifact import read_artifact
-from features.store.copying import copy_all
-from features.store.ranges import LocalRanges
 from features.store.store import Store
-from features.store.verify import verify_artifact
 from features.store.video_metadata import VideoMetadata
-from features.store.zipped import ZipWriter
 from tests.support.stored_rows import POSES, stored
 
 ROWS = 3000

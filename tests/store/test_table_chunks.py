@@ -12,11 +12,11 @@ from features.extract.cuts import Cuts
 from features.extract.join import LOSSES, join_segments
 from features.extract.poses.table import PosesWriter, read_people
 from features.store._chunks.tables import with_small_chunks
+from features.store._formats.ranges import RemoteRanges
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact, open_writer, read_artifact
 from features.store.excerpt import ArtifactExcerpt
 from features.store.layout import SUFFIXES
-from features.store.ranges import RemoteRanges
 from features.store.unpacked import UnpackedArtifact
 
 pytestmark = pytest.mark.parametrize("file_format", ["zarr", "hdf5"])

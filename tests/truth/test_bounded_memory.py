@@ -8,7 +8,7 @@ import pytest
 from bench._support.crowds import PEOPLE, write_skeletons
 from features.extract.poses import _reader, table
 from features.models.stgnf import model
-from features.report import previews
+from features.report._media import previews
 from features.store.artifact import Artifact
 from tests.support.lab import Lab
 

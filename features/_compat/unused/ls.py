@@ -3,7 +3,7 @@
 from typing import Any
 
 from features.cli.ls import _dataset_rows, _named_rows
-from features.store._inventory import Inventory
+from features.store._inspection.inventory import Inventory
 from features.store.manifest import Manifest, _distinct_columns
 from features.store.store import Store
 

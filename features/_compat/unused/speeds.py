@@ -2,7 +2,7 @@
 
 import numpy as np
 
-from features.models.unusual.speeds import (
+from features.models.unusual._measurements.speeds import (
     _LOG_SPEEDS,
     _SPEEDS,
     USUAL_SPEED_QUANTILE,

@@ -3,11 +3,11 @@
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from features.store._lookup.variants import has_options
 from features.store._runs import trials
-from features.store._variants import has_options
-from features.store.copying import _add_manifest
+from features.store._sharing.copying import _add_manifest
+from features.store._sharing.remote import RemoteStore
 from features.store.manifest import Manifest
-from features.store.remote import RemoteStore
 from features.store.store import Store
 
 

@@ -2,10 +2,10 @@
 
 from pathlib import Path
 
-from features.video import _image_rate
+from features.video._decoding.probe import _probe_files
+from features.video._image_folders import image_rate as _image_rate
 from features.video.decoder import DecoderLimits, borrow_decoder
 from features.video.header import VideoHeader
-from features.video.probe import _probe_files
 from features.video.reading import DEFAULT_LIMITS
 
 

@@ -17,16 +17,16 @@ from features._compat.unusual_v2.measure import (
 from features.extract.motion.recipe import motion_grid
 from features.models.base import Features
 from features.models.unusual import camera_model
-from features.models.unusual.camera_signature import CameraSignature, match_camera, read_signature
-from features.models.unusual.fit import MAX_CALIBRATION_SECONDS
-from features.models.unusual.marks import CameraFeedback
-from features.models.unusual.person_bank import PersonBank
-from features.models.unusual.recipe import CueName, cue_class, cue_features
-from features.models.unusual.return_period import ReturnPeriodModel, per_second_maxima
-from features.models.unusual.speeds import SpeedHistograms, usual_speeds
-from features.models.unusual.time_of_day import (
+from features.models.unusual._measurements.person_bank import PersonBank
+from features.models.unusual._measurements.speeds import SpeedHistograms, usual_speeds
+from features.models.unusual._measurements.time_of_day import (
     HourlyActivity,
 )
+from features.models.unusual._views.camera_signature import CameraSignature, match_camera, read_signature
+from features.models.unusual.fit import MAX_CALIBRATION_SECONDS
+from features.models.unusual.marks import CameraFeedback
+from features.models.unusual.recipe import CueName, cue_class, cue_features
+from features.models.unusual.return_period import ReturnPeriodModel, per_second_maxima
 from features.store.artifact import Artifact, ArtifactWriter
 
 MAX_SHIFT_PIXELS = 6  # tolerated camera shift, in pixels of the background image

@@ -13,12 +13,12 @@ from features._compat.unusual_v2.measure import (
     speed_histograms,
 )
 from features.models.base import Features
-from features.models.unusual.marks import CameraFeedback, Mark, cover_with_areas
-from features.models.unusual.scorer import MARK_THRESHOLD_FRACTION
-from features.models.unusual.speed_cue import (
+from features.models.unusual._cues.speed_cue import (
     CHUNK_FRAMES,
 )
-from features.models.unusual.speeds import usual_speeds, window_speeds
+from features.models.unusual._measurements.speeds import usual_speeds, window_speeds
+from features.models.unusual.marks import CameraFeedback, Mark, cover_with_areas
+from features.models.unusual.scorer import MARK_THRESHOLD_FRACTION
 
 
 def build_mark(video: Features, place: CameraModel, normal: CameraFeedback, frames: slice, alarm: float) -> Mark | None:

@@ -10,11 +10,10 @@ from features._compat.unusual_v2.measure import (
 )
 from features.models.base import Features
 from features.models.events import median_smooth
-from features.models.unusual.person_bank import REASONS
-from features.models.unusual.smoothing import smooth_measurements
-from features.models.unusual.speed_cue import peak_region
-from features.models.unusual.speeds import SpeedHistograms, usual_speeds
-from features.models.unusual.time_of_day import (
+from features.models.unusual._cues.speed_cue import peak_region
+from features.models.unusual._measurements.person_bank import REASONS
+from features.models.unusual._measurements.speeds import SpeedHistograms, usual_speeds
+from features.models.unusual._measurements.time_of_day import (
     HOUR_REASON,
     MIN_SPEED_RATIO,
     MIN_USUAL_SPEED,
@@ -25,6 +24,7 @@ from features.models.unusual.time_of_day import (
     frame_times_of_day,
     hourly_activity,
 )
+from features.models.unusual.smoothing import smooth_measurements
 
 
 def fit_daily_profile(videos: Sequence[Features], passages: SpeedHistograms) -> HourlyActivity | None:

@@ -8,21 +8,21 @@ import numpy as np
 from features._compat.unused.speeds import relative_pace
 from features.extract.poses.table import read_people
 from features.models.base import Features
-from features.models.unusual.camera_motion import MIN_CAMERA_SPEED
-from features.models.unusual.cue_stream import MAX_SPIKE_FACTOR
-from features.models.unusual.kinematics import Kinematics, measure_kinematics
-from features.models.unusual.marks import CameraFeedback
-from features.models.unusual.person_bank import REASONS, PersonBank, max_person_score
-from features.models.unusual.return_period import ReturnPeriodModel, per_second_maxima
-from features.models.unusual.smoothing import smooth_measurements
-from features.models.unusual.speed_cue import (
+from features.models.unusual._cues.speed_cue import (
     CAMERA_MOVES_REMARK,
     CHUNK_FRAMES,
     NO_MOTION_REMARK,
     iter_speeds,
     peak_region,
 )
-from features.models.unusual.speeds import SpeedHistograms, usual_speeds
+from features.models.unusual._measurements.camera_motion import MIN_CAMERA_SPEED
+from features.models.unusual._measurements.kinematics import Kinematics, measure_kinematics
+from features.models.unusual._measurements.person_bank import REASONS, PersonBank, max_person_score
+from features.models.unusual._measurements.speeds import SpeedHistograms, usual_speeds
+from features.models.unusual.cue_stream import MAX_SPIKE_FACTOR
+from features.models.unusual.marks import CameraFeedback
+from features.models.unusual.return_period import ReturnPeriodModel, per_second_maxima
+from features.models.unusual.smoothing import smooth_measurements
 
 TOO_FAST_COLUMN = REASONS.index("too fast")
 PERSON_CUE_PENALTY = 1.0  # subtracted from the person cue's log return period when the speed cue is also used

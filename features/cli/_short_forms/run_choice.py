@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from features.cli.shared.arguments import DEFAULT_CONFIG
 from features.cli.shared.configs import parse_overrides
 from features.errors import NotStored, StoreError
-from features.store._listings import Listing, find_listings
+from features.store._lookup.listings import Listing, find_listings
 from features.store._run_times import run_time
 from features.store._runs.trials import is_limited
 from features.store.layout import kind_of

@@ -16,7 +16,7 @@ from features.datasets.discovery.videos import normalize_nfc
 from features.errors import DatasetError
 from features.utils.safe_read import reading
 from features.utils.text_files import read_json
-from features.video._image_rate import RATE_FILE, RETRAIN_ADVICE
+from features.video._image_folders.image_rate import RATE_FILE, RETRAIN_ADVICE
 
 SECONDS_HINT = 'add "unit": "seconds" and "fps" to the file (video files need no "fps")'
 UNITS = {"frames": False, "frame": False, "seconds": True, "second": True, "sec": True, "s": True}

@@ -14,7 +14,7 @@ from statistics import median
 from typing import NamedTuple
 
 from features.datasets.discovery.sidecars import MIN_SOURCE_FRAMES
-from features.video.frame_names import (
+from features.video._image_folders.frame_names import (
     DERIVED_PATTERN,
     FRAME_PATTERN,
     FRAME_WORDS,
@@ -23,7 +23,7 @@ from features.video.frame_names import (
     _select_by_time,
     single_counter_pattern,
 )
-from features.video.images import are_masks
+from features.video._image_folders.images import are_masks
 from features.video.source import images_of, without_flow_images
 
 PREFIX_AND_COUNTER = re.compile(r"(.*(?<![0-9]))([0-9]+)[^0-9]*", re.DOTALL)

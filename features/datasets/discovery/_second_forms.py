@@ -14,8 +14,8 @@ from features.datasets.discovery.file_types import is_video_name, without_suffix
 from features.errors import FeaturesError
 from features.utils._text import and_more
 from features.utils.subprocess_reader import read_in_subprocess
-from features.video.frame_names import FRAME_WORDS, natural_sorted
-from features.video.images import _are_same_image, read_image
+from features.video._image_folders.frame_names import FRAME_WORDS, natural_sorted
+from features.video._image_folders.images import _are_same_image, read_image
 from features.video.source import list_images
 
 # Words that tell the form of a video rather than which one it is: `frames/fall`, `fall_720p`, `fall (1)`.
@@ -92,7 +92,7 @@ def _continues_alike(video: Path, images: Sequence[Path]) -> bool:
     """Return whether a file has one frame per image, or the middle image in its middle. True without a duration."""
     import av
 
-    from features.video.decoding import DecodingPass, open_video
+    from features.video._decoding.decoding import DecodingPass, open_video
 
     with open_video(video) as (container, stream):
         if stream.frames == len(images) or not container.duration:
@@ -130,7 +130,7 @@ def _shrink(image: np.ndarray) -> np.ndarray:
 
 def _read_start(video: Path, count: int = SEARCHED_FRAMES) -> Iterator[np.ndarray]:
     """Yield the first frames of a file or folder of images, as RGB of `COMPARED_SIZE`."""
-    from features.video.decoding import DecodingPass, open_video
+    from features.video._decoding.decoding import DecodingPass, open_video
 
     if video.is_dir():
         for image in list_images(video)[:count]:

@@ -11,7 +11,7 @@ import yaml
 from features.exchange.publish.licences import hub_licence
 from features.exchange.publish.portable import ZARR, sort_packages
 from features.extract.pretrained.catalog import HUB_CONFIG, HUB_WEIGHTS, load_catalog
-from features.store.provenance import iter_weights
+from features.store._inspection.provenance import iter_weights
 from features.utils.formatting import format_count, format_size
 from features.utils.quoting import code_block, escape_markdown, quote_python, shell_command
 

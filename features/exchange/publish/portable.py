@@ -7,17 +7,17 @@ from pathlib import Path
 from shutil import rmtree
 
 from features.errors import StoreError
+from features.store._formats.checksums import require_seal
+from features.store._formats.codecs import PCODEC
+from features.store._formats.ranges import open_ranges
+from features.store._formats.zarr_zip import ZarrWriter
+from features.store._formats.zipped import ZipReader
+from features.store._sharing.remote import RemoteStore
 from features.store.arrays import chunk_shape
 from features.store.artifact import Artifact, read_artifact
-from features.store.checksums import require_seal
-from features.store.codecs import PCODEC
 from features.store.commit import as_store_error
 from features.store.layout import SUFFIXES, object_path
-from features.store.ranges import open_ranges
-from features.store.remote import RemoteStore
 from features.store.store import Store
-from features.store.zarr_zip import ZarrWriter
-from features.store.zipped import ZipReader
 from features.utils.quoting import quote_python
 from features.utils.system import usable_cores
 

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from features.errors import StoreError
-from features.store.copying import ArtifactId
+from features.store._sharing.copying import ArtifactId
 from features.store.layout import kind_of
 from features.store.library import Library
 from features.store.manifest import Manifest

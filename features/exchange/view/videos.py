@@ -17,8 +17,8 @@ from features.extract.poses.table import IDS, read_people
 from features.models.events import median_smooth
 from features.pipeline._planning.run_loader import open_dataset
 from features.pipeline._state.validation_videos import listed_with_validation
-from features.report.footage import Footage
-from features.report.predictions import VideoInfo, VideoPredictions, custom_classes
+from features.report._media.footage import Footage
+from features.report._media.predictions import VideoInfo, VideoPredictions, custom_classes
 from features.store._runs.trials import without_superseded
 from features.store.artifact import Artifact
 from features.store.layout import kind_of

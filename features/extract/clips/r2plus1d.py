@@ -22,7 +22,7 @@ class R2Plus1dRecipe(NetworkRecipe):
 
     def networks(self, device: str) -> Mapping[str, Embed]:
         """Load the network without its classifier."""
-        from features.extract.clips.r2plus1d_network import R2Plus1d
+        from features.extract.clips._networks.r2plus1d_network import R2Plus1d
         from features.extract.runtime.accelerate import optimize_for_inference
         from features.extract.runtime.networks import NumpyRunner, build_network
 

@@ -24,7 +24,7 @@ class S3dRecipe(NetworkRecipe):
 
     def networks(self, device: str) -> Mapping[str, Embed]:
         """Load the network. It raises SourceError for clips that are too short or of an unsupported size."""
-        from features.extract.clips.inception import average_pool
+        from features.extract.clips._networks.inception import average_pool
         from features.extract.runtime.accelerate import optimize_for_inference
         from features.extract.runtime.networks import NumpyRunner, build_network
         from features.extract.runtime.torchvision_shim import import_torchvision

@@ -6,7 +6,7 @@ from math import floor
 
 import numpy as np
 
-from features.extract.clips.clip_indices import ClipIndices
+from features.extract.clips._preprocessing.clip_indices import ClipIndices
 from features.extract.clips.table import START, STOP
 from features.extract.clips.view import View
 from features.live._window.frames import FrameBuffer

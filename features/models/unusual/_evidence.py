@@ -14,10 +14,10 @@ and escalators can. Each line gives what a cue's normal footage must show, and t
 
 import numpy as np
 
+from features.models.unusual._measurements.speeds import PRIOR_SECONDS
 from features.models.unusual.camera_model import CameraModel
 from features.models.unusual.recipe import cue_class
 from features.models.unusual.return_period import PRIOR_SAMPLES, SECONDS_PER_PEAK
-from features.models.unusual.speeds import PRIOR_SECONDS
 from features.utils.formatting import format_rough_duration
 
 MIN_EVIDENCE_SECONDS = PRIOR_SAMPLES * SECONDS_PER_PEAK  # more evidence than this outweighs a prior

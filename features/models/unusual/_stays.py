@@ -2,7 +2,7 @@
 
 import numpy as np
 
-from features.models.unusual.background import MAX_OCCLUSION_SECONDS
+from features.models.unusual._measurements.background import MAX_OCCLUSION_SECONDS
 from features.models.unusual.cue import Detections
 
 MIN_OVERLAP = 0.5  # of the smaller box, because a region grows and shrinks as parts of it move or are hidden

@@ -10,23 +10,23 @@ from typing import NamedTuple
 import numpy as np
 
 from features.models.base import Features
+from features.models.unusual._cues.hour_cue import covers_a_day, learn_daily_profile
+from features.models.unusual._cues.speed_cue import SpeedCue
 from features.models.unusual._evidence import seen_seconds
-from features.models.unusual._traffic import find_traffic
-from features.models.unusual.alignment import Alignment
+from features.models.unusual._measurements.traffic import find_traffic
+from features.models.unusual._views.alignment import Alignment
+from features.models.unusual._views.camera_signature import CameraSignature, read_signature
+from features.models.unusual._views.view_monitor import VIEW_STATES, Stretch, ViewMonitor
+from features.models.unusual._views.view_tracker import View, recognise_camera
 from features.models.unusual.blocks import Block
 from features.models.unusual.camera_model import CameraModel
-from features.models.unusual.camera_signature import CameraSignature, read_signature
 from features.models.unusual.cue import CueContext, Statistics
 from features.models.unusual.cue_stream import CueStream
-from features.models.unusual.hour_cue import covers_a_day, learn_daily_profile
 from features.models.unusual.ignored import without_regions
 from features.models.unusual.recipe import cue_class, cue_features
 from features.models.unusual.return_period import ReturnPeriodModel, per_second_maxima
 from features.models.unusual.scorer import split_by_stretch
-from features.models.unusual.speed_cue import SpeedCue
 from features.models.unusual.timeline import Timeline, find_timelines
-from features.models.unusual.view_monitor import VIEW_STATES, Stretch, ViewMonitor
-from features.models.unusual.view_tracker import View, recognise_camera
 
 FOLDS = 5
 MAX_CALIBRATION_SECONDS = 24 * 3600.0  # per camera; more video does not improve the return period estimate

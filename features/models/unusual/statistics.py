@@ -5,9 +5,9 @@ from typing import Any
 
 import numpy as np
 
+from features.models.unusual._cues.hour_cue import daily_activity
 from features.models.unusual._evidence import describe_need
 from features.models.unusual.camera_model import CameraModel
-from features.models.unusual.hour_cue import daily_activity
 from features.models.unusual.recipe import cue_class
 from features.models.unusual.score_scale import can_alarm, score_scales
 from features.models.unusual.scorer import Detector

@@ -25,12 +25,12 @@ from features.models.unusual.recipe import UnusualRecipe
 from features.pipeline._state.manifest import recipes_digest, replace_manifest
 from features.store._retention.kept import keep_copy, write_replaced
 from features.store._runs.names import name_of
+from features.store._sharing.remote import RemoteStore
 from features.store.artifact import Artifact
 from features.store.digest import artifact_key
 from features.store.library import Library
 from features.store.manifest import Manifest
 from features.store.naming import _is_name_of
-from features.store.remote import RemoteStore
 from features.store.store import Store
 from features.utils.quoting import quote_shell
 

@@ -17,18 +17,18 @@ from features.datasets.base import Video
 from features.errors import NotStored, SourceError, StoreError
 from features.pipeline._commands.compute_manifest import PROJECT as COMPUTE_PROJECT
 from features.pipeline._commands.source_videos import find_source_videos
-from features.report.footage import Footage
+from features.report._media.footage import Footage
 from features.store._links import writable_path
 from features.store.library import Library
 from features.store.manifest import Manifest
 from features.store.store import Store
 from features.store.video_metadata import VideoMetadata
+from features.video._scan_cache.signature import signature_of
 from features.video.checksums import checksum_file, frame_checksums
 from features.video.index import VideoIndex
 from features.video.reading import DEFAULT_LIMITS, ReaderName, make_index, read_window, require_reader
 from features.video.sampling import Sampling, frame_size, sampled_frames
 from features.video.scan import ScanCache, open_scan_cache
-from features.video.signature import signature_of
 
 LOGGER = logging.getLogger("features")
 

@@ -7,7 +7,7 @@ from features.pipeline._dry_run.comparison import MISSING, Comparison
 from features.pipeline._dry_run.earlier_runs import EarlierRun
 from features.pipeline._dry_run.videos import describe_videos
 from features.pipeline._state.evaluation_key import EVALUATED_SPLITS, resolve_evaluation
-from features.store.provenance import _metadata_if_stored
+from features.store._inspection.provenance import _metadata_if_stored
 
 EVALUATION = "evaluation"
 

@@ -17,8 +17,8 @@ from features.models.folds import FoldsRecipe
 from features.pipeline._state.backend_names import own_backends
 from features.recipe import _SOURCE, Recipe, Weights
 from features.registry import names
+from features.store._inspection.recipe_diff import _ABSENT, diff_mappings, format_value
 from features.store._omitted_defaults import installed_defaults, is_recipe, restore_defaults
-from features.store.recipe_diff import _ABSENT, diff_mappings, format_value
 
 # Groups of a recipe's parameters that a config does not have: their options are typed beside the others.
 UNTYPED_GROUPS = ("keep", "estimator", "source", "view", "tracker", "options")

@@ -7,8 +7,12 @@ from collections.abc import Callable
 
 # What the process of every model in a shared job would import on first use.
 MODEL_IMPORTS = (
-    *("features.models._user_model.model", "features.store.hdf5", "features.store.leases", "features.store.zarr_zip"),
-    *("numpy.ma", "numpy.random"),
+    "features.models._user_model.model",
+    "features.store._formats.hdf5",
+    "features.store.leases",
+    "features.store._formats.zarr_zip",
+    "numpy.ma",
+    "numpy.random",
 )
 
 

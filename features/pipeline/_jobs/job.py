@@ -27,7 +27,7 @@ from features.pipeline._jobs.training_progress import TrainingProgress
 from features.pipeline._jobs.visible_gpus import set_visible_gpus
 from features.pipeline._state.plan import Batch, Plan, load_plan
 from features.pipeline._state.receipts import Receipt, write_receipt
-from features.store.codecs import _import_blosc
+from features.store._formats.codecs import _import_blosc
 from features.utils._interrupts import REASONS, raise_if_interrupted, remembering_interrupts, unless_interrupted
 from features.utils.startup import program_imports
 from features.video.decoder import _kill_borrowed_decoders

@@ -9,7 +9,7 @@ import numpy as np
 from features.errors import Damaged, NotStored
 from features.pipeline._jobs.job_logging import LOGGER
 from features.recipe import Recipe
-from features.store._damage import discard_damaged
+from features.store._inspection.damage import discard_damaged
 from features.store.arrays import ArraySpec
 from features.store.artifact import ArtifactWriter
 from features.store.digest import artifact_key

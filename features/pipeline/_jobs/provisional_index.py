@@ -17,11 +17,11 @@ from features.pipeline._state.plan import Plan
 from features.pipeline._state.sources import file_digests
 from features.store.store import Store
 from features.utils.atomic import write_text
+from features.video._scan_cache.signature import require_same_signature, signature_of
 from features.video.confirmation import confirm_index, discard_checksums, has_same_frames, make_provisional_index
 from features.video.decoder import DecoderLimits
 from features.video.index import IndexMismatch, VideoIndex, describe_defects
 from features.video.scan import ScanCache
-from features.video.signature import require_same_signature, signature_of
 
 Result = TypeVar("Result")
 

@@ -8,7 +8,7 @@ from features.config.stages import ModelStage
 from features.models._user_model.checkpoints import Checkpoints
 from features.pipeline._state.run import Run
 from features.pipeline._state.training_checkpoints import checkpoints_root, resumed_checkpoints
-from features.store.usage import folder_bytes
+from features.store._inspection.usage import folder_bytes
 from features.utils.formatting import format_count, format_size
 
 

@@ -12,7 +12,7 @@ from features.errors import ConfigError, StoreError
 from features.extract._user_code import read_source
 from features.models._user_model.recipe import UserClassRecipe
 from features.pipeline._state.run import Run
-from features.store.provenance import read_metadata
+from features.store._inspection.provenance import read_metadata
 from features.utils._text import and_more
 
 

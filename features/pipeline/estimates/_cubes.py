@@ -14,8 +14,8 @@ from features.extract.cubes.crop import crop_cubes, is_nonempty, window_indices
 from features.extract.cubes.recipe import CHUNK_ROWS, CubesRecipe
 from features.extract.feature import VideoInput
 from features.pipeline._state.run import Run
+from features.store._formats.codecs import codecs_for, make_encoder
 from features.store.arrays import ArraySpec
-from features.store.codecs import codecs_for, make_encoder
 from features.store.table import OFFSETS
 
 SAMPLED_CHUNKS = 6

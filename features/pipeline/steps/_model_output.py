@@ -14,7 +14,7 @@ from features.extract.poses._reader import PoseReader
 from features.extract.poses.table import tracks_match_poses
 from features.pipeline._state.run import Run
 from features.pipeline.steps.scored_events import ModelScores
-from features.report import overlays
+from features.report._media import overlays
 
 
 @dataclass(frozen=True)

@@ -18,14 +18,14 @@ from features.evaluate.events import DescribedEvent
 from features.evaluate.object_names import MIN_CONFIDENCE, NAMED_CLASSES, NamedDetection, _with_article, name_object
 from features.extract.boxes.backend import BoxBackendRecipe
 from features.extract.runtime.devices import configure_machine
-from features.models.unusual.speed_cue import iter_speeds
+from features.models.unusual._cues.speed_cue import iter_speeds
 from features.pipeline._jobs.job_logging import LOGGER
 from features.pipeline._state.run import Run
 from features.pipeline.steps.previews import MAX_PREVIEW_SECONDS
 from features.pipeline.steps.scored_events import ModelScores
-from features.report.cards import MAX_EVENTS_PER_CARD, highlighted_events, videos_with_cards
+from features.report._media.footage import Footage
+from features.report._sections.cards import MAX_EVENTS_PER_CARD, highlighted_events, videos_with_cards
 from features.report.data import ReportVideo
-from features.report.footage import Footage
 from features.store.digest import digest
 from features.utils.atomic import write_text
 from features.utils.formatting import format_count

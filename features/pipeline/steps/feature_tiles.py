@@ -25,10 +25,10 @@ from features.pipeline._jobs.job_logging import LOGGER
 from features.pipeline._notices.weak_poses import untracked_weak_rows
 from features.pipeline._state.run import Run
 from features.pipeline.steps.caveats import MAX_UNTRACKED_FRACTION
-from features.report import feature_images
+from features.report._media import feature_images
+from features.report._media.footage import Footage
+from features.report._media.predictions import custom_classes
 from features.report.feature_data import ArtifactFacts, FeatureNode, FeatureTile, SampleFrame
-from features.report.footage import Footage
-from features.report.predictions import custom_classes
 from features.report.view import box_label
 from features.store.artifact import Artifact
 from features.store.digest import digest

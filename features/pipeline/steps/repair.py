@@ -11,7 +11,7 @@ from features.pipeline._jobs.job_logging import LOGGER
 from features.pipeline._planning.run_loader import open_job_run
 from features.pipeline._state.receipts import Receipt
 from features.pipeline._state.run import Run
-from features.store._damage import discard_damaged
+from features.store._inspection.damage import discard_damaged
 from features.store.layout import kind_of
 
 Outcome = TypeVar("Outcome")

@@ -3,7 +3,7 @@
 import re
 
 from features.datasets.annotations.folder_annotations import format_first_few
-from features.models.unusual.time_of_day import MIN_HOURS, MIN_SECONDS_PER_HOUR
+from features.models.unusual._measurements.time_of_day import MIN_HOURS, MIN_SECONDS_PER_HOUR
 from features.pipeline._state.run import Run
 from features.utils.formatting import format_count
 from features.video.rate import DEFAULT_FPS

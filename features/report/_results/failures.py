@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from features.datasets.annotations.folder_annotations import format_first_few
 from features.report.data import VideoFailure
 from features.utils.formatting import format_count, printable
-from features.video._image_rate import RATE_FILE
+from features.video._image_folders.image_rate import RATE_FILE
 
 
 def model_lines(outcome: str, reasons: Mapping[str, str]) -> list[str]:

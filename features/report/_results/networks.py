@@ -19,7 +19,7 @@ from features.store.digest import digest
 from features.store.store import Store
 
 if TYPE_CHECKING:
-    from features.store.remote import RemoteStore
+    from features.store._sharing.remote import RemoteStore
 
 # A footnote must fit on a line. A digest stands for what is left out.
 MAX_OPTIONS, MAX_VALUE_LENGTH = 3, 40

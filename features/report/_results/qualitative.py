@@ -9,7 +9,7 @@ import numpy as np
 from features.datasets.annotations.clip_labels import labels_to_intervals
 from features.evaluate.metrics import UNKNOWN_LABEL
 from features.report import charts
-from features.report.footage import Footage
+from features.report._media.footage import Footage
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure

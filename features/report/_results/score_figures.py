@@ -13,12 +13,12 @@ from features.evaluate._caveats import is_part_of_frames
 from features.evaluate.curves import ScoreCurves, read_curves
 from features.evaluate.evaluation import ResultRow
 from features.report import charts
+from features.report._media.footage import Footage
 from features.report._results import qualitative
 from features.report._results.examples import stored_examples
 from features.report._results.figure_files import SmallFont, file_stems, save_figure, small_font
 from features.report._results.leads import with_caveats
 from features.report._results.qualitative import Strip
-from features.report.footage import Footage
 from features.store.artifact import Artifact
 from features.utils.formatting import printable
 from features.utils.run_lengths import _find_runs

@@ -8,8 +8,8 @@ from typing import Any
 import numpy as np
 
 from features.errors import Damaged
+from features.store._formats.codecs import Decode
 from features.store.arrays import Array
-from features.store.codecs import Decode
 
 # HDF5's filter identifiers.
 DEFLATE, SHUFFLE = 1, 2

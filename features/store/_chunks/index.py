@@ -11,13 +11,13 @@ from pathlib import Path
 import numpy as np
 
 from features.errors import Damaged
+from features.store._formats.checksums import SEAL_LENGTH
+from features.store._formats.codecs import Decode
+from features.store._formats.hdf5 import Hdf5Reader
+from features.store._formats.ranges import LocalRanges
+from features.store._formats.zarr_zip import ZarrReader
 from features.store.arrays import Array, ArraySpec, to_physical
 from features.store.artifact import Artifact
-from features.store.checksums import SEAL_LENGTH
-from features.store.codecs import Decode
-from features.store.hdf5 import Hdf5Reader
-from features.store.ranges import LocalRanges
-from features.store.zarr_zip import ZarrReader
 
 # Indexing more chunks would make the first read of a video cost in proportion to its length.
 MAX_CHUNKS = 1024

@@ -9,7 +9,7 @@ import re
 import struct
 from contextlib import suppress
 
-from features.store.zipped import _CENTRAL, _CENTRAL_MARK, _LOCAL, ZipReader, _Located, _parse_record
+from features.store._formats.zipped import _CENTRAL, _CENTRAL_MARK, _LOCAL, ZipReader, _Located, _parse_record
 
 # A directory of at most this many entries is parsed when the file is opened.
 SMALL_DIRECTORY = 64

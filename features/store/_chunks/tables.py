@@ -5,8 +5,8 @@ from math import ceil, prod
 
 import numpy as np
 
+from features.store._formats.checksums import _rows_per_leaf
 from features.store.arrays import ArraySpec, chunk_shape
-from features.store.checksums import _rows_per_leaf
 
 TABLE_CHUNK_BYTES = 64 * 2**10
 # Each frame's rows wait in an array of their own, which for narrow rows is larger than its values.

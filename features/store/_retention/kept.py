@@ -11,10 +11,10 @@ from features.store._retention.partial_copies import IsStored, joined
 from features.store._retention.roles import READER_MARK, REPLACED_MARK, Role, original_name, role_of
 from features.store._run_times import forget_run_time
 from features.store._runs.names import name_of
+from features.store._sharing.remote import RemoteStore
 from features.store.commit import _move_file, delete_file
 from features.store.digest import digest
 from features.store.manifest import _READER_PREFIX, PIN_SUFFIX, Manifest, manifest_path
-from features.store.remote import RemoteStore
 from features.store.selection import restrict_to_videos
 from features.store.store import OTHER_STORES_FOLDER, Store
 from features.utils.safe_read import read_each

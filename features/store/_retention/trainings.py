@@ -7,8 +7,8 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping
 
 from features.store._retention.roles import Role, original_name, role_of
+from features.store._sharing.remote import RemoteStore
 from features.store.manifest import Manifest
-from features.store.remote import RemoteStore
 from features.store.store import Store
 
 

@@ -58,7 +58,7 @@ class FrameClock:
     """Times the frames of one connection, and notes their rate and gaps in `state`.
 
     A backward clock jump counts as one normal interval. AVI has no presentation timestamps, and in some files they run
-    backwards. Decoding timestamps are used in those cases; see `features.video.timestamps`.
+    backwards. Decoding timestamps are used in those cases; see `features.video._decoding.timestamps`.
     """
 
     def __init__(self, time_base: Fraction, interval: float, has_pts: bool, state: SourceState) -> None:

@@ -9,8 +9,8 @@ from features.cli import main
 from features.extract.cells.recipe import CellsRecipe
 from features.recipe import Recipe
 from features.registry import BUILTIN, find
+from features.store._sharing.copying import CopyResult
 from features.store.arrays import ArraySpec
-from features.store.copying import CopyResult
 from features.store.manifest import new_manifest
 from features.store.store import Store
 

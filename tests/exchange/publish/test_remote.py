@@ -11,7 +11,7 @@ import yaml
 
 import features
 from features.cli import main
-from features.store.remote import RemoteStore
+from features.store._sharing.remote import RemoteStore
 from tests.support.commands import commands
 from tests.support.dataset_hub import RULES, Hub, running_hub
 from tests.support.lab import Lab

@@ -5,8 +5,8 @@ from typing import Any
 
 import numpy as np
 
-from features.extract.clips.batches import clip_batches
-from features.extract.clips.clip_indices import split_into_clips
+from features.extract.clips._preprocessing.batches import clip_batches
+from features.extract.clips._preprocessing.clip_indices import split_into_clips
 from features.extract.clips.view import View
 from features.extract.runtime.networks import NumpyRunner
 from tests.extract.clips.mock_video import MockVideo

@@ -9,7 +9,7 @@ from PIL import Image
 
 from features.datasets.precomputed.matching import PrecomputedFiles
 from features.errors import ConfigError, SourceError
-from features.extract.clips.streams import quantise_flow
+from features.extract.clips._preprocessing.streams import quantise_flow
 from features.extract.clips.view import FlowView
 from features.extract.feature import Machine
 from features.extract.flow.imported import ImportedFlowRecipe, dequantize_flow, find_flow_images
@@ -19,7 +19,7 @@ from features.recipe import Context
 from features.store.artifact import Artifact
 from features.store.store import Store
 from features.utils._fixed_failures import is_fixed_failure
-from features.video.display import DisplayAdjustments
+from features.video._pixels.display import DisplayAdjustments
 from features.video.sampling import Sampling
 from features.video.source import list_images
 from tests.extract.conformance import ArrayVideo

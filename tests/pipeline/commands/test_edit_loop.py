@@ -16,7 +16,7 @@ from features.pipeline._commands.launcher import run_workflow
 from features.pipeline._jobs.job import PROGRESS_FOLDER, Job
 from features.pipeline._state.receipts import write_receipt
 from features.pipeline.steps import previews, report
-from features.report import previews as encoding
+from features.report._media import previews as encoding
 from tests.support.in_process import in_this_process
 from tests.support.lab import do, order, write_video
 from tests.support.workflow import snakemake

@@ -14,7 +14,7 @@ import pytest
 
 from features.pipeline._planning.run_loader import open_run
 from features.pipeline.steps.extract_video import Extraction
-from features.store.verify import verify_artifact
+from features.store._inspection.verify import verify_artifact
 from tests.support.lab import Lab, computed, do, planned, write_video
 
 pytestmark = pytest.mark.integration

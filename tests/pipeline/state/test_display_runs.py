@@ -14,8 +14,8 @@ import features
 from features.datasets.base import Video
 from features.datasets.folder import Folder
 from features.exchange.export.poses import _Sources
+from features.extract.clips._preprocessing.reference_pixels import input_for_view
 from features.extract.clips.presets import ALL_PRESETS
-from features.extract.clips.reference_pixels import input_for_view
 from features.extract.clips.view import View
 from features.extract.feature import VideoInput
 from features.pipeline._planning.run_loader import open_run

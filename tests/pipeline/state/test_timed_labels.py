@@ -12,7 +12,7 @@ from features.datasets import _timeline
 from features.datasets.base import Video
 from features.exchange.view.videos import open_video
 from features.pipeline._state.videos import read_videos
-from features.report._truth_band import ABNORMAL_COLOUR
+from features.report._media.truth_band import ABNORMAL_COLOUR
 from tests.support.commands import commands
 from tests.support.lab import Lab, computed, do, do_all
 from tests.video.numbered import write_video

@@ -16,10 +16,10 @@ from features.models.scores import ScoresWriter
 from features.pipeline.steps._model_output import ModelOutput
 from features.pipeline.steps.previews import PreviewBuilder
 from features.pipeline.steps.scored_events import ModelScores
-from features.report import overlays
+from features.report._media import overlays
+from features.report._media.footage import Footage
+from features.report._media.previews import PersonTimelines, make_previews
 from features.report.drawing import draw_scores
-from features.report.footage import Footage
-from features.report.previews import PersonTimelines, make_previews
 from features.store.store import Store
 from features.video.reading import make_index
 from features.video.sampling import Sampling
@@ -86,7 +86,7 @@ def test_boxes(run):
 @pytest.mark.parametrize("block", [1, 500, FRAMES])
 @pytest.mark.parametrize("tracked", [True, False], ids=["tracks", "no tracks"])
 def test_skeletons(run, monkeypatch, block, tracked):
-    monkeypatch.setattr("features.report.previews._SKELETON_BLOCK_FRAMES", block)
+    monkeypatch.setattr("features.report._media.previews._SKELETON_BLOCK_FRAMES", block)
     random = np.random.default_rng(0)
     frames = np.repeat(np.delete(np.arange(FRAMES), EMPTY), 3)
     ids = np.resize([7, NO_TRACK_ID, 4] if tracked else NO_TRACK_ID, len(frames))

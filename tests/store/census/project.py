@@ -31,7 +31,7 @@ from features.pipeline._state.manifest import write_manifest
 from features.pipeline._state.scope import WHOLE_PLAN, Scope
 from features.pipeline.checks.required_weights import require_weights
 from features.pipeline.steps.feature_section import setup_code
-from features.store._manifest_cache import ManifestCache
+from features.store._lookup.manifest_cache import ManifestCache
 from features.store._retention.roles import role_of
 from features.store.naming import config_name
 from tests.store.census.oracle import LIMIT, OWN

@@ -15,8 +15,8 @@ import numpy as np
 import pytest
 
 from features.store import leases
+from features.store._inspection.verify import verify_artifact
 from features.store.store import Store
-from features.store.verify import verify_artifact
 from tests.store.engine.mocks import FORMATS, holds, key_of, put, temporaries
 
 pytestmark = pytest.mark.integration

@@ -13,7 +13,7 @@ import pytest
 from features.store.commit import inherit_permissions
 from features.store.manifest import Manifest
 from features.store.store import Store
-from features.video.scan_log import ScanLog
+from features.video._scan_cache.scan_log import ScanLog
 from tests.store.engine.mocks import holds, key_of, put
 
 ANN, BOB, GROUP = 4001, 4002, 4000

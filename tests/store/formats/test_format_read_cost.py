@@ -11,12 +11,12 @@ import pytest
 
 from features.errors import StoreError
 from features.store._chunks import cache, selection
+from features.store._formats.hdf5 import Hdf5Reader
+from features.store._formats.zarr_zip import ZarrReader
 from features.store.arrays import ArraySpec
 from features.store.artifact import open_writer, read_artifact
 from features.store.excerpt import ArtifactExcerpt
-from features.store.hdf5 import Hdf5Reader
 from features.store.layout import SUFFIXES
-from features.store.zarr_zip import ZarrReader
 
 ROWS = np.random.default_rng(0).random((400, 50), np.float32)
 OFFSETS = np.arange(0, 401, 2)

@@ -10,7 +10,13 @@ import pytest
 import torch
 from torch import nn
 
-from features.extract.clips.inception import PORT_SETTINGS, I3dVariant, InceptionI3d, average_pool, to_slash_names
+from features.extract.clips._networks.inception import (
+    PORT_SETTINGS,
+    I3dVariant,
+    InceptionI3d,
+    average_pool,
+    to_slash_names,
+)
 from features.extract.runtime.accelerate import optimize_for_inference
 from features.extract.runtime.networks import load_parameters
 from tests.extract.clips.networks.closed_form import clip, difference, parameters, sampled

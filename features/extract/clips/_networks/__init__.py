@@ -1,0 +1,1 @@
+"""The 3D networks that the backends load."""

@@ -1,0 +1,1 @@
+"""From frames to a network's batch, as a `View` prescribes."""

@@ -1,0 +1,1 @@
+"""Preview clips and images, and what is drawn on them."""

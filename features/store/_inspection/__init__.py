@@ -1,0 +1,1 @@
+"""Questions about stored artifacts: their origin, differences, size and integrity."""

@@ -1,0 +1,1 @@
+"""How a `Library` gets from a name to a key."""

@@ -1,0 +1,1 @@
+"""Other stores: linked, remote, and copies between them."""

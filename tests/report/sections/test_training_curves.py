@@ -1,0 +1,64 @@
+"""The curves of what models logged in training."""
+
+import numpy as np
+import pytest
+
+from features.models._history import read_histories
+from features.report._sections.training_curves import read_training_curves, training_context
+from features.report.templates import render_template
+from features.store.store import Store
+from tests.support.lab import finished, template  # noqa: F401
+
+
+def curves(history, label="idea"):
+    return list(read_training_curves(label, "idea.py:Model", {"history": history}))
+
+
+@pytest.mark.parametrize(
+    ("counters", "expected"),
+    [
+        ([{"epoch": 1}, {"epoch": 3}], ("epoch", (1, 3))),
+        ([{"epoch": 0, "step": 10}, {"epoch": 0, "step": 20}], ("step", (10, 20))),
+        ([{"epoch": 0, "step": 9}, {"epoch": 1, "step": 9}], ("epoch", (0, 1))),
+        ([{"epoch": 0}, {"epoch": 0}], ("log entry", (1, 2))),
+        ([{}, {"step": "last"}], None),
+    ],
+)
+def test_the_axis_is_a_counter_that_keeps_rising(counters, expected):
+    drawn = curves([{**each, "loss": 2 - number} for number, each in enumerate(counters)])
+    assert [(curve.counter, curve.x) for curve in drawn] == [expected] if expected else len(drawn) == 2
+
+
+def test_text_separates_curves_and_a_missing_value_leaves_a_gap():
+    drawn = curves([{"phase": phase, "epoch": 0, "loss": loss} for phase, loss in (("a", 1), ("b", None))])
+    assert [curve.name for curve in drawn] == ["idea, phase a", "idea, phase b"] and np.isnan(drawn[1].y).all()
+    (scattered,) = curves([{"note": f"batch {step}", "step": step, "loss": 1 / step} for step in range(1, 2001)])
+    assert len(scattered.y) == 300 and scattered.last == 1 / 2000
+    assert len(training_context([*drawn, scattered])["training"]) == 1  # the others have one point each
+
+
+def test_names_are_escaped_and_left_out_curves_are_counted(monkeypatch):
+    monkeypatch.setattr("features.report._sections.training_curves.MAX_CHARTS", 1)
+    page = render_template("training.html", **training_context(curves([{"<b>": 1, "other": 2}] * 2, "<i>")))
+    assert "<b>" not in page and "<i>" not in page and "1 more series" in page
+
+
+def test_a_series_of_one_point_is_a_number():
+    context = training_context(curves([{"epoch": 1, "loss": 3}, {"epoch": 2, "loss": 2, "<b>": 0.125}]))
+    assert [chart["quantity"] for chart in context["training"]] == ["loss"]
+    assert context["single_values"] == [("idea", "<b>", "0.125")] and not context["hidden_curves"]
+
+    page = render_template("training.html", **training_context(curves([{"<b>": 0.125}])))
+    assert ">0.125<" in page and "<svg" not in page and "<b>" not in page
+
+
+@pytest.mark.integration
+def test_a_built_in_model_has_a_history(finished):  # noqa: F811
+    store = Store(finished.folder / "store")
+    (key,) = (each.key for each in store.artifacts() if each.kind == "model")
+    statistics = store.open("model", key).meta["statistics"]
+    frame, flow, total = statistics["blocks"][0]["losses"][0]
+    assert statistics["history"] == [{"epoch": 1, "loss": total, "frame loss": frame, "flow loss": flow}]
+    assert dict(read_histories(statistics | {"history": None})) == {"": [{"epoch": 1, "loss": total}]}
+    page = (finished.folder / "work/report.html").read_text(encoding="utf-8")
+    assert 'id="training"' in page and f">{flow:.4g}<" in page

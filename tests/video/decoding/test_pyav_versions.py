@@ -1,0 +1,29 @@
+"""Every admitted version of PyAV decodes the same pixels, since no key covers it."""
+
+import platform
+from zlib import crc32
+
+import pytest
+
+from features.video._decoding.probe import probe_source
+from features.video._decoding.readers import read_pyav
+from tests.support.paths import GOLDEN_DIR
+
+# Recorded with PyAV 18.1.
+CHECKSUMS = {
+    "bad_packet.mp4": 1564901361,
+    "bframes.avi": 1667440464,
+    "clip.avi": 1648399376,
+    "joined.ts": 1607789447,
+    "rot90.mp4": 798713887,
+    "vfr.mkv": 1004643706,
+}
+
+
+@pytest.mark.skipif(platform.machine() != "x86_64", reason="recorded with libswscale's code for x86-64")
+@pytest.mark.parametrize("name", CHECKSUMS)
+def test_frames_equal_the_recorded_ones(name):
+    path = GOLDEN_DIR / "cases/videos" / name
+    count = probe_source(path, lambda: None).frames
+    checksums = [crc32(frame.tobytes()) for frame in read_pyav(path, range(count), count, False, lambda: None, 1)]
+    assert crc32(repr(checksums).encode()) == CHECKSUMS[name]
