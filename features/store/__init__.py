@@ -5,7 +5,8 @@ Start with `library`, which reads by name, and `store`, which reads and writes o
 - Keys and paths: `digest`, `layout`.
 - Arrays: `arrays` declares them, and `invariants` checks their values; `lazy`, `table`, `excerpt` and `unpacked` read
   them.
-- Writing: `commit` is atomic, and `leases` prevent double work. `segments` and `parts` hold partial results.
+- Writing: `_artifact_writer` fills a file, `commit` is atomic, and `leases` prevent double work. `segments` and `parts`
+  hold partial results.
 - Names: a `manifest` maps them to keys; `naming`, `selection`, `video_metadata`.
 - Disk space: `gc`.
 

@@ -101,7 +101,7 @@ def test_a_star_import_gives_every_name_that_it_gave_in_2d91940():
         exec(f"from {path} import *", namespace := {})
         if names := {name for name in recorded[path] if "." not in name} - namespace.keys():
             lost[path] = names
-    assert lost == {"features.store.artifact": {"FORMAT_VERSION"}}  # its `__all__` omitted this name then, too
+    assert lost == {}
 
 
 @pytest.mark.integration

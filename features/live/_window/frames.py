@@ -5,7 +5,7 @@ from typing import Any
 
 import numpy as np
 
-from features.extract.feature import _StreamPart
+from features.extract._video_input import _StreamPart
 from features.live.chunks import Chunk
 from features.live.scorer import _LIVE_VIDEO, _chunk_index
 from features.video.sampling import Sampling

@@ -5,9 +5,10 @@ from dataclasses import dataclass, replace
 import numpy as np
 
 from features.errors import SourceError
+from features.extract._video_input import _StreamPart
 from features.extract.clips.view import View
 from features.extract.cuts import Segment
-from features.extract.feature import VideoInput, _StreamPart
+from features.extract.feature import VideoInput
 from features.video._resampling import Resampling
 from features.video.sampling import Sampling, sampled_frames
 from features.video.windows import ClipWindows, clip_windows
