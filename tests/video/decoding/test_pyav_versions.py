@@ -1,8 +1,9 @@
-"""Every admitted version of PyAV decodes the same pixels, since no key covers it."""
+"""Every admitted version of PyAV decodes the same pixels, since no key covers it, and passes our errors on."""
 
 import platform
 from zlib import crc32
 
+import av
 import pytest
 
 from features.video._decoding.probe import probe_source
@@ -27,3 +28,17 @@ def test_frames_equal_the_recorded_ones(name):
     count = probe_source(path, lambda: None).frames
     checksums = [crc32(frame.tobytes()) for frame in read_pyav(path, range(count), count, False, lambda: None, 1)]
     assert crc32(repr(checksums).encode()) == CHECKSUMS[name]
+
+
+def test_freeing_a_frame_keeps_a_pending_exception():
+    """`list` frees its items while the error is pending. In 19.2, a frame's `opaque` turns that into a SystemError."""
+
+    def frames():
+        frame = av.VideoFrame(16, 16, "gray")
+        frame.opaque = "packet"
+        yield frame
+        del frame
+        raise LookupError
+
+    with pytest.raises(LookupError):
+        list(frames())
