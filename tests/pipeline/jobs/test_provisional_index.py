@@ -58,7 +58,7 @@ def test_the_index_job_does_not_decode(project: Lab, segment_frames: int) -> Non
 def test_damage_within_a_frame_is_found_in_the_same_run(project: Lab, caplog: pytest.LogCaptureFixture) -> None:
     overwrite_packet(project.videos / "a.mp4", 20, 2000)
     assert not failed_videos(project.run(index="packets", **SETTINGS).folder)
-    assert "frames are damaged" in caplog.text
+    assert "1 frame is damaged and was partly recovered" in caplog.text
     assert_same_as_by_decoding(project)
 
 
