@@ -6,6 +6,7 @@ features:
   clips: {preset: i3d, weights: rgb_scratch.pt}
 
 models:
-  - arnet
-  - {name: rtfm, steps: 100, segments: 8}
+  - {name: arnet, seeds: [0, 1, 2, 3, 4]}
+  # Rounding alone moves the AUC of one short training by several points.
+  - {name: rtfm, steps: 100, segments: 8, seeds: [0, 1, 2, 3, 4]}
   - {name: lad, max_epoch: 4}
