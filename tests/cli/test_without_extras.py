@@ -59,6 +59,7 @@ def run(store, tmp_path, monkeypatch):
         "show ped2/Test/a/flow",
         "provenance ped2/Test/a/flow",
         "pull store ped2/Test/a --store mine",
+        "pull store ped2/Test/a --store mine --config format=hdf5",
     ],
 )
 def test_reading_works(words, run):
