@@ -19,6 +19,7 @@ from pathlib import Path
 from features.config import yaml_loader
 from features.store import manifest
 from tests.store.census.project import (
+    DETECTOR_STEPS,
     STEPS,
     State,
     advance,
@@ -50,7 +51,7 @@ def census(depth):
 
     level = {(): 0}
     sequences = {}
-    for choices in [*[STEPS] * depth, ["gc"]]:
+    for choices in [*[STEPS | DETECTOR_STEPS] * depth, ["gc"]]:
         level = {(*steps, step): successor(number, step) for steps, number in level.items() for step in choices}
         sequences |= level
     with without_output():

@@ -34,7 +34,7 @@ from features.pipeline.steps.feature_section import setup_code
 from features.store._lookup.manifest_cache import ManifestCache
 from features.store._retention.roles import role_of
 from features.store.naming import config_name
-from tests.store.census.oracle import LIMIT, OWN
+from tests.store.census.oracle import DETECTOR, DETECTOR_TRIAL, LIMIT, OWN
 from tests.support.edited_project import CODE, write_video
 from tests.support.lab import do_all
 
@@ -44,8 +44,11 @@ FILE = Path("config.yaml")
 # `unweighted` is `snakemake boxes` while the weights of `clips` are away.
 STEPS = {"run": "", "snakemake": "", "edit+run": "", "feature": FEATURE, "model": MODEL, "limit": LIMIT}
 STEPS |= {"device": "device=cpu", "retry": "retry=failed", "edit+device": "device=cpu", "unweighted": "", "gc": ""}
+# These run the default detector on the same videos, and read no config file.
+DETECTOR_STEPS = {DETECTOR: "report=table", DETECTOR_TRIAL: "report=table frames.fps=5"}
 GC = "gc --changed --days 0 --delete"
 BOXES = Scope(["index", "survey", "boxes"], [])
+FOLDERS = ("store/roots", "work", "work/v", ".snakemake/features-runs")
 INSPECTED = {}
 
 
@@ -84,7 +87,7 @@ def stored_artifacts(place="store"):
 
 
 def mutable_files():
-    folders = [folder for folder in ("store/roots", "work", ".snakemake/features-runs") if Path(folder).is_dir()]
+    folders = [folder for folder in FOLDERS if Path(folder).is_dir()]
     paths = (entry.path for folder in folders for entry in os.scandir(folder) if entry.is_file())
     return {path: Path(path).read_bytes() for path in paths if path.endswith(".yaml") or not path.startswith("work")}
 
@@ -116,12 +119,20 @@ def truth(edits, trial):
     record = Path(f"pool/{edits} {trial}.json")
     if not record.exists():
         restore(State())
-        configure(edits, trial)
+        if trial in DETECTOR_STEPS:
+            FILE.write_text(json.dumps(prepare_config(parsed(run_line(trial))[1])[1]))
+        else:
+            configure(edits, trial)
         do_all(make_plan(load_config(FILE), 1, str(FILE)))
         for path in stored_artifacts():
             shutil.copyfile(path, "pool/new")
             Path("pool/new").replace(f"pool/{Path(path).name}")
-        keys = {kind: key_of(features.open("store"), kind) for kind in ("clips", "model", "scores")}
+        library = features.open("store")
+        if trial in DETECTOR_STEPS:
+            keys = {kind: library.named_key("v/unusual", kind) for kind in ("model", "scores")}
+            keys["motion"] = library.key("v", "test/c", "motion")
+        else:
+            keys = {kind: key_of(library, kind) for kind in ("clips", "model", "scores")}
         record.write_text(json.dumps(keys | {"artifacts": sorted(stored_artifacts())}))
     return json.loads(record.read_text())
 
@@ -140,6 +151,8 @@ def command(line):
 
 
 def run_line(step):
+    if step in DETECTOR_STEPS:
+        return f"run v --cores 1 --config {DETECTOR_STEPS[step]}"
     return "run --cores 1" + (f" --config {STEPS[step]}" if STEPS[step] else "")
 
 
@@ -152,7 +165,9 @@ def run_without_jobs(step, results):
         _, args = parsed(run_line(step))
         file, values = prepare_config(args)
         if values is not None:
-            write_config(file, values, _origin(args, parse_overrides(args.config)), "yes")
+            origin = _origin(args, parse_overrides(args.config))
+            file.parent.mkdir(parents=True, exist_ok=True)
+            write_config(file, values, origin, "no" if step in DETECTOR_STEPS else "yes")
     if (key := (file.read_text(), is_target)) not in INSPECTED:  # it finds the same artifacts each time
         run = inspect_run(load_config(file), config_name([file], {}))
         INSPECTED[key] = run, _stored_evaluation(run), video_metadata_json(run)
@@ -170,10 +185,16 @@ def run_commands(step, results):
     assert done.returncode == 0 or (step == "unweighted" and "own.pth" in done.stderr), done.stderr
 
 
+def run_name(step):
+    if step in DETECTOR_STEPS:
+        return step
+    return STEPS[step] if STEPS[step] in (FEATURE, MODEL, LIMIT) else OWN
+
+
 def advance(state, step, execute=run_without_jobs):
-    name = STEPS[step] if STEPS[step] in (FEATURE, MODEL, LIMIT) else OWN
+    name = run_name(step)
     state = replace(state, edits=state.edits + step.startswith("edit"))
-    results = truth(state.edits, name)
+    results = truth(0 if name in DETECTOR_STEPS else state.edits, name)
     restore(state)
     if step == "gc":
         command(GC)

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import pytest
 
-from tests.store.census.oracle import LIMIT
+from tests.store.census.oracle import DETECTOR_TRIAL, LIMIT
 from tests.store.census.project import STEPS
 from tests.support.paths import PROJECT
 
@@ -38,7 +38,7 @@ def is_trial_left_behind(fault):
     """`push` and `pin` take a trial with `limit`, or one that another run has displaced, only by its options."""
     if fault.verdict != "false refusal" or fault.reader not in ("pushed, config=TRIAL", "pinned, config=TRIAL"):
         return False
-    generated = [STEPS[step] for step in fault.steps if STEPS[step] not in ("", LIMIT)]
+    generated = [STEPS[step] for step in fault.steps if STEPS.get(step, "") not in ("", LIMIT)]
     return fault.question.endswith(LIMIT) or not fault.question.endswith(generated[-1])
 
 
@@ -61,7 +61,15 @@ def has_equal_rows(fault):
     return (fault.verdict, fault.reader) == ("repeated row", "runs")
 
 
+def is_only_named_after_the_file(fault):
+    """A trial of the default detector is named after config.yaml, and programs select it so. Commands give a note."""
+    has_plain_run = any(step in PLAIN_RUNS for step in fault.steps)
+    is_by_file = fault.reader in ("view --config-file", "runs --config-file")
+    return is_by_file and fault.verdict == "silently wrong" and DETECTOR_TRIAL in fault.steps and not has_plain_run
+
+
 ALLOWED = (
+    is_only_named_after_the_file,
     is_trial_left_behind,
     follows_a_target_without_weights,
     is_rivalled_by_the_run_before_an_edit,
@@ -69,7 +77,7 @@ ALLOWED = (
 )
 
 
-@pytest.mark.parametrize(("depth", "sequences"), [(2, 253), pytest.param(3, 2794, marks=pytest.mark.slow)])
+@pytest.mark.parametrize(("depth", "sequences"), [(2, 351), pytest.param(3, 4576, marks=pytest.mark.slow)])
 def test_only_the_known_kinds_of_fault_remain(tmp_path, depth, sequences):
     played, faults = census(tmp_path, str(depth))
 
@@ -81,4 +89,4 @@ def test_only_the_known_kinds_of_fault_remain(tmp_path, depth, sequences):
 
 @pytest.mark.slow
 def test_the_steps_without_jobs_stand_for_the_real_commands(tmp_path):
-    assert census(tmp_path, "snakemake,edit+device,feature,unweighted,gc", "commands") == []
+    assert census(tmp_path, "snakemake,detector,edit+device,feature,detector trial,unweighted,gc", "commands") == []
