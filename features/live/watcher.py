@@ -2,6 +2,7 @@
 
 import time
 from collections.abc import Iterable
+from pathlib import Path
 from types import TracebackType
 from typing import TextIO
 
@@ -16,7 +17,9 @@ from features.live.scorer import ChunkScores
 from features.live.status_log import StatusLog
 from features.live.stream_scorer import Result, StreamScorer, ViewStatus
 from features.utils.formatting import format_duration
+from features.utils.urls import redact
 from features.video._live.state import SourceState
+from features.video._raw_streams.advice import describe_assumed_rate
 from features.video.stream import ConnectionEvent, _Drop
 
 _ROUNDING_SECONDS = 0.001  # by which the time of a frame may differ from its timestamp
@@ -44,6 +47,9 @@ class Watcher:
         self._alarms = AlarmLog(recent, folder, command, learned, lambda: self._status.summary(self._seconds), _stdout)
 
     def __enter__(self) -> "Watcher":
+        if source := self._source.untimed:
+            file = Path(source) if Path(source).is_file() else None
+            print_status(describe_assumed_rate([redact(source)], file))
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, _: TracebackType | None) -> None:

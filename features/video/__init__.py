@@ -19,6 +19,7 @@ The packages:
 - `_decoding`: the subprocess (`worker`), which indexes, seeks and decodes.
 - `_pixels`: from a decoded frame to an upright RGB array.
 - `_image_folders`: which files of a folder are frames, their order and their rate.
+- `_raw_streams`: the rate of a stream without a container.
 - `_scan_cache`: the files behind `scan`, and whether an entry still holds.
 - `_live`: the steps of a `stream`, from a camera's packets to timed frames.
 """

@@ -23,6 +23,7 @@ from features.store._runs.trials import without_superseded
 from features.store.artifact import Artifact
 from features.store.layout import kind_of
 from features.store.library import Library
+from features.video._raw_streams.readings import reading_with_digest
 from features.video.index import VideoIndex
 from features.video.sampling import Sampling
 from features.video.scan import open_scan_cache
@@ -150,10 +151,8 @@ def open_footage(
     Raises ConfigError if the file differs from the stored video, and NotStored if its frame sampling is unknown.
     """
     source_video = source()
-    index = load_index(library, source_video)
-    if index.as_stored().digest == library.source(dataset, video):
-        index = index.as_stored()
-    if index.digest != library.source(dataset, video):
+    index = reading_with_digest(source_video.path, load_index(library, source_video), library.source(dataset, video))
+    if index is None:
         raise ConfigError(
             f"{source_video.path} differs from the video stored as {dataset}/{video}; pass the original file"
         )

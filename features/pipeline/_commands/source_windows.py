@@ -23,6 +23,7 @@ from features.store.library import Library
 from features.store.manifest import Manifest
 from features.store.store import Store
 from features.store.video_metadata import VideoMetadata
+from features.video._raw_streams.readings import reading_with_digest
 from features.video._scan_cache.signature import signature_of
 from features.video.checksums import checksum_file, frame_checksums
 from features.video.index import VideoIndex
@@ -187,9 +188,8 @@ def _matching_index(scans: ScanCache | None, video: Video, digest: str | None) -
         if scans:
             with suppress(StoreError):  # a read-only store only means repeating this next time
                 scans.add(video.path, index, started)
-    for candidate in (index, index.as_stored()):
-        if candidate.digest == digest:
-            return candidate
+    if stored := reading_with_digest(video.path, index, digest):
+        return stored
     raise StoreError._with_remedy(
         f"{video.path} differs from the video stored as {video.id}", "pass root=FOLDER with the original"
     )

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from features.utils.formatting import printable
 
 WIDTH = 100
-_BEFORE_LITERAL = re.compile(r"(?<=:) (?=features weights get )| (?=\(log: .*\)$)")
+_BEFORE_LITERAL = re.compile(r"(?<=:) (?=features weights get |ffmpeg -r )| (?=\(log: .*\)$)")
 
 
 @dataclass(frozen=True)
@@ -34,7 +34,7 @@ class Screen:
 
 
 def wrap(lines: Iterable[str]) -> str:
-    """Join lines, and wrap the long ones with a hanging indent. Words, download commands and log paths stay whole."""
+    """Join lines, and wrap the long ones with a hanging indent. Words, commands to copy and log paths stay whole."""
     return "\n".join(part for line in lines for part in _wrap_line(printable(line)))
 
 

@@ -6,7 +6,6 @@ from collections.abc import Iterable, Iterator, Sequence
 from fractions import Fraction
 from typing import Any
 
-import av
 import numpy as np
 
 from features.video._live.state import SourceState
@@ -19,14 +18,6 @@ BURST_SECONDS = 0.05  # packets within this time count as one arrival
 RATE_TOLERANCE = 0.03  # a smaller change is noise, and would make `fps` repeat and skip frames
 JITTER_SECONDS = 0.3  # arrivals may be this far from their timestamps before the clock is corrected
 PAUSE_SECONDS = 1.0
-
-
-def lacks_timestamps(container: Any) -> bool:
-    """Return whether a format is a sequence of images or a raw video stream."""
-    name = container.format.name
-    return (
-        name == "mpjpeg" or name.endswith("_pipe") or bool(container.format.flags & av.format.Flags.no_timestamps.value)
-    )
 
 
 def stamp_arrivals(packets: Iterable[Any], interval: float, state: SourceState) -> Iterator[Any]:

@@ -48,6 +48,7 @@ class SourceState:
     gaps      those that the source left and that are not reported yet, in the time of the source
     replaced  whether the file that was just read has been replaced
     ending    why the source counts as ended, if it did not say so itself
+    untimed   the source, if it is a raw stream that counts as 25 fps because it states no rate
     """
 
     may_drop: bool = False
@@ -58,4 +59,5 @@ class SourceState:
     gaps: deque[Gap] = field(default_factory=deque)
     replaced: bool = False
     ending: str = ""
+    untimed: str = ""
     playlist: PlaylistHistory = field(default_factory=PlaylistHistory)

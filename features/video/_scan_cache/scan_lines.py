@@ -2,11 +2,13 @@
 
 `digest` and `index` describe the frames as stored, which is all that earlier versions understand. `display` holds the
 adjustments and the adjusted frame size, or `{}` if there are none. Earlier versions ignore this field and write lines
-without it. They also ignore `seek`, which holds the seek table, or null if the source has none, and `start`.
+without it. They also ignore `seek`, which holds the seek table, or null if the source has none, `start`, and
+`rate_assumed`, which marks a raw stream that states no rate.
 """
 
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from enum import IntEnum
 from pathlib import Path
 from typing import Any
 
@@ -21,13 +23,28 @@ PATHS_PER_PROCESS, MAX_PROCESSES = 200, 8
 _MAX_START_SECONDS = 10**10  # enough for a clock in Unix time; much more would overflow a date
 
 
+class RateOrigin(IntEnum):
+    """Where a source's frame rate comes from. The snapshot stores these numbers."""
+
+    UNRECORDED = 0  # the source has no index, or one from a version that read every raw H.264 stream at 25 fps
+    SOURCE = 1
+    ASSUMED = 2  # it is a raw stream that states none
+
+
 def index_fields(index: VideoIndex) -> dict[str, Any]:
     """Return the fields of a line for a usable source, except `digest`."""
     display = {**index.display.to_json(), "height": index.height, "width": index.width} if index.display else {}
     assert not index.provisional, "only confirmed indexes are cached"
     stored = index.as_stored().to_json()
     seek, start = stored.pop("seek", None), stored.pop("start", None)
-    return {"index": stored, "rate": index.rate, "display": display, "seek": seek, "start": start}
+    return {
+        "index": stored,
+        "rate": index.rate,
+        "display": display,
+        "seek": seek,
+        "start": start,
+        "rate_assumed": stored.pop("_is_rate_assumed", False),
+    }
 
 
 def stored_index_from_line(line: Mapping[str, Any]) -> VideoIndex:
@@ -36,6 +53,7 @@ def stored_index_from_line(line: Mapping[str, Any]) -> VideoIndex:
     fields = {name: value for name, value in line["index"].items() if name not in ("provisional", "stored")}
     if not str(fields.get("digest")).isalnum():
         fields["digest"] = bytes.fromhex(line["digest"]).hex()
+    fields["_is_rate_assumed"] = line.get("rate_assumed") is True
     return VideoIndex.from_json({**fields, "seek": line.get("seek"), "start": _valid_start(line.get("start"))})
 
 
@@ -55,6 +73,13 @@ def index_from_line(line: Mapping[str, Any]) -> VideoIndex:
         if display
         else index
     )
+
+
+def rate_origin(line: Mapping[str, Any]) -> RateOrigin:
+    """Return where the frame rate in a line comes from."""
+    if "rate_assumed" not in line:
+        return RateOrigin.UNRECORDED
+    return RateOrigin.ASSUMED if line["rate_assumed"] is True else RateOrigin.SOURCE
 
 
 def is_outdated(line: Mapping[str, Any]) -> bool:
