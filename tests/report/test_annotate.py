@@ -13,6 +13,7 @@ from features.report.annotate import (
     detection_label,
     resample_scores,
 )
+from features.report.colours import GREY
 from features.report.frame_info import FrameDetection, FrameInfo, ScoreCurve
 from tests.report.sample import walkers
 
@@ -104,6 +105,14 @@ def test_a_person_is_a_skeleton_and_only_the_unusual_one_has_a_box(unusual):
     image = annotate_frame(FRAME, FrameInfo([person]))
     assert (image[290, 100].tolist() == list(HIGHLIGHT_COLOUR)) == unusual
     assert (image != FRAME).any()
+
+
+def test_an_untracked_skeleton_is_grey_unless_it_is_anomalous():
+    joints = np.ones((17, 3))
+    assert detection_colour(FrameDetection(joints=joints)) == GREY
+    assert GREY not in {detection_colour(FrameDetection(joints=joints, track=track)) for track in range(20)}
+    assert detection_colour(FrameDetection(joints=joints, unusual=True)) == HIGHLIGHT_COLOUR
+    assert detection_colour(FrameDetection(box=(0, 0, 9, 9))) == DEFAULT_COLOUR
 
 
 def test_no_track_uses_the_highlight_colour():
