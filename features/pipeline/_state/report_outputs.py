@@ -33,7 +33,7 @@ def outputs_digest(run: Run) -> str:
     files = [(video.id, video.path.name, video.camera) for video in run.videos]
     limit = [run.config.limit, sorted(run._left_out.counts.items())]
     # The notes on raw streams are left out. They follow from the videos, but get more exact once these are indexed.
-    rates = run.videos._folder_notes
+    rates = [note for note in run.videos._rate_notes if note not in run.videos._stream_notes]
     # Another release may rank or word the same results differently.
     shown = json.dumps([__version__, run.named, run.called, files, run.dataset.notes(), limit, *rates])
     return artifact_key(report_digest(run), [run._metadata_digest, hashlib.sha256(shown.encode()).hexdigest()])

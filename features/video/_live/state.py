@@ -59,5 +59,5 @@ class SourceState:
     gaps: deque[Gap] = field(default_factory=deque)
     replaced: bool = False
     ending: str = ""
-    untimed: str = ""
     playlist: PlaylistHistory = field(default_factory=PlaylistHistory)
+    untimed: str = ""
