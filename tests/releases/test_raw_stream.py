@@ -8,6 +8,8 @@ import numpy as np
 import pytest
 
 import features as package
+from features.datasets.base import Video
+from features.exchange.export._frames import decodable_frames
 from features.pipeline._commands import launcher
 from features.pipeline._state.receipts import read_receipts
 from features.video._scan_cache.signature import signature_of
@@ -79,3 +81,9 @@ def test_a_copy_of_the_store_without_the_scan_cache_shows_the_frames_of_its_flow
     shutil.rmtree("store/sources")
     assert features(*view, "derived.png")[0] == 0
     assert Path("derived.png").read_bytes() == Path("cached.png").read_bytes()
+
+
+def test_an_export_without_the_scan_cache_counts_the_frames_of_the_stored_features():
+    video = Video("test/stream", STREAM, "test")
+    as_stored = decodable_frames(None, video, package.open("store").source("yard", video.id)).index()
+    assert (as_stored.seconds[25], decodable_frames(None, video).index().seconds[25]) == (1.0, 2.0)
