@@ -17,6 +17,7 @@ import av
 import numpy as np
 
 from bench._support import replay
+from bench._support._mot_metrics import Truth, evaluate_tracks, percent
 from bench._support.machine import save
 from bench._support.quality import parse_data_folder, require_evaluator, run_and_export
 from features.config.schema import read_config_keys
@@ -30,7 +31,8 @@ DETECTIONS = "detections/{}-SDP.txt"
 BOXES = {"backend": "replay.py:detect", "weights": "detections.npy"}
 # ByteTrack's reference code uses all boxes above 0.1, and MOT17's boxes extend beyond the frame.
 UNFILTERED = {"score": 0.1, "min_area": 0, "cover": 1, "clip": False}
-# The boxes that get a pose in config/chain.yaml: `score` is the poses' `min_score`.
+# The settings of config/chain.yaml, for your own `Run`; `score` is the poses' `min_score`. No row uses them, because
+# these detections overstate what the filter costs. `bench.tracked_people` measures it from pixels.
 CHAIN_FILTER = {"score": 0.3, "min_area": 64, "cover": 0.6, "clip": True}
 CHAIN_TRACKER = read_config_keys(find_config_file("chain"))["features"]["tracks"]
 
@@ -51,15 +53,6 @@ class Run(NamedTuple):
 RUNS = [
     *(Run(tracker, UNFILTERED, fps) for fps in (None, 5) for tracker in TRACKERS),
     *(Run(tracker | TWO_WAY, UNFILTERED, fps) for fps in (None, 5) for tracker in TRACKERS),
-    Run(BYTETRACK, UNFILTERED | {"cover": 0.6}),
-    Run(CHAIN_TRACKER, CHAIN_FILTER),
-    Run(CHAIN_TRACKER | BOTSORT, CHAIN_FILTER),
-    Run(CHAIN_TRACKER | TWO_WAY, CHAIN_FILTER),
-    # From `chain` to the config of docs/features/tracks.md, one setting at a time.
-    Run(CHAIN_TRACKER, CHAIN_FILTER | {"cover": 1}),
-    Run(CHAIN_TRACKER | TWO_WAY, CHAIN_FILTER | {"cover": 1}),
-    Run(CHAIN_TRACKER | TWO_WAY, CHAIN_FILTER | {"cover": 1, "clip": False}),
-    Run(CHAIN_TRACKER | TWO_WAY | BOTSORT, CHAIN_FILTER | {"cover": 1, "clip": False}),
 ]
 
 
@@ -142,33 +135,12 @@ def sampled_truth(clip: Clip, fps: int | None) -> np.ndarray:
 
 def evaluate(tracks: Path, clips: list[Clip], fps: int | None) -> dict[str, Any]:
     """Evaluate a folder of `<sequence>.txt` by MOT17's rules. All metrics but `switches` are percentages."""
-    from trackeval.datasets import MotChallenge2DBox
-    from trackeval.metrics import CLEAR, HOTA, Identity
-
-    quiet = {"PRINT_CONFIG": False}
-    with tempfile.TemporaryDirectory() as truth:
-        for clip in clips:
-            np.savetxt(Path(truth, f"{clip.name}.txt"), sampled_truth(clip, fps), "%g", ",")
-        layout = {
-            "GT_FOLDER": truth,
-            "GT_LOC_FORMAT": "{gt_folder}/{seq}.txt",
-            "TRACKERS_FOLDER": str(tracks.parent),
-            "TRACKERS_TO_EVAL": [tracks.name],
-            "TRACKER_SUB_FOLDER": "",
-            "SKIP_SPLIT_FOL": True,
-            "SEQ_INFO": {clip.name: clip.frames for clip in clips},
-        }
-        dataset = MotChallenge2DBox(layout | quiet)
-        raw = {clip.name: dataset.get_raw_seq_data(tracks.name, clip.name) for clip in clips}
-
-    sequences = {name: dataset.get_preprocessed_seq_data(data, "pedestrian") for name, data in raw.items()}
-    totals = {}
-    for metric in (HOTA(), CLEAR(dict(quiet)), Identity(dict(quiet))):
-        totals |= metric.combine_sequences({name: metric.eval_sequence(data) for name, data in sequences.items()})
+    truths = {clip.name: Truth(clip.frames, sampled_truth(clip, fps)) for clip in clips}
+    pooled, _ = evaluate_tracks(tracks, truths)
 
     fields = {"hota": "HOTA", "idf1": "IDF1", "mota": "MOTA", "recall": "CLR_Re"}
-    percentages = {name: round(100 * float(np.mean(totals[field])), 1) for name, field in fields.items()}
-    return percentages | {"switches": int(totals["IDSW"])}
+    percentages = {name: percent(pooled[field]) for name, field in fields.items()}
+    return percentages | {"switches": int(pooled["IDSW"])}
 
 
 if __name__ == "__main__":
