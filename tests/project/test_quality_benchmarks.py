@@ -19,7 +19,7 @@ from features.video.index import VideoIndex
 from features.video.sampling import Sampling, sampled_frames
 
 
-@pytest.mark.parametrize("name", ["mot17", "middlebury", "coco"])
+@pytest.mark.parametrize("name", ["mot17", "middlebury", "coco", "tracked_people"])
 def test_missing_data_is_named(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "argv", [name, str(tmp_path)])
     with pytest.raises(SystemExit) as error:
