@@ -1,4 +1,4 @@
-"""What `two_way` and the config of docs/features/tracks.md do for tracked poses from YOLOX-nano, on real clips.
+"""What `two_way` and the other trackers do for poses from YOLOX-nano, on clips of anomaly detection datasets.
 
     python -m bench.tracks_real [--store FOLDER]
 
@@ -27,14 +27,13 @@ from features.datasets.people import NO_TRACK_ID
 from features.evaluate.tracking import TrackingCounts
 
 SMALL = anomalous.pose_features("chain-small")
+# For settings of your own. No row uses it, because `bench.tracked_people` measures this filter against annotations.
 ALL_BOXES = {"boxes": SMALL["boxes"] | {"cover": 1, "clip": False}}
 OCSORT = {"tracks": {"backend": "ocsort", "high_conf_det_threshold": SMALL["tracks"]["high_conf_det_threshold"]}}
 # Name -> the shipped config, and the features that replace its own.
 PEDESTRIAN_SETTINGS: dict[str, tuple[str, dict[str, Any]]] = {
     "chain-small": ("chain-small", {}),
     "ocsort": ("chain-small", OCSORT),
-    "cover and clip": ("chain-small", ALL_BOXES),
-    "cover, clip and botsort": ("chain-small", ALL_BOXES | {"tracks": SMALL["tracks"] | BOTSORT}),
 }
 FALL_SETTINGS = {
     "falls": ("falls", {}),
