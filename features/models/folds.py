@@ -69,6 +69,10 @@ class FoldsRecipe(ModelRecipe):
         return self.folds if isinstance(self.folds, int) else 0
 
     @property
+    def _may_score_classes(self) -> bool:
+        return self.model._may_score_classes
+
+    @property
     def _computes_in_subprocess(self) -> bool:
         return _needs_isolation(self.model, self.folds)
 

@@ -7,6 +7,7 @@ from statistics import fmean
 from typing import Any
 
 from features.errors import StoreError
+from features.report._results.class_maps import defect_notes
 from features.report.columns import HEADLINE_METRIC, METRICS, MetricColumn
 from features.report.results import SeedFamily
 from features.report.runs import RunEntry, StoredRun
@@ -128,8 +129,9 @@ class RunComparison:
     @property
     def _metric_notes(self) -> list[str]:
         """The notes under the table of metrics."""
-        has_f1 = any(change.metric.key == "f1" for protocol in self.protocols for change in self.figures(protocol))
-        return [f"{self.after._threshold_caveat}, except with leave-one-out."] if has_f1 else []
+        shown = {change.metric.key for protocol in self.protocols for change in self.figures(protocol)}
+        on_f1 = [f"{self.after._threshold_caveat}, except with leave-one-out."] if "f1" in shown else []
+        return [*on_f1, *defect_notes(shown)]
 
     def to_json(self) -> dict[str, Any]:
         """Return a JSON-serialisable dict."""

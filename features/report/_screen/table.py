@@ -6,8 +6,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from statistics import fmean
 
 from features.evaluate._caveats import saw_test_labels
+from features.evaluate._class_map import CLASS_MAPS, PUBLISHED_CLASS_MAP
 from features.evaluate.evaluation import ResultRow
 from features.report import results
+from features.report._results.class_maps import class_map_notes
 from features.report._results.leads import find_lead, format_points, missing_interval_notes
 from features.report._results.metrics import summary_metrics, undefined_notes
 from features.report._results.options import format_feature_options
@@ -21,7 +23,12 @@ from features.utils.formatting import format_count, printable
 
 MAX_COMPARISONS = 3  # the summary has one for every model
 MIN_NAME_WIDTH = 24
-SHORT_TITLES = {"auc_abnormal": "Abnormal AUC", "video_level_auc": "Video AUC", "class_accuracy": "Class acc."}
+SHORT_TITLES = {
+    "auc_abnormal": "Abnormal AUC",
+    "video_level_auc": "Video AUC",
+    "class_accuracy": "Class acc.",
+    PUBLISHED_CLASS_MAP: "Class mAP (flawed)",
+}
 # The start of a caveat -> what its note adds.
 EXPLANATIONS = {
     "ground-truth ": ", from the renderer; expect lower values on real videos",
@@ -35,6 +42,7 @@ def table_lines(data: ReportData, title: str) -> list[str]:
     if table is None or table.protocol is None or not table.rows:
         return []
     first, *others = summary_metrics(table.rows)
+    others.sort(key=lambda metric: metric.key not in CLASS_MAPS)  # the last columns may not fit
     varied = {model.name: format_feature_options(model.name, model.feature_options) for model in data.models}
     notes = [list(filter(None, [*row.caveats, varied.get(row.system)])) for row in table.rows]
     numbers = {note: number for number, note in enumerate(dict.fromkeys(each for row in notes for each in row), 1)}
@@ -49,6 +57,7 @@ def table_lines(data: ReportData, title: str) -> list[str]:
         *(f"[{number}] {_explain(note)}" for note, number in numbers.items()),
         *missing_interval_notes(table.rows),
         *undefined_notes(table.rows, [first]),
+        *class_map_notes(table.rows),
         *list(_comparisons(table, first))[:MAX_COMPARISONS],
     ]
 
