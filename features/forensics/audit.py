@@ -122,6 +122,7 @@ class Audit:
     rule       description of how scores map to frames
     scorers    the audited scores, followed by the baselines and oracles
     published  results reported for this dataset in the literature
+    warnings   what had to be assumed to read the scores, and makes all metrics wrong if it is false
     """
 
     name: str
@@ -135,6 +136,7 @@ class Audit:
     alarms: AlarmTable
     published: tuple[PublishedResult, ...]
     checks: tuple[AuditCheck, ...]
+    warnings: tuple[AuditCheck, ...] = ()
 
     @property
     def passed(self) -> bool:

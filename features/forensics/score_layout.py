@@ -9,6 +9,7 @@ import numpy as np
 from features.datasets.annotations.clip_labels import CLIP_FRAMES, DISTINCT_TAIL_RULES, align_to_clips
 from features.datasets.benchmarks.ucf_crime import DEEPMIL_WHOLE
 from features.errors import DatasetError
+from features.forensics._option_names import FLAGS, OptionNames
 from features.utils.formatting import format_count
 from features.video.windows import TailPolicy, clip_count
 
@@ -58,6 +59,7 @@ SCORE_LAYOUTS = (
     ScoreLayout(),
     *(ScoreLayout(tail, each) for each in (CLIP_FRAMES, 1) for tail in DISTINCT_TAIL_RULES if tail != "long"),
     *(ScoreLayout("drop-last", each, DEEPMIL_WHOLE) for each in (CLIP_FRAMES, 1)),
+    *(ScoreLayout("repeat-long", each) for each in (CLIP_FRAMES, 1)),
 )
 
 
@@ -72,12 +74,18 @@ def infer_layout(scores: Mapping[str, int], frames: Mapping[str, int]) -> tuple[
 
 
 def align_scores(
-    scores: Mapping[str, np.ndarray], labels: Mapping[str, np.ndarray], first: int | None, numbered: bool = False
+    scores: Mapping[str, np.ndarray],
+    labels: Mapping[str, np.ndarray],
+    first: int | None,
+    numbered: bool = False,
+    *,
+    options: OptionNames = FLAGS,
 ) -> dict[str, np.ndarray]:
     """Align each video's scores to start at frame 0, padding unscored leading and trailing frames with NaN.
 
     first     zero-based frame that each video's first score belongs to; None if unspecified
     numbered  whether the scores come from a table with frame numbers, which may be one-based
+    options   what messages call the options
 
     Raises DatasetError if the alignment is ambiguous.
     """
@@ -87,11 +95,11 @@ def align_scores(
 
     frames = {video: len(labels[video]) for video in labelled}
     if first is not None:
-        return {**scores, **_from_stated_start(labelled, frames, first)}
-    if numbered and _is_one_based(labelled, frames):
+        return {**scores, **_from_stated_start(labelled, frames, first, options)}
+    if numbered and _is_one_based(labelled, frames, options):
         return _without_first(scores)
 
-    _reject_equal_shortfall(labelled, frames)
+    _reject_equal_shortfall(labelled, frames, options)
     return dict(scores)
 
 
@@ -123,7 +131,7 @@ def _leading_unscored(scores: Mapping[str, np.ndarray]) -> int:
 
 
 def _from_stated_start(
-    scores: Mapping[str, np.ndarray], frames: Mapping[str, int], first: int
+    scores: Mapping[str, np.ndarray], frames: Mapping[str, int], first: int, options: OptionNames
 ) -> dict[str, np.ndarray]:
     """Move each video's first score to frame `first`."""
     unscored = _leading_unscored(scores)
@@ -131,10 +139,12 @@ def _from_stated_start(
     fits_most = 2 * _best_fit(scores, frames).mismatches < len(scores)
     if first == 0 and unscored == 0 and fits_most:
         return dict(scores)
-    return {video: _pad_to_frames(video, row[unscored:], frames[video], first) for video, row in scores.items()}
+    return {
+        video: _pad_to_frames(video, row[unscored:], frames[video], first, options) for video, row in scores.items()
+    }
 
 
-def _is_one_based(scores: Mapping[str, np.ndarray], frames: Mapping[str, int]) -> bool:
+def _is_one_based(scores: Mapping[str, np.ndarray], frames: Mapping[str, int], options: OptionNames) -> bool:
     """Return whether a table's frame numbers count from 1. Raises DatasetError if they can be read both ways."""
     unscored = _leading_unscored(scores)
     if not unscored:
@@ -147,13 +157,14 @@ def _is_one_based(scores: Mapping[str, np.ndarray], frames: Mapping[str, int]) -
     ends_on_last_frame = fit.layout.tail is None and not fit.mismatches
     if unscored == 1 and ends_on_last_frame:
         raise DatasetError(
-            "scores are numbered from 1, and each video has one score fewer than frames; pass --scores-from 1 if "
-            "frame 0 is unscored, or --scores-from 0 if frames are numbered from 1 and the last one is unscored"
+            "scores are numbered from 1, and each video has one score fewer than frames; "
+            f"{options.verb} {options.start(1)} if frame 0 is unscored, or {options.start(0)} if frames are numbered "
+            "from 1 and the last one is unscored"
         )
     return False
 
 
-def _reject_equal_shortfall(scores: Mapping[str, np.ndarray], frames: Mapping[str, int]) -> None:
+def _reject_equal_shortfall(scores: Mapping[str, np.ndarray], frames: Mapping[str, int], options: OptionNames) -> None:
     """Raise DatasetError if all videos lack the same number of scores, since they may be missing at either end."""
     shortfall, *others = {frames[video] - len(row) for video, row in scores.items()}
     if others or shortfall <= 0:
@@ -165,18 +176,18 @@ def _reject_equal_shortfall(scores: Mapping[str, np.ndarray], frames: Mapping[st
     if not are_clip_scores:
         raise DatasetError(
             f"each video has {format_count(shortfall, 'score')} fewer than frames; "
-            f"pass --scores-from {shortfall} if they are missing at the start, or --scores-from 0 if at the end; "
-            "scores at another frame rate need labels for the same frames"
+            f"{options.verb} {options.start(shortfall)} if they are missing at the start, or {options.start(0)} if at "
+            "the end; scores at another frame rate need labels for the same frames"
         )
 
 
-def _pad_to_frames(video: str, scores: np.ndarray, frames: int, first: int) -> np.ndarray:
+def _pad_to_frames(video: str, scores: np.ndarray, frames: int, first: int, options: OptionNames) -> np.ndarray:
     """Pad scores with NaN to cover all frames, with the first score at frame `first`."""
     after = frames - first - len(scores)
     if after < 0:
         raise DatasetError(
             f"{video} has {frames} frames and {len(scores)} scores, which run past its end if they start at frame "
-            f"{first}; pass a smaller --scores-from"
+            f"{first}; {options.verb} a smaller {options.scores_from}"
         )
     return np.concatenate([np.full(first, np.nan), scores, np.full(after, np.nan)])
 
@@ -186,23 +197,24 @@ def _constant_within_clips(scores: Mapping[str, np.ndarray]) -> bool:
     return all(np.array_equal(row, np.repeat(row[::CLIP_FRAMES], CLIP_FRAMES)[: len(row)]) for row in scores.values())
 
 
-def infer_row_layout(total: int, frames: Mapping[str, int]) -> ScoreLayout:
+def infer_row_layout(total: int, frames: Mapping[str, int], *, options: OptionNames = FLAGS) -> ScoreLayout:
     """Return the layout under which all videos together have `total` values. Raises DatasetError if there is none."""
     totals = {fit: sum(fit.count(video, count) for video, count in frames.items()) for fit in SCORE_LAYOUTS}
     fitting = [fit for fit, count in totals.items() if count == total]
     if fitting:
         return fitting[0]
-    whole = [f"{fit.tail!r} {count:,}" for fit, count in totals.items() if fit.tail and fit.each > 1 and not fit.whole]
+    usual = [fit for fit in totals if fit.tail in DISTINCT_TAIL_RULES and fit.each > 1 and not fit.whole]
+    whole = [f"{fit.tail!r} {totals[fit]:,}" for fit in usual]
     expected = (
         f"they have {sum(frames.values()):,} frames; padded or cut to whole clips by tail rule: {', '.join(whole)}"
     )
     lacking, rest = divmod(sum(frames.values()) - total, len(frames))
     offset_hint = (
-        f"--scores-from {lacking} if the first {lacking} frames of each are unscored, "
+        f"{options.start(lacking)} if the first {lacking} frames of each are unscored, "
         if lacking > 0 and not rest
         else ""
     )
     raise DatasetError(
-        f"{total:,} values in one row do not fit {format_count(len(frames), 'video')} ({expected}); pass {offset_hint}"
-        "one array per video, or the matching --ground-truth and a --list with each video's frame count"
+        f"{total:,} values in one row do not fit {format_count(len(frames), 'video')} ({expected}); {options.verb} "
+        f"{offset_hint}one array per video, or {options.counted_list} with each video's frame count"
     )

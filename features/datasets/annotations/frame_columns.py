@@ -43,8 +43,8 @@ MIN_SEQUENCE_ROWS = 4
 MIN_SORTED_SCORES = 8
 
 
-def value_column(sheet: Sheet, kind: ColumnKind, chosen: str = "") -> int:
-    """Find the score or label column. A score column may be named after the model.
+def value_column(sheet: Sheet, kind: ColumnKind, chosen: str = "", *, option: str = "--column") -> int:
+    """Find the score or label column. A score column may be named after the model. The user sets `chosen` by `option`.
 
     Raises DatasetError if there is none, if it is ambiguous, or if it is high for normal frames.
     """
@@ -57,7 +57,7 @@ def value_column(sheet: Sheet, kind: ColumnKind, chosen: str = "") -> int:
         advice = (
             "keep only the ground truth"
             if kind is LABEL
-            else f"rename one to {kind.name!r}, or select it with --column"
+            else f"rename one to {kind.name!r}, or select it with {option}"
         )
         if not any(each.fits(sheet.head[column]) for column in candidates for each in (LABEL, SCORE, ABNORMAL, NORMAL)):
             advice += f"; if each is a video, write rows of video, frame, {kind.name}"
