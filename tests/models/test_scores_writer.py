@@ -8,6 +8,8 @@ import pytest
 from features.errors import UserCodeError
 from features.evaluate.scores import Scores
 from features.extract.frames.recipe import FramesRecipe
+from features.models._user_model.scores import FrameScores, UserScoresWriter
+from features.models.base import Features
 from features.models.scores import ConcatScoresWriter, ScoresWriter
 
 KEY = "c" * 64
@@ -173,3 +175,16 @@ def test_an_array_that_one_fold_omits_is_rejected(store, disabled):
     with pytest.raises(UserCodeError, match="only some folds have"), create_in_folds(store) as out:
         write(out, {"first": random_video(1)}, **disabled)
         write(out, {"second": random_video(2)})
+
+
+@pytest.mark.parametrize(
+    ("second", "message"),
+    [(("a", "c"), "only some score 'b'"), (("a",), "only some score 'b'"), ((), "only some folds have class_scores")],
+)
+def test_folds_with_different_classes_are_rejected(store, second, message):
+    with pytest.raises(UserCodeError, match=message), create_in_folds(store) as out:
+        for names in (("a", "b"), second):
+            writer = UserScoresWriter(out, "")
+            scores = FrameScores(np.ones(FRAMES), classes=dict.fromkeys(names, np.ones(FRAMES)))
+            writer.add(Features(str(len(names)) * 64, FRAMES, 8, 8, "test", None), scores)
+            writer.close()

@@ -111,3 +111,24 @@ def test_official_lists_match_published_totals(shared: Path, tmp_path: Path) -> 
     training = Counter(entry.annotation.abnormal for entry in dataset.entries.values() if entry.split == "train")
     test = Counter(video.annotation.category for video in dataset.videos())
     assert training == {True: 1905, False: 2049} and test[NORMAL] == 300 and set(test) == set(CLASS_CODES.values())
+
+
+def test_each_interval_has_its_own_class(tree: Path) -> None:
+    lines(tree / "annotations_multiclasses.txt", f"{RIOT}.mp4 B6 3 10 B4 20 90 B6 25 30")
+    assert open_dataset(tree)._class_intervals(IDS[1]) == {"car accident": [(3, 10), (25, 30)], "riot": [(20, 90)]}
+
+
+@pytest.mark.parametrize(
+    ("rows", "message"),
+    [
+        *(([f"{RIOT} B4 3 10 {rest}"], "expected triples") for rest in ("G 4", "A 4 5", "B3 4 5", "G 5 5", "G -1 5")),
+        ([RIOT], "expected triples"),
+        ([f"{RIOT} B4 3 end"], "expected whole numbers"),
+        ([f"{RIOT} B4 3 10", f"{RIOT} B6 3 10"], "two conflicting lines"),
+        ([f"{MOVIE} B2 3 10"], "has no line for v=S-7"),
+    ],
+)
+def test_invalid_classes_of_intervals_are_explained(tree: Path, rows: list[str], message: str) -> None:
+    lines(tree / "annotations_multiclasses.txt", *rows)
+    with pytest.raises(DatasetError, match=f"^annotations_multiclasses.txt.*{message}.*beside the dataset's lists$"):
+        open_dataset(tree)._class_intervals(IDS[1])
