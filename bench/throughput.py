@@ -25,7 +25,7 @@ from typing import Any
 import av
 import psutil
 
-from bench._support.machine import RESULTS, restart_with_huge_pages, save, shared
+from bench._support.machine import RESULTS, _processor, restart_with_huge_pages, save, shared
 from bench._support.scale_chain import FEATURES, check_out, record
 from bench.commands import PROJECT, python_cpu_seconds
 from bench.feeding import transcode
@@ -139,9 +139,12 @@ def main() -> None:
         former = check_out(args.before, folder / "former")
         write_inputs(sources, folder)
         for case in args.only or CASES:
-            save_case(
-                case, {"before": args.before, **compare(case, former, folder), "load": round(os.getloadavg()[0], 1)}
-            )
+            rows = compare(case, former, folder)
+            machine = {
+                "processor": _processor(),
+                "load": round(os.getloadavg()[0], 1),
+            }  # cases may run on different ones
+            save_case(case, {"before": args.before, **rows, **machine})
 
 
 if __name__ == "__main__":
