@@ -1,0 +1,1 @@
+"""One module per repository. Each defines `DRIVER`, and `bench.trainers` finds it here."""

@@ -1,0 +1,20 @@
+"""RTFM: two steps, and a test after each."""
+
+from bench._support.trainers.driver import Driver
+
+
+def plant(args, kwargs, output):
+    scores = kwargs["inputs"][..., :1].mean(dim=1)
+    return (*output[:6], scores, *output[7:])
+
+
+DRIVER = Driver(
+    name="RTFM",
+    folder="RTFM",
+    export="clips --layout rtfm",
+    auc=r"auc : ([\d.]+)",
+    shorten={"main.py": ["--max-epoch", "2"]},
+    edits={"main.py": {"step % 5 == 0 and step > 200": "True"}},
+    network="Model",
+    plant=plant,
+)
