@@ -1,7 +1,9 @@
 """Weights are downloaded completely, verified and only once, even from an unreliable server."""
 
+import errno
 import hashlib
 import io
+import os
 import threading
 import zipfile
 from collections.abc import Iterator, Mapping
@@ -13,12 +15,13 @@ from types import MappingProxyType
 
 import pytest
 
-from features.errors import WeightsError
+from features.errors import Unwritable, WeightsError
 from features.extract.pretrained import downloads
 from features.extract.pretrained.catalog import CatalogEntry
 from features.extract.pretrained.downloads import download_catalog_file, weights_problem
 from features.store import retry
 from features.store.layout import CHECKSUM_FILE
+from tests.support.full_disk import files_ending_at
 
 CONTENT = bytes(range(256)) * 4000
 
@@ -116,6 +119,24 @@ def test_interrupted_download_resumes(server: type[Server], tmp_path: Path) -> N
     third = len(CONTENT) // 3
     starts = [int(header[6:-1]) for header in server.asked[1:]]
     assert [start // third + (start % third > 0) for start in starts] == [1, 2]
+
+
+def test_a_file_whose_write_failed_is_not_resumed(server: type[Server], tmp_path: Path) -> None:
+    with pytest.raises(Unwritable, match="File too large"), files_ending_at(100_000):
+        download_catalog_file("unpublished.pt", tmp_path)
+    assert list_files(tmp_path) == []
+
+
+@pytest.mark.parametrize("name", ["unpublished.pt", "breaks.pt"])
+def test_a_write_that_is_reported_late_as_lost_leaves_no_hole(server: type[Server], tmp_path: Path, name: str) -> None:
+    def lose_a_block(descriptor: int) -> None:
+        os.pwrite(descriptor, bytes(4096), 65_536)
+        raise OSError(errno.EDQUOT, os.strerror(errno.EDQUOT))
+
+    with pytest.MonkeyPatch.context() as patch, pytest.raises(Unwritable, match="quota"):
+        patch.setattr(os, "fsync", lose_a_block)
+        download_catalog_file(name, tmp_path)
+    assert download_catalog_file(name, tmp_path).read_bytes() == CONTENT
 
 
 def test_advancing_download_does_not_give_up(server: type[Server], tmp_path: Path) -> None:
