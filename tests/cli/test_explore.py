@@ -8,6 +8,7 @@ import pytest
 
 from features.cli import main
 from tests.report.scored import FRAMES, make_scored
+from tests.support.full_disk import files_ending_at
 
 NEEDS_RERUN = pytest.mark.skipif(
     importlib.util.find_spec("rerun") is None, reason="needs the viewer: pip install rerun-sdk"
@@ -59,6 +60,14 @@ def test_the_file_can_be_read_back(
         "/scores/threshold",
     )
     assert rows == {**dict.fromkeys(drawn, count), "/moments": 1}
+
+
+@NEEDS_RERUN
+def test_a_failed_write_leaves_no_file(place: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    with files_ending_at(20_000):
+        status = explore(place, "--save", str(tmp_path / "walk.rrd"))
+    assert status == 2 and "walk.rrd (File too large)" in capsys.readouterr().err
+    assert not [*tmp_path.iterdir()]
 
 
 @NEEDS_RERUN

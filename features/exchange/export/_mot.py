@@ -45,7 +45,8 @@ def export_mot(
 
             rows, notes = convert_tracks(tracks, index, sampling)
             name = f"{names[video]}.txt"
-            np.savetxt(folder / name, rows, LINE)
+            with (folder / name).open("w", encoding="ascii") as file:
+                np.savetxt(file, rows, LINE)
             written.append(f"{out / name}: {format_count(len(rows), 'tracked box', 'tracked boxes')}")
             for note in notes:
                 sources.note(video, note)

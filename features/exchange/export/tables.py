@@ -11,9 +11,8 @@ import numpy as np
 from features.datasets.files import write_array
 from features.errors import ConfigError, PackageMissing
 from features.registry import nearest
-from features.utils.atomic import (
-    atomic_write,
-)
+from features.utils._output_files import OutputFile
+from features.utils.atomic import atomic_write
 from features.utils.quoting import escape_formula
 
 # A table as column name -> values. All columns have the same length.
@@ -53,7 +52,8 @@ def write_table(path: Path, columns: Columns, format_name: str) -> Path:
             _write_csv(partial, columns)
         else:
             arrow, parquet = _import_pyarrow()
-            parquet.write_table(arrow.table(dict(columns)), partial)
+            with OutputFile(partial) as file:
+                parquet.write_table(arrow.table(dict(columns)), file)
     return path
 
 

@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from features.utils._output_files import OutputFile
 from features.utils.atomic import atomic_write
 
 if TYPE_CHECKING:
@@ -52,7 +53,8 @@ def small_font(text: str) -> Iterator[SmallFont]:
         path = Path(folder, "DejaVuSans.ttf")
         with subset.load_font(Path(mpl.get_data_path(), "fonts/ttf", path.name), options) as font:
             subsetter.subset(font)
-            font.save(path)
+            with OutputFile(path) as file:
+                font.save(file)
         yield SmallFont(path, characters)
 
 
@@ -69,8 +71,10 @@ def save_figure(figure: "Figure", stem: Path, suffixes: Sequence[str], font: Sma
         box = _fix_layout(figure)
         for path, suffix in zip(paths, suffixes, strict=True):
             undated = {"Date": None} if suffix == "svg" else {"CreationDate": None}
+            content = io.BytesIO()  # after a failed write, matplotlib's PDF writer raises an unrelated error
+            figure.savefig(content, format=suffix, facecolor="white", bbox_inches=box, metadata=undated)
             with atomic_write(path) as partial:
-                figure.savefig(partial, format=suffix, facecolor="white", bbox_inches=box, metadata=undated)
+                partial.write_bytes(content.getvalue())
     return paths
 
 
