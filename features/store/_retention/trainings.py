@@ -13,7 +13,9 @@ from features.store.store import Store
 
 
 def model_keys(manifest: Manifest) -> set[str]:
-    return set(manifest.named.get("model", {}).values())
+    """Return the keys of the models that can score other videos, which imported scores cannot."""
+    imported = manifest.frozen.get("imported", ())
+    return {key for name, key in manifest.named.get("model", {}).items() if name.partition("/")[2] not in imported}
 
 
 def is_training(manifest: Manifest) -> bool:
