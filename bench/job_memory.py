@@ -76,6 +76,7 @@ SKELETONS = Recording("skeletons", crowds.write_skeletons, 4000, {"dataset": "tr
 PIXELS = Recording("pixels", crowds.write_videos, 400, {"dataset": "folder"})
 CLIPS = Recording("clips", partial(crowds.write_clips, channels=1024), 4000, {"dataset": "folder"})
 EMBEDDINGS = Recording("embeddings", partial(crowds.write_clips, channels=512), 4000, {"dataset": "folder"})
+SCORES = Recording("scores", crowds.write_scores, 4000, {"dataset": "folder"})
 POSES = {"poses": "import", "tracks": "import"}
 BOXES = {"flow": {"backend": "dis", "quality": "ultrafast"}, "boxes": "motion"}
 IMPORTED = {"clips": {"backend": "import", "provenance": "random"}}
@@ -94,6 +95,7 @@ CASES = {
     "rtfm": Case(CLIPS, IMPORTED, [{"name": "rtfm", "steps": 2}]),
     "sentences": Case(EMBEDDINGS, IMPORTED, [{"name": "sentences", "network": "ViT-B-32", "weights": "random"}]),
     "fusion": Case(CLIPS, IMPORTED, [ARNET, LAD, {"name": "fusion", "of": {"arnet": 1, "lad": 1}}]),
+    "import": Case(SCORES, {}, [{"name": "import", "file": "../scores.csv"}]),
 }
 
 

@@ -101,3 +101,11 @@ def write_clips(root: Path, frames: int, channels: int) -> None:
         values = np.random.default_rng(seed).random((len(labels) // 16, 10, channels), np.float32)
         values[labels[: 16 * len(values) : 16]] *= 2
         np.save(root.parent / "clips" / f"{Path(name).name}.npy", values)
+
+
+def write_scores(root: Path, frames: int) -> None:
+    """Write tiny videos, and beside their folder `scores.csv`, with a row per frame: the costliest form to read."""
+    write_videos(root, frames, scale=4)
+    scores = is_abnormal(frames) + np.random.default_rng(0).normal(0, 0.3, frames)
+    rows = (f"long,{frame},{score}\n" for frame, score in enumerate(scores))
+    (root.parent / "scores.csv").write_text("".join(["video,frame,score\n", *rows]), encoding="utf-8")
