@@ -1,0 +1,15 @@
+"""CLIP-TSA: two steps, and a test after each."""
+
+from bench._support.trainers.driver import Driver
+from bench._support.trainers.drivers.rtfm import plant
+
+DRIVER = Driver(
+    name="CLIP-TSA",
+    folder="CLIP-TSA",
+    export="clips --layout cliptsa --crop 0",
+    auc=r"AUC @ ROC: ([\d.]+)",
+    shorten={"main.py": ["--max_epoch", "2"]},
+    edits={"main.py": {"step % 5 == 0 and step > 150": "True"}},
+    network="Model",
+    plant=plant,
+)

@@ -1,0 +1,27 @@
+"""UR-DMU: two steps, and a test after each. It only plots its AUC, so an edit prints that."""
+
+from dataclasses import replace
+
+from bench._support.trainers.driver import Driver
+from bench._support.trainers.scenes import NATIVE, SAMPLED
+
+
+def plant(args, kwargs, output):
+    return {"frame": args[0][..., 0]}
+
+
+DRIVER = Driver(
+    name="UR-DMU",
+    folder="UR-DMU",
+    export="clips --layout urdmu",
+    auc=r"AUC ([\d.]+)",
+    shorten={"ucf_main.py": ["--lr", "[0.0001]*2"]},
+    edits={
+        "ucf_main.py": {"step % 10 == 0 and step > 10": "True"},
+        "ucf_test.py": {"corrent_num =": "print('AUC', auc_score); corrent_num ="},
+    },
+    network="WSAD",
+    plant=plant,
+    needs=["einops"],
+    scenes=[replace(NATIVE, normal_suffix=" 1_label_A"), SAMPLED],
+)
