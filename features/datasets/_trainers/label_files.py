@@ -36,7 +36,7 @@ def write_splits(export: ClipExport) -> list[str]:
     return [export.write(f"{split}_split.txt", [video.name for video in export.of_split(split)]) for split in splits]
 
 
-def write_annotation(export: ClipExport, name: str, frames: Mapping[str, int]) -> str:
+def write_annotation(export: ClipExport, name: str, frames: Mapping[str, int], separator: str = "  ") -> str:
     """Write the test annotation in UCF-Crime's format, and return a summary line or the reason for skipping it.
 
     Each line has the name, the class and two 1-based, inclusive intervals; -1 marks a missing one. MIST's lines end
@@ -51,7 +51,7 @@ def write_annotation(export: ClipExport, name: str, frames: Mapping[str, int]) -
             return f"no {name}: {video.name} has {len(runs)} abnormal intervals, but UCF-Crime's format allows two"
         numbers = [number for begin, after in runs for number in (begin + 1, after)]
         cells = [f"{video.name}.mp4", video.class_name, *numbers, *[-1] * (4 - len(numbers))]
-        lines.append("  ".join(map(str, [*cells, frames[video.name]] if frames else cells)))
+        lines.append(separator.join(map(str, [*cells, frames[video.name]] if frames else cells)))
     return export.write(name, lines)
 
 
