@@ -233,7 +233,7 @@ def _infer_layout(scores: ByVideo, labels: ByVideo) -> tuple[ScoreLayout, list[s
         raise DatasetError(
             f"no video in the ground truth has scores: the labels are for {audit_checks.format_names(labels)}, "
             f"the scores for "
-            f"{audit_checks.format_names(scores)}; use the same names, or pass --list"
+            f"{audit_checks.format_names(scores)}; use the same names, or pass --list with one row in a .npy file"
         )
     fit, mismatched = infer_layout(
         {video: len(scores[video]) for video in shared}, {video: len(labels[video]) for video in shared}

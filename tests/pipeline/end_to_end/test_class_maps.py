@@ -126,6 +126,22 @@ def test_a_run_gives_both_metrics_under_every_protocol(lab, capsys, benchmark, o
         assert listed["figures"]["class_map"] == float(row["class_map"])
 
 
+@pytest.mark.parametrize("benchmark", NAMES)
+def test_imported_scores_get_both_metrics(lab, capsys, benchmark):
+    config, data = write_project(benchmark)
+    names, scores, _ = data
+    rows = [
+        ",".join(map(str, [video, 16 * clip, values[1:].max(), *values]))
+        for video, frames in zip(TRUTH[benchmark], scores, strict=True)
+        for clip, values in enumerate(frames[::16])
+    ]
+    lines(Path("scores.csv"), ",".join(["video", "frame", "score", *names]), *rows)
+    lab.run(**config | {"models": [{"name": "import", "file": "scores.csv", "classes": names}]}, report="table")
+    row = table(capsys)["import"]
+    assert by_iou(row, "class_map") == pytest.approx(naive_class_map(*data))
+    assert by_iou(row, "class_map_published") == pytest.approx(naive_published_map(benchmark, *data))
+
+
 def test_intervals_follow_the_sampled_frames(lab, capsys):
     config, (names, scores, truth) = write_project("xd")
     lab.run(**config | {"features": {"frames": {"every": 2}, "clips": "import"}}, report="table")
