@@ -4,7 +4,7 @@ import dataclasses
 
 from bench._support.trainers.drivers import mocodad
 
-SMALL = {"_dim: 512": "_dim: 16", "[512,256,512]": "[16,8,16]", "num_layers: 6": "num_layers: 1"}
+SMALL = {"_dim: 512": "_dim: 16", "[512,256,512]": "[16,8,16]", "num_layers: 6": "num_layers: 2"}
 
 DRIVER = dataclasses.replace(
     mocodad.DRIVER,
