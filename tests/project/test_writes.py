@@ -35,8 +35,7 @@ HAVE_SAVE_METHODS = {"PIL", "fontTools", "rerun"}
 # The functions that make such a call safe.
 EXCEPTIONS = [
     "store/_formats/hdf5.py: open_hdf5",  # its callers are checked
-    "store/_formats/hdf5.py: __init__",  # `Hdf5Writer`, through `_SafeFile`
-    "store/_formats/hdf5.py: __init__",  # `PlainHdf5Writer`, likewise
+    "store/_formats/hdf5.py: __init__",  # through `_SafeFile`
     "store/_formats/hdf5.py: _compressed_size",  # in memory
     "utils/_output_files.py: map_temporary_array",
 ]
