@@ -112,7 +112,9 @@ def test_no_library_gets_a_path_or_a_descriptor_to_write_to():
         for path in sorted(PACKAGE.rglob("*.py"))
         for function in unsafe_functions(path.read_text(encoding="utf-8"))
     ]
-    assert found == EXCEPTIONS, "call `write_array` or `save_array`, or pass `OutputFile(path)`"
+    assert found == EXCEPTIONS, (
+        "call `write_array` or `save_array`, or pass `OutputFile(path)`; `savetxt` takes any open file"
+    )
 
 
 @pytest.mark.parametrize(

@@ -12,6 +12,7 @@ from features.datasets.clip_formats import clip_format
 from features.datasets.clip_formats.trainers import TRAINERS
 from features.datasets.files import write_array
 from features.datasets.formats import pose_format
+from features.exchange.export._pose_trainers import POSE_LAYOUTS
 from features.exchange.export.cube_layouts import CUBE_TRAINERS
 from features.exchange.export.cubes import WRITERS
 from features.exchange.export.labels import LABEL_LAYOUTS
@@ -48,7 +49,7 @@ FORMS = {
     "hf2vad": [f"{what} --layout hf2vad" for what in WRITERS],
     "poses": [
         *(f"poses videos --format {name}" for name in (*TABLE_SUFFIXES, *names("format"))),
-        "poses --layout stgnf",
+        *(f"poses --layout {name}" for name in POSE_LAYOUTS),
     ],
     "clips": [
         *(f"clips videos --format {name}" for name in (*TABLE_SUFFIXES, *names("clip-format"))),
