@@ -20,6 +20,7 @@ import numpy as np
 
 from features.errors import Unwritable
 
+DISK_FULL = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG)
 # The errors of file systems that cannot reserve space.
 _CANNOT_RESERVE = (errno.EINVAL, errno.EOPNOTSUPP)
 
