@@ -1,0 +1,32 @@
+"""LBR-SPR: two epochs of a narrow network with flow, the second of them self-paced."""
+
+from bench._support.trainers.cube_scenes import cube_scenes
+from bench._support.trainers.driver import Driver
+
+
+def plant(args, kwargs, output):
+    """Make the error the brightness of the box's own frame, which is the middle one."""
+    raw, flow, *_ = output
+    brightness = raw[:, 6:9].mean(dim=(1, 2, 3), keepdim=True)
+    return raw, flow, raw + brightness, flow + brightness
+
+
+DRIVER = Driver(
+    name="LBR-SPR",
+    folder="LBR_SPR",
+    export="cubes --layout lbrspr",
+    auc=r"AUC@ROC is ([\d.]+)",
+    edits={
+        "configs/avenue.cfg": {
+            "epochs = 30": "epochs = 2",
+            "warmup_epoch = 5": "warmup_epoch = 1",
+            "num_feature_root = 32": "num_feature_root = 4",
+            "use_flow = False": "use_flow = True",
+        }
+    },
+    network="ReconCAE",
+    plant=plant,
+    needs=["png"],
+    scenes=cube_scenes("lbrspr"),
+    extent="training and test, with `--mode test`",
+)

@@ -1,0 +1,1 @@
+"""The steps that run the trainers of cubes, one module for each."""
