@@ -1,0 +1,15 @@
+"""DSANet: as VadCLIP, on whose code it is built, and with a shallow decoder."""
+
+from dataclasses import replace
+
+from bench._support.trainers.drivers import vadclip
+
+SHALLOW = ["--decoder_depth", "1"]
+
+DRIVER = replace(
+    vadclip.DRIVER,
+    name="DSANet",
+    folder="DSANet",
+    shorten={"src/ucf_train.py": ["--max-epoch", "1", *SHALLOW], "src/ucf_test.py": SHALLOW},
+    network="DSANet",
+)
