@@ -21,7 +21,8 @@ from features.utils.quoting import quote_shell
 
 def config_options(args: argparse.Namespace, config: Config, library: Library) -> ConfigOptions:
     """Return the options for `config`, which may come from the command's own or from the file of the latest run."""
-    files = [args.config_file, *filter(None, map(own_config, library.roots))]
+    runs = () if args.config else library.roots  # the next trial overwrites a trial's generated config
+    files = [args.config_file, *filter(None, map(own_config, runs))]
     audit = next(filter(None, (_audit_options(file, config) for file in files)), "")
     return ConfigOptions(audit, export=" ".join(_export_options(args, config, library)))
 
