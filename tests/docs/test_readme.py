@@ -16,11 +16,13 @@ from features.extract.poses.table import read_people
 from features.pipeline._commands import launcher
 from tests.docs.documented import FENCE
 from tests.support.in_process import in_this_process
+from tests.support.lab import write_video
 from tests.support.paths import PROJECT
 
 BLOCKS = [text for _, text in FENCE.findall((PROJECT / "README.md").read_text(encoding="utf-8"))]
 (IDEA,) = (text for text in BLOCKS if "def fit" in text)
 (READING,) = (text for text in BLOCKS if "features.open" in text)
+(COMPUTING,) = (text for text in BLOCKS if "features.compute" in text)
 (COMMAND,) = re.findall(r"^\$ features (.*idea\.py.*)$", "".join(BLOCKS), re.MULTILINE)
 CONFIG = {"dataset": {"name": "plaza", "clips": 1, "frames": 40, "size": [96, 64]}, "features": {"poses": "import"}}
 
@@ -77,3 +79,18 @@ def test_the_chain_is_the_shipped_config_and_not_a_copy():
     assert not any(re.search(r"^features:", text, re.MULTILINE) for text in BLOCKS)
     shipped = re.search(r"snakemake .*", (PROJECT / "config/chain.yaml").read_text(encoding="utf-8"))[0]
     assert shipped in "".join(BLOCKS[: BLOCKS.index(IDEA)]).splitlines()
+
+
+@pytest.mark.integration
+def test_computed_arrays_have_the_stated_types_and_shapes(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    write_video(tmp_path / "clip.mp4", size=(96, 72))
+    names = {}
+    exec(COMPUTING, names)
+
+    stated = re.findall(r"^(clip\[.*?) +# (\w+) (\(.*?\))", COMPUTING, re.MULTILINE)
+    assert len(stated) == 3
+    for expression, dtype, shape in stated:
+        array = eval(expression, names)
+        sizes = {"height": 72, "width": 96, "boxes": len(array), "cubes": len(array)}
+        assert len(array) and (array.dtype, array.shape) == (dtype, eval(shape, sizes))
