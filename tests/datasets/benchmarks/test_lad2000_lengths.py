@@ -8,6 +8,7 @@ import pytest
 
 import features
 from features.datasets.benchmarks.lad2000 import Lad2000
+from features.datasets.formats.unpickle import read_plain_pickle
 from features.errors import DatasetError
 from tests.datasets.weak_layouts import lines, pickled
 from tests.support.commands import commands
@@ -91,3 +92,16 @@ def test_training_evaluation_and_export_label_every_frame(root, capsys):
     assert sorted(np.load(file).tolist() for file in Path("labels").glob("*.npy")) == sorted(EXPECTED.values())
     exported = Lad2000(Path("clips"), Path("work"))
     assert {video: exported.labels(video).tolist() for video in EXPECTED} == EXPECTED
+
+
+@pytest.mark.integration
+def test_an_export_keeps_the_folder_class_of_normal_videos(root, capsys):
+    Path("network.py").write_text(CLIPS)
+    dataset = {"name": "lad2000", "normal_class": "folder"}
+    config = {"dataset": dataset, "features": {"clips": "network.py:mean"}, "models": []}
+    Path("config.yaml").write_text(json.dumps({**config, "root": "videos", "store": "store"}))
+    Lab(root.parent).run(**config, report="table")
+    status, steps, errors = commands(capsys)("export", "clips", "--layout", "lad2000", "--out", "out")
+    assert status == 0, errors
+    assert read_plain_pickle(Path("out/GT/video_label_IET.pickle")) == dict.fromkeys(VIDEOS, 7)
+    assert "python main.py" in steps and "--ano_class" not in steps, "its default is the published 14"
