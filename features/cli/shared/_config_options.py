@@ -1,6 +1,7 @@
 """The options with which the commands in an export's steps select that export's config."""
 
 import argparse
+from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
@@ -10,9 +11,12 @@ from features.cli._short_forms.requested_runs import dataset_of
 from features.cli.shared._advice import lookup_options
 from features.cli.shared.arguments import DEFAULT_CONFIG
 from features.config._own_configs import own_config, own_project
-from features.config.schema import Config, load_config
+from features.config.schema import Config, load_config, read_config
+from features.config.writer import is_generated_config
 from features.datasets._trainers.steps import ConfigOptions
 from features.errors import FeaturesError
+from features.exchange.export._frames import sampling_in
+from features.pipeline._planning.run_loader import open_dataset
 from features.store._runs.names import name_of, selecting_options
 from features.store.library import Library
 from features.store.manifest import Manifest
@@ -21,9 +25,7 @@ from features.utils.quoting import quote_shell
 
 def config_options(args: argparse.Namespace, config: Config, library: Library) -> ConfigOptions:
     """Return the options for `config`, which may come from the command's own or from the file of the latest run."""
-    runs = () if args.config else library.roots  # the next trial overwrites a trial's generated config
-    files = [args.config_file, *filter(None, map(own_config, runs))]
-    audit = next(filter(None, (_audit_options(file, config) for file in files)), "")
+    audit = _audit_options(config, [args.config_file, *filter(None, map(own_config, library.roots))])
     return ConfigOptions(audit, export=" ".join(_export_options(args, config, library)))
 
 
@@ -47,18 +49,30 @@ def _is_own_run_with_cubes(run: Manifest) -> bool:
     return has_result(run, "cubes") and bool(own_config(run)) and own_project(run) == Path.cwd()
 
 
-def _audit_options(file: Path, config: Config) -> str:
-    """Return the options that give `features audit` the config's labels and frames; "" if it needs a `--config`."""
+def _audit_options(config: Config, files: Sequence[Path]) -> str:
+    """Return options that give `features audit` the config's labels and frames; "" if it would need a `--config`."""
+    root = f" --root {quote_shell(str(config.root))}" if config.root else ""
+    for file in files:
+        with suppress(FeaturesError, OSError):
+            # The next command may overwrite a generated config, long before a training ends.
+            if not is_generated_config(file) and _has_same_test_frames(load_config(file, root=config.root), config):
+                is_stated = load_config(file).root == config.root
+                return f"--config-file {quote_shell(str(file))}{'' if is_stated else root}"
+
     with suppress(FeaturesError):
-        stated = load_config(file)
-        root = ""
-        if config.root not in (None, stated.root):
-            stated = load_config(file, root=config.root)
-            root = f" --root {quote_shell(str(config.root))}"
-        if _labels_and_frames(stated) == _labels_and_frames(config):
-            return f"--config-file {quote_shell(str(file))}{root}"
+        if _has_same_test_frames(read_config({"dataset": config.dataset_name, "root": config.root}), config):
+            return f"--dataset {quote_shell(config.dataset_name)}{root}"
     return ""
 
 
-def _labels_and_frames(config: Config) -> tuple[object, ...]:
-    return config.dataset, config.published, config.features.get("frames")
+def _has_same_test_frames(audited: Config, exported: Config) -> bool:
+    """The audit takes all test videos, whatever the `limit`."""
+    if exported.limit or _labels_of(audited) != _labels_of(exported):
+        return False
+    dataset = open_dataset(exported)
+    return sampling_in(audited, dataset) == sampling_in(exported, dataset)
+
+
+def _labels_of(config: Config) -> tuple[object, ...]:
+    """Return what decides a config's test videos and their labels, apart from `root`."""
+    return config.dataset_name, config.dataset_options, config.published
