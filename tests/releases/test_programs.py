@@ -44,6 +44,7 @@ PLAZA: dict[str, Any] = {
         "frames": "lossless",
         **{"flow": "dis", "boxes": "motion", "poses": "import", "tracks": "import", "objects": {"look": "off"}},
         "clips": {"preset": "mobilenet", "weights": "random", "side": 64},
+        "cubes": "lbrspr",
     },
     "models": ["attributes"],
 }
