@@ -10,9 +10,9 @@ from features.pipeline._state.receipts import write_receipt
 from tests.support.lab import Lab, do, order
 
 
-def compute(lab: Lab, named: str, features: Mapping[str, Any], models: Sequence[str] = ()) -> Config:
+def compute(lab: Lab, named: str, features: Mapping[str, Any], models: Sequence[str] = (), **changes: Any) -> Config:
     """Compute features and model scores, save the config as `named` in the current folder, and return it."""
-    config = lab.config(features=features, models=list(models))
+    config = lab.config(features=features, models=list(models), **changes)
     plan = make_plan(config, cores=1, named=named)
     for rule in order(plan):
         for batch in plan.batches.get(rule, ()) if rule != "evaluate" else ():

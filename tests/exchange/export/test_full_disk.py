@@ -23,6 +23,7 @@ from tests.datasets.formats.crowds import crowd
 from tests.exchange.export.compute import compute
 from tests.support.commands import commands
 from tests.support.full_disk import file_contents, files_ending_at
+from tests.support.hub_folders import saved
 from tests.support.lab import Lab, write_video
 
 pytestmark = pytest.mark.slow
@@ -38,6 +39,15 @@ FEATURES = {
     "objects": {"look": "off"},
     "cells": "grid",
 }
+NETWORK_FEATURES = {
+    "motion": {**FEATURES["motion"], "thumbnails": 48},
+    "patches": {"model": "tiny/dinov2"},
+    "maps": {"backend": "mobilenet", "weights": "random"},
+    "things": {
+        "detector": {"backend": "transformers", "model": "tiny/yolos"},
+        "look": {"backend": "transformers", "model": "tiny/siglip"},
+    },
+}
 # Project -> the arguments of its exports. The computed projects are named after the trainer that their cubes are for.
 FORMS = {
     "lbrspr": [
@@ -47,7 +57,9 @@ FORMS = {
         *(f"{what} --layout lbrspr" for what in WRITERS),
     ],
     "hf2vad": [f"{what} --layout hf2vad" for what in WRITERS],
+    "networks": [f"{what} --format {name}" for what in NETWORK_FEATURES for name in TABLE_SUFFIXES],
     "poses": [
+        *(f"person_labels --format {name}" for name in TABLE_SUFFIXES),
         *(f"poses videos --format {name}" for name in (*TABLE_SUFFIXES, *names("format"))),
         *(f"poses --layout {name}" for name in POSE_LAYOUTS),
     ],
@@ -71,10 +83,15 @@ def make_project(project):
     if project in CUBE_TRAINERS:
         features = {**FEATURES, "flow": {"backend": "dis", "pairing": project}, "cubes": project}
         compute(lab, "config.yaml", features, ["attributes"])
+    elif project == "networks":
+        for name in ("dinov2", "yolos", "siglip"):
+            saved(lab.folder, name)
+        compute(lab, "config.yaml", NETWORK_FEATURES, weights=[lab.folder])
     elif project == "poses":
         for stem in stems:
             pose_format("tracked-person").write(crowd(frames=FRAMES), Path(f"poses/{stem}.json"))
-        assert main(["import", "poses", "poses"]) == 0
+        features = {"poses": "import", "tracks": "import", "person_labels": "inclusive"}
+        compute(lab, "config.yaml", features, published={"poses": lab.folder / "poses"})
     else:
         length = 16 if project == "clips" else 1
         clip_format("rtfm").write(Path("clips"), [(stem, table(clips(FRAMES // length, 1, 1024))) for stem in stems])
@@ -88,6 +105,10 @@ def projects(tmp_path_factory):
         with chdir(folder):
             make_project(project)
     return folders
+
+
+def test_each_feature_has_a_form():
+    assert {form.split()[0] for forms in FORMS.values() for form in forms} == {*names("feature"), "scores", "labels"}
 
 
 @pytest.mark.parametrize(("project", "form"), [(project, form) for project in FORMS for form in FORMS[project]])
