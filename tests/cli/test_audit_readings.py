@@ -9,6 +9,7 @@ import pytest
 from features.cli import main
 from tests.forensics.saved_scores import (
     ABNORMAL_FIRST,
+    AS_TEXT,
     AT_10_FPS,
     FORMS,
     VIDEOS,
@@ -90,6 +91,17 @@ def test_an_assumed_order_stands_beside_the_figure_in_every_form(audit, truth):
     assert auc_and_warnings(audit("--json", **row)) == (pytest.approx(Form().own_auc(1)), ["order assumed"])
     _, comment, cells = audit("--latex", **row).splitlines()
     assert comment.startswith("% warning") and advice in comment and cells.startswith("saved (order assumed) & ")
+
+
+@pytest.mark.parametrize(("config", "step"), [("native", 1), ("sampled", AT_10_FPS)])
+@pytest.mark.parametrize("listed", [Form(AS_TEXT, "drop"), Form(AS_TEXT, "repeat")], ids=["drop", "repeat"])
+@pytest.mark.parametrize("form", [form for form in FORMS.values() if form.order and form.tail])
+def test_a_list_that_counts_other_clips_than_the_row_is_named(audit, form, listed, config, step):
+    other = Path(listed.save(step)["list"]).rename("other.csv")
+    out = audit("--json", config_file=f"{config}.yaml", **form.save(step) | {"list": other})
+    assert out.startswith("features audit: ") or auc_and_warnings(out)[1] == ["counts ignored"] * (
+        form.tail != listed.tail
+    )
 
 
 def test_a_single_video_has_no_order(audit):
