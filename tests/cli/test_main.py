@@ -111,8 +111,9 @@ def test_the_store_comes_from_the_config_in_the_folder(
     assert message in err
 
 
-def test_broken_pipe_is_not_an_error(store: Store) -> None:
-    command = f"{sys.executable} -c 'import features.cli, sys; sys.exit(features.cli.main())' ls --store {store.path}"
+@pytest.mark.parametrize("words", ["ls --store", "--help"])
+def test_broken_pipe_is_not_an_error(store: Store, words: str) -> None:
+    command = f"{sys.executable} -c 'import features.cli, sys; sys.exit(features.cli.main())' {words} {store.path}"
     done = subprocess.run(["bash", "-c", f"set -o pipefail; {command} | true"], capture_output=True, text=True)
     assert "Traceback" not in done.stderr and "BrokenPipe" not in done.stderr
 
