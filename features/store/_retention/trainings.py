@@ -7,6 +7,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping
 
 from features.store._retention.roles import Role, original_name, role_of
+from features.store._runs.names import name_of
 from features.store._sharing.remote import RemoteStore
 from features.store.manifest import Manifest
 from features.store.store import Store
@@ -59,14 +60,17 @@ class Trainings:
         return sources.union(*(self._to_find_model(original_name(name)) for name in sources))
 
     def _sources_of(self, user: Manifest) -> set[str]:
-        """Return, for each config that trained a `learned` model of `user`, the newest manifest that lists it."""
+        """Return, for each run that trained a `learned` model of `user`, the newest manifest that lists it.
+
+        `user` does not record which of them it names. Runs with different overrides may share a manifest's name.
+        """
         keys = model_keys(user)
         if not keys:
             return set()
         names = [name for name, training in self._trainings.items() if keys & model_keys(training)]
         if not names:  # until 0.5.0, training on other videos left no manifest of the earlier model
             names = [name for name, training in self._trainings.items() if training.recipes == user.recipes]
-        return set({original_name(name): name for name in names}.values())
+        return set({(original_name(name), name_of(self._trainings[name])): name for name in names}.values())
 
     def _to_find_model(self, config: str) -> set[str]:
         """Return a config's last finished training, and its current manifest, from which a search starts."""
