@@ -7,9 +7,9 @@ from features.cli.shared._advice import format_command
 from features.cli.shared.arguments import DEFAULT_CONFIG
 from features.store._garbage.keepers import Keeper
 from features.store._garbage.references import References
+from features.store._garbage.versions import group_by_run
 from features.store._retention.pins import holder_id
 from features.store._retention.roles import Role, role_of
-from features.store._runs.names import selecting_options
 from features.store.manifest import is_pin
 
 
@@ -24,14 +24,25 @@ def unpin_command(references: References, keeper: Keeper, args: argparse.Namespa
         # `--store` also ends the words of `--config`.
         in_store = _store_options(references.store.path)
         commands = {
-            format_command(in_store, f"pin --remove {selecting_options(pin)}", dataset)
-            for pin, dataset in zip(pins, datasets, strict=True)
+            format_command(in_store, f"pin --remove {_run_options(references, name)}", dataset)
+            for name, dataset in zip(keeper.manifests, datasets, strict=True)
         }
         return " && ".join(sorted(commands))
 
     # The config of `gc` would also select which runs are unpinned, so its store is named instead.
     store = args.store if args.config_file is DEFAULT_CONFIG else references.store.path
     return format_command(_store_options(store), "pin --remove", *sorted(set(datasets)))
+
+
+def _run_options(references: References, pin_name: str) -> str:
+    """Return the options that select a pin's run, and no other run of its project on the dataset."""
+    pin = references.manifests[pin_name]
+    rivals = {
+        name: run
+        for name, run in references.manifests.items()
+        if run.project == pin.project and run.datasets.keys() == pin.datasets.keys()
+    }
+    return next(run.options for run in group_by_run(rivals) if pin_name in run.manifests)
 
 
 def _store_options(store: object) -> argparse.Namespace:
