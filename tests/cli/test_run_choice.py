@@ -24,7 +24,7 @@ POSES = "videos --config poses=import published.poses=poses tracks=bytetrack"
 def output(run, line):
     with tempfile.TemporaryDirectory() as out:
         run(f"{line} --out {out}" + ("/a.png" if line.startswith("view") else ""))
-        return read_folder(out)
+        return {name: content for name, content in read_folder(out).items() if not name.endswith(".sh")}  # has paths
 
 
 def write_poses():

@@ -7,7 +7,18 @@ from features.datasets._trainers.label_files import NORMAL_CLASS
 from features.datasets._trainers.layout import TrainerLayout
 from features.datasets._trainers.requirements import count_pairs, require_both_kinds, require_file
 from features.datasets._trainers.score_order import SCORE_ORDER_NAME, SCORE_ORDER_SUMMARY, write_score_order
-from features.datasets._trainers.steps import SAVE_SCORES, SCORES_FILE, Copy, Replace, Repository, Run, Scores, Step
+from features.datasets._trainers.steps import (
+    SAVE_SCORES,
+    SCORES_FILE,
+    Copy,
+    FixedSeed,
+    Remark,
+    Replace,
+    Repository,
+    Run,
+    Scores,
+    Step,
+)
 from features.datasets._trainers.text_prompts import (
     DOWNLOADS_CLIP,
     anomaly_classes,
@@ -110,6 +121,7 @@ def _steps(export: ClipExport) -> Iterator[Step]:
     yield from require_file(export, ANNOTATION)
     yield from require_abnormal_test_video(export)
 
+    yield Remark("It needs the library versions of its README.")
     yield Copy({export.out / f"{export.dataset}_labels.csv": "data/labels.csv"})
     yield from _allow_spaces(export)
     yield Replace(
@@ -124,6 +136,7 @@ def _steps(export: ClipExport) -> Iterator[Step]:
     yield Replace(SAVE_SCORES, MODULE, {"f1_scores = {}": f"{save}; f1_scores = {{}}"})
 
     experiment = EXPERIMENTS.get(export.dataset, "ucfcrime")
+    yield FixedSeed(f"configs/experiment/{experiment}.yaml", "seed: ", 1024)
     command = ["python src/train.py", f"experiment={experiment}", "logger=csv", *_data_options(export)]
     yield Run(f"Train and test. {DOWNLOADS_CLIP}", " ".join(command))
     yield Run("Read its results", f"cat logs/eval/runs/{experiment}/metrics.json")

@@ -101,7 +101,8 @@ def test_an_export_keeps_the_folder_class_of_normal_videos(root, capsys):
     config = {"dataset": dataset, "features": {"clips": "network.py:mean"}, "models": []}
     Path("config.yaml").write_text(json.dumps({**config, "root": "videos", "store": "store"}))
     Lab(root.parent).run(**config, report="table")
-    status, steps, errors = commands(capsys)("export", "clips", "--layout", "lad2000", "--out", "out")
+    status, _, errors = commands(capsys)("export", "clips", "--layout", "lad2000", "--out", "out")
     assert status == 0, errors
     assert read_plain_pickle(Path("out/GT/video_label_IET.pickle")) == dict.fromkeys(VIDEOS, 7)
-    assert "python main.py" in steps and "--ano_class" not in steps, "its default is the published 14"
+    script = Path("out/run-anomaly_detection_LAD2000.sh").read_text()
+    assert "python main.py" in script and "--ano_class" not in script, "its default is the published 14"

@@ -1,6 +1,5 @@
 """What the steps of a cube trainer depend on, and what each such trainer requires of it."""
 
-import filecmp
 import tempfile
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -8,6 +7,7 @@ from pathlib import Path
 
 import numpy as np
 
+from features.datasets._trainers.expected_files import Expected, ExpectedContents
 from features.datasets._trainers.steps import Obstacle
 from features.datasets.base import Split
 from features.exchange.export.cube_files import DatasetPaths
@@ -23,7 +23,7 @@ class CubeDataset:
     cubes         split that the trainer reads -> its number of cubes
     least_corner  the smallest coordinate of a box, or 0 if none is negative
     order         the list of the test videos
-    has_cubes     whether `out` has the cubes
+    cube_files    what the export of the cubes leaves in `out`
     """
 
     out: Path
@@ -33,7 +33,7 @@ class CubeDataset:
     cubes: Mapping[Split, int]
     least_corner: float
     order: Path
-    has_cubes: bool
+    cube_files: Sequence[Expected]
     write_labels: Callable[[Path, DatasetPaths, Mapping[str, np.ndarray]], Path]
 
     @property
@@ -42,12 +42,13 @@ class CubeDataset:
         labels = {name: video.labels for name, video in self.test.items()}
         return {name: values for name, values in labels.items() if values is not None and (values >= 0).all()}
 
-    def has_labels(self) -> bool:
-        """Return whether `out` has these very labels, rather than none or those of another dataset."""
+    def label_files(self) -> ExpectedContents:
+        """Return what the export of these very labels leaves in `out`."""
         with tempfile.TemporaryDirectory() as scratch:
-            self.write_labels(Path(scratch), self.place, self.labels)
-            names = [str(file.relative_to(scratch)) for file in Path(scratch).rglob("*") if file.is_file()]
-            return filecmp.cmpfiles(scratch, self.out, names, shallow=False)[0] == names
+            written = self.write_labels(Path(scratch), self.place, self.labels)
+            folder = written if written.is_dir() else written.parent
+            files = {file.name: file.read_bytes() for file in sorted(folder.iterdir())}
+            return ExpectedContents(self.out / folder.relative_to(scratch), files)
 
 
 def require_cubes(dataset: CubeDataset) -> Iterator[Obstacle]:
