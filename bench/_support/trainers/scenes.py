@@ -1,8 +1,9 @@
 """Two small labelled datasets with a planted signal: a frame is bright exactly if it is abnormal.
 
 Between them they have what the steps must adapt to: one crop and ten, two widths, the native rate and `fps: 10`, a
-single pair of training videos, a test video of two clips, a padded last clip, two classes of which one has a space,
-three intervals in a video, and names that sort differently as text (`fall10`, `fall2`) or contain `Ped` or a dot.
+single pair of training videos, test videos of one clip and of two, a padded last clip, two classes of which one has a
+space, three intervals in a video, and names that sort differently as text (`fall10`, `fall2`) or contain `Ped` or a
+dot.
 """
 
 import json
@@ -51,7 +52,7 @@ class Scene:
         events = [("Video", "Start frame", "End frame")]
         for video in self.videos:
             file = f"{video.id}{'' if video.events else self.normal_suffix}.mp4"
-            _write_video(root / file, self.draw(video), self.rate, self.size)
+            write_video(root / file, self.draw(video), self.rate, self.size)
             splits.append((file, video.id.partition("/")[0], video.category))
             events += [(file, self.step * start, self.step * stop - 1) for start, stop in video.events]
 
@@ -81,7 +82,7 @@ class Scene:
         return {"clips": {"backend": "probe", "dimensions": self.channels, **view}}
 
 
-def _write_video(path: Path, frames: Iterable[np.ndarray], rate: int, size: tuple[int, int]) -> None:
+def write_video(path: Path, frames: Iterable[np.ndarray], rate: int, size: tuple[int, int]) -> None:
     path.parent.mkdir(parents=True, exist_ok=True)
     with av.open(str(path), "w") as container:
         stream = container.add_stream(
@@ -122,6 +123,7 @@ SAMPLED = Scene(
         SceneVideo("test/fall10", 290, "fall", ((16, 64), (112, 161), (208, 256))),
         SceneVideo("test/Ped.7", 180, "fist fight", ((32, 111),)),
         SceneVideo("test/hall", 100),
+        SceneVideo("test/lift", 20),
     ),
     rate=30,
     step=3,

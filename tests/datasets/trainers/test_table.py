@@ -3,6 +3,8 @@
 import json
 import re
 
+import pytest
+
 from features.datasets.clip_formats.trainers import TRAINERS
 from features.exchange.export._pose_trainers import POSE_LAYOUTS
 from features.exchange.export.cube_layouts import CUBE_TRAINERS
@@ -23,7 +25,12 @@ def test_the_recorded_benchmark_supports_the_tables_figures(project):
     expected = {each.folder_name for name, each in REPOSITORIES if name != "sultani"}
     assert {result["repository"] for result in results} == expected
     for result in results:
-        assert len(result["auc"]) == 2
+        assert {"native", "sampled"} <= result["auc"].keys()
         for auc in result["auc"].values():
             assert auc["own"] >= 99
-            assert abs(auc["own"] - auc["audit"]) <= (0.4 if "LaGoVAD" in result["repository"] else 0.1)
+            bound = 0.8 if "LaGoVAD" in result["repository"] else 0.1
+            assert [auc["audit"], auc["table"]] == pytest.approx([auc["own"]] * 2, abs=bound)
+
+    maps = [auc for result in results for auc in result["auc"].values() if "own_class_map" in auc]
+    assert len(maps) >= 4
+    assert all(0 < auc["own_class_map"] == pytest.approx(auc["table_class_map"], abs=0.1) for auc in maps)

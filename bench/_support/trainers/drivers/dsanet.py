@@ -10,6 +10,9 @@ DRIVER = replace(
     vadclip.DRIVER,
     name="DSANet",
     folder="DSANet",
-    shorten={"src/ucf_train.py": ["--max-epoch", "1", *SHALLOW], "src/ucf_test.py": SHALLOW},
+    shorten={
+        **{script: [*arguments, *SHALLOW] for script, arguments in vadclip.DRIVER.shorten.items()},
+        **dict.fromkeys(("src/ucf_test.py", "src/xd_test.py"), SHALLOW),
+    },
     network="DSANet",
 )

@@ -15,5 +15,5 @@ DRIVER = Driver(
     shorten={"main.py": ["--max-epoch", "1", "--depths1", "1", "--depths2", "1", "--depths3", "1"]},
     network="mgfn",
     plant=plant,
-    needs=["einops"],
+    needs=["einops", "tensorboardX"],
 )

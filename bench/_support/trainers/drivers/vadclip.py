@@ -2,14 +2,16 @@
 
 import torch
 
+from bench._support.trainers.benchmark_scenes import UCF_CRIME, XD_VIOLENCE
 from bench._support.trainers.driver import Driver
 from bench._support.trainers.random_clip import clip_scenes, replace_download
 
 
 def plant(args, kwargs, output):
-    """All anomaly classes get the same score, since the signal does not tell them apart."""
+    """The signal does not tell the anomaly classes apart, so each gets another channel's noise."""
     logits = 20 * (args[0][..., :1].float() - 0.5)
-    by_class = torch.cat([-logits, logits.expand_as(output[2][..., 1:])], dim=-1)
+    noise = 20 * args[0][..., 2 : 1 + output[2].shape[-1]].float()
+    by_class = torch.cat([-logits, logits + noise], dim=-1)
     return (output[0], logits, by_class, *output[3:])
 
 
@@ -18,9 +20,10 @@ DRIVER = Driver(
     folder="VadCLIP",
     export="clips --layout vadclip",
     auc=r"AUC1: +([\d.]+)",
-    shorten={"src/ucf_train.py": ["--max-epoch", "1"]},
+    class_map=r"average MAP: ([\d.]+)",
+    shorten={f"src/{prefix}_train.py": ["--max-epoch", "1"] for prefix in ("ucf", "xd")},
     network="CLIPVAD",
     plant=plant,
     shim=lambda: replace_download("clip", "src"),
-    scenes=clip_scenes(),
+    scenes=[*clip_scenes(), UCF_CRIME, XD_VIOLENCE],
 )
