@@ -51,5 +51,5 @@ def _install(staged: StagedScript) -> Iterator[str]:
     if os.path.lexists(path):
         names = (path.with_name(f"{path.name}.{number}") for number in itertools.count(1))
         aside = path.rename(next(name for name in names if not os.path.lexists(name)))
-        yield f"the earlier {path.name} differs, and is now {aside}"
+        yield f"the earlier {path.name} differs, and is now {aside}; repeat any edits of yours in the new one"
     new.rename(path)

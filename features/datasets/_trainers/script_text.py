@@ -193,7 +193,8 @@ def _collect_scores(scores: Scores) -> list[str]:
         program.append(
             _SAVE_CLASS_TABLE.format(clip=CLIP_FRAMES, path=CLASS_SCORES_FILE, suffix=CLASS_TABLE_SUFFIX, header=header)
         )
-    return ["python - << 'END'", *program, "END"]
+    is_saved = f'[ -e {_quote(scores.path)} ] || fail "It has saved no scores; train it at least until its first test."'
+    return [is_saved, "python - << 'END'", *program, "END"]
 
 
 def _publish(scores: Scores) -> list[str]:

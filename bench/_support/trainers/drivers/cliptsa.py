@@ -1,4 +1,4 @@
-"""CLIP-TSA: two steps, and a test after each."""
+"""CLIP-TSA: two steps, and a test."""
 
 from bench._support.trainers.driver import Driver
 from bench._support.trainers.drivers.rtfm import plant
@@ -9,7 +9,6 @@ DRIVER = Driver(
     export="clips --layout cliptsa --crop 0",
     auc=r"AUC @ ROC: ([\d.]+)",
     shorten={"main.py": ["--max_epoch", "2"]},
-    edits={"main.py": {"step % 5 == 0 and step > 150": "True"}},
     network="Model",
     plant=plant,
 )

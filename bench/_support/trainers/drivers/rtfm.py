@@ -1,4 +1,4 @@
-"""RTFM: two steps, and a test after each."""
+"""RTFM: two steps, and a test."""
 
 from bench._support.trainers.driver import Driver
 
@@ -14,7 +14,6 @@ DRIVER = Driver(
     export="clips --layout rtfm",
     auc=r"auc : ([\d.]+)",
     shorten={"main.py": ["--max-epoch", "2"]},
-    edits={"main.py": {"step % 5 == 0 and step > 200": "True"}},
     network="Model",
     plant=plant,
 )

@@ -1,4 +1,4 @@
-"""UR-DMU: two steps, and a test after each. It only plots its AUC, so an edit prints that."""
+"""UR-DMU: two steps, and a test. It only plots its AUC, so an edit prints that."""
 
 from dataclasses import replace
 
@@ -17,7 +17,6 @@ DRIVER = Driver(
     auc=r"AUC ([\d.]+)",
     shorten={"ucf_main.py": ["--lr", "[0.0001]*2"]},
     edits={
-        "ucf_main.py": {"step % 10 == 0 and step > 10": "True"},
         "ucf_test.py": {"corrent_num =": "print('AUC', auc_score); corrent_num ="},
     },
     network="WSAD",

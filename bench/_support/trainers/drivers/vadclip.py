@@ -8,9 +8,12 @@ from bench._support.trainers.random_clip import clip_scenes, replace_download
 
 
 def plant(args, kwargs, output):
-    """The signal does not tell the anomaly classes apart, so each gets another channel's noise."""
-    logits = 20 * (args[0][..., :1].float() - 0.5)
-    noise = 20 * args[0][..., 2 : 1 + output[2].shape[-1]].float()
+    """The signal does not tell the anomaly classes apart, so each gets another channel's noise.
+
+    With larger logits, the probabilities would tie in float32.
+    """
+    logits = 5 * (args[0][..., :1].float() - 0.5)
+    noise = 5 * args[0][..., 2 : 1 + output[2].shape[-1]].float()
     by_class = torch.cat([-logits, logits + noise], dim=-1)
     return (output[0], logits, by_class, *output[3:])
 
