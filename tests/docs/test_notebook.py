@@ -34,6 +34,7 @@ def displayed(value):
     return "".join(parts)
 
 
+@pytest.mark.direct
 @pytest.mark.integration
 def test_the_notebook_runs(tmp_path, monkeypatch):
     monkeypatch.setenv("MPLBACKEND", "agg")

@@ -97,9 +97,12 @@ def test_a_rebuilt_wheel_lacks_the_files_that_were_deleted_since(project: Path, 
     assert first - build("second") == set(deleted.values())
 
 
-def test_it_runs_from_any_folder(bash: Bash, tmp_path: Path) -> None:
+@pytest.mark.parametrize("profile", ["", "none"])
+def test_it_runs_from_any_folder(bash: Bash, tmp_path: Path, profile: str) -> None:
     write_video(tmp_path / "videos" / "walk.mp4", frames=25)
-    output = bash("features run videos --cores 2 --config 'features={flow: dis}' 'models=[]'", tmp_path)
+    command = "features run videos --cores 2 --config 'features={flow: dis}' 'models=[]'"
+    output = bash(f"SNAKEMAKE_PROFILE={profile} {command}", tmp_path)
+    assert (tmp_path / ".snakemake" / "log").exists() == (profile == "none" or sys.platform != "linux")
     assert re.search(r"^1 feature for 1 video: 1 computed ", output, flags=re.MULTILINE)
     assert (tmp_path / "work" / "videos" / "report.html").is_file()
 

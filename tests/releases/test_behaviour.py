@@ -50,6 +50,7 @@ def install_release(commit, folder):
         file.write_text(text, encoding="utf-8")
 
 
+@pytest.mark.direct  # as a user of the release finds it after an upgrade
 @pytest.mark.slow
 @pytest.mark.parametrize(("commit", "file"), [each for commit in RELEASES for each in selected_files(commit)])
 def test_a_release_passes_its_own_tests(tmp_path, commit, file):

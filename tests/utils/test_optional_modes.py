@@ -43,7 +43,7 @@ def test_files_locks_and_leases_work(tmp_path, monkeypatch, code):
 
 
 @pytest.mark.integration
-def test_a_run_finishes(tmp_path):
+def test_a_run_finishes(tmp_path, scheduler):
     layouts.images(tmp_path / "videos" / "a", 3, ".png")
     layouts.files(tmp_path, "site/sitecustomize.py")
     (tmp_path / "site" / "sitecustomize.py").write_text(SHARE)

@@ -169,6 +169,7 @@ def test_the_table_is_printed_before_the_page_is_made_and_only_once(idea, monkey
     assert len(screen.splitlines()) <= 25 and max(map(len, screen.splitlines())) <= 100
 
 
+@pytest.mark.direct
 @pytest.mark.integration
 def test_a_real_run_with_table_counts_its_work(idea, monkeypatch, capsys):
     run(70, report="table")
@@ -182,7 +183,7 @@ def test_a_real_run_with_table_counts_its_work(idea, monkeypatch, capsys):
 
 @pytest.mark.slow
 @pytest.mark.integration
-def test_a_table_names_the_model_that_failed(idea, monkeypatch, capsys):
+def test_a_table_names_the_model_that_failed(idea, monkeypatch, capsys, scheduler):
     monkeypatch.setattr(launcher, "run_workflow", run_workflow)
     result = features.run(root="videos", cores=1, **config(70, "text", 30, report="table"))
     assert list(result.failed) == ["m1"] and {"m0", "m2"} <= {row["model"] for row in result.rows}

@@ -3,7 +3,6 @@
 from pathlib import Path
 from typing import Any
 
-import av
 import numpy as np
 import pytest
 
@@ -14,7 +13,7 @@ from features.pipeline._state.receipts import failed_videos
 from features.video.decoder import Decoder
 from features.video.reading import make_index
 from features.video.scan import ScanCache
-from tests.support.lab import Lab, planned, write_video
+from tests.support.lab import Lab, overwrite_packet, planned, write_video
 
 pytestmark = pytest.mark.integration
 
@@ -36,14 +35,6 @@ def assert_same_as_by_decoding(project: Lab) -> None:
     assert ScanCache(project.folder / "store" / "sources").index(project.videos / "a.mp4") == make_index(
         project.videos / "a.mp4"
     )
-
-
-def overwrite_packet(path: Path, number: int, offset: int) -> None:
-    with av.open(str(path)) as video:
-        packet = list(video.demux(video=0))[number]
-    data, start = bytearray(path.read_bytes()), (packet.pos or 0) + offset
-    data[start : start + 12] = b"\xff" * 12
-    path.write_bytes(data)
 
 
 @pytest.mark.parametrize("segment_frames", [0, 12])
