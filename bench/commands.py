@@ -3,8 +3,8 @@
     python -m bench.commands [--former CHECKOUT] [--rounds 3]
 
 The variants are interleaved, each in its own process on one core, and their child processes are counted. Python caches
-bytecode, as it does for users. The time of `features run` is also broken down by process, next to the time of decoding
-the videos once. Needs external data (docs/development/testing.md). Writes bench/results/commands.json.
+bytecode, as it does for users. The time of `features run` under Snakemake is also broken down by process, next to the
+time of decoding the videos once. Needs external data (docs/development/testing.md). Writes bench/results/commands.json.
 """
 
 import argparse
@@ -25,6 +25,8 @@ from bench._support.machine import save, shared
 
 PROJECT = Path(__file__).resolve().parent.parent
 COMMAND = "import sys; sys.argv[0] = 'features'; from features.cli import main; sys.exit(main())"
+# Even a short run then has a process for each job, as a long one does.
+UNDER_SNAKEMAKE = {"SNAKEMAKE_PROFILE": "none"}
 TRIVIAL = "rule all:\n    output: touch('done')\n"
 
 CONFIG = "dataset: folder\nroot: videos\nfeatures: {flow: dis}\nmodels: []\n"
@@ -131,7 +133,7 @@ def run_of(code: Path, clips: Sequence[Path]) -> Variant:
 
 
 def profile(base: Path, clips: Sequence[Path], rounds: int) -> list[dict[str, Any]]:
-    """Median seconds of each process of `features run`, and of decoding the videos once."""
+    """Median seconds of each process of `features run` under Snakemake, and of decoding the videos once."""
     spent: dict[str, list[tuple[float, float]]] = {}
     (base / "site").mkdir()
     (base / "site" / "sitecustomize.py").write_text(CPU_LOG)
@@ -140,7 +142,7 @@ def profile(base: Path, clips: Sequence[Path], rounds: int) -> list[dict[str, An
         videos_in(directory, *clips)
         file = directory / "spent"
         command = (directory, PROJECT, "-c", COMMAND, "run", "videos", "--cores", "1")
-        python_cpu_seconds(*command, PYTHONPATH=f"{PROJECT}:{base / 'site'}", CPU_LOG=str(file))
+        python_cpu_seconds(*command, PYTHONPATH=f"{PROJECT}:{base / 'site'}", CPU_LOG=str(file), **UNDER_SNAKEMAKE)
         for line in file.read_text().splitlines():
             name, own, children = line.rsplit(" ", 2)
             job = Path(name).name.split(".")  # `tmpa1b2c3.index.py`

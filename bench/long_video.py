@@ -35,6 +35,7 @@ from bench._support.long_floor import decoded, floor_parts
 from bench._support.long_footage import BUSY_EVERY, FPS, PIECE_FRAMES, long_video
 from bench._support.long_segments import measure_segments
 from bench._support.machine import RESULTS, restart_with_huge_pages, save, shared
+from bench.commands import UNDER_SNAKEMAKE
 from features.config.defaults import default_features
 from features.config.schema import read_config_keys
 from features.installation import find_config_file
@@ -308,8 +309,8 @@ def run_beside_plain(video: Path, period: Path, *options: str) -> tuple[float, f
 
 
 def run_command(video: Path, *options: str) -> float:
-    """Run `features run` on a video in an empty folder. Return its CPU time. Exits if it fails."""
-    environment = {**os.environ, "PYTHONPATH": str(PROJECT)}
+    """Run `features run` under Snakemake on a video in an empty folder. Return its CPU time. Exits if it fails."""
+    environment = {**os.environ, "PYTHONPATH": str(PROJECT), **UNDER_SNAKEMAKE}
     environment.pop("PYTHONDONTWRITEBYTECODE", None)
     with tempfile.TemporaryDirectory() as folder, tempfile.TemporaryFile() as log:
         command = [sys.executable, "-c", COMMAND, "run", str(video), "--cores", "1", *options]

@@ -12,6 +12,7 @@ from numcodecs import Zstd
 
 from bench._support.machine import shared
 from bench._support.scale_runs import CLIP_FRAMES, Results, run_command
+from bench.commands import UNDER_SNAKEMAKE
 
 VIDEOS, CLIPS = 64, 190  # 1 GB, four times the cache
 READS, ROUNDS = 1500, 5
@@ -76,7 +77,8 @@ def measure_clips(folder: Path) -> dict[str, Results]:
     """Measure the import, less that of the same videos with one channel, and then random reads."""
     write_project(folder / "tiny", 1)
     paths = write_project(folder / "full", 2048)
-    fixed, whole = (run_command(folder / name, "run", "--cores", "1").seconds for name in ("tiny", "full"))
+    command = ("run", "--cores", "1")
+    fixed, whole = (run_command(folder / name, *command, **UNDER_SNAKEMAKE).seconds for name in ("tiny", "full"))
     floor = cpu_seconds(lambda: hash_and_compress(paths))
     stored = sum(path.stat().st_size for path in (folder / "full" / "store").rglob("*.clips.*"))
     size, reads = sum(path.stat().st_size for path in paths), measure_reads(folder / "full" / "store", paths)

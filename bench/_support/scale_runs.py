@@ -14,7 +14,7 @@ from statistics import median
 import numpy as np
 
 from bench._support.machine import shared
-from bench.commands import COMMAND, CPU_LOG, PROJECT, encoded, python_cpu_seconds
+from bench.commands import COMMAND, CPU_LOG, PROJECT, UNDER_SNAKEMAKE, encoded, python_cpu_seconds
 
 # Only the test videos' lengths are in the shared data. Training videos get the same ones, stretched to the dataset's
 # 128 hours at 30 fps (Sultani et al., 2018).
@@ -42,13 +42,13 @@ class Usage:
     output: str
 
 
-def run_command(folder: Path, *arguments: str) -> Usage:
-    """Run `features` in a folder. Exits if it fails."""
+def run_command(folder: Path, *arguments: str, **more_variables: str) -> Usage:
+    """Run `features` in a folder, with further environment variables. Exits if it fails."""
     (folder / "site").mkdir(exist_ok=True)
     (folder / "site" / "sitecustomize.py").write_text(CPU_LOG)
     log, output = folder / "cpu.log", folder / "output.log"
     log.write_text("")
-    variables = {**os.environ, "PYTHONPATH": f"{PROJECT}:{folder / 'site'}", "CPU_LOG": str(log)}
+    variables = {**os.environ, "PYTHONPATH": f"{PROJECT}:{folder / 'site'}", "CPU_LOG": str(log), **more_variables}
     variables.pop("PYTHONDONTWRITEBYTECODE", None)
     with output.open("wb") as file:
         command = [sys.executable, "-c", COMMAND, *arguments]
@@ -100,7 +100,7 @@ def _renumber(name: str, copy: int) -> str:
 
 @cache
 def run_ucf_crime(copies: int, shortening: int) -> Results:
-    """Run such a project from the import to the report, and then again with nothing to do."""
+    """Run such a project under Snakemake from the import to the report, and then again with nothing to do."""
     with tempfile.TemporaryDirectory() as folder:
         return _run_ucf_crime(Path(folder), copies, shortening)
 
@@ -108,7 +108,7 @@ def run_ucf_crime(copies: int, shortening: int) -> Results:
 def _run_ucf_crime(folder: Path, copies: int, shortening: int) -> Results:
     frames = write_ucf_crime(folder, copies, shortening)
     plan = json.loads(run_command(folder, "plan", "--json").output)
-    first, again = (run_command(folder, "run", "--cores", "1") for _ in range(2))
+    first, again = (run_command(folder, "run", "--cores", "1", **UNDER_SNAKEMAKE) for _ in range(2))
     return {
         "videos": plan["features"][0]["videos"],
         "frames": frames,
