@@ -3,15 +3,20 @@
 import random
 from pathlib import Path
 
+import av
 import numpy as np
 import pytest
 
+import features
 from features.errors import SourceError
+from features.utils.atomic import write_text
 from features.video.confirmation import confirm_index, make_provisional_index
 from features.video.decoder import Decoder, DecoderLimits
 from features.video.index import IndexMismatch, VideoIndex
 from features.video.reading import make_index, read_blocks
 from features.video.sampling import Sampling
+from tests.support.field_coded import write_field_coded
+from tests.support.lab import Lab
 from tests.support.seekable_videos import VIDEOS, damage
 
 REGULAR = ["h264.mp4", "h264.ts", "open_gop.mp4", "variable_rate.mkv", "rotated.mov", "h265_open_gop.mp4", "h265.ts"]
@@ -75,3 +80,24 @@ def test_overlapping_reads_confirm_without_more_decoding(tmp_path: Path, monkeyp
     span.write_bytes(bytes(span.stat().st_size))
     with pytest.raises(SourceError, match="seeking to frame 20 gives different pixels"):
         confirm_index(path, index)
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("suffix", [".ts", ".mp4", ".mkv"])
+@pytest.mark.parametrize("whole", [0, 3])
+def test_fields_are_not_counted_as_frames(suffix: str, whole: int, tmp_path: Path) -> None:
+    path = write_field_coded(tmp_path / f"a{suffix}", frames=30, whole=whole)
+    with av.open(path) as container:
+        assert sum(packet.size > 0 for packet in container.demux()) == 60 - whole
+    assert make_provisional_index(path, tmp_path) is None and make_index(path).frames == 30
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("suffix", [".ts", ".mp4", ".mkv"])
+def test_correct_labels_of_a_field_coded_video_are_accepted(suffix: str, tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    write_field_coded(tmp_path / f"videos/test/a{suffix}", frames=30)
+    write_text(tmp_path / "videos/labels/test/a.txt", "0\n" * 20 + "1\n" * 10)
+    Lab(tmp_path).run(features={"flow": "dis"}, models=[], index="packets")
+    (video,) = features.open("store").dataset("videos").videos
+    assert video.frames == 30 and video.labels.tolist() == [0] * 20 + [1] * 10
