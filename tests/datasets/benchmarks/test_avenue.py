@@ -7,6 +7,7 @@ import pytest
 from scipy.io import savemat
 
 from features.datasets.benchmarks.avenue import Avenue
+from features.datasets.files import cached_array
 from features.errors import DatasetError
 from tests.datasets import layouts
 
@@ -113,3 +114,12 @@ def test_the_notes_name_the_label_set(official, rest, named):
     savemat(official / "avenue.mat", {"gt": cells})
     assert Avenue(official, official / "work", labels="intervals").notes()[-1].endswith(named)
     assert Avenue(official, official / "work").notes()[-1].endswith("uses the masks")
+
+
+@pytest.mark.integration
+def test_labels_that_an_earlier_release_cached_are_read_again(tmp_path):
+    layouts.files(tmp_path, "testing_videos/01.avi")
+    layouts.vol_label(file := tmp_path / "testing_label_mask/1_label.mat", [0, 1, 0])
+    dataset = Avenue(tmp_path, tmp_path / "work")
+    cached_array(dataset.memory(1), [file], lambda: np.int8([1, 0, 0]))
+    assert dataset.published_labels("testing/01").read().tolist() == [0, 1, 0]
