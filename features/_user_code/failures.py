@@ -1,10 +1,12 @@
 """Telling a failure in the user's file or plug-in from one in this package."""
 
 import traceback
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from types import FrameType
+from typing import Any
 
+from features._user_code.loader import ProgramLoader
 from features.errors import Transient, UserCodeError
 from features.registry import _plugin_packages
 
@@ -34,6 +36,16 @@ def plugin_error(error: BaseException) -> UserCodeError | None:
 def original_traceback(error: UserCodeError) -> str:
     """Format the traceback of the user's exception for the log; "" if the failure was not an exception."""
     return "".join(traceback.format_exception(error.__cause__)).rstrip() if error.__cause__ else ""
+
+
+def call_users_function(function: Callable[..., Any], arguments: Sequence[Any], keywords: Mapping[str, Any]) -> Any:
+    """Call a function in a frame that `runs_foreign_code` recognises, wherever the function was defined."""
+    return function(*arguments, **keywords)
+
+
+def runs_foreign_code(frame: FrameType) -> bool:
+    """Return whether a frame calls the user's function, runs one of their modules, or is a plug-in's."""
+    return frame.f_code in (call_users_function.__code__, ProgramLoader.exec_module.__code__) or _is_in_plugin(frame)
 
 
 def _is_in_plugin(frame: FrameType) -> bool:

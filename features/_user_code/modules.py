@@ -20,6 +20,7 @@ from pathlib import Path
 
 from features._user_code.import_path import inherited_path, job_scripts_last
 from features.errors import ConfigError
+from features.utils._signal_errors import Tolerating
 
 Import = ast.Import | ast.ImportFrom
 # Libraries even if they are built from source. A process cannot import them twice.
@@ -218,7 +219,7 @@ def forget_installed() -> None:
 @cache
 def _records(folder: Path) -> list[Path]:
     """Find the file lists of the packages that `pip install --target` has put into a folder."""
-    with suppress(OSError):
+    with Tolerating(OSError):
         return list(folder.glob("*.dist-info/RECORD"))
     return []
 
@@ -226,7 +227,7 @@ def _records(folder: Path) -> list[Path]:
 @cache
 def _installed_files(record: Path) -> frozenset[Path]:
     """Return a package's files; none if its code was edited, which makes it the user's own."""
-    with suppress(OSError, ValueError, csv.Error):
+    with Tolerating(OSError, ValueError, csv.Error):
         rows = (row for row in csv.reader(record.read_text("utf-8").splitlines()) if len(row) > 1)
         files, since = {record.parents[1] / row[0]: row[1] for row in rows}, record.stat().st_mtime
         if not any(_is_edited(file, recorded, since) for file, recorded in files.items() if file.suffix == ".py"):

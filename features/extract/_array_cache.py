@@ -6,14 +6,16 @@ import os
 import tempfile
 import threading
 import weakref
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from multiprocessing import context, reduction
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 import numpy as np
 
+from features.utils._signal_errors import raise_if_from_handler
+
+T = TypeVar("T")
 LOGGER = logging.getLogger("features")
 # The file starts with an entry of int64 values for each array: its offset (0 if absent), dimensions and shape.
 ENTRY_VALUES = 16
@@ -48,8 +50,7 @@ class ArrayCache:
         """Return a copy of an array, or None if it is absent."""
         if self._file is None:
             return None
-        with _locked(self._file):
-            entry = os.pread(self._file, ENTRY_BYTES, number * ENTRY_BYTES)
+        entry = _call_locked(os.pread, self._file, ENTRY_BYTES, number * ENTRY_BYTES)
         offset, dimensions, *shape = np.frombuffer(entry, np.int64).tolist()
         array = np.empty(shape[:dimensions], np.float32)
         return array if offset and os.preadv(self._file, [array.data], offset) == array.nbytes else None
@@ -67,15 +68,7 @@ class ArrayCache:
         disk = os.fstatvfs(file)
         if disk.f_bavail * disk.f_frsize < array.nbytes + SPARE_BYTES:
             raise OSError("the disk is nearly full")
-        with _locked(file):
-            if any(os.pread(file, 8, number * ENTRY_BYTES)):  # another worker was quicker
-                return
-            offset = os.fstat(file).st_size
-            entry = np.zeros(ENTRY_VALUES, np.int64)
-            entry[: 2 + array.ndim] = offset, array.ndim, *array.shape
-            if os.pwrite(file, array.data, offset) < array.nbytes:
-                raise OSError("an item was only partly written")
-            os.pwrite(file, entry.data, number * ENTRY_BYTES)
+        _call_locked(_write_unless_present, file, number, array)
 
     def _create(self) -> int | None:
         try:
@@ -83,13 +76,13 @@ class ArrayCache:
                 self._folder.mkdir(parents=True, exist_ok=True)
             with tempfile.TemporaryFile(dir=self._folder) as file:
                 file.truncate(self._count * ENTRY_BYTES)
-                with _locked(file.fileno()):  # some network file systems have no locks
-                    return os.dup(file.fileno())
+                return _call_locked(os.dup, file.fileno())  # some network file systems have no locks
         except OSError as error:
             self._stop(error)
             return None
 
     def _stop(self, error: OSError) -> None:
+        raise_if_from_handler(error)
         self._growing = False
         LOGGER.warning(
             "cannot cache items in %s (%s), so they are decompressed in every epoch; choose another folder with %s",
@@ -99,12 +92,26 @@ class ArrayCache:
         )
 
 
-@contextmanager
-def _locked(file: int) -> Iterator[None]:
-    """Exclude other threads and processes. Unlike `flock`, `lockf` also separates those that inherited the file."""
+def _write_unless_present(file: int, number: int, array: np.ndarray) -> None:
+    if any(os.pread(file, 8, number * ENTRY_BYTES)):  # another worker was quicker
+        return
+    offset = os.fstat(file).st_size
+    entry = np.zeros(ENTRY_VALUES, np.int64)
+    entry[: 2 + array.ndim] = offset, array.ndim, *array.shape
+    if os.pwrite(file, array.data, offset) < array.nbytes:
+        raise OSError("an item was only partly written")
+    os.pwrite(file, entry.data, number * ENTRY_BYTES)
+
+
+def _call_locked(function: Callable[..., T], file: int, *arguments: Any) -> T:
+    """Return `function(file, *arguments)`, excluding other threads and processes.
+
+    Unlike `flock`, `lockf` also separates those that inherited the file. This is not a context manager, because Ctrl-C
+    can keep one from being left, and the next read would then wait forever.
+    """
     with _THREADS:
-        fcntl.lockf(file, fcntl.LOCK_EX)
         try:
-            yield
+            fcntl.lockf(file, fcntl.LOCK_EX)
+            return function(file, *arguments)
         finally:
             fcntl.lockf(file, fcntl.LOCK_UN)

@@ -13,6 +13,7 @@ from filelock import SoftFileLease, Timeout
 from features.store._lease_holders import holder_is_dead
 from features.store._links import writable_path
 from features.store.commit import as_store_error
+from features.utils._interrupts import entering_safely
 from features.utils._optional_modes import acquire_lock
 from features.utils.atomic import EXPIRY_SECONDS, HEARTBEAT_SECONDS, make_folder, temporary_name
 
@@ -25,6 +26,13 @@ def acquire_lease(store: Path, name: str) -> Iterator[bool]:
     then, both processes compute and the first commit wins. The lease of a dead process on this host is taken over
     immediately.
     """
+    # A lease that a signal left behind would be renewed as long as this process lives, and everyone would wait for it.
+    with entering_safely(_holding_lease(store, name)) as (is_acquired,):
+        yield is_acquired
+
+
+@contextmanager
+def _holding_lease(store: Path, name: str) -> Iterator[bool]:
     path = writable_path(store, f"leases/{name}")
     with as_store_error(path):
         make_folder(path.parent)

@@ -14,6 +14,7 @@ from typing import Any, TypeVar
 from zipfile import BadZipFile
 
 from features.errors import FeaturesError, PackageMissing, SourceError, StoreError, Transient, Unreachable
+from features.utils._signal_errors import raise_if_from_handler
 from features.utils.urls import redact
 
 LOGGER = logging.getLogger("features")
@@ -34,6 +35,8 @@ def reading(
 ) -> Iterator[None]:
     """Convert any error raised while reading a file into a one-line error that names the file and a remedy.
 
+    The exception of a signal handler, such as a caller's time limit, passes unchanged.
+
     Args:
         path: The file that the block reads.
         expected: What the file should be, without an article, such as "list of videos".
@@ -51,8 +54,10 @@ def reading(
     except (PackageMissing, ImportError):
         raise
     except FeaturesError as error:
+        raise_if_from_handler(error)
         raise error if isinstance(error, raises) else raises(str(error)) from error
     except Exception as error:
+        raise_if_from_handler(error)
         # zipfile reports a failed read as "not a zip file".
         cause = error.__context__ if isinstance(error, BadZipFile) else error
         if isinstance(cause, Exception) and is_transient(cause):
@@ -72,8 +77,10 @@ def read_each(places: Iterable[Location], read: Callable[[Location], Record]) ->
         except Unreachable:
             raise
         except StoreError as error:
+            raise_if_from_handler(error)
             LOGGER.warning("%s", error)
         except OSError as error:
+            raise_if_from_handler(error)
             name, reason = error.filename or place, error.strerror or error
             LOGGER.warning("%s cannot be read (%s); check its permissions", redact(str(name)), redact(str(reason)))
 

@@ -12,13 +12,15 @@ from pathlib import Path
 from typing import Any
 
 from features.errors import Transient
+from features.utils._signal_errors import raise_if_from_handler
 
 # What a seek gives for an offset from a damaged file.
 INVALID_OFFSET = (errno.EINVAL, errno.EOVERFLOW)
 
 
 def unreadable_error(path: Path, error: OSError) -> Transient:
-    """Build the error for a file or folder that exists but cannot be read."""
+    """Build the error for a file or folder that exists but cannot be read. A signal handler's is raised instead."""
+    raise_if_from_handler(error)
     return Transient(f"{path}: cannot be read ({error.strerror}); check its permissions and its disk")
 
 

@@ -12,6 +12,7 @@ import numpy as np
 
 from features.datasets.discovery.file_types import is_video_name, without_suffix
 from features.errors import FeaturesError
+from features.utils._signal_errors import raise_if_from_handler
 from features.utils._text import and_more
 from features.utils.subprocess_reader import read_in_subprocess
 from features.video._image_folders.frame_names import FRAME_WORDS, natural_sorted
@@ -77,7 +78,8 @@ def _shows_video(form: Path, video: Path) -> bool:
     """Return whether `form` shows the footage of `video`. False if either is unreadable."""
     try:
         return read_in_subprocess(_has_same_footage, video, form)
-    except (FeaturesError, ValueError, OSError):  # both stay videos, so indexing reports it
+    except (FeaturesError, ValueError, OSError) as error:  # both stay videos, so indexing reports it
+        raise_if_from_handler(error)
         return False
 
 
@@ -146,7 +148,8 @@ def _are_different_scenes(video: Path, other: Path) -> bool:
     """Return whether two videos clearly begin with different scenes. False if either is unreadable or blank."""
     try:
         return read_in_subprocess(_correlate_starts, video, other) < MIN_SCENE_CORRELATION
-    except (FeaturesError, ValueError, OSError):  # indexing reports it
+    except (FeaturesError, ValueError, OSError) as error:  # indexing reports it
+        raise_if_from_handler(error)
         return False
 
 

@@ -15,6 +15,8 @@ import numpy as np
 import torch
 from torch import Tensor
 
+from features.utils._signal_errors import raise_if_from_handler
+
 # torch storage class -> NumPy dtype.
 _STORAGE_DTYPES = {
     "HalfStorage": np.float16,
@@ -31,7 +33,8 @@ def is_torchscript(path: Path) -> bool:
     try:
         with zipfile.ZipFile(path) as archive:
             return any("/code/" in name for name in archive.namelist())
-    except Exception:  # not an archive, or a damaged one: torch reports it
+    except Exception as error:  # not an archive, or a damaged one: torch reports it
+        raise_if_from_handler(error)
         return False
 
 

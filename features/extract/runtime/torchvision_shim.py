@@ -10,6 +10,7 @@ import torch
 
 from features.errors import PackageMissing
 from features.installation import pipeline_install_command
+from features.utils._signal_errors import raise_if_from_handler
 
 
 @cache
@@ -36,6 +37,7 @@ def extension_loads(folder: Path) -> bool:
     try:
         for library in libraries:
             torch.ops.load_library(str(library))  # type: ignore[no-untyped-call]
-    except OSError:
+    except OSError as error:
+        raise_if_from_handler(error)
         return False
     return bool(libraries)

@@ -9,6 +9,7 @@ import numpy as np
 
 from features.errors import Damaged, PackageMissing, StoreError
 from features.store.arrays import Array, ArraySpec
+from features.utils._signal_errors import raise_if_from_handler
 
 PCODEC = "numcodecs.pcodec"
 _PAGE_VALUES = 2**16
@@ -68,6 +69,7 @@ def make_decoder(codecs: Codecs, array: str, dtype: str, shape: tuple[int, ...])
         except MemoryError:  # the chunk may be intact
             raise
         except Exception as error:  # codecs raise many exception types
+            raise_if_from_handler(error)
             raise Damaged(f"cannot decode a chunk of {array!r} ({error})") from error
         if values.size != prod(shape) or values.dtype != np.dtype(dtype):
             raise Damaged(f"a chunk of {array!r} has {values.size} x {values.dtype}, expected {shape} x {dtype}")

@@ -33,6 +33,7 @@ from features.store.invariants import Invariant, find_stored_violations
 from features.store.layout import SUFFIXES
 from features.store.manifest import parse_manifest
 from features.store.store import parse_failure
+from features.utils._signal_errors import raise_if_from_handler
 from features.utils._system_errors import naming_file, visible_paths
 from features.utils._text import and_more
 from features.utils.safe_read import is_transient
@@ -127,6 +128,7 @@ def _inspect(path: Path, fraction: float) -> list[IntegrityProblem]:
         except FileNotFoundError:
             raise
         except Exception as error:  # damaged metadata can cause any error
+            raise_if_from_handler(error)
             if isinstance(error, OSError) and is_transient(error):
                 raise
             problems.append(IntegrityProblem(path, "file", _describe_error(error, path)))

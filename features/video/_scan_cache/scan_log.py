@@ -26,6 +26,7 @@ from features.errors import StoreError
 from features.store._links import writable_path
 from features.store.commit import Disk, replacing_file
 from features.utils._local_paths import file_size
+from features.utils._signal_errors import raise_if_from_handler, raise_if_handler_raised
 from features.utils.safe_read import read_each
 from features.video._scan_cache.scan_lines import RateOrigin, is_outdated, rate_origin
 from features.video._scan_cache.signature import unpack_signatures
@@ -118,6 +119,7 @@ class ScanLog:
         """Append lines to this process's segment. Raises StoreError if the folder is not writable."""
         if _dry_runs:
             return
+        raise_if_handler_raised()
         data = b"".join(json.dumps(line, separators=(",", ":")).encode() + b"\n" for line in lines)
         prefix = f"{socket.gethostname()}-{os.getpid()}-"
         if not self._segment.startswith(prefix):  # first write by this process, which may be a fork
@@ -133,6 +135,7 @@ class ScanLog:
                     raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
         except OSError as error:
             self._segment = ""  # a truncated line must remain the last in its segment
+            raise_if_from_handler(error)
             raise StoreError(
                 f"{self.folder} cannot be written ({error.strerror}); check its disk and permissions"
             ) from None
