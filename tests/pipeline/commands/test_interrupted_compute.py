@@ -179,3 +179,14 @@ class TestAlarmsOfAFunction:
         with pytest.raises(UserCodeError, match="TimeoutError"):
             self.compute(lambda clips: expire())
         assert not [*Path("store").glob("failed/*/*")]
+
+
+def test_a_plug_in_may_catch_its_own_alarm(monkeypatch):
+    def catch_alarm():
+        with pytest.raises(TimeoutError):
+            expire()
+
+    monkeypatch.setattr("features._user_code.failures._plugin_packages", lambda: {"tests"})
+    with raising_on_signal(TimeoutError) as expire:
+        signal_in(monkeypatch, np.lib.format, "open_memmap", catch_alarm)
+        assert (compute("flow")["flow"][:] == 1).all()
