@@ -8,8 +8,14 @@ from contextlib import contextmanager
 from traceback import walk_stack
 from typing import Any
 
+import pytest
+
 # An exception inside Python's own locks can leave them held, which no caller can prevent.
 _FRAGILE_MODULES = ("threading", "concurrent.futures._base", "concurrent.futures.thread")
+# A signal may land in a finalizer, or between an `open` and its `with`. Such tests end with `gc.collect()`.
+at_random_points = pytest.mark.filterwarnings(
+    "ignore::pytest.PytestUnraisableExceptionWarning", "ignore::ResourceWarning"
+)
 
 
 class TimeLimitError(Exception):

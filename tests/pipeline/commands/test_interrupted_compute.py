@@ -1,5 +1,6 @@
 """Wherever Ctrl-C or a time limit stops `features.compute`, later calls store what an undisturbed one does."""
 
+import gc
 import os
 import pickle
 import random
@@ -15,7 +16,13 @@ import pytest
 
 import features
 from features.errors import SourceError, UserCodeError
-from tests.support.interruptions import TimeLimitError, call_with_signal, list_points, raising_on_signal
+from tests.support.interruptions import (
+    TimeLimitError,
+    at_random_points,
+    call_with_signal,
+    list_points,
+    raising_on_signal,
+)
 from tests.support.lab import write_video
 
 pytestmark = pytest.mark.integration
@@ -80,6 +87,7 @@ def signal_in(monkeypatch, owner, name, send):
     monkeypatch.setattr(owner, name, lambda *arguments, **options: send() or function(*arguments, **options))
 
 
+@at_random_points
 @pytest.mark.parametrize("interruption", [KeyboardInterrupt, TimeoutError])
 @pytest.mark.parametrize("kind", OPTIONS)
 def test_later_calls_are_undisturbed(kind, interruption):
@@ -99,6 +107,8 @@ def test_later_calls_are_undisturbed(kind, interruption):
             assert stored(kind) == expected, points[point]
             shutil.rmtree("store")
     assert len(kept) > 6
+    kept.clear()
+    gc.collect()
 
 
 def test_no_video_gets_the_poses_of_the_one_before(monkeypatch):
