@@ -10,7 +10,12 @@ import pytest
 from features.datasets.clip_formats.base import ClipFile
 from features.datasets.clip_formats.mist import MistFormat
 from features.errors import FeaturesError, Transient, Unwritable
-from features.exchange.export.cube_files import DatasetPaths, FrameCubes, write_hf2vad_cubes, write_lbrspr_cubes
+from features.exchange.export._trainers.cubes.files import (
+    DatasetPaths,
+    FrameCubes,
+    write_hf2vad_cubes,
+    write_lbrspr_cubes,
+)
 from features.exchange.export.tables import write_table
 from features.extract.poses.alphapose import _write_frames
 from features.live.alarm_archive import AlarmFolder

@@ -15,7 +15,7 @@ import yaml
 
 from features.config.writer import write_config
 from features.datasets.base import Annotation
-from features.datasets.clip_formats.lists import ClipExport, ClipVideo, _write_classes
+from features.exchange.export._trainers.clips.shared.lists import ClipExport, ClipVideo, _write_classes
 from features.exchange.export.tables import write_table
 from features.exchange.publish.card import FeatureSummary, PublicationMetadata, render_card
 from features.utils.quoting import code_block, escape_formula, escape_markdown, quote_python, quote_shell, shell_command

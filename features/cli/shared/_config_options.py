@@ -13,9 +13,9 @@ from features.cli.shared.arguments import DEFAULT_CONFIG
 from features.config._own_configs import own_config, own_project
 from features.config.schema import Config, load_config, read_config
 from features.config.writer import is_generated_config
-from features.datasets._trainers.steps import ConfigOptions
 from features.errors import FeaturesError
 from features.exchange.export._frames import sampling_in
+from features.exchange.export._trainers.steps import ConfigOptions
 from features.pipeline._planning.run_loader import open_dataset
 from features.store._runs.names import name_of, selecting_options
 from features.store.library import Library

@@ -2,7 +2,8 @@
 
 import numpy as np
 
-from features.exchange.export import cube_files, tables
+from features.exchange.export import tables
+from features.exchange.export._trainers.cubes import files as cube_files
 from features.extract.frames.recipe import FramesRecipe
 from features.store.arrays import ArraySpec
 from features.store.store import Store

@@ -1,1 +1,0 @@
-"""The steps that run the trainers of cubes, one module for each."""

@@ -1,0 +1,1 @@
+"""The trainers of clip features, one module for each."""

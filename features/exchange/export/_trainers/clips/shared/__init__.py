@@ -1,0 +1,1 @@
+"""What several trainers of clip features share."""

@@ -1,0 +1,1 @@
+"""The trainers of cubes, one module for each."""

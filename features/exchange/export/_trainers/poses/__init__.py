@@ -1,0 +1,1 @@
+"""The trainers of tracked poses, one module for each."""
