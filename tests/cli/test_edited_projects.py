@@ -81,7 +81,7 @@ def assert_current(reused, new):
         expected = new[folder][0]
         assert expected and [name for name in expected if files.get(name) != expected[name]] == []
         # An earlier script is kept under another name, which the export prints in a line of its own.
-        outdated = {name for name in files.keys() - expected.keys() if not re.fullmatch(r"run-.*\.sh\.\d+", name)}
+        outdated = {name for name in files.keys() - expected.keys() if not re.search(r"/run-.*\.sh\.\d+$", name)}
         assert sum(map(int, re.findall(r"also has (\d+) file", warnings))) == len(outdated), (outdated, warnings)
         assert not outdated or any(name in warnings for name in outdated)
 
