@@ -77,6 +77,10 @@ def main() -> None:
         wrong = reindex(store, args.videos) if args.videos else differing_keys(args.results, args.tolerance)
     except FeaturesError as error:
         parser.exit(2, f"{error}\n")
+    except json.JSONDecodeError:
+        parser.exit(2, f"{args.results} has no results; repeat `features verify`, and correct what it reports\n")
+    if not wrong:
+        print("nothing to discard")
     for kind, key in with_dependants(store, wrong):
         print(store.discard(kind, key, "it, or one of its inputs, was wrong"))
 

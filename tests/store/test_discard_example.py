@@ -50,3 +50,12 @@ def test_a_shortened_video_is_indexed_again_and_loses_its_results(tmp_path, monk
     discard_artifacts.main()
     assert [stored.key for stored in store.artifacts()] == [sound]
     assert open_scan_cache(store).index(video).frames == 12
+
+
+def test_the_output_of_a_failed_verify_gets_one_line(tmp_path, monkeypatch, capsys):
+    store = Store(tmp_path / "store", create=True)
+    (tmp_path / "results.json").touch()
+    monkeypatch.setattr("sys.argv", ["discard", str(store.path), str(tmp_path / "results.json")])
+    with pytest.raises(SystemExit, match="2"):
+        discard_artifacts.main()
+    assert "has no results; repeat `features verify`" in capsys.readouterr().err
