@@ -9,6 +9,7 @@ import pytest
 from features.cluster.resources import _on_this_host
 from features.config.resolve import resolve
 from features.config.schema import read_config
+from features.installation import workflow_folder
 from features.pipeline._commands.direct import workflow_files
 from features.pipeline._commands.direct.forked_job import script_object, script_of
 from features.pipeline.workflow import Workflow
@@ -61,7 +62,9 @@ def test_each_job_gets_the_threads_script_and_files_of_its_rule(workflow: Workfl
         assert forked.log == [log]
         assert forked.output == [Path(directive(rule, "output", workflow).format(batch="job"))]
         assert forked.threads == directive(rule, "threads", workflow), name
-        assert script_of(workflow.plan, name).samefile(PROJECT / "rules" / directive(rule, "script", workflow))
+        assert script_of(workflow.plan, name).samefile(
+            workflow_folder() / "rules" / directive(rule, "script", workflow)
+        )
         threads[name] = forked.threads
 
     assert threads.keys() == {*workflow.plan._rules, "report"}
