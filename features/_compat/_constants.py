@@ -1,3 +1,0 @@
-"""Released constants that nothing uses any more."""
-
-IMAGE_KINDS = ("frames", "cubes")

@@ -1,1 +1,0 @@
-"""Released functions that the package itself does not call."""
