@@ -94,14 +94,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help="shell command to run at each alarm and change of status, with the JSON on stdin and either the image "
         "path in $ALARM_PICTURE or the status in $WATCH_STATUS",
     )
-    status = parser.add_mutually_exclusive_group()
-    status.add_argument(
+    parser.add_argument(
         "--alarms-only", action="store_true", help="report changes of status only on stderr, not as JSON or to --run"
-    )
-    status.add_argument(
-        "--with-status",
-        action="store_true",
-        help="report changes of status as JSON and to --run even with a model from before status lines existed",
     )
     parser.add_argument("--cores", type=arguments.positive, default=1, help="number of CPU cores to use (default: 1)")
     parser.add_argument(
@@ -169,9 +163,8 @@ def _watch(args: argparse.Namespace, stdout: TextIO) -> None:
     for caveat in footage_caveats(store, stages, stages.models[0], [footage], "this source"):
         print_status(f"{scorer.label}: {caveat}")
 
-    alarms_only = _alarms_only(args, scorer)
     incomplete = None
-    with hook as command, Watcher(stream, recent, folder, command, model, alarms_only, source, stdout) as watcher:
+    with hook as command, Watcher(stream, recent, folder, command, model, args.alarms_only, source, stdout) as watcher:
         try:
             for part in chain(early_events, [first], parts):
                 if isinstance(part, Chunk):
@@ -213,19 +206,6 @@ def _own_threshold(scorer: "LiveScorer") -> float:
     if scorer.threshold is None:
         raise ConfigError(f"the model {scorer.label} {scorer.model.recipe._why_no_threshold}; pass --threshold SCORE")
     return scorer.threshold
-
-
-def _alarms_only(args: argparse.Namespace, scorer: "LiveScorer") -> bool:
-    """Return whether to keep status lines from stdout and the hook. Hooks written for older models expect none."""
-    from features.models.unusual.recipe import UnusualRecipeV2
-
-    if args.alarms_only or args.with_status or not isinstance(scorer.model.recipe, UnusualRecipeV2):
-        return bool(args.alarms_only)
-    print_status(
-        "this model is from an earlier version, so stdout and --run get alarms only; "
-        "pass --with-status to add status lines"
-    )
-    return True
 
 
 def source_start_time(source: str, last: Chunk) -> str:

@@ -1,4 +1,4 @@
-"""A hook that was written for a release gets the lines that it got then."""
+"""The oldest stored detector reports the status of its camera, as a new one does."""
 
 import json
 from pathlib import Path
@@ -13,10 +13,8 @@ from tests.releases.samples import RELEASES, install_sample
 pytestmark = pytest.mark.integration
 
 
-@pytest.mark.parametrize(("options", "statuses"), [([], []), (["--with-status"], ["covered"])])
-def test_a_model_of_2d91940_reports_a_covered_camera_only_on_request(
-    tmp_path, monkeypatch, features, options, statuses
-):
+@pytest.mark.parametrize(("options", "statuses"), [([], ["covered"]), (["--alarms-only"], [])])
+def test_a_model_of_2d91940_reports_a_covered_camera(tmp_path, monkeypatch, features, options, statuses):
     monkeypatch.chdir(install_sample(RELEASES / "2d91940/marked", tmp_path))
     monkeypatch.setattr(stream, "WAIT_SECONDS", 0.5)
     with av.open("covered.mkv", "w") as container:
@@ -26,6 +24,6 @@ def test_a_model_of_2d91940_reports_a_covered_camera_only_on_request(
         container.mux(video.encode())
     Path("calls").touch()
     status, output, errors = features("watch", "covered.mkv", "--run", "cat >> calls", *options)
-    assert status == 0 and "covered" in errors and ("--with-status" in errors) != bool(options)
+    assert status == 0 and "covered" in errors
     for lines in (output, Path("calls").read_text()):
         assert [json.loads(line)["status"] for line in lines.splitlines()] == statuses
