@@ -19,9 +19,9 @@ import cv2
 import numpy as np
 
 from bench._support.machine import save
+from bench._support.tracking_metrics import TrackingCounts, Trajectories, count_tracking_errors
 from bench._support.two_way_cost import PEOPLE, measure_costs
 from features.config.schema import read_config_keys
-from features.evaluate.tracking import TrackingCounts, Trajectories, count_tracking_errors
 from features.extract.tracks.backend import Detections
 from features.installation import find_config_file
 from features.plaza import Plaza

@@ -20,11 +20,11 @@ from bench._support import anomalous_people as anomalous
 from bench._support.falls import CROWD_CLIPS, _tracking_errors
 from bench._support.machine import save, shared
 from bench._support.reference_people import clip_file
+from bench._support.tracking_metrics import TrackingCounts
 from bench.mot17 import BOTSORT, TWO_WAY
 from bench.small_people import WEIGHTS
 from bench.tracks import print_rows
 from features.datasets.people import NO_TRACK_ID
-from features.evaluate.tracking import TrackingCounts
 
 SMALL = anomalous.pose_features("chain-small")
 # For settings of your own. No row uses it, because `bench.tracked_people` measures this filter against annotations.

@@ -13,7 +13,7 @@ import features
 from bench._support import anomalous_people as anomalous
 from bench._support import reference_people as people
 from bench._support.machine import shared
-from features.evaluate.tracking import TrackingCounts, Trajectories, count_tracking_errors
+from bench._support.tracking_metrics import TrackingCounts, Trajectories, count_tracking_errors
 from features.extract.poses.table import read_people
 
 CHECKPOINT = "stgnf/ShanghaiTech_85_9.tar"

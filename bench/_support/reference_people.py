@@ -10,7 +10,7 @@ import numpy as np
 from scipy.optimize import linear_sum_assignment
 
 from bench._support.machine import ped2_folder, shared
-from features.evaluate.tracking import Trajectories
+from bench._support.tracking_metrics import Trajectories
 from features.plaza import Plaza
 from features.utils.iou import box_iou
 

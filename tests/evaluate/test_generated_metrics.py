@@ -8,12 +8,12 @@ import numpy as np
 import pytest
 from scipy.ndimage import gaussian_filter1d
 
+from bench._support.tracking_metrics import Trajectories, count_tracking_errors
 from features.evaluate.cells import ScoreMaps
 from features.evaluate.evaluation import FrameCounts, System, evaluate, evaluate_threshold
 from features.evaluate.localisation import MaskedVideo, localisation_metrics
 from features.evaluate.protocols import PROTOCOLS, find_protocols
 from features.evaluate.scores import AlarmThreshold
-from features.evaluate.tracking import Trajectories, count_tracking_errors
 from features.forensics.audit import AlarmOptions, audit
 from tests.evaluate import naive_metrics as naive
 
