@@ -24,7 +24,7 @@ Resolver = Callable[[Entry], Recipe]
 GRID = "grid"
 EXAMPLE = "grid: {lr: [0.001, 0.01]}"
 MAX_COMBINATIONS = 1000
-# Released configs may exceed that limit through their seeds. They get a notice, unless they are this large.
+# Seeds multiply a grid, so they may exceed that limit. Up to this many models, they get only a notice.
 MAX_SEEDED_MODELS = 10_000
 MAX_VALUE_LENGTH = 40  # characters of a value in a label
 _NOT_OPTIONS = ("label", GRID)

@@ -13,7 +13,7 @@ from features.recipe import Context
 class OptionalBoxesRecipe(PoseBackendRecipe):
     """A pose network that runs on the config's boxes if it is top-down, and else has `boxes: None`."""
 
-    if TYPE_CHECKING:  # subclasses declare the fields, which keeps their released order
+    if TYPE_CHECKING:  # subclasses declare the fields, each with its own default and position
         boxes: BoxesRecipe | None
         origins: Origins
         min_score: float

@@ -1,7 +1,7 @@
 """The one weights file that is downloaded without asking.
 
-Released configs expect a checkout to have the default of the `mobilenet` backends. It is a third
-party's copy, so it is fetched only when a computation needs it.
+In a checkout, the `mobilenet` backends work without `--get-weights`. Their default file is a third party's copy, so it
+is fetched only when a computation needs it.
 """
 
 import logging
