@@ -2,7 +2,7 @@
 # STG-NF on the HR-Avenue skeleton CSV files, evaluated on the frames that its papers use
 # (docs/reference/datasets.md#trajectories): three seeds, and the authors' checkpoint from ShanghaiTech.
 #   features run --config-file hr-avenue --config root=/data/HR-Avenue --get-weights
-dataset: {name: trajectories, part: avenue, frames: hr}
+dataset: {name: trajectories, part: avenue}
 work: work/hr-avenue
 
 features:

@@ -1,12 +1,12 @@
 # yaml-language-server: $schema=schema.json
 # STG-NF on PoseLift as its paper's code reads it: frames in text order, and y before x (docs/reference/datasets.md#poselift).
-# Other models need upright people, so add axes: yx to the poses, as unusual-poses.yaml does.
+# Other models need upright people, so remove axes: xy for them.
 #   features run --config-file poselift --config root=/data/PoseLift
 dataset: poselift
 work: work/poselift
 
 features:
-  poses: {backend: import, provenance: poselift, unpadded: sort}
+  poses: {backend: import, provenance: poselift, axes: xy}
   tracks: import
 
 models:

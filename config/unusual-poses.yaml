@@ -12,12 +12,11 @@ models: [unusual]
 
 only:
   trajectories:
-    options: {frames: hr}
     default_features:
       poses: import
   poselift:
     default_features:
-      poses: {backend: import, provenance: poselift, unpadded: sort, axes: yx}
+      poses: {backend: import, provenance: poselift}
   njust:
     default_features:
       poses: {backend: import, format: njust, provenance: njust}

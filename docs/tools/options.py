@@ -33,6 +33,7 @@ HIDDEN_FIELDS = {
     "view",
     "isolated",
     "per_axis_scale",
+    "spread_stalls",
     "per_source_frame",
 }
 # (class, option) that no table lists, because a section of the page describes it for all backends.

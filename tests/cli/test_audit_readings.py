@@ -66,7 +66,7 @@ def test_the_list_and_ground_truth_of_an_export_suffice(audit, form):
 @pytest.mark.parametrize("form", FORMS.values(), ids=list(FORMS))
 def test_sampled_scores_do_not_pass_for_those_of_all_frames(audit, form):
     out = audit(config_file="native.yaml", **form.save(AT_10_FPS))
-    assert out.startswith("features audit: ") or "warning, scores end early" in out
+    assert out.startswith("features audit: ")
 
 
 def test_a_start_that_sampled_scores_do_not_have_is_not_explained_by_all_frames(audit):
@@ -80,17 +80,9 @@ def test_alarms_count_time_at_the_sampled_rate(audit):
 
 
 @pytest.mark.parametrize("truth", [{"config_file": "native.yaml"}, {"ground_truth": "labels.npz"}])
-def test_an_assumed_order_stands_beside_the_figure_in_every_form(audit, truth):
+def test_a_row_needs_a_list(audit, truth):
     np.savez("labels.npz", **{name: labels_of(name, 1) for name in VIDEOS})
-    row = {"file": Form(tuple(VIDEOS)).save(1)["file"], **truth}  # even the right order is only assumed
-    advice = f"gt-{'videos' if 'config_file' in truth else 'NAME'}.csv, or test.csv"
-
-    text = audit(html="audit.html", **row)
-    assert advice in text.split("\n\n")[1] and text.endswith("\npassed (order assumed)\n")
-    assert advice in Path("audit.html").read_text(encoding="utf-8").partition('id="alarms"')[0]
-    assert auc_and_warnings(audit("--json", **row)) == (pytest.approx(Form().own_auc(1)), ["order assumed"])
-    _, comment, cells = audit("--latex", **row).splitlines()
-    assert comment.startswith("% warning") and advice in comment and cells.startswith("saved (order assumed) & ")
+    assert "pass --list" in audit(file=Form(tuple(VIDEOS)).save(1)["file"], **truth)
 
 
 @pytest.mark.parametrize(("config", "step"), [("native", 1), ("sampled", AT_10_FPS)])
@@ -99,9 +91,7 @@ def test_an_assumed_order_stands_beside_the_figure_in_every_form(audit, truth):
 def test_a_list_that_counts_other_clips_than_the_row_is_named(audit, form, listed, config, step):
     other = Path(listed.save(step)["list"]).rename("other.csv")
     out = audit("--json", config_file=f"{config}.yaml", **form.save(step) | {"list": other})
-    assert out.startswith("features audit: ") or auc_and_warnings(out)[1] == ["counts ignored"] * (
-        form.tail != listed.tail
-    )
+    assert out.startswith("features audit: ") or form.tail == listed.tail
 
 
 def test_a_single_video_has_no_order(audit):
@@ -129,7 +119,7 @@ def test_the_counts_of_a_list_are_not_taken_for_a_benchmarks_lengths(audit, root
     out = audit("--json", dataset="ucf_crime", root="ucf", **form.save(1))
     assert auc_and_warnings(out) == (pytest.approx(form.own_auc(1)), [])
     out = audit("--json", dataset="ucf_crime", root="ucf", **Form(ABNORMAL_FIRST).save(2))
-    assert out.startswith("features audit: ") or auc_and_warnings(out)[1] == ["lengths assumed"]
+    assert out.startswith("features audit: ")
 
     Path("ucf/Normal_Videos_10.mp4").unlink()
     out = audit("--json", config_file="ucf.yaml", **form.save(1))

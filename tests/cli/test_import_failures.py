@@ -65,6 +65,9 @@ def create_project(kind):
         restore(video)
         write_features(kind, Path("rows", Path(video).name), frames)
     if kind == "boxes":
+        for video, frames in FRAMES.items():  # they state the length of a broken video
+            Path("videos/labels", video).parent.mkdir(parents=True, exist_ok=True)
+            np.save(f"videos/labels/{video}.npy", np.zeros(frames))
         boxes = [np.float32([[frames, frame, 60, 60]]) for frames in FRAMES.values() for frame in range(frames)]
         save_boxes(Path("rows/bboxes.npy"), boxes)
 
@@ -131,7 +134,6 @@ def test_snakemake_continues_beside_an_undecodable_video(run, tmp_path):
     cut("test/e")
     done = snakemake(Lab(tmp_path), "--cores", "1", asked=keys)
     assert done.returncode == 1 and "test/e" in done.stderr
-    assert "Unchecked boxes" in Path("work/summary.txt").read_text()
     assert_imported("boxes", {"test/e"})
     assert_trained_and_scored({"test/e"})
 
@@ -173,24 +175,21 @@ def test_a_rejected_copy_of_a_video_does_not_hide_its_features(run):
     assert_imported("clips", {"test/f"})
 
 
-def test_boxes_between_two_broken_videos_are_not_guessed(run):
+def test_broken_videos_need_a_stated_length(run):
     create_project("boxes")
     cut("train/c")
     cut("test/b")
-    failed = import_failures(run, "boxes")
-    assert failed.keys() == {"train/c", "train/d", "test/b"} and "cannot be located" in failed["train/d"]
-    assert_imported("boxes", failed.keys())
-    run("run", status=1)
-    assert_nothing_to_do()
+    assert import_failures(run, "boxes").keys() == {"train/c", "test/b"}
+    assert_imported("boxes", {"train/c", "test/b"})
 
-    restore("test/b")
-    assert "Unchecked boxes" in run("run", status=1)
-    assert_imported("boxes", {"train/c"})
+    Path("videos/labels/test/b.npy").unlink()
+    assert "without the length of test/b" in run("run", status=2)
 
 
 def test_a_video_that_ends_early_shifts_no_boxes(run):
     create_project("boxes")
     Path("videos/train/c.mp4").unlink()
+    Path("videos/labels/train/c.npy").unlink()
     assert "some of them are missing" in run("import boxes rows", status=2)
 
     path = Path("videos/train/c.avi")

@@ -1,6 +1,5 @@
 """Commands on footage as people have it: from slow cameras, with times in its names, or in TIFF stacks."""
 
-import re
 from pathlib import Path
 
 import av
@@ -46,16 +45,12 @@ def walk(camera_fps, saved_fps):
 
 
 @pytest.mark.parametrize("camera_fps, saved_fps, tolerance", [(5, 30, 0.1), (6, 25, 0.25)])
-def test_a_slow_camera_is_named_with_the_rate_that_gives_its_true_speed(typed, camera_fps, saved_fps, tolerance):
+def test_a_slow_camera_has_its_true_speed(typed, camera_fps, saved_fps, tolerance):
     encode("site/slow.mp4", walk(camera_fps, saved_fps), saved_fps)
     encode("site/steady.mp4", walk(10, 10), 10)
-    screen = " ".join(typed("run site --config report=table").split())
-    advice = re.search(rf"speeds in slow \(about {camera_fps} fps\); set((?: frames\.\S+)+)", screen)
-    assert advice, screen
-
-    assert "repeated frames" not in typed(f"run site --config report=table store=advised {advice[1]}")
-    motion = features.open("advised").read("site", "slow", "motion")["motion"][:, 0]
-    speeds = [128 * np.median(row[row > 0]) for row in motion]
+    typed("run site --config report=table")
+    motion = features.open("store").read("site", "slow", "motion")["motion"][:, 0]
+    speeds = [128 * np.median(row[row > 0]) for row in motion[3:-1]]  # no image precedes or follows the others
     np.testing.assert_allclose(speeds, SPEED, rtol=tolerance)
 
 

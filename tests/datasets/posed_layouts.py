@@ -37,7 +37,7 @@ def persons(folder: Path, *tracks: tuple[int, int]) -> None:
     """Write one trajectory (first frame, frame count) per person, as `0001.csv` and so on."""
     folder.mkdir(parents=True)
     for number, (first, count) in enumerate(tracks, 1):
-        rows = np.column_stack([np.arange(first, first + count), np.ones((count, 34))])
+        rows = np.column_stack([np.arange(first, first + count), np.full((count, 34), 5.0)])
         np.savetxt(folder / f"{number:04d}.csv", rows, fmt="%.18e", delimiter=",")
 
 

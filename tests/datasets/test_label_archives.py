@@ -16,7 +16,7 @@ def root(tmp_path):
 
 
 def test_arrays_are_matched_by_id_or_unique_name(root):
-    np.savez(root / "labels/gt.npz", **{"b": [0, 255, 255], "test/same": [[1.0], [0], [0]], "gone": [0]})
+    np.savez(root / "labels/gt.npz", **{"b": [0, 255, 255], "test/same": [[255.0], [0], [0]], "gone": [0]})
     dataset = Folder(root, root.parent / "work")
     assert [dataset.labels(name).tolist() for name in ("test/b", "test/same")] == [[0, 1, 1], [1, 0, 0]]
     assert "arrays of gt.npz that name no video are ignored: gone" in dataset.notes()

@@ -33,6 +33,7 @@ def test_every_caveat_is_declared():
         "snapshot chosen on test labels": False,
         "uses test labels": False,
         "folds not isolated, so it may have seen test labels": False,
+        "its list counts other clips, so the videos' order may be wrong": False,
     }
 
 

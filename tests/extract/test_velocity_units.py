@@ -65,7 +65,7 @@ def test_a_stored_motion_recipe_keeps_its_scale_and_key():
     stored = unfreeze_recipe(frozen)
     assert stored.frozen() == frozen and stored.digest != recipe.digest
     assert pan_velocity(stored, 90, 160) == pytest.approx([2.25, 2], rel=0.04)
-    assert resolve(size=96).content()["parameters"].keys() == {"frames", "flow"}
+    assert resolve(size=96).content()["parameters"].keys() == {"frames", "flow", "spread_stalls"}
 
 
 def test_only_objects_of_uneven_videos_with_every_get_new_keys():

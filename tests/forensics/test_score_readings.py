@@ -32,12 +32,12 @@ def test_padding_does_not_make_sampled_scores_fit_all_frames():
 
 def test_a_row_that_fits_both_clips_and_unscored_frames_is_doubted():
     frames = {"a": 35, "b": 53}  # 80 frames are in clips, and 80 follow the first four
-    (doubt,) = best_reading(GivenScores(np.arange(80.0), ORDER), frames, {}).doubts()
-    assert "--scores-from 4" in doubt.says
-    assert not best_reading(GivenScores(np.arange(80.0), ORDER, first=4), frames, {}).doubts()
-    assert not best_reading(GivenScores(np.arange(80.0) // 16, ORDER), frames, {}).doubts()
+    with pytest.raises(DatasetError, match="--scores-from 4"):
+        best_reading(GivenScores(np.arange(80.0), ORDER), frames, {}).require_certain()
+    best_reading(GivenScores(np.arange(80.0), ORDER, first=4), frames, {}).require_certain()
+    best_reading(GivenScores(np.arange(80.0) // 16, ORDER), frames, {}).require_certain()
     counted = [ListedVideo("a", 32), ListedVideo("b", 48)]
-    assert not best_reading(GivenScores(np.arange(80.0), counted), frames, {}).doubts()
+    best_reading(GivenScores(np.arange(80.0), counted), frames, {}).require_certain()
 
 
 def test_a_start_at_zero_leaves_clips_whole():

@@ -36,10 +36,6 @@ def test_grey_levels_are_those_of_the_authors_size(tmp_path, height, width):
 
 
 @pytest.mark.parametrize("preset", ["arnet-released", "arnet-fixed", "piergiaj", "urdmu", "i3d"])
-def test_the_plan_notes_longer_vectors_if_the_authors_size_is_known(preset):
+def test_presets_use_the_authors_size_if_it_is_known(preset):
     clips = recipes(read_config({"features": {"flow": "tvl1", "clips": {"preset": preset, "stream": "both"}}}))["clips"]
-    note = "are 2.7 times as long as those of the preset's authors; set frames: {max_side: 320}"
-    assert (note in "".join(clips.plan_notes(480, 856))) == (preset not in ("urdmu", "i3d"))
-    portrait = note.replace("856 x 480", "480 x 856")
-    assert (portrait in "".join(clips.plan_notes(856, 480))) == (preset not in ("urdmu", "i3d"))
-    assert "flow vectors" not in "".join(clips.plan_notes(240, 320))
+    assert clips.source.view.flow.max_side == (None if preset in ("urdmu", "i3d") else 320)

@@ -23,8 +23,9 @@ def stored():
 
 @pytest.mark.integration
 def test_runs_reuse_everything_and_keep_the_labels(lab):
-    assert set(computed(lab.run(**TABLED_CONFIG))) <= {"index", "evaluate"}
     assert set(computed(lab.run("yard.yaml", **LEARNED_CONFIG))) <= {"index", "evaluate"}
+    corrected = {"motion", "train", "score"}  # up to 0.17.0, repeated frames distorted `motion`
+    assert set(computed(lab.run(**TABLED_CONFIG))) <= {"index", "evaluate", *corrected}
     assert np.flatnonzero(package.open("store").dataset("videos")["test/run"].labels).tolist() == list(range(5, 15))
 
 

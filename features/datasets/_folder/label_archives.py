@@ -7,7 +7,7 @@ import numpy as np
 
 from features.datasets._folder.video_names import VideoNames
 from features.datasets.annotations.folder_annotations import format_first_few
-from features.datasets.annotations.folder_labels import map_255_to_1
+from features.datasets.annotations.folder_labels import map_255_to_1, require_one_abnormal_value
 from features.datasets.annotations.labels import FrameLabels
 from features.datasets.discovery.videos import normalize_nfc
 from features.errors import DatasetError
@@ -37,12 +37,14 @@ def _list_archives(folder: Path, names: VideoNames) -> list[Path]:
 def read_label_archives(folder: Path, names: VideoNames, notes: list[str]) -> dict[str, FrameLabels]:
     """Return video ID -> labels from the npz files in a folder. What is not read is named in `notes`."""
     found: dict[str, list[FrameLabels]] = {}
+    seen: dict[int, str] = {}
     for path in _list_archives(folder, names):
         ignored: dict[str, list[str]] = {}
         for name, values in _read_arrays(path, notes).items():
             videos = names.find(name)
             labels = _as_labels(values)
             if len(videos) == 1 and labels is not None:
+                require_one_abnormal_value(seen, f"{name} in {path}", values)
                 found.setdefault(names.identify(name, str(path)), []).append(ArrayLabels(labels))
             else:
                 candidates = f" ({format_first_few(videos)})" if len(videos) > 1 else ""

@@ -43,9 +43,13 @@ class LabelFile(FrameLabels):
         return []
 
     @cached_property
+    def _stored_values(self) -> np.ndarray:
+        return _read_values(self.path, self._unused)
+
+    @cached_property
     def _label_values(self) -> np.ndarray:
         """The validated frame labels, int8: 1 abnormal, 0 normal, -1 unknown."""
-        values = map_255_to_1(_read_values(self.path, self._unused))
+        values = map_255_to_1(self._stored_values)
         invalid = np.flatnonzero(~np.isin(values, (1, 0, -1)))
         if invalid.size:
             value = "missing" if np.isnan(values[invalid[0]]) else f"{values[invalid[0]]:g}"
@@ -70,6 +74,16 @@ def _read_values(path: Path, unused: list[str]) -> np.ndarray:
 def map_255_to_1(values: np.ndarray) -> np.ndarray:
     """Map labels of 0 and 255 (white in a mask) to 0 and 1; leave other labels unchanged."""
     return (values > 0).astype(values.dtype) if np.isin(values, (0, 255)).all() else values
+
+
+def require_one_abnormal_value(seen: dict[int, str], name: str, values: np.ndarray) -> None:
+    """Raise DatasetError if one dataset's labels use both 1 and 255. `seen` collects where each first occurs."""
+    seen |= {value: name for value in (1, 255) if value not in seen and (values == value).any()}
+    if len(seen) > 1:
+        raise DatasetError(
+            f"{seen[255]} has the label 255, but {seen[1]} has 1, so 255 may mean abnormal or unknown; "
+            "write 1 for abnormal, and -1 for unknown"
+        )
 
 
 def find_label_files(

@@ -50,8 +50,3 @@ class PoseLift(PoseDataset):
     def camera(self, video_id: str) -> str:
         """Return the first number in a clip's name."""
         return camera_of(video_id)
-
-    def notes(self) -> list[str]:
-        """Add a note on the order of the coordinates, which the release's README has the other way round."""
-        note = "PoseLift has y before x, so people are upright only with poses.axes=yx; joint scores of NaN count as 0"
-        return [*super().notes(), note]

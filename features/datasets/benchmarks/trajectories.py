@@ -61,7 +61,7 @@ class TrajectoriesOptions(PoseDatasetOptions):
     masks: Path | None = Field(None, description="folder of the frame masks, if they are not under root")
     union: bool = Field(False, description="read training videos only from the folder `00`, which combines all cameras")
     frames: Literal["all", "hr"] = Field(
-        "all",
+        "hr",
         description="`hr` evaluates the frames that papers use: all of HR-ShanghaiTech's, and all but 616 of Avenue's",
     )
 
@@ -133,10 +133,7 @@ class TrajectoryDataset(PoseDataset):
                 f"test clips from cameras {', '.join(cameras)} only; published results cover {NUM_TEST_CAMERAS} cameras"
             )
         if self.options.part == "avenue" and self.options.frames == "all" and self.options.labels != "none":
-            notes.append(
-                f"HR-Avenue's papers leave out 616 frames, so results on all frames are {NOT_COMPARABLE} "
-                "ones; set frames: hr under 'dataset', as with --config dataset.frames=hr"
-            )
+            notes.append(f"HR-Avenue's papers leave out 616 frames, so results on all are {NOT_COMPARABLE} ones")
         if self._unmatched_masks:
             notes.append(f"masks without trajectories are skipped: {', '.join(self._unmatched_masks)}")
         return notes

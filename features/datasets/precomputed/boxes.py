@@ -8,7 +8,7 @@ ShanghaiTech), and such files are rewritten as a whole anyway.
 
 import re
 from collections import Counter
-from collections.abc import Container, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -142,11 +142,8 @@ def _input_digest(video: Video, role: str, content: str, facts: FileFacts) -> st
     return digest("frames in a row", [content, video.before[role]]) if role in video.before else ""
 
 
-def with_frame_offsets(videos: Sequence[Video], frames: Sequence[int], broken: Container[str] = ()) -> Sequence[Video]:
+def with_frame_offsets(videos: Sequence[Video], frames: Sequence[int]) -> Sequence[Video]:
     """Return the videos with their offsets in shared files. Offsets stay unset while any length is 0 (unknown).
-
-    `broken` has the IDs of videos whose length will stay unknown. The videos before them are counted from the file's
-    start, and those after them from its end. A video between two of them gets no offset.
 
     Raises ConfigError if a file's entry count differs from the total frame count of its videos.
     """
@@ -160,7 +157,7 @@ def with_frame_offsets(videos: Sequence[Video], frames: Sequence[int], broken: C
             members.setdefault(video.files[BOXES_ROLE], []).append(video)
     before: dict[str, int] = {}
     for path, inside in members.items():
-        before |= _frame_offsets(path, inside, lengths, broken)
+        before |= _frame_offsets(path, inside, lengths)
     return [replace(video, before={BOXES_ROLE: before[video.id]} if video.id in before else {}) for video in videos]
 
 
@@ -175,17 +172,13 @@ def require_frame_offsets(videos: Sequence[Video], frames: Sequence[int], proble
             )
 
 
-def _frame_offsets(
-    path: Path, members: Sequence[Video], frames: Mapping[str, int], broken: Container[str]
-) -> dict[str, int]:
+def _frame_offsets(path: Path, members: Sequence[Video], frames: Mapping[str, int]) -> dict[str, int]:
     """Return video ID -> index of its first entry."""
     lengths = [frames[video.id] for video in members]
-    unknown = [position for position, length in enumerate(lengths) if not length]
-    if any(members[position].id not in broken for position in unknown):
+    if not all(lengths):
         return {}
 
-    spare = count_entries(path) - sum(lengths)
-    if spare < 0 or (spare and not unknown):
+    if sum(lengths) != count_entries(path):
         counts = Counter(video.split for video in members)
         summary = " and ".join(f"{count} {split}" for split, count in counts.items())
         raise ConfigError(
@@ -195,10 +188,7 @@ def _frame_offsets(
             "it was computed from other videos, or some of them are missing here"
         )
 
-    starts = list(zip([video.id for video in members], np.cumsum([0, *lengths[:-1]]).tolist(), strict=True))
-    if not unknown:
-        return dict(starts)
-    return dict(starts[: unknown[0]]) | {video: start + spare for video, start in starts[unknown[-1] + 1 :]}
+    return dict(zip([video.id for video in members], np.cumsum([0, *lengths[:-1]]).tolist(), strict=True))
 
 
 # A pickle may reference an array repeatedly, e.g. for frames between detections. Expansion beyond this factor is

@@ -57,7 +57,6 @@ class ClipPreset:
     source   where the settings come from
     remark   caveats for comparisons with the authors' precomputed features
     missing  why the features cannot be computed, or "" if they can
-    flow_side  the longer side of the frames on which the authors computed and quantised flow, if it is known
     """
 
     backend: str
@@ -67,7 +66,6 @@ class ClipPreset:
     network: Mapping[str, Any] = field(default_factory=dict)
     vectors: Mapping[str, Any] = field(default_factory=lambda: TVL1)
     missing: str = ""
-    flow_side: int | None = None
 
 
 PRESETS: dict[str, ClipPreset] = {
@@ -100,27 +98,26 @@ PRESETS: dict[str, ClipPreset] = {
             "resize": {"rule": "at-least", "size": 226, "filter": "cv2-bilinear"},
             "crops": "centre-rounded",
             **PLUS_MINUS_ONE,
-            "flow": STORED_FLOW | {"resize": {"rule": "at-least", "size": 224, "filter": "cv2-bilinear"}},
+            # The README of Charades gives this size for RGB, and says that flow was computed likewise.
+            "flow": STORED_FLOW
+            | {"max_side": 320, "resize": {"rule": "at-least", "size": 224, "filter": "cv2-bilinear"}},
         },
         network={"variant": "slash", "pooling": "steps"},
-        flow_side=320,  # the README of Charades gives this size for RGB, and says that flow was computed likewise
     ),
     "arnet-released": ClipPreset(
         "i3d",
         source="wanboyang/anomly_feature.pytorch @0336965",
         remark="keeps the original's defects (raw 0..255 values, flow x in place of y), but not its JPEG step; the "
         "authors computed flow at 320 x 240 (thread 9)",
-        view={**ARNET, **RAW, "flow": STORED_FLOW | {"components": "xx", "mean": 0.0, "std": 1.0}},
+        view={**ARNET, **RAW, "flow": STORED_FLOW | {"max_side": 320, "components": "xx", "mean": 0.0, "std": 1.0}},
         network={"variant": "port_old"},
-        flow_side=320,
     ),
     "arnet-fixed": ClipPreset(
         "i3d",
         source="wanboyang/anomly_feature.pytorch @0336965, with its defects fixed",
         remark="values in -1..1 and flow x, y; differs from the released features and was never published",
-        view={**ARNET, **PLUS_MINUS_ONE, "flow": STORED_FLOW},
+        view={**ARNET, **PLUS_MINUS_ONE, "flow": STORED_FLOW | {"max_side": 320}},
         network={"variant": "port_old"},
-        flow_side=320,
     ),
     "rtfm": ClipPreset(
         "resnet50-i3d",

@@ -1,109 +1,68 @@
-"""Detection of a slow camera's repeated frames in stored velocities.
+"""Correction of the velocities of a slow camera, whose file repeats each image.
 
-A lossy encoder refines a repeated image, so the extractor takes it for a still scene: a steady speed of 15 is stored
-as 30, 0, 30, 0. One such stall may be a real stop. Only their rhythm shows a camera that is slower than its file.
+A lossy encoder refines a repeated image, so the extractor takes it for a still scene: a steady speed of 15 is measured
+as 30, 0, 30, 0. Such a stall shares the displacement of the frame that ends it. The distance travelled stays the same,
+so a real stop of that length is only smoothed.
 """
 
+from collections import deque
 from collections.abc import Iterable, Iterator
-from itertools import pairwise
-from statistics import median_low
+from dataclasses import dataclass
+from functools import cached_property
 
 import numpy as np
 
 MAX_INTERVAL = 0.61  # seconds between images; clocks and keyframes change a still scene once per second
+MAX_STALL_FRAMES = 30  # a frame's result depends on no frame that is further away
 STALL_RATIO = 3.0  # a stalled frame has this many times less motion than the frames before and after the stall
 MIN_SIMILARITY = 0.2  # cosine between the velocities around a stall; noise and blinking lights have no direction
-MIN_PAUSES = 4  # in one stretch of motion: stalls, and repeats that the extractor recognised
-MIN_STALLS = 2  # of these
-MIN_PAUSED_FRACTION = 0.1  # of all intervals between images with motion
-MIN_CORRELATION = 0.65  # between the new images and those of a steady camera
-RATE_STEP = 0.25  # fps; cameras have rates such as 6.25 and 7.5
-MAX_RATE = 61.0  # fps
-PHASES = 24  # offsets between the camera's clock and the file's that are tried
 
 
-def estimate_camera_rate(blocks: Iterable[tuple[np.ndarray, np.ndarray]]) -> float | None:
-    """Return the distinct images per second if repeated frames distort the velocities, else None.
+@dataclass(frozen=True)
+class Step:
+    """A frame's velocities (2, rows, columns), its time, and the seconds they cover: 0 for an exact repeat."""
 
-    Each block has the velocities (frames, 2, rows, columns) and the seconds (frames,) of consecutive frames.
-    """
-    rates: list[float] = []  # one per pause, so that long stretches count more
-    intervals = 0
-    for velocities, seconds in blocks:
-        # A copy that `fps` adds has the time of its original.
-        times, originals = np.unique(seconds, return_index=True)
-        rows = velocities[originals].reshape(len(times), -1)
-        for images in _stretches(rows, times):
-            intervals += len(images) - 1
-            gaps = [rows[first : last + 1] for first, last in pairwise(images) if last > first + 1]
-            stalls = sum(map(_is_stall, gaps))
-            pauses = stalls + sum(map(_is_recognised, gaps))
-            if stalls >= MIN_STALLS and pauses >= MIN_PAUSES and (rate := _rate_of_stretch(times, images, stalls)):
-                rates += [rate] * pauses
+    velocities: np.ndarray
+    seconds: float
+    elapsed: float
 
-    if not rates or len(rates) < MIN_PAUSED_FRACTION * intervals:
-        return None
-    return median_low(rates)
+    @cached_property
+    def amount(self) -> float:
+        return float(np.linalg.norm(self.velocities)) if self.elapsed else 0.0
 
 
-def _rate_of_stretch(times: np.ndarray, images: np.ndarray, stalls: int) -> float | None:
-    """Return the rate of the new images at these positions, if they have a rhythm or most are followed by a stall."""
-    frames = np.arange(images[0], images[-1] + 1)
-    rate, correlation = _fit_steady_camera(np.isin(frames, images), times[frames])
-    if correlation >= MIN_CORRELATION:
-        return rate
-    if 2 * stalls <= len(images):
-        return None
-    # Without a rhythm, the longer intervals decide: too high a rate would still repeat frames.
-    interval = float(np.quantile(np.diff(times[images]), 0.75))
-    return RATE_STEP * round(1 / interval / RATE_STEP)
+def spread_stalls(steps: Iterable[Step]) -> Iterator[np.ndarray]:
+    """Yield each frame's velocities, with the mean over each stall and the frame that ends it."""
+    recent: deque[Step] = deque(maxlen=MAX_STALL_FRAMES + 1)
+    pending: list[np.ndarray] = []
+    for step in steps:
+        recent.append(step)
+        pending.append(step.velocities)
+        known = list(recent)
+        while known and not known[-1].elapsed:  # an exact repeat copies the corrected velocities
+            known.pop()
+        if frames := _frames_since_image(known):
+            # A camera at over half the sampling rate also has single images between stalls, which would be too fast.
+            frames += bool(_frames_since_image(known[: -frames - 1]))
+            first, *later = known[-frames - 1 :]
+            displacement = np.sum([each.velocities * each.elapsed for each in later], axis=0)
+            frames += len(recent) - len(known)
+            pending[-frames:] = [displacement / np.float32(later[-1].seconds - first.seconds)] * frames
+        if len(pending) > MAX_STALL_FRAMES:
+            yield pending.pop(0)
+    yield from pending
 
 
-def _fit_steady_camera(is_new: np.ndarray, times: np.ndarray) -> tuple[float, float]:
-    """Return the lowest rate whose new images correlate best with `is_new`, bool (frames,), and that correlation.
-
-    Counting the images would overestimate the rate, since some repeats pass for new images.
-    """
-    step = np.diff(times).mean()
-    edges = np.append(times[0] - step, times)
-    phases = (np.arange(PHASES)[:, None] + 0.5) / PHASES
-    observed = (is_new - is_new.mean()) / is_new.std()
-
-    correlations = {}
-    for rate in np.arange(RATE_STEP, min(1 / step, MAX_RATE), RATE_STEP).tolist():
-        expected = np.diff(np.floor(rate * edges + phases)) > 0
-        by_phase = (expected * observed).mean(axis=1) / np.maximum(expected.std(axis=1), 1e-6)
-        correlations[rate] = round(float(by_phase.max()), 6)
-    return max(correlations.items(), key=lambda pair: pair[1])
-
-
-def _stretches(rows: np.ndarray, times: np.ndarray) -> Iterator[np.ndarray]:
-    """Yield the positions of the new images in each stretch of motion."""
-    amounts = np.sqrt(np.einsum("ij,ij->i", rows, rows))
-    amounts[1:][amounts[1:] == amounts[:-1]] = 0  # a repeat that the extractor recognised
-    is_new = amounts > 0
-    for first in np.flatnonzero(is_new):
-        stop = np.searchsorted(times, times[first] + MAX_INTERVAL)
-        for last in range(first + 2, stop):
-            between = STALL_RATIO * amounts[first + 1 : last].max()
-            if between >= amounts[first]:
-                break
-            if between < amounts[last]:
-                is_new[first + 1 : last] = False
-
-    images = np.flatnonzero(is_new)
-    if images.size:
-        yield from np.split(images, np.flatnonzero(np.diff(times[images]) > MAX_INTERVAL) + 1)
-
-
-def _is_recognised(rows: np.ndarray) -> bool:
-    """Return whether the extractor repeated the first row in all those before the last."""
-    return bool((rows[1:-1] == rows[0]).all())
-
-
-def _is_stall(rows: np.ndarray) -> bool:
-    """Return whether the motion of the first row is lost in those between, and continues in the last."""
-    first, last = rows[0], rows[-1]
-    if _is_recognised(rows):
-        return False
-    return bool(first @ last > MIN_SIMILARITY * np.linalg.norm(first) * np.linalg.norm(last))
+def _frames_since_image(recent: list[Step]) -> int:
+    """Return the distance from the last frame back to the one before its longest stall; 0 if it ends no stall."""
+    frames, stalled, is_lossy = 0, 0.0, False
+    for distance in range(2, len(recent)):
+        first, between, last = recent[-distance - 1], recent[-distance], recent[-1]
+        stalled = max(stalled, STALL_RATIO * between.amount)
+        is_lossy |= bool(between.elapsed)
+        if stalled >= last.amount or last.seconds - first.seconds > MAX_INTERVAL:
+            break
+        goes_on = np.vdot(first.velocities, last.velocities) > MIN_SIMILARITY * first.amount * last.amount
+        if is_lossy and stalled < first.amount and goes_on:
+            frames = distance
+    return frames

@@ -10,10 +10,11 @@ import numpy as np
 from pydantic import Field, field_validator
 
 from features.datasets.formats import detect, pose_format
+from features.datasets.keypoints import bounding_boxes
 from features.datasets.people import People, to_zero_based, validate_poses
 from features.errors import SourceError
 from features.extract.feature import VideoInput, precomputed_files
-from features.extract.frames.alignment import Coordinates, transform_for_points, upright_boxes
+from features.extract.frames.alignment import Coordinates, require_pixel_corners, transform_for_points, upright_boxes
 from features.extract.poses._origin import clear_scored_origins
 from features.extract.poses.backend import FramePoses, PoseBackend, PoseBackendRecipe, sample_people
 from features.recipe import Context
@@ -52,7 +53,8 @@ class PoseImportRecipe(PoseBackendRecipe):
                  numerically
     coordinates  for images with an EXIF orientation, whether the poses refer to the `upright` or the `stored` image;
                  `auto` assumes upright unless they fit the stored image better
-    axes         the order of a joint's coordinates in the files: `xy`, or `yx` as in PoseLift; boxes are not affected
+    axes         the order of a joint's coordinates in the files: `xy`, or `yx`, which is PoseLift's default; boxes
+                 are not affected
     """
 
     backend: ClassVar[str] = "import"
@@ -79,6 +81,8 @@ class PoseImportRecipe(PoseBackendRecipe):
     @classmethod
     def configured(cls, parameters: Mapping[str, Any], context: Context) -> Self:
         """Build the recipe and check that the format exists."""
+        if "poselift" in (context.dataset, parameters.get("provenance")):
+            parameters = {"axes": "yx", "unpadded": "sort", **parameters}
         recipe = super().configured(parameters, context)
         if recipe.format != AUTO:
             require_name("format", recipe.format)
@@ -117,6 +121,8 @@ class ImportedPoses(PoseBackend):
                 people, constant_rate_numbers(np.asarray(index.seconds)), path.name
             )
         people = self._make_upright(people, video)
+        for corners in (bounding_boxes(people.keypoints[..., :2], people.keypoints[..., 2] > 0), people.boxes[:, :4]):
+            require_pixel_corners(corners, index, video.names[0])
         remarks = (warning, *validate_poses(people, index.frames, *index.unstretched_size, path.name))
         # The user has asked to sort such keys, and a release has them in most of its files, so one example is enough.
         unpadded = "" if self._reported_unpadded else file.permuted

@@ -1,9 +1,9 @@
 """What a run tells its user without stopping: warnings and caveats, one module for each problem, and the work table.
 
 - Before a run, collected by `_dry_run.summary.run_warnings`: `code_changes`, with `checkpoints` and `renamed_videos`.
-- On stored features, collected by `steps.caveats.collect_caveats`: `clip_shapes`, `coordinates`, `missed_people`,
-  `moving_camera`, `resized_flow`, `unchecked_boxes`, and `unscored`, with `unscored_advice` and `weak_poses`.
-- In a run's summary: `repeated_frames`, some of `code_changes`, and `work_rows` for the table.
+- On stored features, collected by `steps.caveats.collect_caveats`: `clip_shapes`, `missed_people`,
+  `moving_camera`, `resized_flow`, and `unscored`, with `unscored_advice` and `weak_poses`.
+- In a run's summary: some of `code_changes`, and `work_rows` for the table.
 
 A problem that must stop the run belongs in `checks`, and a caveat that enters the evaluation's key in
 `_state.result_caveats`. A warning that a lower layer needs stays there, such as `_planning.split_folder`.

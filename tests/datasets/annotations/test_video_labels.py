@@ -52,7 +52,7 @@ def test_frame_labels_annotate_training_videos_and_unknown_frames_stay_unknown(t
 
 
 def test_if_only_anomalies_are_labelled_the_other_training_videos_are_normal(tmp_path: Path) -> None:
-    dataset = folder(tmp_path, "train/a train/b train/c test/d", b="0 1", c="unreadable")
+    dataset = folder(tmp_path, "train/a train/b train/c test/d", b="0 1", c="0 -1")
     assert categories(dataset) == [NORMAL, ABNORMAL, None, None]
     assert any(note.endswith("will count as normal: train/a") for note in dataset.notes())
 
@@ -62,6 +62,7 @@ def test_if_only_anomalies_are_labelled_the_other_training_videos_are_normal(tmp
     ("test/abnormal/a", "", "0 0", "abnormal according to the folder test/abnormal, but normal according to its frame"),
     ("normal/a", "normal/a,train,1", "", "normal according to the folder normal, but abnormal according to .* line 1"),
     ("a", "a,train,0\na,train,1", "", "a is normal according to .* line 1, but abnormal according to .* line 2"),
+    ("train/a", "", "unreadable", "train/a would count as normal without its labels"),
     ("a", "a,train,7", "", "line 1: the label is 7; expected 0, 1"),
 ])  # fmt: skip
 def test_contradictions_are_rejected(tmp_path: Path, videos: str, split: str, frames: str, problem: str) -> None:

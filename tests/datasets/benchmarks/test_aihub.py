@@ -61,19 +61,15 @@ def test_blocks_of_the_target_in_the_name_are_abnormal(fork: Path) -> None:
 def test_abnormal_training_clips_are_noted(fork: Path, listed: list[tuple[str, int, int]], noted: int) -> None:
     blocks(fork / "C031_A20_SY01_P01_S01_01DAS.json", listed)
     notes = open_dataset(fork, size="1920x1080").notes()
-    assert (
-        sum(note.endswith("1 training clip with abnormal frames as normal, as the STG-NF fork does") for note in notes)
-        == noted
-    )
-    assert not any("move them" in note for note in notes), "no training clip would remain"
+    assert sum("one-class models learn them" in note for note in notes) == noted
 
 
-def test_abnormal_training_clips_can_be_moved_if_others_remain(fork: Path) -> None:
+def test_abnormal_training_clips_are_left_out_if_others_remain(fork: Path) -> None:
     blocks(fork / "C031_A20_SY01_P01_S01_01DAS.json", BLOCKS)
     (poses,) = fork.rglob("pose/train/*_tracked_person.json")
     poses.with_name(poses.name.replace("S01", "S02")).write_bytes(poses.read_bytes())
-    (note,) = (note for note in open_dataset(fork, size="1920x1080").notes() if "move them" in note)
-    assert note.endswith(": train/C031_A20_SY01_P01_S01_01DAS")
+    abnormal = [video.id for video in open_dataset(fork, size="1920x1080").videos() if video.annotation]
+    assert abnormal == ["train/C031_A20_SY01_P01_S01_01DAS"]
 
 
 def test_frames_after_the_last_block_are_unknown(fork: Path) -> None:

@@ -15,6 +15,7 @@ from features.config import resolve
 from features.config.schema import load_config
 from features.datasets.base import OfficialCounts
 from features.datasets.benchmarks.msad import Msad
+from features.errors import DatasetError
 from features.extract.clips.imported import KNOWN_RELEASES
 from features.pipeline._planning.planner import make_plan
 from features.pipeline._planning.run_loader import open_dataset, open_run
@@ -165,7 +166,9 @@ def test_segments_have_no_stride():
     write_features(20)
     config = configure({"layout": "segments", "stride": 8})
     assert lengths(config) == {32 * 16}
-    assert any("segments do not line up" in note for note in open_dataset(config).notes())
+    dataset = open_dataset(config)
+    with pytest.raises(DatasetError, match="do not show its length"):
+        list(map(dataset.labels, dataset.entries))
 
 
 @pytest.mark.integration

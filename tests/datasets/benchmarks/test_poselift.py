@@ -3,6 +3,7 @@
 import json
 import pickle
 import tarfile
+from contextlib import nullcontext
 from pathlib import Path
 
 import numpy as np
@@ -76,13 +77,14 @@ def test_other_values_must_be_finite(tmp_path, name, change):
 
 
 @pytest.mark.parametrize(
-    ("box", "shift", "warnings"),
+    ("box", "shift", "fails"),
     [([90, 890, 30, 30], 0, 0), ([890, 90, 920, 120], 0, 1), ([890, 890, 920, 920], 800, 1)],
 )
-def test_a_pickle_whose_poses_are_outside_their_boxes_gets_a_warning(tmp_path, box, shift, warnings):
+def test_a_pickle_whose_poses_are_outside_their_boxes_is_rejected(tmp_path, box, shift, fails):
     joints = np.reshape(JOINTS, (17, 3)) + np.array([shift, 0, 0])
     (path := tmp_path / "1_1.pkl").write_bytes(pickle.dumps({0: {1: [box, joints]}}))
-    assert ["use its JSON files" in remark for remark in detect(path).load(path).remarks] == [True] * warnings
+    with pytest.raises(SourceError, match="use its JSON files") if fails else nullcontext():
+        detect(path).load(path)
 
 
 def test_only_swapped_axes_enter_the_key():
@@ -97,17 +99,6 @@ def test_axes_are_swapped_on_request(run, axes, nose):
     (folder / f"02_92{posed_layouts.ENDING}").write_text(json.dumps(FILES["tracked-person"]))
     with run(f"poses.axes={axes}", "models=[]").read("poselift", "training/02_92", "poses") as poses:
         assert read_people(poses).keypoints[0, 0].tolist() == nose
-
-
-@pytest.mark.integration
-@pytest.mark.parametrize(("axes", "warnings"), [("xy", 1), ("yx", 0)])
-def test_transposed_poses_are_not_taken_for_another_resolution(run, axes, warnings):
-    (folder := Path("data/poselift/pose/train")).mkdir(parents=True)
-    poses = {"1": {str(frame): {"keypoints": [500, 1700, score] * 17} for frame, score in enumerate([0.9, np.nan])}}
-    (folder / f"02_92{posed_layouts.ENDING}").write_text(json.dumps(poses))
-    run(f"poses.axes={axes}", "models=[]")
-    summary = " ".join(Path("work/poselift/summary.txt").read_text().split())
-    assert summary.count("They fit with x and y swapped") == warnings and "resolution" not in summary
 
 
 @pytest.mark.shared

@@ -84,7 +84,7 @@ def test_labels_are_derived_from_pixel_masks_and_cached(official: Path) -> None:
         pixels[np.flatnonzero(labels), 2, 3] = True
         np.save(official / "testing" / "test_pixel_mask" / f"{clip}.npy", pixels)
     assert open_dataset(official).labels("testing/12_0152").tolist() == MASKS["12_0152"]
-    assert len(list((official / "work" / "labels").rglob("*.npy"))) == 1
+    assert len(list((official / "work" / "labels").rglob("frames/*.npy"))) == 1
     assert open_dataset(official).label_frames("testing/12_0152") == 4
 
 

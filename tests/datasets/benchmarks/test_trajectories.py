@@ -91,7 +91,7 @@ def test_hr_avenue_leaves_out_616_frames(tmp_path: Path, frames: str, known: int
         posed_layouts.frame_masks(tmp_path / "testing/frame_level_masks/01", {f"01_{video}": [1] * length})
     dataset = open_dataset(tmp_path, part="avenue", frames=frames)
     assert sum((dataset.labels(video.id) == 1).sum() for video in dataset.videos()) == known
-    assert any("not comparable" in note and "frames: hr" in note for note in dataset.notes()) == (frames == "all")
+    assert any("not comparable" in note and "616" in note for note in dataset.notes()) == (frames == "all")
     if frames == "hr":
         assert np.flatnonzero(dataset.labels("testing/01_03") < 0).tolist() == list(range(293, 341))
         assert dataset.official_videos() == {"train": 16, "test": 21}

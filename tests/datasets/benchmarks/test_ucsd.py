@@ -219,7 +219,7 @@ def test_counts_are_compared_with_labels_clip_by_clip(archive: Path) -> None:
 
 def test_labels_from_masks_are_cached_until_a_mask_changes(archive: Path) -> None:
     assert ped2(archive).labels("Test/Test001").tolist() == [0, 1, 1, 0]
-    cached = list((archive / "work" / "labels").rglob("*.npy"))
+    cached = list((archive / "work" / "labels").rglob("frames/*.npy"))
     assert len(cached) == 1
     np.save(cached[0], np.int8([9, 9]))
     assert ped2(archive).labels("Test/Test001").tolist() == [9, 9]

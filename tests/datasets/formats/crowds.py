@@ -12,12 +12,13 @@ NUMBERS = st.floats(-1e4, 1e4, allow_nan=False)
 FRAME_ID_PAIRS = st.lists(st.tuples(st.integers(0, 40), st.integers(0, 6)), max_size=12, unique=True)
 
 
-def crowd(persons: int = 2, frames: int = 5, boxes: bool = False, scores: bool = True) -> People:
-    """Return persons who appear in every frame."""
+def crowd(persons: int = 2, frames: int = 5, boxes: bool = False, scores: bool = True, side: int = 300) -> People:
+    """Return persons who appear in every frame, within `side` pixels."""
     rng = np.random.default_rng(persons * 100 + frames)
     rows = persons * frames
-    keypoints = np.concatenate([rng.uniform(0, 300, (rows, 17, 2)), rng.uniform(0.1, 1, (rows, 17, 1))], axis=-1)
-    corners = np.sort(rng.uniform(0, 300, (rows, 2, 2)), axis=1).reshape(rows, 4)
+    keypoints = np.concatenate([rng.uniform(0, side, (rows, 17, 2)), rng.uniform(0.1, 1, (rows, 17, 1))], axis=-1)
+    margins = rng.uniform(1, 9, (rows, 2, 2)).mean(axis=1)
+    corners = np.hstack([keypoints[..., :2].min(axis=1) - margins, keypoints[..., :2].max(axis=1) + margins])
     return make_people(
         np.repeat(np.arange(frames), persons),
         np.tile(np.arange(1, persons + 1), frames),

@@ -118,7 +118,9 @@ class TestPoseTrainers:
         folder = tmp_path_factory.mktemp("poses")
         for name in ("01_0014", "12_0142"):
             write_video(folder / "videos/test" / f"{name}.mp4", self.FRAMES)
-            pose_format("tracked-person").write(crowd(persons=2, frames=self.FRAMES), folder / f"published/{name}.json")
+            pose_format("tracked-person").write(
+                crowd(persons=2, frames=self.FRAMES, side=70), folder / f"published/{name}.json"
+            )
             (folder / "videos/labels/test").mkdir(parents=True, exist_ok=True)
             np.save(folder / f"videos/labels/test/{name}.npy", np.repeat([0, 1], self.FRAMES // 2))
         config = folder / "config.yaml"
@@ -133,7 +135,7 @@ class TestPoseTrainers:
     def test_windows_of_each_person_are_loaded(self, length: int, stride: int, windows: int, exported: Path) -> None:
         loaded = loaders.pose_windows(exported / "pose/test", length, stride)
         assert (len(loaded), loaded[0].shape) == (2 * 2 * windows, (length, 17, 3))
-        expected = crowd(persons=2, frames=self.FRAMES)
+        expected = crowd(persons=2, frames=self.FRAMES, side=70)
         np.testing.assert_allclose(
             loaded[1], expected.keypoints[expected.ids == expected.ids[0]][stride : stride + length]
         )
@@ -163,7 +165,9 @@ class TestClipsWithOtherNames:
         monkeypatch.chdir(tmp_path)
         for name in ("train/walk", "test/walk", "test/fall"):
             write_video(Path("videos") / f"{name}.mp4", self.FRAMES, seed=len(name))
-            pose_format("alphapose").write(crowd(persons=2, frames=self.FRAMES), Path("published") / f"{name}.json")
+            pose_format("alphapose").write(
+                crowd(persons=2, frames=self.FRAMES, side=70), Path("published") / f"{name}.json"
+            )
         for name, label in (("walk", 0), ("fall", 1)):
             (path := Path("videos/labels/test", f"{name}.npy")).parent.mkdir(parents=True, exist_ok=True)
             np.save(path, np.full(self.FRAMES, label))
@@ -184,7 +188,9 @@ class TestClipsWithOtherNames:
         assert export() == 0 and "takes as normal" not in capsys.readouterr().out
         Path("code").rename("earlier")
         write_video(Path("videos/train/abnormal/dash.mp4"), self.FRAMES)
-        pose_format("alphapose").write(crowd(persons=1, frames=self.FRAMES), Path("published/train/abnormal/dash.json"))
+        pose_format("alphapose").write(
+            crowd(persons=1, frames=self.FRAMES, side=70), Path("published/train/abnormal/dash.json")
+        )
         assert main(["import", "poses", "published"]) == export() == 0
         assert "pose/train has abnormal videos, which STG-NF takes as normal" in capsys.readouterr().out
 

@@ -22,6 +22,7 @@ from tests.support.commands import Run, commands
 from tests.support.lab import Lab
 
 BY_DIS = {"flow": {"backend": "dis"}}
+UNSCALED = {"flow": {"backend": "dis", "max_side": None}}  # as the preset was until 0.17.0
 TINY = {"backend": "tiny", **VIEW, "weights": "random"}
 # Released recipe digests, which must not change; a.bin contains "a" and b.bin contains "b".
 DIGESTS = {
@@ -34,7 +35,7 @@ DIGESTS = {
         "d2728708926aa90a8288b3b8a3eb773e5dd45caf609dc103a77637746e4b974d",
     ),
     "both streams": (
-        {"preset": "arnet-fixed", **BY_DIS, "weights": "a.bin", "flow_weights": "b.bin"},
+        {"preset": "arnet-fixed", **UNSCALED, "weights": "a.bin", "flow_weights": "b.bin"},
         "60922cab42edd8c5e5cea78f4ec4d9cada3de993b51f947086ad5fbdee00bf8a",
     ),
     "flow": (
@@ -50,8 +51,12 @@ DIGESTS = {
         "5ff061850d8cf167273efc2e84a50fe7aea2d6740362ed36e4d489ee394de8a1",
     ),
     "random": (
-        {"preset": "arnet-fixed", **BY_DIS, "weights": "random", "seed": 7},
+        {"preset": "arnet-fixed", **UNSCALED, "weights": "random", "seed": 7},
         "2411388d86ce3b14e2b7ad3f1ab69a1d34f31f6701ae43355fd926adabc6d549",
+    ),
+    "scaled flow": (
+        {"preset": "arnet-fixed", **BY_DIS, "weights": "random", "seed": 7},
+        "90a40d32b6b8f915e62fe7351c9be913a6c69c30ebd0670ab1279de22cb923e6",
     ),
 }
 RANDOM_WEIGHTS = "3de950bd4dcb700562d138cb4bc0ec84e50ca6676d2027c5d5246ac2270783c6"

@@ -9,7 +9,7 @@ import features
 from features.datasets.precomputed._flow_folders import narrow_flow_folders
 from features.errors import SourceError
 from features.extract.feature import Machine
-from features.extract.flow._arrays import describe_doubt
+from features.extract.flow._arrays import check_names
 from features.extract.flow.recipe import FlowRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.recipe import Context
@@ -39,7 +39,7 @@ def import_flow(folder, preset="lbrspr", dataset="ucsdped2"):
     ("preset", "dataset", "name", "network_input"),
     [
         ("lbrspr", "ucsdped2", "{:03d}.npy", (512, 384)),
-        ("lbrspr", "avenue", "cam2_{}.npy", (512, 384)),
+        ("lbrspr", "avenue", "cam2_{:02d}.npy", (512, 384)),
         ("hf2vad", "ucsdped2", "{:03d}.tif.npy", (1024, 768)),
         ("hf2vad", "shanghaitech", "{:04d}.jpg.npy", (1024, 640)),
     ],
@@ -88,9 +88,10 @@ def test_a_folder_holds_flow_despite_its_other_files(tmp_path, name):
 
 
 def test_doubtful_names():
-    assert not describe_doubt([Path("09.npy"), Path("10.npy")], "lbrspr")
-    assert "unpadded" in describe_doubt([Path("9.npy"), Path("10.npy")], "lbrspr")
-    assert "set preset: hf2vad" in describe_doubt([Path("09.tif.npy")], "lbrspr")
+    check_names([Path("09.npy"), Path("10.npy")], "lbrspr")
+    for names, advice in ((["9.npy", "10.npy"], "unpadded"), (["09.tif.npy"], "set preset: hf2vad")):
+        with pytest.raises(SourceError, match=advice):
+            check_names([*map(Path, names)], "lbrspr")
 
 
 @pytest.mark.integration
@@ -121,13 +122,12 @@ def test_other_videos_continue_after_a_wrong_file(typed):
     for video in ("bad", "good", "other"):
         Path("flow", video).mkdir(parents=True)
         for frame in range(16):
-            np.save(f"flow/{video}/{frame:02d}.jpg.npy", np.full((48, 48, 2), 64, np.float32))
-    np.save("flow/bad/07.jpg.npy", np.zeros(3))
+            np.save(f"flow/{video}/{frame:02d}.npy", np.full((48, 48, 2), 64, np.float32))
+    np.save("flow/bad/07.npy", np.zeros(3))
     entries = "{frames: {max_side: 24}, flow: {preset: lbrspr, backend: import}}"
     Path("my.yaml").write_text(f"dataset: folder\nroot: videos\npublished: {{flow: flow}}\nfeatures: {entries}\n")
 
     screen = " ".join(typed("run --config-file my.yaml --config report=table", status=1).split())
-    assert "bad/07.jpg.npy holds" in screen
-    assert "the files of 2 videos are named like those of hf2vad" in screen and "set preset: hf2vad" in screen
+    assert "bad/07.npy holds" in screen
     with features.open("store").read("videos", "good", "flow") as artifact:
         assert artifact["flow"][5][:, 9, 9].tolist() == [64 * 24 / 512, 64 * 24 / 384]

@@ -2,6 +2,7 @@
 
 import json
 import random
+from contextlib import nullcontext
 from pathlib import Path
 
 import av
@@ -10,6 +11,7 @@ import numpy as np
 import pytest
 
 import features as package
+from features.errors import ConfigError
 from features.store.store import Store
 from tests.datasets.formats.box_files import save_boxes
 from tests.support.lab import Lab, write_video
@@ -18,7 +20,7 @@ from tests.support.one_folder import one_folder  # noqa: F401
 pytestmark = pytest.mark.integration
 
 SOUND = ("file", "folder")
-DAMAGED = ("unreadable", "cut", "gap")
+SHORTENED = ("cut", "gap")  # a header, or the images' numbers, still state the whole length
 # The index of these records only damaged frames, although the first has also lost some.
 SPOILED = ("cut stream", "spoiled frame")
 IMPORT = {"root": "data", "features": {"boxes": "import"}, "published": {"boxes": "rows"}, "models": []}
@@ -82,39 +84,30 @@ def import_failures(run, status=1):
     return json.loads(run("import boxes rows --json --config root=data", status))["imported"][0]["failed"]
 
 
-def from_first_to_last_damaged(videos, states):
-    if set(DAMAGED).isdisjoint(states):  # the file's total confirms every length
-        return []
-    damaged = [row for row, state in enumerate(states) if state not in SOUND]
-    return videos[damaged[0] : damaged[-1] + 1]
-
-
 @pytest.mark.parametrize("seed", range(12))
-def test_any_mix_of_damaged_videos(run, seed):
+def test_shortened_videos_fail_alone(run, seed):
     generator = random.Random(seed)
     videos, failed = [], []
     for split, first in (("train", 16), ("test", 24)):
-        states = generator.choices(SOUND + DAMAGED + SPOILED, [3, 2, 2, 1, 1, 1, 1], k=5)
-        if "cut stream" in states and set(DAMAGED).isdisjoint(states):  # the import would be rejected
-            states[states.index("cut stream") - 1] = "unreadable"
+        states = generator.choices([*SOUND, *SHORTENED, "spoiled frame"], [3, 2, 2, 2, 1], k=5)
         states.insert(generator.choice([0, 5]), "file")  # so that a video is left
         written = write_split(split, states, first)
         videos += written
-        failed += from_first_to_last_damaged(written, states)
+        failed += [video for video, state in zip(written, states, strict=True) if state in SHORTENED]
 
     for _ in range(2):  # the second import takes the indexes from the scan cache
         assert import_failures(run, int(bool(failed))).keys() == set(failed)
         assert_stored(set(videos) - set(failed))
 
 
-@pytest.mark.parametrize("shortened", ["cut", "gap", "cut stream"])
-@pytest.mark.parametrize("step", [1, -1])
-def test_a_video_between_a_shortened_and_an_unreadable_one_fails(run, shortened, step):
-    write_split("test", ["file", shortened, "file", "unreadable", "file"][::step])
-    assert "cannot be located" in import_failures(run)["test/v18"]
-    assert_stored(["test/v16", "test/v20"])
-    assert "without the length of test/v17, test/v19," in run("import boxes rows --config root=data", status=1)
-    assert "the video has failed" in run("show data/test/v18/boxes", status=2)
+@pytest.mark.parametrize("other", ["file", *SHORTENED])
+@pytest.mark.parametrize(
+    ("unknown", "cause"), [("unreadable", "without the length of test/v19"), ("cut stream", "entries")]
+)
+def test_a_video_of_unknown_length_stops_the_import(run, other, unknown, cause):
+    write_split("test", ["file", other, "file", unknown, "file"])
+    assert cause in run("import boxes rows --config root=data", status=2)
+    assert_stored([])
 
 
 def test_a_damaged_frame_fails_nothing_if_the_total_fits(run):
@@ -123,30 +116,29 @@ def test_a_damaged_frame_fails_nothing_if_the_total_fits(run):
     assert_stored(videos)
 
 
-@pytest.mark.parametrize("state", SPOILED)
-def test_a_damaged_frame_does_not_explain_an_absent_video(run, state):
+@pytest.mark.parametrize("state", [*SPOILED, *SHORTENED])
+def test_damage_does_not_explain_an_absent_video(run, state):
     write_split("test", ["file", state, "file", "file"])
     Path("data/test/v19.avi").unlink()
     assert "some of them are missing" in run("import boxes rows --config root=data", status=2)
     assert_stored([])
 
 
-@pytest.mark.parametrize("damage", ["unreadable", "cut"])
-def test_a_file_that_was_made_from_a_shortened_video_ignores_the_damage_in_another(run, damage):
-    write_split("train", ["file", damage])
+def test_a_file_that_was_made_from_a_shortened_video_ignores_the_damage_in_another(run):
+    write_split("train", ["file", "cut"])
     write_split("test", ["gap"], first=24)
     save_boxes(Path("rows/bboxes_test.npy"), [np.float32([[1, 1, 60, 60]])] * 22)
     assert import_failures(run).keys() == {"train/v17"}
 
 
 @pytest.mark.parametrize(
-    ("left_out", "is_indexed", "located"),
-    [("gap", False, []), ("gap", True, []), ("cut", True, []), ("cut stream", True, []), ("file", True, ["test/v18"])],
+    ("left_out", "is_indexed"), [("gap", False), ("gap", True), ("cut", True), ("cut stream", True), ("file", True)]
 )
-def test_a_shortened_video_that_limit_leaves_out_shifts_no_boxes(run, tmp_path, left_out, is_indexed, located):
-    write_split("test", ["file", "unreadable", "file", left_out])
+def test_a_shortened_video_that_limit_leaves_out_shifts_no_boxes(run, tmp_path, left_out, is_indexed):
+    write_split("test", ["file", "cut", "file", left_out])
     if is_indexed:
         Lab(tmp_path).run(root="data", features={"motion": "dis"}, models=[])
-    Lab(tmp_path).run(**IMPORT, limit=3)
-    assert_stored(["test/v16", *located])
-    assert ("run without 'limit'" in Path("work/summary.txt").read_text()) == (not located)
+    is_whole = left_out == "file"
+    with nullcontext() if is_whole else pytest.raises(ConfigError, match="try without it"):
+        Lab(tmp_path).run(**IMPORT, limit=3)
+    assert_stored(["test/v16", "test/v18"] if is_whole else [])

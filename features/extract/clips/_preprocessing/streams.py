@@ -170,6 +170,8 @@ class FlowStream(InputStream):
     def _preprocess(self, vectors: np.ndarray) -> np.ndarray:
         """Resize a flow field to (H, W, 2), as grey levels or as vectors in resized pixels."""
         if self._settings.at == "source":
+            if (side := self._settings.max_side) and side < max(vectors.shape[:2]):
+                vectors = vectors * np.float32(side / max(vectors.shape[:2]))
             quantised = np.minimum(quantise_flow(vectors, self._settings), 255).astype(np.uint8)
             return pad_to_multiple(resize_image(quantised, self._resize), self._settings.multiple)
         height, width = vectors.shape[:2]

@@ -167,6 +167,14 @@ def test_compiled_tvl1(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, variant:
     assert compare_all(tmp_path, 0, ["h264.mp4"])["flow"]
 
 
+@pytest.mark.parametrize("seed", range(3))
+def test_motion_with_lossy_repeats(tmp_path, monkeypatch, seed):
+    features = {"motion": {"quality": "ultrafast", "size": 32, "noise_gate": bool(seed % 2)}}
+    monkeypatch.setattr(f"{__name__}.random_features", lambda rng: features)
+    monkeypatch.setattr(motion, "WARM_UP_FRAMES", 5 + 20 * seed)
+    assert compare_all(tmp_path, seed, ["h264.mp4", "variable_rate.mkv", "mpeg4.avi"])["motion"]
+
+
 def test_stabilised_flow(tmp_path, monkeypatch):
     monkeypatch.setattr(f"{__name__}.random_features", lambda rng: {"flow": {"backend": "dis", "stabilise": True}})
     assert compare_all(tmp_path, 0, ["h264.mp4"])["flow"]
