@@ -14,7 +14,6 @@ from typing import Any
 
 from features.errors import PackageMissing
 from features.installation import pipeline_install_command, workflow_folder
-from features.utils.telemetry import disable_telemetry
 
 OPENCV = "opencv-contrib-python-headless"
 # A submodule of cv2 stays importable, but empty, after a build without it has replaced the library.
@@ -92,7 +91,6 @@ def _opencv_remedy() -> str:
 
 def import_onnxruntime(user: str) -> Any:
     """Import onnxruntime for the file or feature `user`. Raises PackageMissing if it is absent or damaged."""
-    disable_telemetry()
     try:
         import onnxruntime
     except ImportError as error:

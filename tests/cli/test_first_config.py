@@ -120,7 +120,7 @@ def test_the_advised_buffer_tracks_a_fast_person(typed):
 
 
 @pytest.mark.parametrize(("folder", "empty", "other"), [("clips", "train", "test"), ("clips/train", "test", "train")])
-def test_a_loader_of_an_empty_split_names_the_other(typed, caplog, folder, empty, other):
+def test_a_loader_of_an_empty_split_names_the_other(typed, folder, empty, other):
     from features.torch import Bags, Windows
 
     write_videos(f"{folder}/a", f"{folder}/b")
@@ -132,9 +132,8 @@ def test_a_loader_of_an_empty_split_names_the_other(typed, caplog, folder, empty
         lambda split: Windows("store", "clips", ["clips"], length=16, split=split),
         lambda split: Bags("store", "clips", split=split),
     ):
-        caplog.clear()
-        assert len(load(empty)) == 0
-        assert caplog.messages == [f"clips has no split {empty!r}; available: {other}, or None for all videos"]
-        assert len(load(other)) == len(load(None)) == 2 and len(caplog.messages) == 1
+        with pytest.raises(ConfigError, match=f"clips has no split {empty!r}; available: {other}, or None for all"):
+            load(empty)
+        assert len(load(other)) == len(load(None)) == 2
         with pytest.raises(ConfigError, match=f"has no split '{other.title()}'"):
             load(other.title())

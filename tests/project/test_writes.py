@@ -34,6 +34,7 @@ OPENERS = {
 HAVE_SAVE_METHODS = {"PIL", "fontTools", "rerun"}
 # The functions that make such a call safe.
 EXCEPTIONS = [
+    "exchange/view/rerun_viewer.py: _viewing",  # a pipe to the viewer, which stores nothing
     "store/_formats/hdf5.py: open_hdf5",  # its callers are checked
     "store/_formats/hdf5.py: __init__",  # through `_SafeFile`
     "store/_formats/hdf5.py: _compressed_size",  # in memory

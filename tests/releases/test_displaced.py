@@ -8,11 +8,13 @@ from pathlib import Path
 import pytest
 
 import features as package
+from features.errors import StoreError
 from tests.releases.samples import install_sample, release_samples
 from tests.support.releases import unpack_release
 
 pytestmark = pytest.mark.integration
 
+TRIAL = "c.yaml flow.quality=fast"
 READ = """
 import features
 for config in ("c.yaml", None):
@@ -35,13 +37,15 @@ def release(request, tmp_path, monkeypatch):
 def test_pinning_again_protects_the_own_run(release, features):
     assert features("pin", "yard")[0] == 0
     assert features("gc", "yard", "--days", 0, "--delete")[0] == 0
-    assert (quality("store", config="c.yaml"), quality("store")) == ("medium", "fast")
+    assert (quality("store", config="c.yaml"), quality("store", config=TRIAL)) == ("medium", "fast")
 
 
-def test_pushing_again_adds_the_own_run(release, features, caplog, tmp_path):
-    assert quality("lab", config="c.yaml") == "fast" and "comes from the trial" in caplog.text
+def test_pushing_again_adds_the_own_run(release, features, tmp_path):
+    assert quality("lab") == "fast"
+    with pytest.raises(StoreError, match="only as a trial"):
+        quality("lab", config="c.yaml")
     assert features("push", "lab", "yard")[0] == 0
-    assert (quality("lab", config="c.yaml"), quality("lab")) == ("medium", "fast")
+    assert (quality("lab", config="c.yaml"), quality("lab", config=TRIAL)) == ("medium", "fast")
 
     environment = os.environ | {"PYTHONPATH": str(unpack_release(release, tmp_path / "release"))}
     gc = "import features.cli; features.cli.main('gc --changed --days 0 --delete --store lab'.split())"
@@ -50,7 +54,7 @@ def test_pushing_again_adds_the_own_run(release, features, caplog, tmp_path):
 
 
 def test_publishing_again_with_the_config_replaces_the_trial(release, features):
-    assert features("publish", "set", "yard/flow")[0] == 0
+    assert features("publish", "set", "yard/flow", "--config-file", "c.yaml", "--config", "flow.quality=fast")[0] == 0
     assert quality("set") == "fast"
     assert features("publish", "set", "yard/flow", "--config-file", "c.yaml")[0] == 0
     assert quality("set") == "medium" and "quality: fast" not in Path("set/config.yaml").read_text()

@@ -35,7 +35,7 @@ def open_requested(args: argparse.Namespace, datasets: Sequence[str] = ()) -> Li
     stated = {key.partition(".")[0] for key in changes}
     library = open_project(args)
     if changes:
-        stores._note_unused_overrides(args, stores._select_names(args, library.store, args.project))
+        stores._reject_unused_overrides(args, stores._select_names(args, library.store, args.project))
     roots = library._project_roots if "limit" in stated else library.roots
     name = config_name([args.config_file], changes)
     has_config = args.config_file is not DEFAULT_CONFIG or not stated.isdisjoint(RESULT_KEYS)

@@ -86,19 +86,22 @@ class Import:
         forced = {*settings.forcerun, *(targets if settings.forcetargets else ())}
         return any(files.get(name, "") not in ("", "rules/report.smk") for name in forced)
 
-    def before_real_run(self, hook: Callable[[Any], None]) -> None:
-        """Call `hook` with the `executor_plugin` and `executor_settings` of a real run, before its DAG is built.
+    def around_real_run(self, before: Callable[[Any], None], after: Callable[[], None]) -> None:
+        """Call `before` with the `executor_plugin` and `executor_settings` of a real run, and `after` if it succeeds.
 
-        Snakemake ignores a module's `onstart`, and calls no input function of rules that the targets do not need.
+        Snakemake ignores a module's handlers, and calls no input function of rules that the targets do not need.
         """
         execute = self.run.execute
 
-        def execute_after_hook(**options: Any) -> Any:
-            if not options["executor_plugin"].common_settings.dryrun_exec:
-                hook(SimpleNamespace(**options))
-            return execute(**options)
+        def execute_between_hooks(**options: Any) -> Any:
+            if options["executor_plugin"].common_settings.dryrun_exec:
+                return execute(**options)
+            before(SimpleNamespace(**options))
+            result = execute(**options)
+            after()
+            return result
 
-        self.run.execute = execute_after_hook
+        self.run.execute = execute_between_hooks
 
 
 def current_import(run: Any, config: Mapping[str, Any]) -> Import | None:

@@ -77,7 +77,7 @@ def test_the_store_itself_has_private_names_in_its_artifacts(workspace: Path) ->
 
 @pytest.mark.parametrize("options", [[], ["--portable"]])
 def test_published_dataset_leaks_no_other_names(workspace: Path, tmp_path: Path, options: list[str]) -> None:
-    run(workspace, "publish", tmp_path / "set", "lobby", *options)
+    run(workspace, "publish", tmp_path / "set", "lobby", "lobby/motion", *options)
     assert leaks(tmp_path / "set") == []
     library = features.open(tmp_path / "set")
     assert library.datasets() == ["lobby"] and library.videos("lobby") == ["normal/n", "a", "b"]
@@ -92,12 +92,14 @@ def test_published_dataset_leaks_no_other_names(workspace: Path, tmp_path: Path,
 def test_publishing_names_the_features_with_images(
     workspace: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    run(workspace, "publish", tmp_path / "set", "lobby")
+    assert main(["publish", str(tmp_path / "set"), "lobby", "--store", str(workspace / "store")]) == 2
+    assert "add: lobby/motion" in capsys.readouterr().err and not (tmp_path / "set").exists()
+    run(workspace, "publish", tmp_path / "set", "lobby/motion")
     assert "images of the videos, and of anyone in them, are part of: motion" in capsys.readouterr().err
 
 
 def test_a_scored_file_is_published_without_the_training_videos_of_its_model(workspace: Path, tmp_path: Path) -> None:
-    run(workspace, "publish", tmp_path / "set", f"{MARKER}-incident")
+    run(workspace, "publish", tmp_path / "set", f"{MARKER}-incident", f"{MARKER}-incident/motion")
     assert leaks(tmp_path / "set", "lobby") == leaks(tmp_path / "set", f"{MARKER}-n") == []
 
 
@@ -118,7 +120,7 @@ def test_a_remote_set_has_the_checksums_of_its_renamed_files_and_no_login(worksp
     from fsspec import filesystem
 
     url = f"https://ann:{MARKER}@example.org/set"
-    run(workspace, "publish", f"memory://{tmp_path.name}", "lobby", "--url", url)
+    run(workspace, "publish", f"memory://{tmp_path.name}", "lobby", "lobby/motion", "--url", url)
     filesystem("memory").get(f"/{tmp_path.name}", str(tmp_path / "set"), recursive=True)
     assert leaks(tmp_path / "set") == []
     for line in (tmp_path / "set" / "SHA256SUMS").read_text().splitlines():
@@ -148,5 +150,5 @@ def test_a_damaged_artifact_does_not_get_a_new_checksum(workspace: Path, tmp_pat
     data = bytearray(path.read_bytes())
     data[60] ^= 1
     path.write_bytes(data)
-    assert main(["publish", str(tmp_path / "set"), "lobby/a", "--store", str(tmp_path / "store")]) == 1
+    assert main(["publish", str(tmp_path / "set"), "lobby/a/motion", "--store", str(tmp_path / "store")]) == 1
     assert not Store(tmp_path / "set").has("motion", key)

@@ -26,14 +26,14 @@ def train(sampler, driver, step=0):
         if driver == "prefetches" and not since_restart:  # as Lightning's workers do
             batches = chain(list(islice(batches, 2)), batches)
         if driver != "plain":
-            sampler.set_epoch(since_restart if driver == "counts from 0" else epoch)
+            sampler.set_epoch(epoch)
         for batch in islice(batches, length):
             step += 1
             yield epoch, batch, sampler.state((step - epoch * length) * BATCH)
 
 
 @each_sampler
-@pytest.mark.parametrize("driver", ["plain", "sets the epoch", "prefetches", "counts from 0"])
+@pytest.mark.parametrize("driver", ["plain", "sets the epoch", "prefetches"])
 @pytest.mark.parametrize("world_size", [1, 2])
 def test_resume_at_every_step(make, driver, world_size):
     ranks = [{"rank": rank, "world_size": world_size} for rank in range(world_size)]
@@ -117,8 +117,8 @@ def test_a_look_that_prefetches_the_rest_of_a_resumed_epoch_costs_no_items(make)
 
 
 @each_sampler
-def test_set_epoch_does_not_repeat_a_finished_epoch(make):
+def test_set_epoch_undoes_a_whole_pass(make):
     sampler = make()
     first = list(sampler)
     sampler.set_epoch(0)
-    assert list(sampler) != first
+    assert list(sampler) == first

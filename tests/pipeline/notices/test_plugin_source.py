@@ -1,4 +1,4 @@
-"""An installed plug-in keeps its keys when its source changes, with a warning, unless it sets `track_source`."""
+"""The results of an edited plug-in are not reused."""
 
 import sys
 from pathlib import Path
@@ -48,12 +48,12 @@ def compute(lab, monkeypatch):
     registry._plugin_entries.cache_clear()
 
 
-def test_changed_source_keeps_the_key_and_warns(compute, caplog):
+def test_changed_source_is_refused(compute, caplog):
     first = compute(PLUGIN)
     assert first.meta["recipe"]["parameters"]["source"]["parameters"] == {}
     assert compute(f"{PLUGIN}# a comment\n").key == first.key and not caplog.text
-    assert compute(PLUGIN.replace("41", "42")).key == first.key
-    assert all(part in caplog.text for part in ("level_plugin.py changed", "raise `version`", "track_source = True"))
+    with pytest.raises(ConfigError, match=r"level_plugin\.py changed.*track_source = True"):
+        compute(PLUGIN.replace("41", "42"))
 
 
 def test_tracked_source_is_part_of_the_key(compute, caplog):

@@ -78,7 +78,8 @@ def test_config_with_command_line_overrides_is_a_separate_config(project: Path, 
     changed = config_name([project / "a.yaml"], {"features": {"boxes": {"join": [3, "15"]}}, "device": "cpu"})
     assert changed == "a.yaml features={boxes: {join: [3, 15]}}"
     write(store, make_manifest(project, changed, key_of(2)))
-    assert features.open(store.path, config="a.yaml").key(*VIDEO) == key_of(2)
+    with pytest.raises(StoreError, match="only as a trial"):
+        features.open(store.path, config="a.yaml").key(*VIDEO)
     write(store, make_manifest(project, "a.yaml", key_of(1)))
     assert features.open(store.path, config="a.yaml").key(*VIDEO) == key_of(1)
     assert features.open(store.path, config=changed).key(*VIDEO) == key_of(2)

@@ -76,7 +76,7 @@ def test_the_later_run_of_a_name_has_its_results(run, override):
     configure({"boxes": "gradient", "frames": {"every": 3}})
     write_video(Path("videos/train/a.mp4"), frames=15, seed=5)
     run("run")
-    run("publish public videos")
+    run("publish public videos videos/motion")
     for name in ("test/b/boxes", "train/a/motion", "late/scores", "evaluation"):
         assert locate(name) == locate(name, "public") == locate(name, config="config.yaml") != earlier
     assert package.open("store").dataset("videos")["test/b"].frames == 5
@@ -94,7 +94,7 @@ def test_the_earlier_run_keeps_the_names_that_the_later_lacks(run):
 
     configure({"boxes": "gradient"}, ["idea.py:Early"])
     run("run")
-    run("publish public videos")
+    run("publish public videos videos/motion videos/cubes")
     assert kept == {name: locate(name) for name in kept}
     for name in ("test/b/boxes", "evaluation"):
         assert locate(name) == locate(name, "public") == locate(name, config="config.yaml")

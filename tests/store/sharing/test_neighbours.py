@@ -148,7 +148,7 @@ def test_two_files_of_one_name_are_ambiguous_however_they_ran(inside, first, fea
     for command in ("show yard/a/flow", "export flow yard/a --out flow"):
         assert "projects" in inside(".", f"{command} --store lab --config-file config.yaml", status=2)
     assert quality(config="config.yaml", project="first") == "medium"
-    assert quality(config="config.yaml", project="second") == "fast"
+    assert quality(project="second") == "fast"
 
 
 def test_a_run_without_a_file_is_no_rival_of_a_file(inside):

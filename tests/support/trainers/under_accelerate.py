@@ -1,6 +1,5 @@
 """Resume at every step under Accelerate, with a loader that it prepares and with one that it does not."""
 
-from functools import partial
 from itertools import product
 
 from accelerate import Accelerator
@@ -18,10 +17,9 @@ def train(accelerator, make, prepared, workers, step=0, state=None):
     if state:
         sampler.load_state_dict(state)
     for epoch in range(sampler.epoch, EPOCHS):
-        if not sampler.auto_advance:
-            if accelerator.is_main_process:
-                next(iter(loader), None)
-            (loader if prepared else sampler).set_epoch(epoch)
+        if accelerator.is_main_process:
+            next(iter(loader), None)
+        (loader if prepared else sampler).set_epoch(epoch)
         for batch in loader:
             step += 1
             seen = (step - epoch * len(loader)) * (loader.total_batch_size if prepared else BATCH)
@@ -30,8 +28,7 @@ def train(accelerator, make, prepared, workers, step=0, state=None):
 
 if __name__ == "__main__":
     accelerator = Accelerator(cpu=True)
-    by_set_epoch = [partial(make, auto_advance=False) for make in SAMPLERS.values()]
-    for make, prepared, workers in product([*SAMPLERS.values(), *by_set_epoch], (False, True), (0, 1)):
+    for make, prepared, workers in product(SAMPLERS.values(), (False, True), (0, 1)):
         whole = list(train(accelerator, make, prepared, workers))
         assert_whole_epochs([each[:2] for each in whole], drop_last=prepared)
         for step, (_, _, state) in enumerate(whole, 1):
