@@ -10,7 +10,7 @@ from typing import Any, ClassVar, Self
 import numpy as np
 
 from features._user_code.declarations import parameters_of
-from features._user_code.function_objects import function_digest, registered_function
+from features._user_code.function_objects import registered_function
 from features._user_code.process import ScriptEnvironment
 from features._user_code.references import IN_MEMORY, split_reference
 from features.errors import ConfigError, UserCodeError
@@ -64,7 +64,7 @@ class UserFunctionRecipe(UserCodeRecipe, BackendRecipe):
         if source and source.declared and isinstance(source.declared.node, ast.ClassDef):
             raise ConfigError(f"{what} is a class ({source.declared.where}); name a function that takes {cls.takes}")
         check_options(what, options, declared, ("device", "seed", "version", *cls.settings))
-        fields = source.fields() if source else cls._object_fields(revision)
+        fields = source.fields() if source else cls._object_fields()
         fields |= {**cls._setting_fields(what, own), "revision": revision}
         return validate_options(cls, what, fields | option_fields(what, options, context, source, declared))
 
@@ -73,7 +73,7 @@ class UserFunctionRecipe(UserCodeRecipe, BackendRecipe):
         """Return the names in the function's signature, as far as they can be read without running its file."""
         if cls.backend.startswith(IN_MEMORY):
             with suppress(ValueError):  # a built-in without a signature
-                return set(inspect.signature(registered_function(cls.reference)).parameters)
+                return set(inspect.signature(registered_function(cls.reference).function).parameters)
         elif (declared := read_source(cls.reference, options).declared) and isinstance(declared.node, ast.FunctionDef):
             return {each.arg for each in (*declared.node.args.args, *declared.node.args.kwonlyargs)}
         return set()
@@ -101,15 +101,8 @@ class UserFunctionRecipe(UserCodeRecipe, BackendRecipe):
         return dict(settings)
 
     @classmethod
-    def _object_fields(cls, revision: Any) -> dict[str, Any]:
-        name = split_reference(cls.reference)[1]
-        function = registered_function(cls.reference)
-        if revision is None:
-            raise ConfigError(
-                f'the key cannot cover everything that the function {name} reads; pass {{"backend": {name}, '
-                f'"version": 1}} and raise the version when its data changes, or name its file: "FILE.py:{name}"'
-            )
-        return {"code": {name: function_digest(function)}, "gpu": True}
+    def _object_fields(cls) -> dict[str, Any]:
+        return {"code": {split_reference(cls.reference)[1]: registered_function(cls.reference).digest}, "gpu": True}
 
     @property
     def is_network(self) -> bool:

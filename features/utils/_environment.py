@@ -3,6 +3,7 @@
 import getpass
 import os
 import pwd
+import sys
 import tempfile
 from importlib.util import find_spec
 from pathlib import Path
@@ -19,6 +20,15 @@ def drop_missing_backend() -> None:
     package = backend.partition("module://")[2].partition(".")[0] or NOTEBOOK_BACKENDS.get(backend)
     if package and not find_spec(package):
         del os.environ["MPLBACKEND"]
+
+
+def has_terminal() -> bool:
+    """Return whether stderr is a real terminal, which can redraw lines and take an answer.
+
+    A notebook's `!command` gets a pseudo-terminal that can do neither. ipykernel sets these variables for it.
+    """
+    is_cell = os.environ.get("TERM") == "xterm-color" and os.environ.get("GIT_PAGER") == "cat"
+    return sys.stderr.isatty() and not is_cell
 
 
 def ensure_user_name() -> None:

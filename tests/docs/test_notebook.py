@@ -100,14 +100,12 @@ def test_a_table_becomes_a_data_frame():
         (lambda _: features.compute("clip.mp4", cubes="lbrspr"), ConfigError, "'boxes'; add it as an argument"),
         (lambda _: features.compute("clip.mp4", captions="lab/net"), ConfigError, "zero_shot/caption.yaml"),
         (lambda _: features.run(features={"captions": "lab/net"}), ConfigError, "zero_shot/caption.yaml"),
-        (lambda _: features.compute("clip.mp4", clips=lambda clips: clips), ConfigError, "version"),
         (lambda _: features.run(models=[Lab]), ConfigError, "save Lab in a file"),
         (lambda _: features.runs(), AttributeError, "features.run(CONFIG).rows"),
         (lambda _: features.open("store").runs(), AttributeError, "features.run(CONFIG).rows"),
     ],
 )
-def test_an_error_says_what_works(clip, monkeypatch, attempt, error, advice):
-    monkeypatch.delitem(vars(features), "runs", raising=False)  # the tests of aliases import an old module of this name
+def test_an_error_says_what_works(clip, attempt, error, advice):
     with pytest.raises(error, match=re.escape(advice)):
         attempt(clip)
 

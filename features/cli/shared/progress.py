@@ -5,6 +5,8 @@ import time
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
+from features.utils._environment import has_terminal
+
 if TYPE_CHECKING:
     from features.pipeline._commands.launcher import RuleProgress
 
@@ -44,12 +46,13 @@ def show_progress(stands: Iterable[Sequence["RuleProgress"]]) -> None:
             """Render the column for one rule."""
             return Text() if task.description == RULE_TITLES["train"] else super().render(task)
 
-    console = Console(file=sys.stderr)
+    # rich would also take FORCE_COLOR, which a notebook sets, for a terminal.
+    console = Console(file=sys.stderr, force_interactive=None if has_terminal() else False)
     titles, counts = (TextColumn(text, markup=False) for text in ("{task.description:26}", "{task.fields[count]:>14}"))
     columns = (titles, BarColumn(), counts, TimeElapsedColumn(), Remaining())
     tasks: dict[str, TaskID] = {}
     finished: set[str] = set()
-    next_detail = 0.0
+    due: dict[str, float] = {}
     # The bars are erased at the end, so that the results come first on the screen.
     with Progress(*columns, console=console, transient=True, disable=not console.is_interactive) as progress:
         for state in (state for snapshot in stands for state in snapshot):
@@ -60,11 +63,24 @@ def show_progress(stands: Iterable[Sequence["RuleProgress"]]) -> None:
                 progress.start_task(tasks[state.rule])
             count = state.detail or f"{int(state.done)} of {state.total}"
             progress.update(tasks[state.rule], completed=state.done, count=count)
-            if state.detail and not console.is_interactive and time.monotonic() >= next_detail:
-                next_detail = time.monotonic() + _DETAIL_SECONDS
-                print(f"{title}: {state.detail}", file=sys.stderr, flush=True)
+            if not console.is_interactive:
+                _print_if_due(title, state, due)
             if state.done >= state.total and not state.running and state.rule not in finished:
                 finished.add(state.rule)
                 if not console.is_interactive:
                     outcome = "failed" if state.failed else "partly failed" if state.has_failures else "done"
                     print(f"{title}: {outcome}", file=sys.stderr, flush=True)
+
+
+def _print_if_due(title: str, state: "RuleProgress", due: dict[str, float]) -> None:
+    """Print a line on a running step once a minute, and a training's first estimate at once. Updates `due`."""
+    now = time.monotonic()
+    if state.detail:
+        name, first, text = f"{state.rule} detail", now, state.detail
+    elif state.running and 0 < state.done < state.total and state.rule != "train":
+        name, first, text = state.rule, now + _DETAIL_SECONDS, f"{int(100 * state.done / state.total)} %"
+    else:
+        return
+    if now >= due.setdefault(name, first):
+        due[name] = now + _DETAIL_SECONDS
+        print(f"{title}: {text}", file=sys.stderr, flush=True)

@@ -11,6 +11,7 @@ from features.pipeline._planning.inspection import inspect_run
 from features.pipeline._state.run import Run
 from features.pipeline.checks.required_weights import describe_missing_weights, required_weights
 from features.recipe import Weights
+from features.utils._environment import has_terminal
 
 
 def get_missing_weights(run: Run, agreed: bool) -> bool:
@@ -23,7 +24,7 @@ def get_missing_weights(run: Run, agreed: bool) -> bool:
         return False
     if fetch_on_demand(missing, run.config.weights):
         return True
-    interactive = sys.stdin.isatty() and sys.stderr.isatty()
+    interactive = sys.stdin.isatty() and has_terminal()
     if not (agreed or interactive) or not any(map(can_download, missing)):
         flag = "\nOr add --get-weights to this command." if all(map(can_download, missing)) else ""
         raise WeightsUnavailable(describe_missing_weights(missing, run.config) + flag)
