@@ -85,5 +85,5 @@ def _git_state(files: list[Path]) -> dict[str, Any]:
         top, commit = git("rev-parse", "--show-toplevel", "HEAD").rstrip("\n").rsplit("\n", 1)
         inside = [str(file) for file in files if file.is_relative_to(top)]
         return {"commit": commit, "modified": bool(git("status", "--porcelain", "-uall", "--ignored", "--", *inside))}
-    except (OSError, subprocess.SubprocessError):  # no Git, no repository, or no commit yet
+    except (OSError, ValueError, subprocess.SubprocessError):  # no Git, no repository, or no commit yet
         return {}

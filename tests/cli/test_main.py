@@ -118,6 +118,14 @@ def test_broken_pipe_is_not_an_error(store: Store, words: str) -> None:
     assert "Traceback" not in done.stderr and "BrokenPipe" not in done.stderr
 
 
+def test_a_closed_pipe_is_no_success(store: Store) -> None:
+    read_end, write_end = os.pipe()
+    os.close(read_end)
+    program = [sys.executable, "-u", "-c", "import features.cli, sys; sys.exit(features.cli.main())"]
+    with os.fdopen(write_end, "wb") as pipe:
+        assert subprocess.run([*program, "verify", "--store", str(store.path)], stdout=pipe).returncode == 141
+
+
 @pytest.mark.parametrize("words", [["--help"], ["ls"]])
 def test_startup_is_fast_and_imports_nothing_heavy(store: Store, words: list[str]) -> None:
     """Start-up takes under one CPU second; the bound allows for a slow machine."""

@@ -1,5 +1,6 @@
 """`python -m features.pipeline._commands.direct CONFIG CORES`."""
 
+import signal
 import sys
 from pathlib import Path
 
@@ -7,6 +8,7 @@ from features.errors import FeaturesError
 from features.utils.startup import program_imports
 
 if __name__ == "__main__":
+    signal.signal(signal.SIGCHLD, signal.SIG_DFL)  # if the caller ignores it, nobody could wait for a job
     try:
         with program_imports():
             from features.pipeline._commands.direct.program import main
