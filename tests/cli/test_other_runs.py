@@ -89,7 +89,8 @@ def test_comparison_takes_and_names_a_trial_as_the_table_does(project, run):
     assert name in run("runs")[1]
     status, out, _ = run("runs", "--compare", "config.yaml", name, "--html", "compare.html")
     assert status == 0 and "before  distance, config.yaml," in out and f"after   distance, {name}," in out
-    assert name in Path("compare.html").read_text()
+    page = Path("compare.html").read_text()
+    assert name.replace(f"{Path.cwd()}/", "") in page and str(Path.cwd()) not in page
 
 
 def test_snakemake_keeps_a_trial_apart_and_publishes_no_path(project, run):

@@ -104,7 +104,8 @@ def with_command() -> ReportData:
 )
 @pytest.mark.slow
 def test_no_horizontal_overflow(chromium, tmp_path, width, data):
-    page = render_with_script(data(), "document.title = 'width ' + document.documentElement.scrollWidth")
+    unfold = "document.querySelectorAll('details').forEach(each => { each.open = true; });"
+    page = render_with_script(data(), f"{unfold} document.title = 'width ' + document.documentElement.scrollWidth")
     frame = f'<iframe style="width:{width}px;height:900px;border:0" srcdoc="{_quoted(page)}">'
     frame += "</iframe><script>onload = () => document.title = frames[0].document.title</script>"
     (tmp_path / "frame.html").write_text(frame, encoding="utf-8")
@@ -180,6 +181,30 @@ def test_many_videos_can_be_paged_searched_and_sorted(chromium, tmp_path):
         document.title = [first, some.length, some[1], shown().length].join();
     """
     assert title_after(chromium, tmp_path, data, act) == "12,11,clip 490,500"
+
+
+def test_legend_switches_curves(chromium, tmp_path):
+    curves = {f"net {number}": np.arange(9.0) for number in range(6)}
+    data = ReportData("d", "c", "w", videos=[ReportVideo("clip", 9, curves=curves)], scorers=["net 0"])
+    act = """
+        const shown = () => [...document.querySelectorAll('.card .line')]
+          .filter(line => getComputedStyle(line).display !== 'none').length;
+        const entries = document.querySelectorAll('#switches label'), found = [shown()];
+        for (const index of [5, 4, 0]) { entries[index].click(); found.push(shown()); }
+        document.title = found;
+    """
+    assert title_after(chromium, tmp_path, data, act) == "4,5,6,5"
+
+
+def test_a_curve_outside_the_cards_leads_to_its_video(chromium, tmp_path):
+    act = """
+        const chart = document.querySelector('.example .chart'), box = chart.getBoundingClientRect();
+        const entries = history.length;
+        chart.dispatchEvent(new MouseEvent('click', {bubbles: true, clientX: box.left + 0.6 * box.width}));
+        const card = document.activeElement, seconds = card.querySelector('video').currentTime;
+        document.title = [card.dataset.name === chart.dataset.video, seconds.toFixed(1), history.length - entries];
+    """
+    assert title_after(chromium, tmp_path, sample(), act) == "true,3.0,1"
 
 
 def test_table_rows_can_be_sorted_and_searched(chromium, tmp_path):

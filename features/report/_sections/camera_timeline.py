@@ -128,7 +128,8 @@ def _build_timeline(
     listed: list[ListedEvent | ListedOutage] = [*_listed_outages(outages), *sorted(alarms, key=_descending_score)]
     kept = sorted(listed[:MAX_ENTRIES], key=lambda each: (rows[each.span.video.id], each.span.start[1]))
     seconds = sum(video.seconds or 0.0 for video in videos)
-    facts = [formatting.format_count(len(videos), "video"), *([formatting.format_duration(seconds)] if seconds else [])]
+    which = videos[0].id if len(videos) == 1 else formatting.format_count(len(videos), "video")
+    facts = [which, *([formatting.format_duration(seconds)] if seconds else [])]
     return CameraTimeline(
         title,
         ", ".join(facts),
@@ -170,7 +171,7 @@ def _outage_entry(axis: TimeAxis, outage: ListedOutage) -> TimelineEntry:
     left, width = axis.extent(span) if outage.is_located else (None, None)
     where = ", ".join(filter(None, (span.video.id, outage.interval, span.continuation)))
     if outage.is_general:
-        return TimelineEntry("outage", left, width, span.video.id, 0.0, "", "all videos", outage.cause)
+        return TimelineEntry("outage", left, width, "", 0.0, "", "all videos", outage.cause)
     at = span.video.preview_seconds(span.start[1]) if outage.is_located else 0.0
     return TimelineEntry("outage", left, width, span.video.id, at, span.clock, where, outage.cause)
 

@@ -9,9 +9,15 @@ from markupsafe import Markup
 from features.evaluate.descriptions import NOTHING_UNUSUAL
 from features.evaluate.events import DescribedEvent
 from features.report import charts
-from features.report._sections.framecharts import downsample_min_max, plot_score_curves, plot_timelines, time_ticks
+from features.report._sections.framecharts import (
+    MAX_CURVE_POINTS,
+    downsample_min_max,
+    plot_score_curves,
+    plot_timelines,
+    time_ticks,
+)
 from features.report.alarm_status import describe_outages
-from features.report.charts import ChartLine, LineStyle
+from features.report.charts import ChartLine, CurveSwitch, LineStyle
 from features.report.colours import score_colour_indices, upper_fence
 from features.report.data import PersonTimeline, Preview, ReportData, ReportVideo
 from features.report.event_table import EventTable, ListedOutage, Span, Stretch, build_event_table, event_span
@@ -19,7 +25,9 @@ from features.utils import formatting
 
 MAX_TOP_EVENTS = 12  # events per model at the top of the page
 MAX_CARDS = 500  # videos with a preview and score curves
-MAX_CURVES_PER_CARD = 3  # per card
+MAX_CURVES_PER_CARD = 4  # that are switched on at first
+# The curves that are switched off share this many points, so that a page of many videos and models stays small.
+SPARE_CURVE_POINTS, MIN_CURVE_POINTS = 200_000, 60
 MAX_PEOPLE_PER_CARD = 12  # per card, highest scores first
 MAX_EVENTS_PER_CARD = 3  # events listed per card
 MARGIN_SECONDS = 1.0  # before and after an event
@@ -33,18 +41,20 @@ _NOT_RARE = "highest score of this video"
 class EventView:
     """An event, formatted for the report.
 
+    video           the video in which it starts
     when            start and end, as text
-    at              time of the peak in the video's preview, in seconds
+    peak_video, at  the video of its peak, and the peak's time in that video's preview, in seconds
     film            preview clip of this event, or None
     amount, rarity  as in `DescribedEvent`; shown instead of the score when present
     clock           date and time of day at which it starts; "" if unknown
     remark          how it continues in other videos; "" if it does not
     unchecked       whether alarms were off at its peak, so that the lack of one means nothing
-    excerpt         its start and end in the video's preview, in seconds, if it has no clip and plays from there
+    excerpt         its start and end in that preview, in seconds, if it has no clip and plays from there
     """
 
     video: str
     when: str
+    peak_video: str
     at: float
     score: str
     reason: str
@@ -148,6 +158,10 @@ class CardBuilder:
         self._score_ranges = _score_ranges(data)
         self._videos = {video.id: video for video in data.videos}
         self._tables = {name: build_event_table(data, name) for name in {self._lead, *data.scorers}}
+        names = dict.fromkeys(name for video in data.videos for name in video.curves)
+        self.switches = {name: CurveSwitch(number, number < MAX_CURVES_PER_CARD) for number, name in enumerate(names)}
+        spare_curves = min(len(data.videos), MAX_CARDS) * (len(names) - MAX_CURVES_PER_CARD)
+        self._spare_points = min(max(SPARE_CURVE_POINTS // max(spare_curves, 1), MIN_CURVE_POINTS), MAX_CURVE_POINTS)
 
     @property
     def table(self) -> EventTable:
@@ -170,9 +184,8 @@ class CardBuilder:
 
     def legend(self) -> list[tuple[Markup, str]]:
         """Return a swatch and a name for each line in the score charts."""
-        names = dict.fromkeys(name for video in self._data.videos for name in list(video.curves)[:MAX_CURVES_PER_CARD])
-        lines = [(charts.swatch(self._styles[name]), name) for name in names]
-        levels = [name for name in names if name == self._lead and name in self._data.thresholds]
+        lines = [(charts.swatch(self._styles[name]), name) for name in self.switches]
+        levels = [name for name in self.switches if name == self._lead and name in self._data.thresholds]
         return lines + [
             (charts.swatch(_threshold_style(self._styles[name])), f"alarm threshold of {name}") for name in levels
         ]
@@ -207,6 +220,7 @@ class CardBuilder:
         return EventView(
             video.id,
             own.interval,
+            video.id,
             video.preview_seconds(interval.peak),
             formatting.format_score(interval.score, *self._score_ranges[scorer]),
             event.reason,
@@ -254,11 +268,13 @@ class CardBuilder:
         )
 
     def _chart(self, video: ReportVideo) -> Markup | None:
-        """Plot the video's first curves, each in its scorer's range, with the lead scorer's events and threshold."""
+        """Plot the video's curves, each in its scorer's range, with the lead scorer's events and threshold."""
         curves, levels = [], []
-        for name, scores in list(video.curves.items())[:MAX_CURVES_PER_CARD]:
+        for name, scores in video.curves.items():
             low, high = self._score_ranges[name]
-            curves.append(self._line(name, scores))
+            switch = self.switches[name]
+            line = self._line(name, scores, MAX_CURVE_POINTS if switch.is_on else self._spare_points)
+            curves.append(replace(line, switch=switch))
             if name == self._lead and name in self._data.thresholds:
                 levels.append(
                     ((self._data.thresholds[name].value - low) / (high - low), _threshold_style(self._styles[name]))
@@ -277,9 +293,9 @@ class CardBuilder:
         label = formatting.printable(f"Scores of {scorer} on video {video.id}")
         return plot_score_curves(video, [self._line(scorer, video.curves[scorer])], [], [], label)
 
-    def _line(self, scorer: str, scores: np.ndarray) -> ChartLine:
+    def _line(self, scorer: str, scores: np.ndarray, points: int = MAX_CURVE_POINTS) -> ChartLine:
         low, high = self._score_ranges[scorer]
-        x, y = downsample_min_max(np.where(np.isfinite(scores), scores, np.nan))
+        x, y = downsample_min_max(np.where(np.isfinite(scores), scores, np.nan), points)
         return ChartLine(x, np.minimum((y - low) / (high - low), 1.0), self._styles[scorer])
 
     def _render_timelines(self, video: ReportVideo, persons: Sequence[PersonTimeline]) -> Markup:
@@ -307,13 +323,10 @@ def _score_ranges(data: ReportData) -> dict[str, tuple[float, float]]:
     The range is extended towards the threshold so that normal videos look flat. A threshold far above all scores is
     drawn at the top edge.
     """
-    finite_scores: dict[str, list[np.ndarray]] = {name: [] for name in data.scorers}
-    for video in data.videos:
-        for name, scores in video.curves.items():
-            finite_scores.setdefault(name, []).append(np.asarray(scores, np.float64)[np.isfinite(scores)])
     scales = {}
-    for name, parts in finite_scores.items():
-        pooled = np.concatenate([*parts, np.zeros(0)])
+    for name in {*data.scorers, *(name for video in data.videos for name in video.curves)}:
+        pooled = np.concatenate([np.zeros(0), *(video.curves.get(name, ()) for video in data.videos)])
+        pooled = pooled[np.isfinite(pooled)]
         low, high = (float(pooled.min()), min(float(pooled.max()), upper_fence(pooled))) if len(pooled) else (0.0, 1.0)
         if name in data.thresholds:
             high = max(high, min(data.thresholds[name].value, low + HEADROOM * (high - low)))

@@ -5,7 +5,6 @@ contain no text. Output is byte-for-byte reproducible.
 """
 
 from collections.abc import Iterator, Sequence
-from itertools import pairwise
 
 import numpy as np
 from markupsafe import Markup
@@ -13,12 +12,11 @@ from markupsafe import Markup
 from features.evaluate.metrics import UNKNOWN_LABEL
 from features.evaluate.scores import Outage
 from features.models.events import AnomalyEvent
-from features.report.charts import ChartLine, LineStyle
+from features.report.charts import ChartLine, CurveSwitch, LineStyle
 from features.report.colours import HEAT_COLOURS, to_hex
 from features.report.data import ReportVideo
 from features.utils import formatting
 from features.utils.run_lengths import _find_runs
-from features.video.rate import close_gaps
 
 CHART_WIDTH, CHART_HEIGHT = 1000, 100  # SVG user units
 CEILING, FLOOR = 3, 94  # curves are drawn between these; event markers go below
@@ -30,9 +28,9 @@ TICK_STEPS_SECONDS = (1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7
 
 def frame_edges(video: ReportVideo) -> np.ndarray:
     """Return the x coordinates of the frame boundaries, float64 (frames + 1,)."""
-    if video.times is None or not video.seconds:
+    if video._played is None or not video.seconds:
         return np.linspace(0, CHART_WIDTH, video.frames + 1)
-    return np.append(close_gaps(video.times), video.seconds) * (CHART_WIDTH / video.seconds)
+    return np.append(video._played, video.seconds) * (CHART_WIDTH / video.seconds)
 
 
 def time_ticks(video: ReportVideo) -> list[tuple[float, str]]:
@@ -58,11 +56,10 @@ def time_ticks(video: ReportVideo) -> list[tuple[float, str]]:
 
 def _gap_seconds_before(video: ReportVideo, at: float) -> float:
     """Return the total duration of the recording gaps before chart time `at`, in seconds."""
-    if video.times is None:
+    if video.times is None or video._played is None:
         return 0.0
-    played = close_gaps(video.times)
-    frame = int(np.searchsorted(played, at, "right")) - 1
-    return float(video.times[frame] - played[frame])
+    frame = int(np.searchsorted(video._played, at, "right")) - 1
+    return float(video.times[frame] - video._played[frame])
 
 
 def plot_score_curves(
@@ -87,7 +84,7 @@ def plot_score_curves(
     for level, style in levels:
         y = _score_to_y(min(max(level, 0.0), 1.0))
         parts.append(_render_line(f"M0 {y}H{CHART_WIDTH}", style))
-    parts += [_render_line(_path(at[curve.x], curve.y), curve.look) for curve in reversed(curves)]
+    parts += [_render_line(_path(at[curve.x], curve.y), curve.look, curve.switch) for curve in reversed(curves)]
     return _render_svg("curves", CHART_HEIGHT, parts, label)
 
 
@@ -121,10 +118,11 @@ def _bar(kind: str, start: float, stop: float, top: int = 0) -> Markup:
     return Markup('<rect class="{}" x="{:.0f}" y="{}" width="{:.0f}" height="100%"/>').format(kind, start, top, width)
 
 
-def _render_line(path: str, look: LineStyle) -> Markup:
+def _render_line(path: str, look: LineStyle, switch: CurveSwitch | None = None) -> Markup:
     dashes = f"; stroke-dasharray: {','.join(map(str, look.dashes))}" if look.dashes else ""
     style = f"stroke: var(--{look.colour}); stroke-width: {look.width}{dashes}"
-    return Markup('<path class="line" style="{}" d="{}"/>').format(style, path)
+    switched = f" curve-{switch.number}{'' if switch.is_on else ' off'}" if switch else ""
+    return Markup('<path class="line{}" style="{}" d="{}"/>').format(switched, style, path)
 
 
 def _path(x: np.ndarray, y: np.ndarray) -> str:
@@ -135,7 +133,7 @@ def _path(x: np.ndarray, y: np.ndarray) -> str:
     for start, stop in _find_runs(finite).tolist():
         steps = np.diff(points[start:stop], axis=0).ravel().tolist()
         segments.append(f"M{points[start, 0]} {points[start, 1]}l{' '.join(map(str, steps or [1, 0]))}")
-    return "".join(segments)
+    return "".join(segments).replace(" -", "-")  # a sign separates numbers too
 
 
 def _score_to_y(fraction: np.ndarray | float) -> np.ndarray:
@@ -164,16 +162,14 @@ def downsample_min_max(values: np.ndarray, points: int = MAX_CURVE_POINTS) -> tu
     if len(values) <= points:
         return np.arange(len(values)), values
     borders = np.linspace(0, len(values), points // 2 + 1).astype(int)
-    kept = [start + offset for start, stop in pairwise(borders) for offset in _argmin_and_argmax(values[start:stop])]
-    x = np.unique(kept)
+    starts, stops = borders[:-1], borders[1:]
+    # A shorter bin repeats its last value.
+    bins = values[np.minimum(starts[:, None] + np.arange((stops - starts).max()), stops[:, None] - 1)]
+    finite = np.isfinite(bins)
+    lowest = np.where(finite, bins, np.inf).argmin(axis=1)
+    highest = np.where(finite, bins, -np.inf).argmax(axis=1)
+    x = np.union1d(starts + lowest, starts + highest)
     return x, values[x]
-
-
-def _argmin_and_argmax(block: np.ndarray) -> tuple[int, ...]:
-    finite = np.flatnonzero(np.isfinite(block))
-    if len(finite) == 0:
-        return (0,)
-    return int(finite[block[finite].argmin()]), int(finite[block[finite].argmax()])
 
 
 def label_spans(labels: np.ndarray | None, value: int, pieces: int = MAX_CURVE_POINTS) -> list[tuple[int, int]]:

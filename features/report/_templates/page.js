@@ -58,14 +58,22 @@ if (list) {
     if (slider && !event.target.seeking) slider.value = event.target.currentTime;
   }, true);
 
-  // A link to an event reveals the video's card and seeks to that time.
+  // The legend's entries switch a scorer's curves on and off.
+  at("switches").addEventListener("input", ({ target }) => {
+    list.querySelectorAll(`.curve-${target.value}`).forEach(line => line.classList.toggle("off", !target.checked));
+  });
+
+  // A link to an event, or a curve outside the cards, reveals the video's card and seeks to that time.
   document.addEventListener("click", event => {
     const link = event.target.closest("[data-video]");
     const card = link && cards.find(each => each.dataset.name === link.dataset.video);
     if (!card) return;
     event.preventDefault();
+    history.pushState(null, ""); // so that Back returns to the link
+    const slider = card.querySelector("input"), { left, width } = link.getBoundingClientRect();
     card.hidden = false;
-    if (card.querySelector("video")) show(card, Number(link.dataset.at));
+    if (slider) show(card, Number(link.dataset.at ?? slider.max * (event.clientX - left) / width));
+    card.focus({ preventScroll: true });
     card.scrollIntoView({ block: "center" });
   });
 
@@ -90,7 +98,11 @@ if (list) {
   at("order").hidden = cards.length < 2;
   at("order").addEventListener("input", arrange);
   at("order").addEventListener("submit", event => event.preventDefault());
-  at("more").addEventListener("click", () => { limit = Infinity; arrange(); });
+  at("more").addEventListener("click", () => {
+    limit = Infinity;
+    arrange();
+    list.querySelectorAll(".card:not([hidden])")[INITIAL_CARDS].focus({ preventScroll: true });
+  });
   arrange();
 }
 
@@ -140,4 +152,7 @@ const unfold = () => {
   target?.scrollIntoView();
 };
 addEventListener("hashchange", unfold);
+addEventListener("click", event => { // a link to the current target changes no hash
+  if (!event.defaultPrevented && event.target.closest("a")?.hash === location.hash) unfold();
+});
 unfold();

@@ -24,7 +24,8 @@ def test_scores_without_labels_are_results(finished: Lab) -> None:
     assert "Nothing was scored" not in text and "nothing was scored" not in text
     assert "2 test videos scored by lbrspr" in text
     assert "There are no metrics because no test video has labels." in text
-    assert f"into {finished.videos}/labels; or a file for each test video, such as test/fußgänger.csv" in text
+    assert "videos/labels; or a file for each test video, such as test/fußgänger.csv" in text
+    assert str(finished.videos) not in text
     assert set(re.findall(r"(test/\w+), 0:00\.\d", text)) == {"test/fußgänger", "test/läufer"}
 
 

@@ -25,7 +25,7 @@ def test_off_hours_activity_is_marked_and_linked() -> None:
     shown = camera(OffHoursActivity("night", BEGAN, 65.0, 9.0))
     (day,) = day_charts([shown])
     assert "3:11" in day.chart and day.dates == "22 December 2026" and day.video == ""
-    assert re.search('data-video="night" data-at="65.00">Tuesday 22 December, 3:11<', page(shown))
+    assert re.search('data-video="night" data-at="65.002">Tuesday 22 December, 3:11<', page(shown))
 
 
 def test_time_rolls_over_at_midnight() -> None:

@@ -1,0 +1,45 @@
+"""Every link and excerpt leads to its frame in the preview, which leaves out recording gaps."""
+
+from dataclasses import replace
+
+import numpy as np
+
+from features.evaluate.events import DescribedEvent
+from features.evaluate.scores import AlarmThreshold
+from features.evaluate.timelines import EventPart
+from features.models.events import AnomalyEvent
+from features.report.data import CameraDay, OffHoursActivity, Preview, ReportData, ReportVideo
+from features.report.page import render_page
+from tests.support.pages import Page
+
+EVENT = DescribedEvent(AnomalyEvent(68, 72, 70, 1.0))
+# Ten frames per second, and a gap of 30 s before frame 50.
+VIDEO = ReportVideo(
+    "gap",
+    100,
+    seconds=10.0,
+    times=np.arange(100) / 10 + 30 * (np.arange(100) >= 50),
+    curves={"net": np.arange(100.0) == 70},
+    moments={"net": [EVENT]},
+    film=Preview("films/a.mp4", "films/a.jpg", 90, 160, seconds=10.0),
+)
+DATA = ReportData("d", "c", "w", videos=[VIDEO], scorers=["net"], thresholds={"net": AlarmThreshold(0.9, 0.5)})
+
+
+def values(data: ReportData, attribute: str) -> list[str | None]:
+    return [attributes[attribute] for _, attributes in Page(render_page(data)).tags if attribute in attributes]
+
+
+def test_links_after_a_gap():
+    visit = OffHoursActivity("gap", "2026-12-22T03:10:00", 37.0, 1.0)
+    data = replace(DATA, days=[CameraDay("gap", [1.0] * 24, {"2026-12-22": [0.0] * 24}, [visit])])
+    assert values(data, "data-at") == ["7.002"] * 4  # the timeline, the tile, the day and the card
+    assert values(data, "data-times") == ["5.802 7.002 8.202"]
+
+
+def test_an_alarm_across_files_plays_from_the_file_of_its_peak():
+    parts = (EventPart("before", AnomalyEvent(90, 99, 99, 0.8)), EventPart("gap", EVENT.moment))
+    before = replace(VIDEO, id="before", moments={"net": []})
+    data = replace(DATA, videos=[before, replace(VIDEO, moments={"net": [replace(EVENT, parts=parts)]})])
+    assert values(data, "data-of") == ["gap"]
+    assert set(values(data, "data-video")) == {"gap"}
