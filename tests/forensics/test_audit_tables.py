@@ -160,7 +160,7 @@ PERFECT = {
     "from 1": text(table(perfect(), first=1)),
     "without the first 4": text(table(perfect(), skip=4)),
     "from 1, without the first 4": text(table(perfect(), first=1, skip=4)),
-    "semicolons, cp1252": text(table(perfect()).replace(",", ";").replace(".", ","), "cp1252"),
+    "semicolons": text(table(perfect()).replace(",", ";").replace(".", ","), "utf-8-sig"),
     "records": saved_json(
         [{"video": v, "frame": f, "score": s} for v, row in perfect().items() for f, s in enumerate(row)]
     ),

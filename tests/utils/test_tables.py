@@ -65,7 +65,7 @@ def test_one_table_in_all_dialects(tmp_path: Path, text: str) -> None:
     assert values(read_sheet(write_file(tmp_path, text), VIDEO, SCORE), VIDEO, FRAME, SCORE) == ROWS
 
 
-@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-le", "cp1252"])
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-le"])
 def test_one_table_in_all_encodings(tmp_path: Path, encoding: str) -> None:
     assert values(read_sheet(write_file(tmp_path, PLAIN, encoding), VIDEO, SCORE), VIDEO, FRAME, SCORE) == ROWS
 

@@ -11,7 +11,7 @@ import numpy as np
 
 from features.errors import DatasetError
 from features.utils import text_files
-from features.utils.safe_read import error_text, reading
+from features.utils.safe_read import reading
 from features.utils.tables import FRAMES, VIDEO, read_sheet
 
 # A year at 3 frames per second. A larger count is a mistake, and its labels would exhaust memory.
@@ -148,12 +148,9 @@ def _split_trailing_numbers(line: str) -> list[str]:
 
 
 def read_lines(path: Path) -> list[str]:
-    """Read the lines of a text file in any common encoding. Raises DatasetError if it is not text."""
-    with reading(path, "text", DatasetError):
-        try:
-            return text_files.read_text(path).splitlines()
-        except ValueError as error:
-            raise DatasetError(f"{path} is not UTF-8 text ({error_text(error)}); save it as UTF-8") from None
+    """Read the lines of a text file. Raises DatasetError if it is not Unicode text."""
+    with reading(path, "text file", DatasetError, "save it as UTF-8"):
+        return text_files.read_text(path).splitlines()
 
 
 def read_rows(path: Path, name: str) -> list[tuple[str, list[str]]]:

@@ -187,7 +187,7 @@ def _read(file: Path) -> StatedRate | Path:
             raise ValueError("it is too long")
         if content.startswith(REDIRECT + b"/") and b"\0" not in content:
             return Path(os.fsdecode(content.removeprefix(REDIRECT)))
-        text = decode_text(content)
+        text = decode_text(content, file)
 
     try:
         return StatedRate(parse_rate(text), file)

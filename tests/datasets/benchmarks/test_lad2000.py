@@ -103,7 +103,7 @@ def test_video_in_both_lists_is_rejected(tmp_path: Path) -> None:
 def test_non_utf8_list_is_rejected(tmp_path: Path) -> None:
     write_tree(tmp_path, ["01_0014"], [])
     (tmp_path / "test_split.txt").write_bytes(b"\xff\xfe01\n")
-    with pytest.raises(DatasetError, match=r"test_split\.txt is not UTF-8 text .*; save it as UTF-8"):
+    with pytest.raises(DatasetError, match=r"test_split\.txt is not UTF-8 text; save it as UTF-8"):
         open_dataset(tmp_path, part="shanghaitech").videos()
 
 

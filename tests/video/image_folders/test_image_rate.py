@@ -45,7 +45,7 @@ def add_settled(cache, path, index):
     cache.add(path, index, time.time_ns() + 10**10)
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "cp1252"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 @pytest.mark.parametrize("rate", SPELLINGS)
 def test_spellings_share_a_rate_and_its_hashes(clip, rate, encoding):
     hashes = set()
