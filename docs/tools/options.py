@@ -25,6 +25,7 @@ NESTED_CLASSES = {
 }
 # Fields that a config does not set: recorded values, and nested classes whose options it sets directly.
 HIDDEN_FIELDS = {
+    "all_frames",
     "arguments",
     "checkout",
     "own",

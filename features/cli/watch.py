@@ -121,7 +121,7 @@ def run(args: argparse.Namespace) -> int:
 
 def _watch(args: argparse.Namespace, stdout: TextIO) -> None:
     """Score the source chunk by chunk until it ends. Ignored regions are hidden from the model but not in clips."""
-    from features.config._training_footage import Footage, footage_caveats
+    from features.config._training_footage import Footage, footage_caveats, require_training_clock
     from features.config.trained import load_trained_stages
     from features.extract.runtime.devices import configure_machine
     from features.live.scorer import LiveScorer
@@ -135,6 +135,8 @@ def _watch(args: argparse.Namespace, stdout: TextIO) -> None:
     library = Library(store)
     model = select_trained_model(library, args.model)
     stages = load_trained_stages(library, model)
+    for stage in stages.models:
+        require_training_clock(store, stage)
     scorer = LiveScorer(stages, store, configure_machine(args.device, args.cores))
     threshold = _own_threshold(scorer) if args.threshold is None else args.threshold
 

@@ -1,7 +1,8 @@
-"""The caveat on footage whose frame rate or size differs from that of a model's training videos."""
+"""Footage whose frame rate or size differs from that of a model's training videos: a caveat, or a refusal."""
 
 import json
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import islice
 from math import inf
 from typing import NamedTuple
 
@@ -9,15 +10,18 @@ import numpy as np
 
 from features.config._trained_lookup import with_all_projects
 from features.config.stages import ModelStage, Stages
+from features.errors import DatasetError
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.feature import FeatureRecipe
 from features.store._retention.trainings import is_training, model_keys
 from features.store.library import Library
 from features.store.manifest import Manifest
 from features.store.store import Store
-from features.store.video_metadata import DatasetMetadata
+from features.store.video_metadata import DatasetMetadata, VideoMetadata
 from features.utils.formatting import format_count
+from features.video._image_folders.image_rate import RATE_FILE, RETRAIN_ADVICE
 from features.video.rate import DEFAULT_FPS, close_gaps
+from features.video.scan import open_scan_cache
 
 TOLERANCE = 1.05  # 29.97 and 30 fps are alike, as are 1080 and 1088 pixels
 
@@ -66,31 +70,52 @@ def footage_caveats(
     return [f"trained at {expected}, but {found}"]
 
 
+def require_training_clock(store: Store, stage: ModelStage, unstated: str = "") -> None:
+    """Raise DatasetError if a `learned` model of motion would compare true speeds with those at an assumed rate.
+
+    `unstated` names an image folder to score that has no rate, if there is one.
+    """
+    if not stage.learned or "motion" not in stage.reads:
+        return
+    for manifest, source, video in islice(_training_videos(store, stage), 1):  # they share one clock
+        index = open_scan_cache(store).index_by_digest(source)  # a copied model comes without
+        if unstated and (index.clock != "none" if index else video.time_base != (1, DEFAULT_FPS)):
+            raise DatasetError(
+                f"the speeds in {unstated} cannot be compared with those that {stage.label} has learned without a "
+                f"frame rate; write it into {RATE_FILE} in or above each image folder"
+            )
+        if not unstated and manifest.place and index and index.clock == "none":
+            raise DatasetError(
+                f"{stage.label} has learned its speeds from images without a frame rate, such as {video.id}; write "
+                f"that into {RATE_FILE} in {manifest.place}, {RETRAIN_ADVICE}"
+            )
+
+
 def training_footage(store: Store, stage: ModelStage) -> list[Footage]:
     """Describe the videos that a model was trained on, as far as the store's manifests list them."""
+    return sorted({Footage.of(each.seconds, each.height, each.width) for *_, each in _training_videos(store, stage)})
+
+
+def _training_videos(store: Store, stage: ModelStage) -> Iterator[tuple[Manifest, str, VideoMetadata]]:
+    """Yield the manifest, the digest and the metadata of each video that a model was trained on."""
     if not store.has("model", stage.learned):
-        return []
+        return
     with store.open("model", stage.learned) as model:
         keys = {key for kind in stage.reads for key in model.meta["inputs"].get(kind, ())}
     library = with_all_projects(Library(store))
     manifests = _trainings(library.roots, stage)
     if not manifests:  # its config has run again since
         manifests = _trainings(library._read_by_name(library._selected_names()).values(), stage)
-    return sorted({footage for manifest in manifests for footage in _footage_with(manifest, keys)})
+    for manifest in manifests:
+        for dataset, videos in manifest.datasets.items():
+            features = manifest.features.get(dataset, {}).values()
+            sources = {source for of_feature in features for source, key in of_feature.items() if key in keys}
+            metadata = DatasetMetadata(dataset, json.loads(manifest.facts.get(dataset) or "{}"))
+            yield from ((manifest, videos[name], metadata[name]) for name in metadata if videos.get(name) in sources)
 
 
 def _trainings(manifests: Iterable[Manifest], stage: ModelStage) -> list[Manifest]:
     return [each for each in manifests if is_training(each) and stage.learned in model_keys(each)]
-
-
-def _footage_with(manifest: Manifest, keys: set[str]) -> Iterator[Footage]:
-    """Describe a manifest's videos that have one of these feature keys."""
-    for dataset, videos in manifest.datasets.items():
-        features = manifest.features.get(dataset, {}).values()
-        sources = {source for of_feature in features for source, key in of_feature.items() if key in keys}
-        metadata = DatasetMetadata(dataset, json.loads(manifest.facts.get(dataset) or "{}"))
-        used = (metadata[video] for video in metadata if videos.get(video) in sources)
-        yield from (Footage.of(video.seconds, video.height, video.width) for video in used)
 
 
 def _highest_rate(recipe: FeatureRecipe) -> float:

@@ -20,17 +20,14 @@ def test_a_rejected_sheet_gets_the_advice_to_correct_it(run):
     sheet = Path("videos/labels/anomalies.csv")
     sheet.write_text("Video,Start (s),End (s)\nb,0.1,0.3\n")
 
-    def screen():
-        return " ".join(run("run videos --config report=table").split())
+    def screen(status=0):
+        return " ".join(run("run videos --config report=table", status).split())
 
-    text = screen()
-    assert re.search(r"To get one, correct \S*videos/labels/anomalies\.csv", text) and "put one table" not in text
-    for advice in ("in or above it", "(for a link, its target)"):
-        assert f"{advice}, then repeat the run that trained your model" in text
+    assert re.search(r"anomalies\.csv row 2.*in or above it, then repeat the run that trained your model", screen(2))
 
     sheet.write_text("Video,Start frame,End frame\nb,3,8\n")
     second = Path(shutil.copy(sheet, sheet.with_stem("old")))
-    assert "To get one, keep only one table" in screen()
+    assert "keep one, or set the option labels" in screen(2)
     second.unlink()
     assert "There is no table" not in screen()
 

@@ -23,11 +23,11 @@ def write_labels(row):
 @pytest.mark.parametrize(
     "settings", ["models: [rtfm]", "models: [], dataset: {name: folder, scored: validation, holdout: 0.5}"]
 )
-def test_missing_labels_name_the_ignored_table(typed, settings):
+def test_a_faulty_table_is_named_before_the_missing_labels(typed, settings):
     write_videos("v/train/a", "v/train/b", "v/test/c")
     write_labels("deleted,0:00,0:01")
     Path("config.yaml").write_text(f"{{root: v, features: {{clips: 'idea.py:one'}}, {settings}}}")
-    assert re.search(r"t.csv is ignored: .*row 2.*'deleted'", typed("plan", status=2))
+    assert re.search(r"t.csv row 2.*'deleted'", typed("plan", status=2))
 
 
 @pytest.mark.integration

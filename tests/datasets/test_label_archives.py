@@ -4,6 +4,7 @@ import numpy as np
 import pytest
 
 from features.datasets.folder import Folder
+from features.errors import DatasetError
 from tests.support.lab import write_video
 
 
@@ -25,20 +26,29 @@ def test_arrays_are_matched_by_id_or_unique_name(root):
 @pytest.mark.parametrize(
     ("arrays", "message"),
     [
-        ({"same": [0, 1, 1]}, "need the whole ID, are ignored: same"),
-        ({"b": [0.2, 1, 1]}, "per frame are ignored: b"),
-        ({"b": [0, 1, 1], "test/b": [0, 0, 0]}, "get none: test/b"),
+        ({"same": [0, 1, 1]}, "fits test/same, train/same"),
+        ({"a": [0, 2, 2]}, "train/a would count as normal"),
+        ({"b": [0, 1, 1], "test/b": [0, 0, 0]}, "two arrays with labels of test/b"),
     ],
 )
-def test_doubtful_arrays_are_named_and_not_read(root, arrays, message):
+def test_doubtful_arrays_are_rejected(root, arrays, message):
     np.savez(root / "labels/gt.npz", **arrays)
+    with pytest.raises(DatasetError, match=message):
+        Folder(root, root.parent / "work").videos()
+
+
+def test_a_faulty_array_leaves_out_a_test_video_and_yields_to_other_labels(root):
+    np.savez(root / "labels/gt.npz", a=[0, 2, 2], b=[0.2, 1, 1])
+    np.save(root / "labels/a.npy", [0, 1, 1])
     dataset = Folder(root, root.parent / "work")
-    assert dataset.labels("test/b") is dataset.labels("test/same") is None and message in "".join(dataset.notes())
+    assert dataset.labels("test/b") is None and "test/b is not evaluated: b in" in "".join(dataset.notes())
+    assert dataset.labels("train/a").tolist() == [0, 1, 1]
 
 
-def test_a_damaged_archive_is_named(root):
+def test_a_damaged_archive_is_rejected(root):
     (root / "labels/gt.npz").write_bytes(b"PK\x03\x04 cut")
-    assert any(note.startswith("gt.npz is ignored") for note in Folder(root, root.parent / "work").notes())
+    with pytest.raises(DatasetError, match=r"gt\.npz is not a valid npz file"):
+        Folder(root, root.parent / "work").videos()
 
 
 def test_label_files_beside_videos_get_a_note(root):

@@ -77,6 +77,20 @@ def test_cells_keep_their_rows_and_columns(tmp_path: Path) -> None:
     assert (sheet.head, sheet.rows, sheet.lines) == (["", "", "frame", "label"], [["", "", "0", "1"]], [9])
 
 
+@pytest.mark.parametrize("name", ["a.npy", "a.npz", "a.json", "intervals.json"])
+def test_values_are_counted_before_they_are_read(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str) -> None:
+    monkeypatch.chdir(tmp_path)
+    np.save("a.npy", np.zeros(101, np.uint8))
+    np.savez_compressed("a.npz", a=np.zeros(50), b=np.zeros(51))
+    Path("a.json").write_text(str([0] * 101))
+    Path("intervals.json").write_text('{"videos": {"a": {"frames": 101, "abnormal": []}}}')
+    monkeypatch.setattr("features.datasets.annotations._value_limit.MAX_FRAMES", 101)
+    audit_files.read_values(Path(name))
+    monkeypatch.setattr("features.datasets.annotations._value_limit.MAX_FRAMES", 100)
+    with pytest.raises(DatasetError, match="has 101 values, the limit is 100"):
+        audit_files.read_values(Path(name))
+
+
 def test_archives_are_checked_before_they_are_unpacked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(workbooks, "MAX_UNPACKED_BYTES", 10_000)
     monkeypatch.setattr(audit_files, "MAX_BYTES", 10_000)

@@ -6,6 +6,7 @@ from pathlib import Path
 import numpy as np
 
 from features.datasets._folder.video_names import VideoNames
+from features.datasets.annotations._value_limit import check_archive
 from features.datasets.annotations.folder_annotations import format_first_few
 from features.datasets.annotations.folder_labels import map_255_to_1, require_one_abnormal_value
 from features.datasets.annotations.labels import FrameLabels
@@ -14,8 +15,6 @@ from features.errors import DatasetError
 from features.utils.safe_read import reading
 
 MAX_BYTES = 1 << 30
-# Why an array is not read, by the number of videos that its name fits.
-_PROBLEMS = ("name no video", "are not one 1, 0 or -1 per frame", "fit several videos, and need the whole ID,")
 
 
 @dataclass(frozen=True, eq=False)
@@ -34,37 +33,34 @@ def _list_archives(folder: Path, names: VideoNames) -> list[Path]:
     return [path for path in sorted(folder.glob("[!.]*.[nN][pP][zZ]")) if not names.by_full_name(path.stem)]
 
 
-def read_label_archives(folder: Path, names: VideoNames, notes: list[str]) -> dict[str, FrameLabels]:
-    """Return video ID -> labels from the npz files in a folder. What is not read is named in `notes`."""
-    found: dict[str, list[FrameLabels]] = {}
+def read_label_archives(folder: Path, names: VideoNames, notes: list[str]) -> dict[str, FrameLabels | str]:
+    """Return video ID -> its labels in the npz files of a folder, or why its array has none.
+
+    Arrays of no video are named in `notes`. Raises DatasetError for an unreadable file, an ambiguous name, or a video
+    with two arrays of labels.
+    """
+    found: dict[str, FrameLabels | str] = {}
     seen: dict[int, str] = {}
     for path in _list_archives(folder, names):
-        ignored: dict[str, list[str]] = {}
-        for name, values in _read_arrays(path, notes).items():
-            videos = names.find(name)
-            labels = _as_labels(values)
-            if len(videos) == 1 and labels is not None:
-                require_one_abnormal_value(seen, f"{name} in {path}", values)
-                found.setdefault(names.identify(name, str(path)), []).append(ArrayLabels(labels))
+        arrays = _read_arrays(path)
+        if unknown := [name for name in arrays if not names.find(name)]:
+            notes.append(f"arrays of {path.name} that name no video are ignored: {format_first_few(unknown)}")
+        for name in filter(names.find, arrays):
+            video, labels = names.identify(name, str(path)), _as_labels(arrays[name])
+            if labels is None:
+                found.setdefault(video, f"{name} in {path} is not one 1, 0 or -1 per frame; correct it")
+            elif isinstance(found.get(video), ArrayLabels):
+                raise DatasetError(f"{folder} has two arrays with labels of {video}; remove one")
             else:
-                candidates = f" ({format_first_few(videos)})" if len(videos) > 1 else ""
-                ignored.setdefault(_PROBLEMS[min(len(videos), 2)], []).append(name + candidates)
-        for why, arrays in ignored.items():
-            notes.append(f"arrays of {path.name} that {why} are ignored: {format_first_few(arrays)}")
-    if twice := [video for video, arrays in found.items() if len(arrays) > 1]:
-        notes.append(f"videos with two arrays of labels get none: {format_first_few(twice)}; remove one of each")
-    return {video: arrays[0] for video, arrays in found.items() if len(arrays) == 1}
+                require_one_abnormal_value(seen, f"{name} in {path}", arrays[name])
+                found[video] = ArrayLabels(labels)
+    return found
 
 
-def _read_arrays(path: Path, notes: list[str]) -> dict[str, np.ndarray]:
-    try:
-        with reading(path, "npz file of labels", DatasetError), path.open("rb") as file, np.load(file) as stored:
-            if (size := sum(entry.file_size for entry in stored.zip.infolist())) > MAX_BYTES:
-                raise DatasetError(f"{path} unpacks to {size:,} bytes, which is too much for frame labels")
-            return {normalize_nfc(name): np.asarray(stored[name]) for name in stored.files}
-    except DatasetError as error:
-        notes.append(f"{path.name} is ignored: {error}")
-        return {}
+def _read_arrays(path: Path) -> dict[str, np.ndarray]:
+    with reading(path, "npz file of labels", DatasetError), path.open("rb") as file, np.load(file) as stored:
+        check_archive(path, stored.zip, MAX_BYTES)
+        return {normalize_nfc(name): np.asarray(stored[name]) for name in stored.files}
 
 
 def _as_labels(values: np.ndarray) -> np.ndarray | None:

@@ -8,6 +8,7 @@ from pathlib import Path
 import numpy as np
 
 from features.datasets.annotations import _interval_entries
+from features.datasets.annotations._value_limit import check_values
 from features.datasets.annotations.frame_tables import read_frame_values
 from features.datasets.annotations.labels import FrameLabels, IntervalLabels, PixelMaskFile, open_mask
 from features.datasets.discovery._links import files_once
@@ -64,6 +65,7 @@ def _read_values(path: Path, unused: list[str]) -> np.ndarray:
     """Read (frames,) from an npy vector or column, or from a table of one video."""
     if path.suffix.lower() == ".npy":
         array = open_mask(path, 1, 2)
+        check_values(path, array.size)
         return np.asarray(array[:, 0] if array.shape[1:] == (1,) else open_mask(path, 1))
     table = read_frame_values(read_sheet(path, FRAME | LABEL | SCORE), LABEL, alone=True, unused=unused)
     if isinstance(table, dict) and len(table) != 1:

@@ -28,7 +28,7 @@ def limit_batch(batch: int, metadata: Mapping[str, str], decoder: int) -> int:
     """Reduce a batch size to what the export can handle.
 
     Only a stored recipe has an earlier `decoder` for such a file. It keeps its batches, or else its key would get other
-    content, and a trained model other inputs than in its training. `batch_faults` tells the user.
+    content, and a trained model other inputs than in its training. `batch_faults` rejects that model.
     """
     if decoder < BATCH_DECODER:
         return batch

@@ -19,7 +19,6 @@ from typing import Any, Literal, NamedTuple
 
 from features._user_code.opened_files import (
     MAX_RECORDED,
-    OPENED_STORE,
     belongs_to_git,
     changed_files,
     content_digest,
@@ -41,7 +40,7 @@ class Entry(NamedTuple):
     stamp  its size and modification time. A large input has only this; for others it saves hashing them again
     """
 
-    role: Literal["input", "unclear", "output", "store"]
+    role: Literal["input", "unclear", "output"]
     name: str
     digest: str = ""
     stamp: str = ""
@@ -135,9 +134,7 @@ class FitFiles:
             self._process = os.getpid()
             self._entries |= read_journal(self._journal, self._code.folder)
         known = self._entries.get(path)
-        if not path:
-            self._add(str(self._watch.folder), Entry("store", os.curdir))
-        elif writes:
+        if writes:
             if self._watch.is_data(path):
                 self._add(path, Entry("output", self._watch.name(path, absolute)))
         elif self._watch.is_keyed(path):
@@ -194,8 +191,7 @@ class FitFiles:
         self._warn_if_continued(sorted(self._inherited & written.keys()))
         existing = islice(filter(os.path.isfile, written), MAX_RECORDED)
         outputs = {written[path]: content_digest(Path(path)) for path in existing}
-        store = {OPENED_STORE: any(each.role == "store" for each in entries)}
-        return self._code.opened_files(written.values(), inputs) | store | ({OUTPUTS: outputs} if outputs else {})
+        return self._code.opened_files(written.values(), inputs) | ({OUTPUTS: outputs} if outputs else {})
 
     def _warn_if_continued(self, paths: list[str]) -> None:
         """Warn of files that pass from one training to the next, as when a repository resumes from its `last.pt`."""

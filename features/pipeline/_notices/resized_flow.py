@@ -4,25 +4,20 @@ from collections import Counter
 from collections.abc import Iterator
 
 from features.datasets.annotations.folder_annotations import format_first_few
-from features.extract.flow.imported import _DOUBT, _RESIZED_FROM, ImportedFlowRecipe
+from features.extract.flow.imported import _RESIZED_FROM, ImportedFlowRecipe
 from features.pipeline._state.run import Run
-from features.utils.formatting import format_count, printable
+from features.utils.formatting import format_count
 
 
 def resized_flow_notes(run: Run) -> Iterator[str]:
-    """Yield a line for each imported flow whose images were resized, or whose arrays have doubtful names."""
+    """Yield a line for each imported flow whose images were resized."""
     for name in (name for name, recipe in run.stages.features.items() if isinstance(recipe, ImportedFlowRecipe)):
         sizes = Counter[str]()
-        doubts = Counter[str]()
         for row in run.present[name].nonzero()[0].tolist():
             with run.store.open("flow", run.keys[name][row]) as artifact:
                 if size := artifact.meta["statistics"].get(_RESIZED_FROM):
                     sizes[str(size)] += 1
-                if doubt := artifact.meta["statistics"].get(_DOUBT):
-                    doubts[str(doubt)] += 1
 
-        for doubt, count in doubts.items():
-            yield f"Imported {name}: the files of {format_count(count, 'video')} {printable(doubt)}."
         if sizes:
             yield (
                 f"Resized {name}: the images of {format_count(sizes.total(), 'video')} are "

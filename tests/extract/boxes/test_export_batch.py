@@ -80,7 +80,7 @@ def test_other_files_keep_their_key_and_batch(tmp_path, kind, arguments):
 
 
 @pytest.mark.integration
-def test_an_earlier_model_keeps_its_features_and_warns_until_it_is_trained_again(typed, monkeypatch, caplog, kind):
+def test_an_earlier_model_is_rejected_until_it_is_trained_again(typed, monkeypatch, kind):
     save_export(Path(), kind, UNROLLED | {"batch": 1}, 1)
     write_videos("videos/train/a", "videos/test/b", "new/c")
     Path("count.py").write_text(MODEL.replace("KIND", kind))
@@ -88,16 +88,12 @@ def test_an_earlier_model_keeps_its_features_and_warns_until_it_is_trained_again
     Path("my.yaml").write_text(f"{{{shared}, root: videos, features: {{{kind}: ./net.onnx}}, models: count.py:Count}}")
     Path("new.yaml").write_text(f"{{{shared}, root: new, learned: my.yaml}}")
 
-    def score():
-        caplog.clear()
-        screen = typed("run --config-file new.yaml") + caplog.text
-        with features.open("store", config="new.yaml").read_named("new/count", "scores") as scores:
-            return scores["scores"][:].tolist(), "finds nothing after frame 1 of each batch" in screen
-
     with monkeypatch.context() as earlier:
         earlier.setattr(f"features.extract.{kind}.onnx.largest_batch", lambda metadata: None)
         typed("run --config-file my.yaml")
-    assert score() == score() == ([1, 0, 0, 0] * 4, True)
+    assert "finds nothing after frame 1 of each batch" in typed("run --config-file new.yaml", status=2)
 
     typed("run --config-file my.yaml")
-    assert score() == ([1] * 16, False)
+    typed("run --config-file new.yaml")
+    with features.open("store", config="new.yaml").read_named("new/count", "scores") as scores:
+        assert scores["scores"][:].tolist() == [1] * 16

@@ -84,6 +84,18 @@ class TestFrames:
         np.testing.assert_allclose(tables[6][0, JOINTS][:2], spot_position(6), atol=2)
         assert json.loads((checkout / "seen.json").read_text())["indir"]
 
+    def test_a_header_that_states_too_few_frames_loses_none(self, checkout, tmp_path):
+        path = tmp_path / "long.avi"
+        writer = cv2.VideoWriter(str(path), cv2.VideoWriter_fourcc(*"MJPG"), 25, (128, 96))
+        for frame in spots(7):
+            writer.write(frame)
+        writer.release()
+        content = bytearray(path.read_bytes())
+        content[content.index(b"strh") + 40] = 3  # the stream's length
+        path.write_bytes(content)
+        assert cv2.VideoCapture(str(path)).get(cv2.CAP_PROP_FRAME_COUNT) == 3
+        assert [len(rows) for rows in poses(backend(checkout), with_path(ArrayVideo(spots(7)), path))] == [1] * 7
+
     def test_poses_follow_frame_sampling_and_scaling(self, checkout, tmp_path):
         """Every second frame, at half the width and a quarter of the height."""
         native = poses(backend(checkout), folder_video(tmp_path / "images", spots(7)))

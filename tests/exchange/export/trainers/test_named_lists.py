@@ -22,7 +22,6 @@ each_layout = pytest.mark.parametrize("layout", ["arnet", "lad2000", "mist"])
         ([*TRAIN, video("hall")], "its AUC needs abnormal frames"),
         ([*TRAIN, replace(FALL, labels=np.r_[np.zeros(48), 1, 1])], "its AUC needs abnormal frames"),
         ([*TRAIN, replace(FALL, aligned=False)], "the rows of fall are not consecutive clips of 16 frames"),
-        ([*TRAIN, FALL, video("a\nb")], "its lists cannot hold the name 'a\\nb'"),
     ],
 )
 def test_an_export_that_it_cannot_use_gets_one_reason(layout, videos, reason, tmp_path):

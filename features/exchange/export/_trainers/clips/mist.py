@@ -17,7 +17,6 @@ from features.exchange.export._trainers.clips.shared.lists import ClipExport, Cl
 from features.exchange.export._trainers.clips.shared.named_lists import (
     find_name,
     require_clips,
-    require_readable_names,
     require_test_auc,
     write_test_order,
 )
@@ -27,6 +26,7 @@ from features.exchange.export._trainers.steps import (
     SAVE_SCORES,
     SCORES_FILE,
     FixedSeed,
+    Obstacle,
     Option,
     Remark,
     Replace,
@@ -89,7 +89,8 @@ def _edits(export: ClipExport) -> Iterator[Replace]:
 def _steps(export: ClipExport) -> Iterator[Step]:
     train = export.of_split("train")
     yield from require_both_kinds(export)
-    yield from require_readable_names(export, r"[,\r\n]|^\s")
+    if name := find_name(export.videos, r",|^\s"):
+        yield Obstacle(f"its lists cannot hold the name '{name}'; rename that video")
     yield from require_clips(train)
     yield from require_test_auc(export)
     yield from _edits(export)

@@ -5,7 +5,6 @@ from collections.abc import Iterator
 from features.exchange.export._trainers.clips.shared.lists import ClipExport
 from features.exchange.export._trainers.clips.shared.named_lists import (
     find_name,
-    require_readable_names,
     require_test_auc,
     scored_labels,
 )
@@ -33,7 +32,6 @@ REPAIRS = [
 
 
 def require_lists_and_aucs(export: ClipExport) -> Iterator[Obstacle]:
-    yield from require_readable_names(export, r"[\r\n]")
     yield from require_test_auc(export)
     if 0 not in scored_labels(video for video in export.of_split("test") if video.annotation.abnormal):
         yield Obstacle(

@@ -25,12 +25,6 @@ def find_name(videos: Iterable[ClipVideo], pattern: str) -> str:
     return next((printable(video.name) for video in videos if re.search(pattern, video.name)), "")
 
 
-def require_readable_names(export: ClipExport, unreadable: str) -> Iterator[Obstacle]:
-    """Require names without the pattern at which the trainer cuts the lines of its lists."""
-    if name := find_name(export.videos, unreadable):
-        yield Obstacle(f"its lists cannot hold the name '{name}'; rename that video")
-
-
 def require_clips(videos: Iterable[ClipVideo]) -> Iterator[Obstacle]:
     for video in videos:
         if not video.rows:
