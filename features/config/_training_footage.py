@@ -20,7 +20,7 @@ from features.store.store import Store
 from features.store.video_metadata import DatasetMetadata, VideoMetadata
 from features.utils.formatting import format_count
 from features.video._image_folders.image_rate import RATE_FILE, RETRAIN_ADVICE
-from features.video.rate import DEFAULT_FPS, close_gaps
+from features.video.rate import DEFAULT_FPS, mean_rate
 from features.video.scan import open_scan_cache
 
 TOLERANCE = 1.05  # 29.97 and 30 fps are alike, as are 1080 and 1088 pixels
@@ -36,8 +36,7 @@ class Footage(NamedTuple):
     @classmethod
     def of(cls, seconds: np.ndarray, height: int, width: int) -> "Footage":
         """Describe sampled frames with these timestamps."""
-        times = close_gaps(np.unique(seconds))
-        return cls((len(times) - 1) / float(np.ptp(times)) if len(times) > 1 else DEFAULT_FPS, height, width)
+        return cls(mean_rate(np.unique(seconds)), height, width)
 
 
 def footage_caveats(

@@ -27,6 +27,11 @@ class ModelVideo(VideoMetadata):
         """The timestamp of each frame in seconds."""
         return np.asarray(self.features.seconds)
 
+    @property
+    def fps(self) -> float:
+        """The mean frame rate."""
+        return float(self.features.rate)
+
     @cached_property
     def labels(self) -> np.ndarray | None:
         """The frame labels that the model may see."""

@@ -121,6 +121,7 @@ class TimelineStream:
         self.sensitivity: Sequence[str] = describe_sensitivity(detector)
         self._timeline = TimelineScorer(detector)
         self._frames = 0  # pushed to the timeline so far
+        self._unrecorded = 0.0  # the seconds in recording gaps so far, which are no time on the timeline
         # The frames without a score yet, with one frame of context on each side, and the latest block's last frame.
         self._waiting: Chunk | None = None
         self._last: Block | None = None
@@ -134,8 +135,9 @@ class TimelineStream:
         count = len(piece.pictures)
         self._hold(replace(piece, pictures=shown))
         with self._scorer.features(piece) as video:
-            kinds, time = self._scorer.model.recipe.reads, float(piece.times[start])
+            kinds, time = self._scorer.model.recipe.reads, float(piece.times[start]) - self._unrecorded
             blocks = list(read_blocks(video, kinds, slice(start, count), self._frames, time))
+            self._unrecorded += float(np.ptp((video.seconds - video._footage_seconds)[start:]))
         *blocks, end = (replace(block, fps=piece.fps) for block in blocks)
         # The next chunk has the last frame too. It is only used if there is none.
         blocks.append(end.part(0, end.frames - 1))

@@ -1,37 +1,44 @@
-"""Keeps this machine's folders out of HTML pages, which are made to be sent to others."""
+"""Keeps known folders out of HTML pages, which are made to be sent to others. It never guesses where a path ends."""
 
-import getpass
+import os
 import re
-from contextlib import suppress
+import sys
+from collections.abc import Iterator, Mapping
 from pathlib import Path
+from urllib.parse import quote
 
 from markupsafe import Markup, escape
 
-# The first slash of a path: after a space, punctuation, a tag or a quotation mark, but not in an embedded image.
-_ROOT = r"""/(?:(?<=[\s(\[{=:,>"“`]/)|(?<=&#3[49];/))(?<!base64,/)(?![\s<>"/])"""
-# A folder's name may have spaces. It does not go on past a quotation, a clause, an override or the start of
-# another path. Where that is ambiguous, too much is hidden rather than too little.
-_FOLDER = r"""(?:&(?:amp|lt|gt);|&#39;(?=\w)|(?!&#3[49];|[:;] |[,.)] [a-z]| /| [\w.]+=)[^/<>"\n])++"""
-_ABSOLUTE_FOLDERS = re.compile(f"{_ROOT}(?:{_FOLDER}/)*")
+from features.store.manifest import _user_name
+from features.utils.formatting import printable
+
+_START, _END = r"(?<![\w.-])(?<!:/)", r"(?:(?<=/)|(?![\w-]|\.\w))"  # of a whole name, which is not a URL's host
+_MARKUP = r'(?:src|href|poster)="[^"]*"|</\w+'  # embedded files and closing tags only look like paths
 
 
-def hide_folders(html: str) -> Markup:
-    """Make each absolute path in escaped HTML relative if it is in the current folder, or else keep only its name.
-
-    >>> str(hide_folders("<p>/home/ann/my videos/a.mp4: cannot read test/a</p>"))
-    '<p>…/a.mp4: cannot read test/a</p>'
-    """
-    here, user = f"{escape(Path.cwd())}/", _user_name()
-
-    def shorten(folders: re.Match[str]) -> str:
-        inside = folders[0].removeprefix(here)
-        return "…/" if inside == folders[0] or user in inside.split("/") else inside
-
-    shortened = _ABSOLUTE_FOLDERS.sub(shorten, html)
-    return Markup(re.sub(rf"…/{re.escape(user)}\b", "…", shortened))  # noqa: S704 (it was escaped already)
+def hide_folders(html: str, known: object = ()) -> Markup:
+    """Put `…` for the folders above each path in `known`, which may be nested, and for the user's name in a path."""
+    here, user = Path.cwd(), re.escape(_user_name())
+    paths = {*_paths([known, sys.path, here, "~/file"])}
+    folders = {each for path in paths for each in path.parents if not (here.name and here in each.parents)}
+    folders |= {path for path in paths if re.search(rf"(?<![a-z]){user}(?![a-z])", path.name)}  # as in `ann_store`
+    hidden = {str(each): "…" for each in folders if each.name.strip(".~")} | ({f"{here}/": ""} if here.name else {})
+    shown = {str(escape(form)): short for text, short in hidden.items() for form in _spellings(text)}
+    exact = "|".join(map(re.escape, sorted(shown, key=len, reverse=True)))
+    pattern = rf"({_MARKUP})|(?=[/.~]){_START}(?:{exact}){_END}|(?<=/){user}{_END}|{_START}{user}(?=/)"
+    return Markup(re.sub(pattern, lambda found: found[1] or shown.get(found[0], "…"), html))  # noqa: S704 (escaped)
 
 
-def _user_name() -> str:
-    with suppress(KeyError, OSError):  # users in containers may have no name
-        return getpass.getuser()
-    return "unknown"
+def _spellings(folder: str) -> tuple[str, ...]:
+    """Return a folder as in a message, a URL and a shell command."""
+    return printable(folder), quote(os.fsencode(folder)), folder.replace("'", "'\"'\"'")
+
+
+def _paths(value: object) -> Iterator[Path]:
+    """Yield each path as absolute and as resolved, and also as given or relative if that leaves the current folder."""
+    if isinstance(value, Mapping | list | tuple | set):
+        yield from (path for each in (value.values() if isinstance(value, Mapping) else value) for path in _paths(each))
+    elif isinstance(value, Path) or (isinstance(value, str) and "/" in value):
+        full = Path(os.path.expanduser(value)).absolute()  # noqa: PTH111 - `Path.expanduser` may raise
+        forms = value, full, os.path.normpath(full), os.path.realpath(full), os.path.relpath(full)
+        yield from (Path(form) for form in forms if str(form).startswith(("/", "..", "~")))

@@ -71,6 +71,7 @@ class Span:
             return None
         earlier = self.stretches[: [each.video.id for each in self.stretches].index(video.id)]
         before = sum(each.video.delay + (each.video.seconds or 0.0) for each in earlier)
+        before += sum(unrecorded for each in earlier for _, unrecorded in each.video._gaps)
         return before + video.delay + float(video.times[frame])
 
     @property

@@ -16,6 +16,7 @@ import numpy as np
 
 from features.errors import NotStored, PackageMissing
 from features.store.arrays import Array
+from features.utils._gaps import mean_rate
 from features.utils.run_lengths import _expand_runs
 
 
@@ -64,10 +65,8 @@ class VideoMetadata:
 
     @property
     def fps(self) -> float:
-        """The mean frame rate; 25 for a single frame."""
-        seconds = self.seconds
-        span = float(seconds[-1] - seconds[0]) if len(seconds) else 0.0
-        return (self.frames - 1) / span if span > 0 else 25.0
+        """The mean frame rate without recording gaps; 25 for a single frame."""
+        return mean_rate(self.seconds)
 
     @cached_property
     def labels(self) -> Array | None:

@@ -2,16 +2,19 @@
 
 import numpy as np
 
+from features.utils._gaps import DEFAULT_FPS as DEFAULT_FPS
+from features.utils._gaps import GAP_SECONDS as GAP_SECONDS
+from features.utils._gaps import GAP_STEPS as GAP_STEPS
+from features.utils._gaps import close_gaps as close_gaps
+from features.utils._gaps import find_gaps as find_gaps
+from features.utils._gaps import mean_rate as mean_rate
+
 # Standard camera frame rates. The NTSC rates are 24, 30 and 60 frames per 1.001 s.
 STANDARD_RATES = (24, 25, 30, 50, 60, 24 / 1.001, 30 / 1.001, 60 / 1.001)
 # Relative error in the median frame interval that millisecond timestamps can cause.
 RATE_TOLERANCE = 0.02
 # With fewer ticks per frame, a constant rate cannot be told from a variable one.
 MIN_TICKS_PER_FRAME = 4
-# A frame interval is a gap if it exceeds both this many seconds and this many median intervals.
-GAP_SECONDS, GAP_STEPS = 10.0, 10
-# Frame rate assumed for sources without timestamps: single frames, and image folders without a stated rate.
-DEFAULT_FPS = 25.0
 
 
 def constant_frame_rate(ticks: np.ndarray, base: tuple[int, int]) -> float:
@@ -51,24 +54,6 @@ def constant_rate_numbers(seconds: np.ndarray) -> np.ndarray:
         return np.arange(len(seconds))
     rate = next((rate for rate in STANDARD_RATES if abs(rate * median_step - 1) < RATE_TOLERANCE), 1 / median_step)
     return np.rint(seconds * rate).astype(np.int64)
-
-
-def find_gaps(seconds: np.ndarray) -> np.ndarray:
-    """Return the numbers of the frames that precede a gap, int64 (gaps,), given the frame times (frames,)."""
-    steps = np.diff(seconds)
-    if not len(steps) or steps.max() <= GAP_SECONDS:
-        return np.empty(0, np.int64)
-    return np.flatnonzero(steps > max(GAP_SECONDS, GAP_STEPS * float(np.median(steps))))
-
-
-def close_gaps(seconds: np.ndarray) -> np.ndarray:
-    """Return the frame times, float64 (frames,), with each gap shortened to the median frame interval."""
-    gaps = find_gaps(seconds)
-    if not len(gaps):
-        return seconds
-    steps = np.diff(seconds)
-    steps[gaps] = np.median(steps)
-    return np.append(seconds[0], seconds[0] + np.cumsum(steps))
 
 
 def is_evenly_sampled(rate: float, fps: float | None) -> bool:

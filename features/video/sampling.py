@@ -9,6 +9,7 @@ import numpy as np
 
 from features.video._resampling import Resampling, resample
 from features.video.index import VideoIndex
+from features.video.rate import close_gaps
 
 # Containers round timestamps (Matroska to 1 ms). A frame that is late by this many seconds is still on time.
 TICK_TOLERANCE = 1e-6
@@ -90,6 +91,18 @@ def _segments(seconds: np.ndarray, gaps: Sequence[int], step: float) -> Iterator
     for first, last in zip([0, *(gap + 1 for gap in gaps)], [*gaps, len(seconds) - 1], strict=True):
         last_shown = seconds[last] + (0 if last == len(seconds) - 1 else step - 2 * TICK_TOLERANCE)
         yield float(seconds[first]), float(last_shown)
+
+
+def footage_seconds(index: VideoIndex, sampling: Sampling) -> np.ndarray:
+    """Return the times of the sampled frames as if the recording had never paused: float64 (n,)."""
+    numbers = sampled_frames(index, sampling)
+    seconds = close_gaps(exact_seconds(index), index.gaps)[numbers]
+    if sampling.policy != "fps" or not sampling.fps:
+        return np.asarray(seconds)
+    # The last frame before a gap is sampled even if it is early. The frames after it must not become early too.
+    parts = np.searchsorted(index.gaps, numbers)
+    first = np.searchsorted(parts, parts)
+    return np.asarray(seconds + np.where(first, seconds[0] + first / sampling.fps - seconds[first], 0))
 
 
 def exact_seconds(index: VideoIndex) -> np.ndarray:

@@ -9,6 +9,7 @@ from features.evaluate.scores import AlarmThreshold
 from features.evaluate.timelines import EventPart
 from features.models.events import AnomalyEvent
 from features.report.data import CameraDay, OffHoursActivity, Preview, ReportData, ReportVideo
+from features.report.event_table import Span, Stretch
 from features.report.page import render_page
 from tests.support.pages import Page
 
@@ -22,6 +23,7 @@ VIDEO = ReportVideo(
     curves={"net": np.arange(100.0) == 70},
     moments={"net": [EVENT]},
     film=Preview("films/a.mp4", "films/a.jpg", 90, 160, seconds=10.0),
+    _gaps=[(49, 30.0)],
 )
 DATA = ReportData("d", "c", "w", videos=[VIDEO], scorers=["net"], thresholds={"net": AlarmThreshold(0.9, 0.5)})
 
@@ -43,3 +45,14 @@ def test_an_alarm_across_files_plays_from_the_file_of_its_peak():
     data = replace(DATA, videos=[before, replace(VIDEO, moments={"net": [replace(EVENT, parts=parts)]})])
     assert values(data, "data-of") == ["gap"]
     assert set(values(data, "data-video")) == {"gap"}
+
+
+def test_a_gap_is_named_and_marked():
+    assert "30.0 s after 0:04.9" in render_page(DATA)
+    assert values(DATA, "class").count("gap") >= 1
+
+
+def test_a_time_in_the_next_file_counts_the_gaps_before():
+    after = replace(VIDEO, id="after")
+    span = Span([Stretch(VIDEO, 90, 99), Stretch(after, 0, 10)])
+    assert span.interval == "0:39.0 to 0:41.0"

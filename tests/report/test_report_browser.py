@@ -207,6 +207,22 @@ def test_a_curve_outside_the_cards_leads_to_its_video(chromium, tmp_path):
     assert title_after(chromium, tmp_path, sample(), act) == "true,3.0,1"
 
 
+def test_a_jump_pauses_and_counts_its_video_and_back_returns(chromium, tmp_path):
+    act = """
+        const link = document.querySelector('#look a[data-video$="6"]'), find = document.getElementById('find');
+        const player = document.querySelector(`.card[data-name="${link.dataset.video}"] video`);
+        find.value = 'no such video';
+        find.dispatchEvent(new Event('input', {bubbles: true}));
+        player.muted = true;
+        player.play().catch(() => {});
+        link.click();
+        const seen = [player.paused, document.getElementById('found').value[0]];
+        dispatchEvent(new PopStateEvent('popstate', {state: {jump: 0, top: 0}}));
+        setTimeout(() => { document.title = [...seen, document.activeElement === link]; }, 50);
+    """
+    assert title_after(chromium, tmp_path, sample(), act) == "true,1,true"
+
+
 def test_table_rows_can_be_sorted_and_searched(chromium, tmp_path):
     """The first click sorts in descending order. Undefined metrics always come last."""
     figures = {"first 1": 0.5, "second 2": None, "third 3": 0.25, "fourth 4": 0.75}

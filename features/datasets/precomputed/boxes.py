@@ -185,7 +185,7 @@ def _frame_offsets(path: Path, members: Sequence[Video], frames: Mapping[str, in
             f"config key 'published': {path} has entries for {count_entries(path)} frames, but the {summary} "
             f"videos have "
             f"{sum(lengths)}; "
-            "it was computed from other videos, or some of them are missing here"
+            "it was computed from other videos, or some of them are missing here or have lost frames"
         )
 
     return dict(zip([video.id for video in members], np.cumsum([0, *lengths[:-1]]).tolist(), strict=True))

@@ -7,6 +7,8 @@ from datetime import datetime
 from functools import cached_property
 from itertools import accumulate
 
+import numpy as np
+
 from features.models.base import Features
 from features.models.unusual.blocks import Block, read_blocks
 
@@ -50,12 +52,12 @@ class Timeline:
         for row in self.rows(start, stop):
             video, offset = self.videos[row], self.offsets[row]
             skipped = max(0, start - offset)
-            time = self.start_times[row] + (float(video.seconds[skipped] - video.seconds[0]) if skipped else 0.0)
+            time = self.start_times[row] + (float(np.ptp(video._footage_seconds[: skipped + 1])) if skipped else 0.0)
             yield from read_blocks(video, kinds, slice(skipped, stop - offset), offset + skipped, time)
 
 
 def duration(video: Features) -> float:
-    """Return the length of a video in seconds."""
+    """Return the length of a video in seconds, without recording gaps."""
     return video.frames / video.rate
 
 
@@ -100,4 +102,4 @@ def _start(video: Features) -> float:
 
 
 def _end(video: Features) -> float:
-    return _start(video) + duration(video)
+    return _start(video) + duration(video) + video._unrecorded_seconds

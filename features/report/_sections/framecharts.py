@@ -79,6 +79,7 @@ def plot_score_curves(
     at = frame_edges(video)
     parts = [*_ground_truth_bars(video.labels, at)]
     parts += [_bar("outage", at[outage.first], at[outage.last + 1]) for outage in outages]
+    parts += [_bar("gap", at[frame + 1] - 2, at[frame + 1] + 2) for frame, _ in video._gaps]
     for event, alarm in marked:
         parts.append(_bar("alarm" if alarm else "moment", at[event.first], at[event.last + 1], FLOOR))
     for level, style in levels:

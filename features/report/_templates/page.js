@@ -63,15 +63,31 @@ if (list) {
     list.querySelectorAll(`.curve-${target.value}`).forEach(line => line.classList.toggle("off", !target.checked));
   });
 
+  // Back returns to the link of a jump. By itself, the browser would go to the section that the address names.
+  const jumps = [];
+  addEventListener("popstate", ({ state }) => {
+    const link = jumps[state?.jump];
+    if (!link) return;
+    if (link.tabIndex < 0) link.tabIndex = -1; // lets a curve take the focus
+    setTimeout(() => {
+      link.focus({ preventScroll: true });
+      scrollBy({ top: link.getBoundingClientRect().top - state.top, behavior: "instant" });
+    });
+  });
+
   // A link to an event, or a curve outside the cards, reveals the video's card and seeks to that time.
   document.addEventListener("click", event => {
     const link = event.target.closest("[data-video]");
     const card = link && cards.find(each => each.dataset.name === link.dataset.video);
     if (!card) return;
     event.preventDefault();
-    history.pushState(null, ""); // so that Back returns to the link
+    jumps.push(link);
+    history.replaceState({ jump: jumps.length - 1, top: link.getBoundingClientRect().top }, "");
+    history.pushState(null, "");
     const slider = card.querySelector("input"), { left, width } = link.getBoundingClientRect();
     card.hidden = false;
+    count();
+    card.querySelector("video")?.pause();
     if (slider) show(card, Number(link.dataset.at ?? slider.max * (event.clientX - left) / width));
     card.focus({ preventScroll: true });
     card.scrollIntoView({ block: "center" });
@@ -85,13 +101,16 @@ if (list) {
     name: (a, b) => a.dataset.name.localeCompare(b.dataset.name, undefined, { numeric: true }),
   };
   let limit = INITIAL_CARDS;
+  const isMatch = card => card.dataset.name.toLowerCase().includes(at("find").value.toLowerCase());
+  const count = () => { // a jump also reveals a card that does not match
+    at("found").value = `${cards.filter(card => isMatch(card) || !card.hidden).length} of ${cards.length} videos`;
+  };
   const arrange = () => {
-    const words = at("find").value.toLowerCase();
-    const matches = cards.filter(card => card.dataset.name.toLowerCase().includes(words)).sort(order[at("sort").value]);
+    const matches = cards.filter(isMatch).sort(order[at("sort").value]);
     cards.forEach(card => { card.hidden = true; });
     matches.slice(0, limit).forEach(card => { card.hidden = false; });
     list.append(...matches);
-    at("found").value = `${matches.length} of ${cards.length} videos`;
+    count();
     at("more").hidden = matches.length <= limit;
     at("more").textContent = `Show all ${matches.length}`;
   };

@@ -93,7 +93,7 @@ def extract(tmp_path: Any) -> Iterator[Callable[..., Artifact]]:
             frames=COUNT,
             height=HEIGHT,
             width=WIDTH,
-            index=SimpleNamespace(seconds=tuple(np.arange(COUNT) / 10)),
+            index=SimpleNamespace(seconds=tuple(np.arange(COUNT) / 10), gaps=[]),
             numbers=np.arange(COUNT),
             blocks=lambda rows: iter(pixels[:, None]),
         )

@@ -1,5 +1,6 @@
-"""Tracks get new keys only for videos with a recording gap."""
+"""Tracks, and models that use the frame rate, get new keys only for videos with a recording gap."""
 
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -7,6 +8,8 @@ import cv2
 import numpy as np
 import pytest
 
+from features.config.stages import ModelStage
+from features.models.cells import CellsModelRecipe
 from features.pipeline._planning.run_loader import open_run
 from tests.support.lab import Lab
 
@@ -27,3 +30,20 @@ def test_only_a_video_with_a_gap_has_a_new_key(tmp_path: Path, monkeypatch: pyte
     assert run.present["tracks"].all()
     released = [run.stages.keys(source, {})["tracks"] for source in run.videos.digests]
     assert [old != new for old, new in zip(released, run.keys["tracks"], strict=True)] == [True, False, False]
+
+
+@pytest.mark.integration
+def test_a_model_that_uses_the_rate_has_new_keys(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    lab, config = Lab(tmp_path), {"features": {"motion": {}}, "models": ["unusual"], "report": "table"}
+    (lab.videos / "gap").mkdir(parents=True)
+    for number in range(40):
+        frame = np.full((48, 64, 3), number, np.uint8)
+        cv2.imwrite(str(lab.videos / "gap" / f"{number + 300 * (number > 19):04}.png"), frame)
+    lab.run(**config)
+    run = open_run(lab.config(**config))
+    (stage,) = run.stages.models
+    released = replace(run, videos=replace(run.videos, gapped=set()))
+    assert run.store.has("model", run.model_key(stage)) and run.store.has("scores", run.scores_key(stage))
+    assert released.model_key(stage) != run.model_key(stage)
+    assert not run._gaps_digest(ModelStage("cells", CellsModelRecipe.model_construct()), [0])
