@@ -11,6 +11,7 @@ from features.pipeline._dry_run.summary import root_causes
 from features.pipeline._notices.code_changes import code_notices
 from features.pipeline._planning.inspection import inspect_run
 from features.pipeline._state.receipts import write_receipt
+from features.pipeline.checks.stale_results import require_current_results
 from tests.support.lab import computed, do, order
 
 IDEA = """
@@ -73,7 +74,8 @@ def stored(lab, kind, label="distance", **changes):
 
 
 def notices(lab, **changes):
-    """Return what `features run` prints about edits: their root causes, and the warnings."""
+    """Return what `features run` prints about edits: their root causes, and the warnings. Raises as it does."""
     planned = inspect_run(lab.config(**{**CONFIG, **changes}), "config.yaml")
+    require_current_results(planned)
     edits = [reason for reason in find_reasons(planned) if reason.step != "evaluate"]
     return [*root_causes(edits), *code_notices(planned)]

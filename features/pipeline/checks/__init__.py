@@ -2,7 +2,7 @@
 
 - The config: `config_errors`; `trainable` for its models.
 - The run's inputs, checked by `_planning.planner.save_plan`: `required_weights`, `_label_lengths`.
-- Stored results, checked by `_notices.code_changes.reuse_warnings`: `_stored_imports`.
+- Stored results, checked by each command, and by `survey` for new paths: `stale_results`, with `_stored_imports`.
 - The machine, checked by `_snakemake.job_resources`: `preflight`, `_packages`.
 
 The check of disk space is with its estimate, in `estimates.sizes`. A check may also word its problem as a warning, for

@@ -26,13 +26,18 @@ def require_valid_imports(run: Run) -> None:
         is_import = any(each.backend == "import" for each in (recipe, *recipe.backends))
         if not is_import or recipe.kind not in ("boxes", POSES, "flow"):
             continue
-        rows = np.flatnonzero(run.present[name]).tolist()
-        for row in rows[:: -(-len(rows) // CHECKED_VIDEOS) or 1]:
+        for row in sample_stored_rows(run, name, CHECKED_VIDEOS):
             try:
                 with suppress(StoreError, Transient), run.store.open(recipe.kind, run.keys[name][row]) as artifact:
                     _check(run, row, artifact)
             except SourceError as error:
                 raise DatasetError(f"the stored {name} are wrong: {error}") from None
+
+
+def sample_stored_rows(run: Run, name: str, count: int) -> list[int]:
+    """Return the rows of up to `count` evenly spaced videos whose feature is stored."""
+    rows: list[int] = np.flatnonzero(run.present[name]).tolist()
+    return rows[:: -(-len(rows) // count) or 1]
 
 
 def _check(run: Run, row: int, artifact: Artifact) -> None:

@@ -56,6 +56,13 @@ def test_changed_source_is_refused(compute, caplog):
         compute(PLUGIN.replace("41", "42"))
 
 
+def test_a_released_plug_in_keeps_its_results(compute, caplog, monkeypatch):
+    first = compute(PLUGIN)
+    monkeypatch.setattr("features.pipeline.checks.stale_results.is_installed", lambda _: True)
+    assert compute(PLUGIN.replace("41", "42")).key == first.key
+    assert "level_plugin.py changed since the stored results were computed, and they are reused" in caplog.text
+
+
 def test_tracked_source_is_part_of_the_key(compute, caplog):
     tracked = PLUGIN.replace("# option", "track_source = True")
     first = compute(tracked)

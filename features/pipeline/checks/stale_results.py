@@ -1,0 +1,126 @@
+"""Stored results that a run would reuse, although something that their key does not cover has changed."""
+
+import inspect
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from features._user_code.modules import is_installed
+from features._user_code.opened_files import OPENED_FILES, OPENED_STORE, STORE_REFUSAL, changed_files
+from features._user_code.plugin_source import METADATA_FIELD, plugin_classes, plugin_name, read_source_digests
+from features.errors import ConfigError
+from features.extract._user_code import UserCodeRecipe, is_in_cache
+from features.pipeline._state.backend_names import own_backends
+from features.pipeline._state.run import Run
+from features.pipeline.checks._stored_imports import require_valid_imports, sample_stored_rows
+from features.recipe import Recipe
+from features.store._inspection.provenance import _metadata_if_stored
+from features.utils._text import and_more
+
+# Reading an artifact's metadata takes 3 ms, so only this many of each feature are checked.
+CHECKED_ARTIFACTS = 32
+
+
+class Change(NamedTuple):
+    """A change behind stored results. It is routine if libraries make such changes without changing any result."""
+
+    problem: str
+    advice: str
+    is_routine: bool = False
+
+
+def require_current_results(run: Run) -> None:
+    """Raise ConfigError if stored results come from files or code that have changed since.
+
+    Raises DatasetError for a stored import that is wrong.
+    """
+    require_valid_imports(run)
+    for change in _find_changes(run):
+        if not change.is_routine:
+            raise ConfigError(f"{change.problem}; {change.advice}")
+
+
+def reuse_warnings(run: Run) -> list[str]:
+    """Return a warning for each change in a library's cache or in a released plug-in."""
+    routine = (change for change in _find_changes(run) if change.is_routine)
+    return [*dict.fromkeys(f"{each.problem}, and they are reused; {each.advice}" for each in routine)]
+
+
+def read_statistics(run: Run, kind: str, key: str) -> list[Mapping[str, Any]]:
+    """Return an artifact's statistics, or those of each of its folds; none if it is not stored."""
+    metadata = _metadata_if_stored(run.store, kind, key)
+    return list(metadata["statistics"].get("facts") or [metadata["statistics"]]) if metadata else []
+
+
+def _find_changes(run: Run) -> Iterator[Change]:
+    yield from _changed_files(run)
+    yield from _changed_plugins(run)
+
+
+def _changed_files(run: Run) -> Iterator[Change]:
+    for name, recipe, artifacts in _stored_by_own_code(run):
+        statistics = [each for kind, key in artifacts for each in read_statistics(run, kind, key)]
+        if any(each.get(OPENED_STORE) for each in statistics):
+            yield Change(f"{name}: the stored results may be outdated", STORE_REFUSAL)
+
+        changed = {file for each in statistics for file in changed_files(each.get(OPENED_FILES), recipe.folder)}
+        own = [file for file in changed if not is_in_cache(file)]
+        if files := sorted(own or changed):
+            listed = ", ".join(files[:3]) + and_more(files, 3)
+            problem = f"{name}: {listed} changed since {recipe.backend} read it for the stored results"
+            yield Change(problem, _advice_on_files(run), is_routine=not own)
+
+
+def _advice_on_files(run: Run) -> str:
+    advice = "to recompute them, list it in the option 'files', or raise 'version'"
+    if learned := run.config.learned:  # this config has no options of its own
+        return f"{advice}, in the config of {learned}, and run that first"
+    return advice
+
+
+def _stored_by_own_code(run: Run) -> Iterator[tuple[str, UserCodeRecipe, list[tuple[str, str]]]]:
+    """Yield the name, the user's recipe, and the kind and key of some artifacts of each such feature and model."""
+    for name, recipe in run.stages.features.items():
+        for own in (each for each in own_backends(recipe) if isinstance(each, UserCodeRecipe)):
+            yield name, own, [(recipe.kind, key) for key in _sample_keys(run, name)]
+    for stage in run.stages.models:
+        if isinstance(model := stage.recipe._unwrapped, UserCodeRecipe):
+            trained = [] if stage.learned else [("model", run.model_key(stage))]
+            yield stage.label, model, [*trained, ("scores", run.scores_key(stage))]
+
+
+def _sample_keys(run: Run, name: str) -> list[str]:
+    return [run.keys[name][row] for row in sample_stored_rows(run, name, CHECKED_ARTIFACTS)]
+
+
+def _changed_plugins(run: Run) -> Iterator[Change]:
+    """Yield one change for each plug-in. Only a release vouches for its `version`, so one in a checkout is edited."""
+    changes: dict[type, Change] = {}
+    for name, recipe, kind, keys in _stored_by_plugins(run):
+        records = [_metadata_if_stored(run.store, kind, key).get(METADATA_FIELD) or {} for key in keys]
+        for plugin in plugin_classes(recipe):
+            if files := _changed_sources(plugin, records):
+                problem = f"{name}: {', '.join(files)} changed since the stored results were computed"
+                advice = f"to recompute them, raise `version` in {plugin.__name__}, or set `track_source = True` there"
+                is_released = is_installed(Path(inspect.getfile(plugin)))
+                changes.setdefault(plugin, Change(problem, advice, is_routine=is_released))
+    yield from changes.values()
+
+
+def _changed_sources(plugin: type, records: list[Mapping[str, Any]]) -> list[str]:
+    """Return the source files of a plug-in whose digests differ from those that some artifacts record."""
+    current = read_source_digests(plugin)
+    if not current:
+        return []
+    recorded = filter(None, (each.get(plugin_name(plugin)) for each in records))
+    return sorted({file for digests in recorded for file, _ in digests.items() ^ current.items()})
+
+
+def _stored_by_plugins(run: Run) -> Iterator[tuple[str, Recipe, str, list[str]]]:
+    """Yield the name, recipe, kind and some keys of each feature and model that uses a plug-in."""
+    for name, recipe in run.stages.features.items():
+        if any(plugin_classes(recipe)):
+            yield name, recipe, recipe.kind, _sample_keys(run, name)
+    for stage in run.stages.models:
+        if any(plugin_classes(stage.recipe)):
+            yield stage.label, stage.recipe, "model", [run.model_key(stage)]
