@@ -24,6 +24,7 @@ from features.models.events import (
     find_events,
     median_smooth,
 )
+from features.video.rate import snap_rate
 
 REPEAT_SECONDS = 60.0  # a false alarm counts again after this long, so that a permanent one does not look good
 
@@ -84,7 +85,7 @@ class LabelledScores:
         count = 0
         for start, stop in self._normal_stretches:
             covered = max(0, min(stop, alarm.last + 1) - max(start, alarm.first))
-            is_whole = covered == stop - start and covered > MIN_EVENT_GAP_SECONDS * self.fps
+            is_whole = covered == stop - start and covered > MIN_EVENT_GAP_SECONDS * snap_rate(self.fps)
             count += math.ceil(covered / minute) if is_whole else int(covered / minute)
         return count
 

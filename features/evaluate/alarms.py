@@ -8,12 +8,8 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from features.models.events import (
-    MEDIAN_FILTER_SECONDS,
-    MIN_EVENT_GAP_SECONDS,
-    AnomalyEvent,
-    median_smooth,
-)
+from features.models.events import MIN_EVENT_GAP_SECONDS, AnomalyEvent, median_radius, median_smooth
+from features.video.rate import snap_rate
 
 
 @dataclass
@@ -28,7 +24,7 @@ class AlarmDetector:
     fps: float
 
     def __post_init__(self) -> None:
-        self._half = round(MEDIAN_FILTER_SECONDS * self.fps / 2)  # half-width of the median filter
+        self._half = median_radius(self.fps)
         self._first, self._scores = 0, np.empty(0)  # index of the first buffered score, and the buffer
         self._next = 0  # index of the next frame to process
         self._alarm: AnomalyEvent | None = None
@@ -66,7 +62,7 @@ class AlarmDetector:
             else:
                 peak, highest = (frame, score) if score > alarm.score else (alarm.peak, alarm.score)
                 self._alarm = AnomalyEvent(alarm.first, frame, peak, highest)
-        elif alarm is not None and frame - alarm.last > MIN_EVENT_GAP_SECONDS * self.fps:
+        elif alarm is not None and frame - alarm.last > MIN_EVENT_GAP_SECONDS * snap_rate(self.fps):
             self._alarm = None
             yield alarm, True
 
@@ -77,7 +73,7 @@ def find_alarms(smoothed: np.ndarray, fps: float, threshold: float) -> list[Anom
     They are those that `AlarmDetector` finds in the raw scores, without its loop over frames.
     """
     above = np.flatnonzero(smoothed > threshold)
-    breaks = np.flatnonzero(np.diff(above) - 1 > MIN_EVENT_GAP_SECONDS * fps) + 1
+    breaks = np.flatnonzero(np.diff(above) - 1 > MIN_EVENT_GAP_SECONDS * snap_rate(fps)) + 1
     return [span_event(smoothed, int(run[0]), int(run[-1])) for run in np.split(above, breaks) if len(run)]
 
 

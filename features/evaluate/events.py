@@ -12,6 +12,7 @@ from features.evaluate.descriptions import NOTHING_UNUSUAL, describe_frequency, 
 from features.evaluate.scores import Scores, SpeedMeasures
 from features.evaluate.timelines import EventPart, ScoredFile, Timeline
 from features.models.events import MIN_EVENT_GAP_SECONDS, AnomalyEvent, find_events
+from features.video.rate import snap_rate
 
 MAX_EVENTS_PER_VIDEO = 10
 BLIND_STATES = ("covered", "frozen")  # outages in which the frames show nothing to rank
@@ -75,7 +76,7 @@ def file_events(scores: Scores, timeline: Timeline, file: ScoredFile, ranked: in
     alarms = timeline.alarms_in(file.video)
     blind = [outage for outage in scores.outages(file.source) if outage.state in BLIND_STATES]
     taken = [(part.moment.first, part.moment.last) for part, _ in alarms] + [(each.first, each.last) for each in blind]
-    gap = MIN_EVENT_GAP_SECONDS * file.fps
+    gap = MIN_EVENT_GAP_SECONDS * snap_rate(file.fps)
     others = (
         event
         for event in _peaks_or_plateaus(timeline.smoothed(file.video), file.fps, lambda: scores._level)
@@ -161,7 +162,7 @@ def describe_event(
     measures  measurements of the same objects; None if the model has none
     alarm     whether the event is an alarm, if that is known
     """
-    radius = max(1, round(REASON_RADIUS_SECONDS * fps))
+    radius = max(1, round(REASON_RADIUS_SECONDS * snap_rate(fps)))
     near = slice(*np.searchsorted(objects[:, 0], (moment.peak - radius, moment.peak + radius + 1)).tolist())
     if near.start == near.stop:
         return DescribedEvent(moment)

@@ -8,6 +8,7 @@ from typing import Protocol
 import numpy as np
 
 from features.evaluate.scores import SpeedMeasures
+from features.live._stalls import BlockCorrector
 from features.live._window.context import stream_context
 from features.live._window.scoring import SlidingWindow, TooShort
 from features.live.chunks import Chunk
@@ -21,6 +22,7 @@ from features.models.unusual.scorer import Detector, FrameScores, TimelineScorer
 from features.models.unusual.statistics import describe_sensitivity, reason_phrases
 from features.models.unusual.video_scores import object_arrays, speed_ratios
 from features.video.ignore_regions import fill_ignored
+from features.video.rate import snap_rate
 
 
 @dataclass(frozen=True)
@@ -120,6 +122,7 @@ class TimelineStream:
         self._scorer, self._detector = scorer, detector
         self.sensitivity: Sequence[str] = describe_sensitivity(detector)
         self._timeline = TimelineScorer(detector)
+        self._corrector = BlockCorrector()
         self._frames = 0  # pushed to the timeline so far
         self._unrecorded = 0.0  # the seconds in recording gaps so far, which are no time on the timeline
         # The frames without a score yet, with one frame of context on each side, and the latest block's last frame.
@@ -138,18 +141,26 @@ class TimelineStream:
             kinds, time = self._scorer.model.recipe.reads, float(piece.times[start]) - self._unrecorded
             blocks = list(read_blocks(video, kinds, slice(start, count), self._frames, time))
             self._unrecorded += float(np.ptp((video.seconds - video._footage_seconds)[start:]))
-        *blocks, end = (replace(block, fps=piece.fps) for block in blocks)
+        *blocks, end = (replace(block, fps=snap_rate(piece.fps)) for block in blocks)
         # The next chunk has the last frame too. It is only used if there is none.
         blocks.append(end.part(0, end.frames - 1))
         self._last, self._frames = end.part(end.frames - 1, end.frames), self._frames + count - 1 - start
-        yield from self._results([part for block in blocks if block.frames for part in self._timeline.push(block)])
+        corrected = [final for block in blocks if block.frames for final in self._corrector.push(block)]
+        yield from self._results(self._score(corrected))
 
     def finish(self) -> Iterator[Result]:
         """End the timeline. Later chunks start a new one."""
         if self._last is not None:
-            parts = [*self._timeline.push(self._last), *self._timeline.finish()]
+            corrected = [*self._corrector.push(self._last), *self._corrector.finish()]
+            parts = [*self._score(corrected), *self._timeline.finish()]
             yield from self._results(parts, stop=self._frames)
-        self._timeline, self._frames, self._waiting, self._last = TimelineScorer(self._detector), 0, None, None
+        self._timeline = TimelineScorer(self._detector)
+        self._corrector = BlockCorrector()
+        self._frames = 0
+        self._waiting = self._last = None
+
+    def _score(self, blocks: Sequence[Block]) -> list[FrameScores]:
+        return [part for block in blocks for part in self._timeline.push(block)]
 
     def _hold(self, piece: Chunk) -> None:
         if (held := self._waiting) is not None:

@@ -9,6 +9,8 @@ from dataclasses import dataclass
 
 import numpy as np
 
+from features.video.rate import snap_rate
+
 MEDIAN_FILTER_SECONDS = 0.5  # median filter width; a peak shorter than half of this is detector flicker
 MIN_EVENT_GAP_SECONDS = 1.0  # intervals that are closer than this are merged into one event
 MAX_EVENT_EXTENT_SECONDS = 30.0  # maximum extent of an event on each side of its peak
@@ -24,6 +26,11 @@ class AnomalyEvent:
     score: float
 
 
+def median_radius(fps: float) -> int:
+    """Return the number of frames that the median filter reads on each side of a frame."""
+    return round(MEDIAN_FILTER_SECONDS * snap_rate(fps) / 2)
+
+
 def median_smooth(scores: np.ndarray, fps: float) -> np.ndarray:
     """Smooth scores (frames,) with a half-second median filter. Returns float64 (frames,).
 
@@ -35,7 +42,7 @@ def median_smooth(scores: np.ndarray, fps: float) -> np.ndarray:
     if not finite.any():
         return np.full(len(scores), -np.inf)
     filled = np.where(finite, scores, scores[finite].min()).astype(np.float64)
-    return np.asarray(median_filter(filled, 2 * round(MEDIAN_FILTER_SECONDS * fps / 2) + 1, mode="reflect"))
+    return np.asarray(median_filter(filled, 2 * median_radius(fps) + 1, mode="reflect"))
 
 
 def find_events(scores: np.ndarray, fps: float) -> Iterator[AnomalyEvent]:
@@ -46,7 +53,8 @@ def find_events(scores: np.ndarray, fps: float) -> Iterator[AnomalyEvent]:
     """
     median = float(np.median(scores)) if len(scores) else 0.0
     unclaimed = np.ones(len(scores), bool)
-    min_gap, max_extent = max(1, round(MIN_EVENT_GAP_SECONDS * fps)), max(1, round(MAX_EVENT_EXTENT_SECONDS * fps))
+    min_gap = max(1, round(MIN_EVENT_GAP_SECONDS * snap_rate(fps)))
+    max_extent = max(1, round(MAX_EVENT_EXTENT_SECONDS * snap_rate(fps)))
     for peak in np.argsort(-scores, kind="stable").tolist():
         if scores[peak] <= median:
             return

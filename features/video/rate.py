@@ -11,10 +11,23 @@ from features.utils._gaps import mean_rate as mean_rate
 
 # Standard camera frame rates. The NTSC rates are 24, 30 and 60 frames per 1.001 s.
 STANDARD_RATES = (24, 25, 30, 50, 60, 24 / 1.001, 30 / 1.001, 60 / 1.001)
-# Relative error in the median frame interval that millisecond timestamps can cause.
+# Relative error in a rate that millisecond timestamps, or the sampling of a short video, can cause.
 RATE_TOLERANCE = 0.02
 # With fewer ticks per frame, a constant rate cannot be told from a variable one.
 MIN_TICKS_PER_FRAME = 4
+
+
+def snap_rate(fps: float) -> float:
+    """Return the whole number that a rate is within 2 % of, or else the rate.
+
+    Widths in frames are derived from this. Half a second at 10 fps lies midway between two odd widths, so the slightest
+    error in the rate would otherwise change a filter.
+
+    >>> snap_rate(10.01), snap_rate(29.97), snap_rate(12.5), snap_rate(0.2)
+    (10.0, 30.0, 12.5, 0.2)
+    """
+    whole = float(round(fps))
+    return whole if round(abs(fps - whole), 9) <= RATE_TOLERANCE * whole else fps
 
 
 def constant_frame_rate(ticks: np.ndarray, base: tuple[int, int]) -> float:

@@ -16,6 +16,7 @@ from features.extract.feature import Machine
 from features.live.chunks import read_chunks
 from features.live.scorer import LiveScorer
 from features.live.stream_scorer import ViewStatus, stream_scorer
+from features.models.unusual.scorer import TimelineScorer
 from features.pipeline._commands import launcher
 from features.store.library import Library
 from features.video import stream
@@ -32,15 +33,19 @@ def texture(seed, height, width):
     return cv2.normalize(noise, None, 20, 235, cv2.NORM_MINMAX).astype(np.uint8)
 
 
-def film(path, seconds, runs=(), scene=0, seed=0):
-    """Write a lossless video of a walker, who goes five times as fast during the seconds in `runs`."""
+def film(path, seconds, runs=(), scene=0, seed=0, rate=FPS):
+    """Write a lossless video of a walker, who goes five times as fast during the seconds in `runs`.
+
+    The camera takes `rate` images per second.
+    """
     path.parent.mkdir(exist_ok=True)
     background, walker, position = texture(scene, HEIGHT, WIDTH), texture(99, 24, 12), 7 * seed
     noise = np.random.default_rng(seed)
     with av.open(str(path), "w") as container:
         video = container.add_stream("ffv1", FPS, width=WIDTH, height=HEIGHT, pix_fmt="bgr0")
         for frame in range(seconds * FPS):
-            position += 5 if frame // FPS in runs else 1
+            if frame * rate // FPS > (frame - 1) * rate // FPS:
+                position += 5 if frame // FPS in runs else 1
             image, x = background + noise.integers(0, 3, background.shape, np.uint8), abs(position % 168 - 84)
             image[30:54, x : x + 12] = walker
             container.mux(video.encode(av.VideoFrame.from_ndarray(image, "rgb24")))
@@ -93,6 +98,23 @@ def test_any_chunk_length_gives_the_stored_scores(project, features, seed):
     live = np.concatenate([each.frames for each in scores])
     assert (expected > threshold).any()
     np.testing.assert_allclose(np.maximum(live, threshold), np.maximum(expected[1:-1], threshold), rtol=0.02)
+
+
+@pytest.mark.parametrize("seconds", [0.7, 2])
+def test_a_slow_camera_gets_the_stored_speeds_across_chunks(project, tmp_path, monkeypatch, seconds):
+    film(tmp_path / "slow.mkv", 6, runs=range(6), rate=7)
+    library = Library(project / "store")
+    stages = load_trained_stages(library, "yard")
+    blocks = []
+    monkeypatch.setattr(TimelineScorer, "push", lambda _, block: blocks.append(block) or [])
+    scorer = stream_scorer(LiveScorer(stages, library.store, Machine()), 1.0)
+    for chunk in read_chunks(str(tmp_path / "slow.mkv"), stages.sampling, seconds, live=False, paced=False):
+        list(scorer.push(chunk, chunk.pictures))
+    list(scorer.finish())
+
+    stored = package.compute(tmp_path / "slow.mkv", motion={"noise_gate": True}, store=tmp_path / "store")["motion"]
+    live = np.concatenate([block.motion for block in blocks])
+    np.testing.assert_allclose(live[7:], stored["motion"][7:], atol=0.003)
 
 
 def test_watch_prints_the_alarms_of_the_stored_video(project, features):

@@ -4,6 +4,7 @@ import numpy as np
 import pytest
 
 from features.models.events import AnomalyEvent, alarm_threshold, find_events, median_smooth
+from features.models.unusual.smoothing import smooth_measurements
 
 FPS = 10.0
 
@@ -52,3 +53,12 @@ def test_threshold_allows_the_requested_false_alarm_rate() -> None:
     assert alarm_threshold([hour, hour], [FPS] * 2, per_hour=1) == 2.0
     assert alarm_threshold([hour[:18_000]], [FPS], per_hour=1) == 3.0  # half an hour allows no false alarm
     assert alarm_threshold([hour], [FPS], per_hour=10) == 1.0  # there are fewer than ten events
+
+
+@pytest.mark.parametrize(("fps", "width"), [(9.8, 5), (10, 5), (10.01, 5), (10.2, 5), (10.3, 7), (29.97, 17), (30, 17)])
+def test_a_rate_near_a_whole_number_gets_its_width(fps, width):
+    def survives(smooth, frames):
+        return smooth(np.pad(np.ones(frames), 100), fps).any()
+
+    for smooth in (median_smooth, smooth_measurements):
+        assert survives(smooth, width // 2 + 1) and not survives(smooth, width // 2)

@@ -112,6 +112,10 @@ class AttributesRecipe(ClassicalModelRecipe):
         return _ScoreContext(bounded=not self.by_camera)
 
     @property
+    def _filters_in_training(self) -> bool:
+        return True
+
+    @property
     def by_camera(self) -> bool:
         """Whether speeds are measured against the scene, which differs by camera."""
         return self.speed == "scene"

@@ -31,7 +31,7 @@ class CameraModel:
     seconds: float
     sources: Sequence[str]
     rarity: Mapping[str, ReturnPeriodModel] = field(default_factory=dict)
-    version: int = 5
+    version: int = 6
     traffic: float | None = None
 
 

@@ -108,7 +108,7 @@ class CueContext:
     sources: Sequence[str] = ()
     feedback: CameraFeedback = field(default_factory=CameraFeedback)
     mark_level: float = np.inf
-    version: int = 5
+    version: int = 6
     ranking_weight: float = 1.0
 
 

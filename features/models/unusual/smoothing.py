@@ -2,6 +2,8 @@
 
 import numpy as np
 
+from features.video.rate import snap_rate
+
 # Real anomalies persist, while flow errors and scene cuts last a frame or two. A median filter of this width removes
 # them, and a Gaussian with this sigma smooths the rest. Both are in seconds.
 DESPIKE_SECONDS, SIGMA_SECONDS = 0.5, 0.4
@@ -17,11 +19,12 @@ def smooth_measurements(amounts: np.ndarray, fps: float) -> np.ndarray:
 
     despike, blur = _radii(fps)
     despiked = median_filter(np.asarray(amounts, np.float64), 2 * despike + 1, mode="constant")
-    return np.asarray(gaussian_filter1d(despiked, SIGMA_SECONDS * fps, mode="reflect", radius=blur))
+    return np.asarray(gaussian_filter1d(despiked, SIGMA_SECONDS * snap_rate(fps), mode="reflect", radius=blur))
 
 
 def _radii(fps: float) -> tuple[int, int]:
-    return round(DESPIKE_SECONDS * fps / 2), round(TRUNCATE_SIGMAS * SIGMA_SECONDS * fps)
+    rate = snap_rate(fps)
+    return round(DESPIKE_SECONDS * rate / 2), round(TRUNCATE_SIGMAS * SIGMA_SECONDS * rate)
 
 
 class StreamSmoother:

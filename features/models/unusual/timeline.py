@@ -11,6 +11,7 @@ import numpy as np
 
 from features.models.base import Features
 from features.models.unusual.blocks import Block, read_blocks
+from features.video.rate import snap_rate
 
 MAX_GAP_SECONDS = 2.0  # start times in file names are rounded to seconds
 MAX_RATE_DIFFERENCE = 0.05
@@ -39,7 +40,7 @@ class Timeline:
 
     def around(self, start: int, stop: int, before: float, after: float) -> tuple[int, int]:
         """Widen a range of frames by some seconds on each side, as far as the timeline reaches."""
-        rate = round(self.videos[self.rows(start, stop).start].rate, 2)
+        rate = round(snap_rate(self.videos[self.rows(start, stop).start].rate), 2)
         return max(0, start - round(before * rate)), min(self.frames, stop + round(after * rate))
 
     def rows(self, start: int, stop: int) -> range:

@@ -16,6 +16,7 @@ from features.models.unusual.recipe import cue_class
 from features.models.unusual.score_scale import below_threshold
 from features.models.unusual.scorer import Detector, FrameScores, TimelineScorer
 from features.models.unusual.timeline import Timeline
+from features.video.rate import snap_rate
 
 BACKDATE_SECONDS = 60.0  # an object that is recognised within this time also scores from the frame where it appeared
 LOOK_AHEAD_SECONDS = BACKDATE_SECONDS + 10  # the scorer lags by a few seconds
@@ -65,9 +66,10 @@ def _video_scores(detector: Detector, video: Features, start: int, parts: Sequen
     found = Detections.joined([Detections.none(len(detector.reasons)), *(part.objects for part in parts)])
     found = replace(found, frames=found.frames - start, since=found.since - start)
     values = found.values
-    stays = _stays(detector, found, video.rate)
+    fps = snap_rate(video.rate)
+    stays = _stays(detector, found, fps)
     found = replace(found, values=np.arange(len(values)))  # so that each copy leads back to its row
-    earlier = _backdated(found, scores, video.rate, detector.threshold)
+    earlier = _backdated(found, scores, fps, detector.threshold)
     scores[earlier.frames] = earlier.amounts
     objects = Detections.joined([found.only((found.frames >= 0) & (found.frames < video.frames)), earlier])
     rows = objects.values.astype(np.int64)

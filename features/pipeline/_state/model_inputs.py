@@ -17,7 +17,6 @@ def open_features(run: Run, row: int, stage: ModelStage, taught: bool = False) -
     """
     keys = {kind: run.keys[name][row] for kind, name in stage.reads.items()}
     height, width = run.size(row)
-    clock = Lazy(partial(run.seconds, row))
     return Features(
         source=run.videos.digests[row],
         frames=run.frames(row),
@@ -28,7 +27,7 @@ def open_features(run: Run, row: int, stage: ModelStage, taught: bool = False) -
         truth=portable(load_ground_truth(run, row)) if taught and stage.recipe.taught == "pixels" else None,
         open=partial(open_stored_feature, with_absolute_paths(run.store, Path.cwd()), keys),
         id=run.videos[row].id,
-        clock=clock,
+        clock=Lazy(partial(run.seconds, row)),
         began=run.began(stage, row),
-        _footage_clock=Lazy(partial(run._footage_seconds, row)) if row in run.videos.gapped else clock,
+        _footage_clock=Lazy(partial(run._footage_seconds, row)),
     )

@@ -9,11 +9,19 @@ import numpy as np
 import pytest
 
 from features.config.stages import ModelStage
+from features.evaluate.scores import Scores
 from features.models.cells import CellsModelRecipe
 from features.pipeline._planning.run_loader import open_run
 from tests.support.lab import Lab
 
 CONFIG: dict[str, Any] = {"features": {"boxes": "motion", "tracks": {"of": "boxes"}}, "models": []}
+OWN_MODEL = """
+class Rate:
+    reads = ("motion",)
+
+    def score(self, video):
+        return [video.rate] * video.frames
+"""
 
 
 @pytest.mark.integration
@@ -35,7 +43,9 @@ def test_only_a_video_with_a_gap_has_a_new_key(tmp_path: Path, monkeypatch: pyte
 @pytest.mark.integration
 def test_a_model_that_uses_the_rate_has_new_keys(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
-    lab, config = Lab(tmp_path), {"features": {"motion": {}}, "models": ["unusual"], "report": "table"}
+    Path("own.py").write_text(OWN_MODEL)
+    lab = Lab(tmp_path)
+    config = {"features": {"motion": {}}, "models": ["own.py:Rate"], "report": "table"}
     (lab.videos / "gap").mkdir(parents=True)
     for number in range(40):
         frame = np.full((48, 64, 3), number, np.uint8)
@@ -44,6 +54,12 @@ def test_a_model_that_uses_the_rate_has_new_keys(tmp_path: Path, monkeypatch: py
     run = open_run(lab.config(**config))
     (stage,) = run.stages.models
     released = replace(run, videos=replace(run.videos, gapped=set()))
-    assert run.store.has("model", run.model_key(stage)) and run.store.has("scores", run.scores_key(stage))
-    assert released.model_key(stage) != run.model_key(stage)
+    with run.store.open("scores", run.scores_key(stage)) as scores:
+        assert Scores(scores).frames(run.videos.digests[0]) == pytest.approx(25)
+    assert released.scores_key(stage) != run.scores_key(stage)
     assert not run._gaps_digest(ModelStage("cells", CellsModelRecipe.model_construct()), [0])
+
+    # The table of rates has 0 for a variable one.
+    for rate, is_marked in {0: True, 10: True, 10.01: True, -29.97: True, 12.5: False, 25: False}.items():
+        steady = replace(run, videos=replace(run.videos, rates=np.array([rate], np.float64)))
+        assert bool(steady._widths_digest([0])) == is_marked
