@@ -1,5 +1,7 @@
 """Input that could give a wrong result is rejected, or read in the one way that is right."""
 
+import json
+import re
 import shutil
 from pathlib import Path
 
@@ -63,6 +65,21 @@ def test_bare_names_must_fit_one_part_of_the_dataset(typed, twin, status):
     configure("features: {frames: native}, models: [{name: import, file: bare.npz}]")
     assert ("fit both test/0 and val/0" in typed("audit bare.npz --config-file config.yaml", status)) == bool(status)
     typed("audit full.npz --config-file config.yaml")
+
+
+def test_a_list_takes_the_names_that_the_audit_suggests(typed):
+    write_videos("v/test/cam 2", "v/test/door")
+    Path("v/labels").mkdir()
+    np.savez("v/labels/gt.npz", **{"cam 2": EVENT, "door": EVENT[::-1]})
+    np.save("row.npy", np.r_[EVENT, EVENT[::-1]] + np.arange(32) / 99)
+    configure("features: {frames: native}, models: [{name: import, file: row.npy, list: order.txt}]")
+    Path("order.txt").touch()
+    refusal = typed("audit row.npy --config-file config.yaml", status=2)
+    Path("order.txt").write_text(re.search("such as (.*?), or", refusal)[1].replace(", ", "\n"))
+
+    audit = json.loads(typed("audit row.npy --config-file config.yaml --list order.txt --json"))
+    assert audit["scorers"][0]["figures"]["micro_auc"]["value"] == 1
+    assert next(row for row in features.run("config.yaml").rows if row["model"] == "import")["micro_auc"] == 1
 
 
 def test_stored_boxes_that_an_import_would_reject_stop_the_run(typed, monkeypatch):

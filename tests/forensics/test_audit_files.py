@@ -17,6 +17,7 @@ from features.forensics.audit_files import (
     read_listed_videos,
     read_values,
     split_row,
+    with_known_names,
 )
 from tests.support.lab import write_video
 
@@ -168,6 +169,38 @@ def test_list_line_formats(tmp_path: Path, line: str, name: str, frames: int | N
 def test_lists_of_other_projects(tmp_path: Path, text: str, listed: list[tuple[str, int | None]]) -> None:
     (tmp_path / "list").write_text(text, encoding="utf-8")
     assert read_listed_videos(tmp_path / "list") == [ListedVideo(*video) for video in listed]
+
+
+@pytest.mark.parametrize(
+    ("text", "listed"),
+    [
+        ("test/cam 2\ntest/door\n", [("test/cam 2", None), ("test/door", None)]),
+        ("cam 2\ncam 40\n", [("cam 2", None), ("cam", 40)]),
+        ("cam 2 64\ndoor 30\n", [("cam 2", 64), ("door", 30)]),
+        ("cam 2 64\nbay 31 50\n", [("cam 2", 64), ("bay 31", 50)]),  # not the bounds of an anomaly
+        ("cam 2 1\ndoor 0\n", [("cam 2", None), ("door", None)]),  # labels
+        ("yard, left\nyard, right\n", [("test/yard, left", None), ("test/yard, right", None)]),
+        ("other 7\ndoor,1,30\n", [("other", 7), ("door", 30)]),
+    ],
+)
+def test_a_line_that_is_a_videos_name_is_that_name(tmp_path: Path, text: str, listed: list) -> None:
+    videos = [f"test/{name}" for name in ("cam", "cam 2", "bay 31", "door", "yard, left", "yard, right")]
+    (tmp_path / "list").write_text(text, encoding="utf-8")
+    assert with_known_names(read_listed_videos(tmp_path / "list"), videos) == [ListedVideo(*each) for each in listed]
+
+
+@pytest.mark.parametrize("text", ["a 2\na 2 30\n", "a 2,10\na 2,20\n"])
+def test_two_lines_of_a_known_video_are_rejected(tmp_path: Path, text: str) -> None:
+    (tmp_path / "list").write_text(text, encoding="utf-8")
+    with pytest.raises(DatasetError, match="lists a 2 twice"):
+        with_known_names(read_listed_videos(tmp_path / "list"), ["a 2"])
+
+
+@pytest.mark.parametrize(("row", "message"), [(",30", "line 3 names no video"), ("b,inf", "b is listed with inf")])
+def test_a_faulty_row_of_a_list_is_named(tmp_path: Path, row: str, message: str) -> None:
+    (tmp_path / "list").write_text(f"video,frames\na,20\n{row}\n", encoding="utf-8")
+    with pytest.raises(DatasetError, match=message):
+        read_listed_videos(tmp_path / "list")
 
 
 def test_list_with_a_duplicate_video_is_rejected(tmp_path: Path) -> None:

@@ -1,4 +1,4 @@
-"""The entries of the model `import` that a release printed keep their keys, also after a new export."""
+"""The entries of the model `import` that a release printed still work, and keep their keys after a new export."""
 
 import json
 from pathlib import Path
@@ -26,7 +26,11 @@ def stored_results():
 
 
 def test_a_row_with_its_list_and_a_table_with_classes_are_reused(features):
+    released = stored_results()
+    package.run("config.yaml", cores=1)  # reads the scores again, since 0.17.0 checked them less
     before = stored_results()
+    assert released < before
+    assert not [path for path in before - released if "clips" in path.parts]
     assert features("export", "clips", "--layout", "rtfm", "--out", "rtfm", "--replace")[0] == 0
     rows = {row["model"]: row for row in package.run("config.yaml", cores=1).rows}
     assert len(before) >= 5 and stored_results() == before

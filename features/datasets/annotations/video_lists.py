@@ -3,7 +3,7 @@
 import math
 import re
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -31,10 +31,14 @@ CROP_SUFFIX = re.compile(r"__\d(?=(\.\w+)?$)")
 
 @dataclass(frozen=True)
 class ListedVideo:
-    """One entry of a video list: the video's name and, if listed, its frame count."""
+    """One entry of a video list: the video's name and, if listed, its frame count.
+
+    `line` is its text in a list without a header. Only the videos' names can show that more of it is the name.
+    """
 
     name: str
     frames: int | None = None
+    line: str = field(default="", compare=False)
 
 
 def first_file(folders: Iterable[Path], names: Sequence[str]) -> Path | None:
@@ -68,15 +72,22 @@ def read_video_list(path: Path, expected: str = "list of videos") -> list[Listed
     if sheet.head:
         counts = np.full(len(sheet.rows), np.nan) if column is None else sheet.numbers(column)
         pairs = [(sheet.rows[row][names], float(counts[row])) for row in rows]
+        lines = [""] * len(pairs)
+        if unnamed := [row for row in rows if not sheet.rows[row][names]]:
+            raise DatasetError(
+                f"{path} line {sheet.lines[unnamed[0]]} names no video; add its name, or remove the line"
+            )
     else:
-        pairs = _parse_headerless([row for row in sheet.rows if not row[0].startswith("# ")])
+        entries = [row for row in sheet.rows if not row[0].startswith("# ")]
+        pairs = _parse_headerless(entries)
+        lines = [" ".join(row) for row in entries]
     videos = list[ListedVideo]()
     crops = set[str]()
-    for name, count in pairs:
+    for (name, count), line in zip(pairs, lines, strict=True):
         video = CROP_SUFFIX.sub("", name)
         if video == name or video not in crops:
-            frames = None if math.isnan(count) or count < 1 else check_frame_count(int(count), f"{path}: {video}")
-            videos.append(ListedVideo(video, frames))
+            frames = None if math.isnan(count) or count < 1 else check_frame_count(count, f"{path}: {video}")
+            videos.append(ListedVideo(video, frames, line))
         if video != name:
             crops.add(video)
     return videos
@@ -91,7 +102,7 @@ def _parse_headerless(rows: Sequence[Sequence[str]]) -> list[tuple[str, float]]:
 
     cells = [row if len(row) > 1 else _split_trailing_numbers(row[0]) for row in rows]
     names = [row[0] for row in cells]
-    if _names_end_in_numbers(rows, lines, names):
+    if _are_whole_names(lines, names):
         return [(line, math.nan) for line in lines]
 
     counts = _frame_counts([row[1:] for row in cells])
@@ -103,11 +114,11 @@ def _match_annotation(line: str) -> re.Match[str] | None:
     return ANNOTATION_LINE.fullmatch(line) if len(line) <= MAX_NAME_LENGTH else None
 
 
-def _names_end_in_numbers(rows: Sequence[Sequence[str]], lines: Sequence[str], names: Sequence[str]) -> bool:
-    """Return whether only their numbers tell the lines apart, as in `clip 1` and `clip 2`."""
+def _are_whole_names(lines: Sequence[str], names: Sequence[str]) -> bool:
+    """Return whether only what follows the `names` tells the lines apart, as in `clip 1` and `clip 2`."""
     names_repeat = len(set(names)) < len(names)
     lines_differ = len(set(lines)) == len(lines)
-    return names_repeat and lines_differ and all(len(row) == 1 for row in rows)
+    return names_repeat and lines_differ
 
 
 def _frame_counts(rows: Sequence[Sequence[str]]) -> list[float]:
