@@ -1,7 +1,5 @@
 """The phrases by which a run recognises a dataset's notes. Whoever writes or reads such a note takes them from here."""
 
-import re
-
 # The dataset is not the whole benchmark. This decides a caveat, and thereby the evaluation's key. Plug-ins may have
 # written these words in their own notes.
 NOT_COMPARABLE = "not comparable with published"
@@ -13,6 +11,3 @@ DIFFERENT_BENCHMARK = f", so results are {NOT_COMPARABLE} ones"
 # Validation videos are not evaluated. A run drops such a note if a model's `fit` gets them.
 HAS_TEST_SPLIT = "there is a test split"
 HOLDOUT_IS_UNUSED = "abnormal, are not used"  # after the number of abnormal videos
-
-# A file, or some of its columns or cells, gives no labels. An error about missing labels repeats such a note.
-IGNORED_LABELS = re.compile(r"\b(is|are) ignored\b|has no frame labels")

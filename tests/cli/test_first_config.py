@@ -57,14 +57,13 @@ def test_the_commented_features_replace_the_defaults(typed, flat_folder):
     assert "raft-small.pth" in screen.partition("weight files are missing")[2]
 
 
-def test_the_closing_sentence_corrects_a_rejected_sheet(typed, flat_folder):
+def test_the_error_corrects_a_rejected_sheet(typed, flat_folder):
     sheet = Path("clips/labels/anomalies.csv")
     sheet.parent.mkdir()
     sheet.write_text("Video,Start,End\na.mp4,0.2,0.4\n")
     edit_config(("models: unusual", "models: unusual\nreport: table"))
-    typed("run")
-    (sentence,) = re.findall("There is no table.*", Path("work/summary.txt").read_text())
-    assert f"To get one, correct {sheet} (row 2: 'Start' is '0.2'," in sentence
+    sentence = typed("run", status=2)
+    assert f"{sheet} row 2: 'Start' is '0.2'," in sentence
 
     start, end = re.search("name the columns '(.*?)' and '(.*?)'", sentence).groups()
     sheet.write_text(sheet.read_text().replace("Start,End", f"{start},{end}"))

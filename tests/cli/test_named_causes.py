@@ -61,6 +61,32 @@ def raw_h264(width, height):
 
 
 @pytest.mark.integration
+@pytest.mark.parametrize(("split", "status"), [("test", 0), ("train", 1)])
+@pytest.mark.parametrize(
+    ("name", "text"),
+    [
+        ("t.csv", "Video,Start,End\na,0:03,0:03.5\nb,0:00.2,0:00.4\n"),
+        ("t.csv", "Video,Start frame,End frame\na,40,70\nb,5,9\n"),
+        (
+            "intervals.json",
+            '{"first_frame": 0, "last_included": true, "videos": {"a": {"abnormal": [[40, 70]]}, '
+            '"b": {"abnormal": [[5, 9]]}}}',
+        ),
+    ],
+    ids=["times", "frames", "json"],
+)
+def test_a_range_in_the_lost_part_of_a_video_costs_only_that_video(typed, split, status, name, text):
+    write_videos("v/test/b", "v/train/c")
+    Path(f"v/{split}/a.h264").write_bytes(raw_h264(64, 48) + raw_h264(128, 72))
+    Path("v/labels").mkdir()
+    Path("v/labels", name).write_text(text)
+    Path("config.yaml").write_text("{root: v, features: {clips: 'idea.py:one'}, models: [], report: table}")
+    screen = " ".join(typed("run", status).split())
+    assert re.search(f"{split}/a.*only partly usable", screen) and ("Nothing failed" in screen) == (status == 0)
+    assert "Micro AUC" in Path("work/summary.txt").read_text()
+
+
+@pytest.mark.integration
 def test_a_recording_that_changes_size_gets_a_command_that_converts_it(typed):
     Path("v/test").mkdir(parents=True)
     Path("v/test/a.h264").write_bytes(raw_h264(64, 48) + raw_h264(128, 72))

@@ -33,14 +33,16 @@ def _list_archives(folder: Path, names: VideoNames) -> list[Path]:
     return [path for path in sorted(folder.glob("[!.]*.[nN][pP][zZ]")) if not names.by_full_name(path.stem)]
 
 
-def read_label_archives(folder: Path, names: VideoNames, notes: list[str]) -> dict[str, FrameLabels | str]:
+def read_label_archives(
+    folder: Path, names: VideoNames, notes: list[str], seen: dict[int, str]
+) -> dict[str, FrameLabels | str]:
     """Return video ID -> its labels in the npz files of a folder, or why its array has none.
 
-    Arrays of no video are named in `notes`. Raises DatasetError for an unreadable file, an ambiguous name, or a video
-    with two arrays of labels.
+    Arrays of no video are named in `notes`. For `seen`, see `require_one_abnormal_value`.
+
+    Raises DatasetError for an unreadable file, an ambiguous name, or a video with two arrays of labels.
     """
     found: dict[str, FrameLabels | str] = {}
-    seen: dict[int, str] = {}
     for path in _list_archives(folder, names):
         arrays = _read_arrays(path)
         if unknown := [name for name in arrays if not names.find(name)]:

@@ -60,8 +60,10 @@ class IntervalEntry:
                     runs.append(self._from_frames(first, last, frames, where))
                 if not 0 <= runs[-1][0] < runs[-1][1] <= frames:
                     advice = 'correct or remove "fps" and "frames"' if self.in_seconds else "check the frame numbering"
-                    advice = (timeline and timeline.defects) or advice
-                    raise DatasetError(f"{where}: [{first}, {last}] is outside its {frames} frames; {advice}")
+                    problem = f"{where}: [{first}, {last}] is outside its {frames} frames"
+                    if timeline and "frames" not in self.settings:
+                        raise timeline.outside_error(problem, advice, *runs[-1])
+                    raise DatasetError(f"{problem}; {advice}")
             return IntervalLabels(frames, runs)
 
     def _from_seconds(
@@ -121,7 +123,7 @@ def _entry(path: Path, name: str, settings: Mapping[str, Any]) -> IntervalEntry:
         return IntervalEntry(path, name, settings, False, 0.0)
     if unit not in UNITS:
         raise DatasetError(f'{path}: {name}: "unit" is {unit!r}; expected "frames" or "seconds"')
-    if not UNITS[unit]:  # the rate only serves a warning, so any value is accepted
+    if not UNITS[unit]:  # the rate only serves a check, so any value is accepted
         number = re.fullmatch(r"\s*[0-9]+\.?[0-9]*\s*", str(settings.get("fps")))
         return IntervalEntry(path, name, settings, False, float(number[0]) if number else 0.0)
     rate = float(settings.get("fps") or 0)

@@ -15,7 +15,6 @@ from features.config import resolve
 from features.config.schema import load_config
 from features.datasets.base import OfficialCounts
 from features.datasets.benchmarks.msad import Msad
-from features.errors import DatasetError
 from features.extract.clips.imported import KNOWN_RELEASES
 from features.pipeline._planning.planner import make_plan
 from features.pipeline._planning.run_loader import open_dataset, open_run
@@ -167,8 +166,40 @@ def test_segments_have_no_stride():
     config = configure({"layout": "segments", "stride": 8})
     assert lengths(config) == {32 * 16}
     dataset = open_dataset(config)
-    with pytest.raises(DatasetError, match="do not show its length"):
-        list(map(dataset.labels, dataset.entries))
+    assert [set(dataset.labels(f"test/{name}")) for name in TEST] == [{-1}, {-1}, {0}]
+
+
+@pytest.mark.integration
+def test_segments_of_unknown_length_stop_only_what_needs_frame_labels(typed):
+    lines(Path("data/Anomaly_Train.txt"), "Abuse/Abuse001_x264.mp4", "Normal_Videos001_x264.mp4")
+    annotation = ["Abuse028_x264.mp4  Abuse  1001  1200  -1  -1", "Normal_Videos_003_x264.mp4  Normal  -1  -1  -1  -1"]
+    lines(Path("data/Temporal_Anomaly_Annotation.txt"), *annotation)
+    Path("data/clips").mkdir()
+    for seed, name in enumerate(["Abuse001", "Normal_Videos001", "Abuse028", "Normal_Videos_003"]):
+        is_abnormal = (np.arange(32) // 4 == 5) & ("Abuse" in name)  # the frames 1000 to 1199 of 1600
+        np.save(f"data/clips/{name}_x264.npy", np.c_[is_abnormal, np.arange(32) + seed].astype("f"))
+    Path("idea.py").write_text(ORACLE)
+    clips = {"backend": "import", "layout": "segments"}
+    config = {"dataset": "ucf_crime", "root": "data", "features": {"clips": clips}, "report": "table", "models": []}
+    Path("config.yaml").write_text(json.dumps(config))
+
+    assert "Micro AUC" not in typed("run")
+    typed("export clips --layout sultani --out out")
+    assert Path("out/Temporal_Anomaly_Annotation.txt").read_text().splitlines() == annotation
+    assert "add frame counts" in typed("export labels --out labels", status=2)
+    assert "add frame counts" in typed("export clips --layout rtfm --out rtfm")
+    assert not list(Path("rtfm").glob("gt*"))
+
+    lines(Path("counts.txt"), "Abuse028_x264 1600", "Normal_Videos_003_x264 320")
+    np.save("row.npy", np.r_[np.arange(1600) // 200 == 5, np.zeros(320)] + np.arange(1920) / 9999)
+    audit = json.loads(typed("audit row.npy --config-file config.yaml --list counts.txt --json"))
+    assert audit["scorers"][0]["figures"]["micro_auc"]["value"] == 1
+
+    Path("config.yaml").write_text(json.dumps(config | {"models": "idea.py:Oracle"}))
+    assert "add frame counts" in typed("run", status=2).splitlines()[-1]
+    lines(Path("data/Temporal_Anomaly_Annotation.txt"), f"{annotation[0]} 1600", f"{annotation[1]} 320")
+    typed("run")
+    assert float(oracle_result(typed)["micro_auc"]) == 1
 
 
 @pytest.mark.integration
