@@ -43,7 +43,7 @@ PIPELINE = load_workflow(
     main=workflow.is_main_process,
     files=workflow.config_settings.configfiles or ["config.yaml"],
     changes=workflow.config_settings.config,
-    folder=workflow.basedir,
+    folder=workflow.current_basedir.get_path_or_uri(secret_free=True),
     run=workflow,
 )
 

@@ -135,7 +135,9 @@ def _advice(expected: str, found: Any) -> str:
     """Suggest a fix for a value that YAML parses differently than its author intended."""
     if expected == "a number" and isinstance(found, str) and re.fullmatch(r"[+-]?\d*,\d+", found.strip()):
         return f"; write {found.strip().replace(',', '.')}"
-    if expected == "a path" and isinstance(found, int | float | date):
+    is_braced_name = isinstance(found, Mapping) and list(found.values()) == [None]  # as in `work: {dataset}`
+    is_numeric_name = expected == "a path" and isinstance(found, int | float | date)
+    if is_braced_name or is_numeric_name:
         return "; if this is a name, put it in quotes"
     return ""
 

@@ -25,7 +25,8 @@ MAX_ENTRIES = 100_000
 MAX_DEPTH = 64
 _TOO_DEEP = f"the config is nested more than {MAX_DEPTH} levels deep; check its brackets and indentation"
 # Config keys whose values are paths.
-PATH_KEYS = ("root", "store", "work", "weights", "published")
+_FOLDER_KEYS = ("root", "store", "work", "weights")  # never a mapping
+PATH_KEYS = (*_FOLDER_KEYS, "published")
 _STR_TAG = "tag:yaml.org,2002:str"
 _NULL_TAG = "tag:yaml.org,2002:null"
 _INT_TAG = "tag:yaml.org,2002:int"
@@ -87,6 +88,8 @@ def parse_yaml(text: str, key: str = "") -> Any:
     Raises yaml.YAMLError for invalid YAML, and ConfigError for a duplicate key, a value that YAML would misinterpret,
     or too many entries or levels.
     """
+    if key in _FOLDER_KEYS and text.startswith("{"):
+        return text  # as in `work={dataset}/a`
     loader = _DepthLimitedLoader(text)
     node = loader.get_single_node()
     if node is None:

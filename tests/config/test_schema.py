@@ -19,7 +19,6 @@ from tests.support.shipped import demo_config, shipped_configs
         ({"features": {"flwo": "dis"}}, "did you mean 'flow'"),
         ({"models": [{"name": "lbrsrp"}]}, "did you mean 'lbrspr'"),
         ({"format": "zip"}, "config key 'format'"),
-        ({"work": "runs/{today}"}, "config key 'work': .*without { and }, .*found 'runs/{today}'"),
         ({"batch": 0}, "config key 'batch'"),
         ({"batch": "many"}, "found 'many'"),
         ({"retry": "everything"}, "config key 'retry'"),

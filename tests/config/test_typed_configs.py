@@ -145,6 +145,20 @@ class TestPaths:
         assert config.features["flow"] == {"backend": "raft", "weights": "/scratch/ann/raft.pth"}
         assert config.models[0]["abnormal"] == values["models"][0]["abnormal"], "a sentence is no path"
 
+    @pytest.mark.parametrize(
+        ("work", "expected"),
+        [
+            ("runs/{today}/{}/{", "runs/{today}/{}/{"),
+            ("{dataset}/work", "plaza/work"),
+            ("$PROJECT/work", "{dataset}/work"),
+            ("$PROJECT/work/{dataset}", "{dataset}/work/plaza"),
+        ],
+    )
+    def test_only_the_written_placeholder_is_replaced(self, monkeypatch, work: str, expected: str) -> None:
+        Path("{dataset}").mkdir()
+        monkeypatch.setenv("PROJECT", str(Path("{dataset}").absolute()))
+        assert read_config({"work": work}).work.absolute() == Path(expected).absolute()
+
     def test_folder_named_like_a_variable_round_trips(self) -> None:
         for name in ("a$HOME", "${HOME} $$", "$NOWHERE"):
             path = f"{Path.cwd()}/{name}"
@@ -205,6 +219,21 @@ def test_null_on_the_snakemake_command_line_is_none() -> None:
         "features": {"frames": {"max_side": None, "codec": "null"}},
         "store": "~",
     }
+
+
+@pytest.mark.parametrize("name", ["{x}", "{}", "{", "{{a}}", "{dataset}/a"])
+def test_a_folder_on_the_command_line_may_start_with_a_brace(name: str) -> None:
+    assert parse_overrides([f"work={name}"]) == {"work": name}
+    assert reparse_config({"work": {"x": ""}}, [], [f"work={name}"]) == {"work": name}
+
+
+@pytest.mark.parametrize("key", ["root", "store", "work"])
+def test_a_name_in_braces_in_a_file_gets_a_hint_to_quote(key: str) -> None:
+    Path("config.yaml").write_text(f"{key}: {{x}}")
+    with pytest.raises(ConfigError, match="put it in quotes"):
+        load_config(Path("config.yaml"))
+    Path("config.yaml").write_text(f"{key}: '{{x}}'")
+    assert "Path('{x}')" in repr(getattr(load_config(Path("config.yaml")), key))
 
 
 def test_a_root_alone_replaces_the_demo_dataset() -> None:

@@ -6,7 +6,7 @@ from pathlib import Path
 from tests.support.paths import PROJECT
 
 # A folder's name that a shell, SLURM and Snakemake would each expand.
-SPECIAL_NAME = """it's "a" $(touch MARKER) `touch MARKER` $HOME 10%s 5%j <b> <logs>"""
+SPECIAL_NAME = """it's "a" $(touch MARKER) `touch MARKER` $HOME 10%s 5%j <b> <logs> {x} {batch} {"""
 SRUN = """
 while case "$1" in -*) true;; *) false;; esac; do shift; done
 exec "$@"

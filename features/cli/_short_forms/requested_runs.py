@@ -22,7 +22,7 @@ from features.store._runs.data import dataset_options
 from features.store._runs.names import data_overrides, name_of
 from features.store.library import Library
 from features.store.manifest import Manifest
-from features.store.naming import RESULT_KEYS, config_name
+from features.store.naming import RESULT_KEYS, config_name, work_folder_name
 from features.utils.paths import expand_path
 
 
@@ -108,7 +108,8 @@ def _has_short_form_folder(root: Manifest) -> bool:
     kinds = sorted({*re.findall(r" features\.([^.=]+)", root.origin)})
     dataset = root.asked.get("dataset")
     name = dataset.get("as") if isinstance(dataset, Mapping) else None
-    return bool(kinds) and root.config == f"work/{name}-{_extraction_suffix(kinds)}/config.yaml"
+    folder = f"{work_folder_name(str(name))}-{_extraction_suffix(kinds)}"
+    return bool(kinds) and root.config == f"work/{folder}/config.yaml"
 
 
 def _without_further_overrides(roots: Sequence[Manifest], name: str) -> list[Manifest]:

@@ -43,6 +43,7 @@ def reparse_config(config: Mapping[str, Any], files: Sequence[str | Path], words
         for key, value in restore_nulls(dict(config), typed).items()
     }
     changed = {word.partition("=")[0] for word in words}
+    values |= {key: typed[key] for key in changed if _is_braced_path(typed.get(key))}
     is_demo = values.get("dataset") == "plaza" and [Path(file).resolve() for file in files] == [
         default_config().resolve()
     ]
@@ -55,6 +56,11 @@ def reparse_config(config: Mapping[str, Any], files: Sequence[str | Path], words
         return anchor_override(reference, Path(files[-1])) if files else reference
 
     return map_references(values, located)
+
+
+def _is_braced_path(typed: Any) -> bool:
+    """Return whether Snakemake may have read this value of --config as a mapping, as in `work={dataset}`."""
+    return isinstance(typed, str) and typed.startswith("{")
 
 
 def _restore_types(read: Any, typed: Any, own: bool = False) -> Any:

@@ -7,7 +7,7 @@ from features.config.yaml_loader import read_yaml
 from features.installation import workflow_folder
 
 # After you edit one of these files, make `forked_job` and `program` agree with it, and update the digest.
-WORKFLOW_DIGEST = "ad09dd52ff0feb47"
+WORKFLOW_DIGEST = "2b4af7dd05d2d9f3"
 # The scripts count, because an edited one may use more of Snakemake's object than a forked job gets.
 _SCRIPTS = ("prepare", "index", "survey", "extract", "train", "score", "evaluate", "report")
 _PATTERNS = ("Snakefile", "rules/*.smk", *(f"scripts/{name}.py" for name in _SCRIPTS))
