@@ -63,6 +63,25 @@ def test_the_file_can_be_read_back(
 
 
 @NEEDS_RERUN
+@pytest.mark.parametrize(("viewer_status", "status"), [(0, 0), (1, 2)])
+def test_a_new_viewer_gets_the_recording_and_stays_off_the_network(
+    place: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, viewer_status: int, status: int
+) -> None:
+    from rerun.chunk import RrdReader
+
+    viewer = tmp_path / "rerun"
+    viewer.write_text(f'#!/bin/sh\necho "$CI $*" > "$0.call"\ncat > "$0.rrd"\nexit {viewer_status}\n')
+    viewer.chmod(0o755)
+    monkeypatch.setattr("shutil.which", lambda *_, **__: str(viewer))
+    monkeypatch.setattr("features.exchange.view.rerun_viewer.START_SECONDS", None)
+    monkeypatch.setenv("DISPLAY", ":0")
+    monkeypatch.delenv("CI", raising=False)
+    assert explore(place) == status
+    assert (tmp_path / "rerun.call").read_text() == "1 --bind 127.0.0.1 --port auto -\n"
+    assert [each.recording_id for each in RrdReader(tmp_path / "rerun.rrd").recordings()] == ["square/walk"]
+
+
+@NEEDS_RERUN
 def test_a_failed_write_leaves_no_file(place: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     with files_ending_at(20_000):
         status = explore(place, "--save", str(tmp_path / "walk.rrd"))
