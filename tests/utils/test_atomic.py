@@ -158,6 +158,17 @@ def test_abandoned_temporary_files_are_removed_by_next_writer(tmp_path: Path) ->
     assert names(tmp_path) == {"new", *stay}
 
 
+def test_a_folder_is_abandoned_only_if_all_in_it_is_old(tmp_path: Path) -> None:
+    staged = tmp_path / ".export.other-host.1.0a.tmp" / "train" / "a.npy"
+    staged.parent.mkdir(parents=True)
+    staged.touch()
+    for folder in staged.parents[:2]:
+        os.utime(folder, (0, 0))
+    assert find_abandoned(tmp_path) == []
+    os.utime(staged, (0, 0))
+    assert find_abandoned(tmp_path) == [staged.parents[1]]
+
+
 @pytest.mark.parametrize("number", ["9" * 20, "9" * 100, "0"])
 def test_temporary_file_with_invalid_pid_is_abandoned(tmp_path: Path, number: str) -> None:
     stray = write_stale(tmp_path / temporary("a", number))
