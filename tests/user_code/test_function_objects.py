@@ -12,7 +12,10 @@ from features._user_code.function_objects import function_digest, registered_fun
 from tests.support.own_code import VIDEO
 from tests.support.paths import PROJECT
 
-PRELUDE = "import abc, collections, dataclasses, enum, functools, typing, pydantic, torch, numpy as np\ntorch.manual_seed(0)\n"
+PRELUDE = """
+import abc, collections, dataclasses, enum, functools, typing, pydantic, torch, numpy as np
+torch.manual_seed(0)
+"""
 CELLS = {
     "forward": "class Net(torch.nn.Linear):\n    def forward(self, x): return {}\nf = Net(1, 1)",
     "weights": "net = torch.nn.Linear(1, 1)\nnet.bias.data[0] = {}\n@torch.no_grad()\ndef f(x): return net(x)",
