@@ -1,23 +1,24 @@
-"""Notices on an entry that sets one of its inputs, as in `flow: {frames: {fps: 5}}`. The config's own is used."""
+"""Entries that set one of their inputs, as in `flow: {frames: {fps: 5}}`. Only the config's own could be used."""
 
 from collections.abc import Iterator, Mapping
 
 from features.config.schema import Config
 from features.config.stages import Stages
+from features.errors import ConfigError
 from features.extract.feature import FeatureRecipe
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.parameters import _input_fields
 
 
-def input_notices(config: Config, stages: Stages) -> Iterator[str]:
-    """Yield a line for each input that a feature's entry states in vain."""
+def reject_stated_inputs(config: Config, stages: Stages) -> None:
+    """Raise ConfigError if a feature's entry states one of its inputs."""
     for kind, entry in config.features.items():
         variants = entry if isinstance(entry, tuple) else (entry,)
         stated = {key for variant in variants if isinstance(variant, Mapping) for key in variant}
         recipes = (recipe for recipe in stages.recipes.values() if recipe.kind == kind)
         inputs = {name for recipe in recipes for name in _inputs_from_config(recipe, stages)}
-        for name in sorted(stated & inputs):
-            yield f"'{name}' under '{kind}' is ignored: it is not an option; set '{name}' directly under 'features'"
+        if name := min(stated & inputs, default=""):
+            raise ConfigError(f"{kind}: '{name}' is a feature, and not an option; move it out of '{kind}', beside it")
 
 
 def _inputs_from_config(recipe: FeatureRecipe, stages: Stages) -> Iterator[str]:
