@@ -10,8 +10,10 @@ from PIL import Image
 
 import features
 from features.datasets.discovery.sidecars import contains_masks
-from features.datasets.discovery.videos import find_videos, skipped_image_notes
+from features.datasets.discovery.videos import find_videos
+from features.errors import SourceError
 from features.video import stream
+from features.video._decoding.probe import index_images
 from features.video.sampling import Sampling
 from tests.support.typed_commands import typed as typed
 
@@ -71,12 +73,16 @@ def test_colons_in_the_names_of_streams_and_masks(tmp_path, monkeypatch):
     assert len(list(stream.live_frames("08:15.mkv", Sampling()))) == 6
 
 
-@pytest.mark.parametrize("pages", [1, 3])
-def test_ignored_tiff_pages_are_noted(tmp_path, pages):
-    first, *others = [Image.new("L", (16, 16), page) for page in range(pages)]
-    for number in range(2):
-        first.save(tmp_path / f"run{number}.tif", save_all=True, append_images=others)
-    assert ("only the first page" in "".join(skipped_image_notes([tmp_path]))) == (pages > 1)
+@pytest.mark.parametrize(("sides", "is_stack"), [([16], False), ([16, 8], False), ([16, 16, 16], True)])
+def test_a_tiff_stack_fails_but_a_thumbnail_does_not(tmp_path, sides, is_stack):
+    first, *others = [Image.new("L", (side, side)) for side in sides]
+    first.save(tmp_path / "0.tif")
+    first.save(tmp_path / "1.tif", save_all=True, append_images=others)
+    if is_stack:
+        with pytest.raises(SourceError, match=r"1\.tif has several pages"):
+            index_images(tmp_path, "digest", lambda: None)
+    else:
+        assert index_images(tmp_path, "digest", lambda: None).frames == 2
 
 
 @pytest.mark.parametrize("pages", [1, 3])
