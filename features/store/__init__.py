@@ -14,7 +14,7 @@ The packages:
 
 - `_formats`: the bytes of an artifact, as Zarr in a zip file or as HDF5, and their checksums.
 - `_chunks`: reading a few chunks of a long artifact.
-- `_lookup`: from a name to a key, which videos a dataset has, and the warning that a read gives a trial.
+- `_lookup`: from a name to a key, and which videos a dataset has.
 - `_runs`: which runs are trials, and which is a config's own. `_run_times` has the rule for the latest run.
 - `_retention`: what is in use. `_garbage` works out from it what `gc` may delete.
 - `_sharing`: linked and remote stores, and copies between stores.
