@@ -1,5 +1,6 @@
 """A video's extracted frames or converted copy is never called normal in silence."""
 
+import os
 import shutil
 
 import av
@@ -8,6 +9,7 @@ import numpy as np
 import pytest
 
 from features.datasets.folder import Folder
+from features.errors import DatasetError
 from tests.datasets import layouts
 
 pytestmark = pytest.mark.integration
@@ -105,11 +107,23 @@ def test_forms_that_both_have_labels_both_stay(tmp_path):
     assert labels == {"fall.mp4": SECOND_HALF, "fall": [0, 0, 0, 1, 1]}
 
 
-def test_forms_in_two_splits_are_named(tmp_path):
+def test_forms_in_two_splits_are_rejected(tmp_path):
     write(tmp_path, "fall.mp4")
     write(tmp_path, "fall/")
     (tmp_path / "split.csv").write_text("fall,train\nfall.mp4,test")
-    assert "both trained on and tested: fall.mp4 and fall;" in read(tmp_path)[1]
+    with pytest.raises(DatasetError, match=r"fall\.mp4 and fall are one video"):
+        read(tmp_path)
+    (tmp_path / "split.csv").write_text("fall,test\nfall.mp4,test")
+    assert list(read(tmp_path)[0]) == ["fall.mp4"]
+
+
+def test_both_splits_may_link_to_one_folder(tmp_path):
+    write(tmp_path, "all/fall.mp4")
+    write(tmp_path, "all/fall/")
+    (tmp_path / "root").mkdir()
+    for split in ("train", "test"):
+        (tmp_path / "root" / split).symlink_to("../all")
+    assert list(read(tmp_path / "root")[0]) == ["train/fall.mp4", "test/fall.mp4"]
 
 
 def test_linked_and_normal_folders_list_each_video_once(tmp_path):
@@ -135,6 +149,17 @@ def test_other_footage_stays_and_a_doubtful_name_gets_a_warning(tmp_path, other,
     labels, notes = read(tmp_path, f"{TIMES}east/001.mp4,0:01,0:02")
     assert labels == {"east/001.mp4": SECOND_HALF, other.rstrip("/"): None}
     assert (pair in notes) if pair else (WARNING not in notes)
+
+
+@pytest.mark.parametrize("duplicate", [shutil.copy, os.symlink])
+def test_an_abnormal_video_does_not_count_as_normal_for_lack_of_a_row(tmp_path, duplicate):
+    write(tmp_path, "test/x.mp4")
+    write(tmp_path, "train/y.mp4", seed=1)
+    duplicate(tmp_path / "test/x.mp4", tmp_path / "train/x.mp4")
+    with pytest.raises(
+        DatasetError, match="train/x would count as normal, but is the same video as the abnormal test/x"
+    ):
+        read(tmp_path, f"{TIMES}test/x,0:01,0:02")
 
 
 def test_an_empty_row_ends_the_warning(tmp_path):
@@ -174,5 +199,9 @@ def test_an_abnormal_video_among_the_normal_ones_is_named(tmp_path, folder, form
         write(normal, "x/", seed=0 if form == "frames" else 2)
 
     dataset = Folder(root, tmp_path / "work", normal=None if normal.name == "normal" else normal)
+    if form in ("link", "copy"):
+        with pytest.raises(DatasetError, match="normal/x would count as normal, but is the same video as the abnormal"):
+            dataset.videos()
+        return
     assert dataset.labels("cam/x").tolist() == SECOND_HALF
-    assert ("normal/x (like cam/x)" in "".join(dataset.input_warnings())) == (form != "other footage")
+    assert ("normal/x (like cam/x)" in "".join(dataset.input_warnings())) == (form == "frames")

@@ -2,13 +2,15 @@
 
 - A video file `a.mp4` and its extracted frames in `a/`, `a_frames/` or `frames/a/` count as one video if they look
   alike. The one with frame labels is used, or else the file. If both have frame labels, they stay two videos.
-- If a video counts as normal but seems to be a copy of an abnormal one, the run warns.
+  They must not be in different splits.
+- A video that counts as normal is rejected if it is a link to an abnormal one, or a copy with its name. If it only
+  resembles one, the run warns.
 - A test video that is also in the folder of the option `normal`, for example through a link, is used only for training.
-  It stays a test video too, with a warning, if it is in a split file, has frame labels or is labelled abnormal, or if
-  no test video would be left.
+  It stays a test video too, with a warning, if it is in a split file or has labels, or if no test video would be left.
 """
 
-from collections.abc import Mapping, Sequence
+import os
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property
 
@@ -17,7 +19,6 @@ from features.datasets._folder.label_archives import read_label_archives
 from features.datasets._folder.range_table import RangeTable, open_range_table
 from features.datasets._folder.video_names import VideoNames
 from features.datasets.annotations._interval_entries import read_entries
-from features.datasets.annotations.folder_annotations import format_first_few
 from features.datasets.annotations.folder_labels import INTERVALS_FILE
 from features.datasets.discovery._duplicates import EXTRACTED_FRAMES, duplicate_notes
 from features.datasets.discovery._second_forms import find_extracted_frames
@@ -86,12 +87,20 @@ class Duplicates:
     def notes(self, aliases: Mapping[str, Sequence[str]]) -> list[str]:
         """Return notes on what is skipped, given each listed ID with the others of its video."""
         notes = duplicate_notes(pair for pair in aliases.items() if pair[0] not in self._joined)
-        notes += duplicate_notes((pair for pair in aliases.items() if pair[0] in self._joined), EXTRACTED_FRAMES)
+        return notes + duplicate_notes((pair for pair in aliases.items() if pair[0] in self._joined), EXTRACTED_FRAMES)
 
-        listed = ([name for name in group if name in aliases] for group in self._extracted)
-        if leaks := [" and ".join(names) for names in listed if len(names) > 1]:
-            notes.append(f"one video is both trained on and tested: {format_first_few(leaks)}; keep it in one split")
-        return notes
+    def reject_split_forms(self, listed: Collection[str]) -> None:
+        """Raise DatasetError if a file and its extracted frames are both `listed`, and so are in different splits.
+
+        Their keys differ, so no result would get the caveat that it was trained on test videos.
+        """
+        for group in self._extracted:
+            forms = {os.path.realpath(self._files.paths[name]): name for name in group if name in listed}
+            if len(forms) > 1:
+                raise DatasetError(
+                    f"{' and '.join(forms.values())} are one video, which would be both trained on and tested; "
+                    "put both into the same split"
+                )
 
 
 def _names_in_files(files: FolderFiles, names: VideoNames) -> dict[str, bool]:

@@ -11,7 +11,7 @@ from pathlib import Path
 import numpy as np
 
 from features.datasets.discovery.file_types import is_video_name, without_suffix
-from features.errors import FeaturesError
+from features.errors import DatasetError, FeaturesError
 from features.utils._signal_errors import raise_if_from_handler
 from features.utils._text import and_more
 from features.utils.subprocess_reader import read_in_subprocess
@@ -169,19 +169,18 @@ def second_form_warnings(unlabelled: Sequence[str], abnormal: Iterable[str], pat
 
     Namesakes of one file type in unrelated folders, such as `east/001.mp4` and `west/001.mp4`, are from two cameras.
     So are those of two types that show different scenes.
-    """
-    by_name: dict[str, str] = {}
-    by_target: dict[str, str] = {}
-    by_stem = defaultdict(list)
-    for video in abnormal:
-        by_name[_plain_name(video)] = video
-        by_target[os.path.realpath(paths[video])] = video
-        by_stem[_stem(video)].append(video)
 
+    Raises DatasetError if one is a link to an abnormal video, or a copy with its name.
+    """
+    abnormal_paths = {video: paths[video] for video in abnormal}
+    _reject_abnormal_copies({video: paths[video] for video in unlabelled}, abnormal_paths, abnormal_paths.__contains__)
+
+    by_name = {_plain_name(video): video for video in abnormal_paths}
+    by_stem = _group_by_stem(abnormal_paths)
     suspects = {}
     namesakes = []
     for video in unlabelled:
-        if other := by_target.get(os.path.realpath(paths[video])) or by_name.get(_plain_name(video)):
+        if other := by_name.get(_plain_name(video)):
             suspects[video] = other
         else:
             file_type = _file_type(paths[video])
@@ -196,28 +195,47 @@ def second_form_warnings(unlabelled: Sequence[str], abnormal: Iterable[str], pat
 def normal_copy_warnings(
     normal: Mapping[str, Path], others: Mapping[str, Path], is_abnormal: Callable[[str], bool]
 ) -> list[str]:
-    """Warn of videos that the user calls normal, but that are links to abnormal ones, or copies with their names.
+    """Warn of videos that the user calls normal, but that may be converted copies of abnormal ones with their names.
 
     A name alone is no evidence here, since normal footage is often from the same camera and numbered alike.
-    """
-    by_target = {os.path.realpath(path): video for video, path in others.items()}
-    by_stem = defaultdict(list)
-    for video in others:
-        by_stem[_stem(video)].append(video)
 
-    suspects = {}
-    converted = []
+    Raises DatasetError if one is a link to an abnormal video, or a copy with its name.
+    """
+    _reject_abnormal_copies(normal, others, is_abnormal)
+
+    by_stem = _group_by_stem(others)
+    converted = [
+        (video, other)
+        for video, path in normal.items()
+        for other in by_stem[_stem(video)]
+        if _file_type(path) != _file_type(others[other]) and is_abnormal(other)
+    ]
+    inspected = converted[:MAX_INSPECTED]
+    suspects = {video: other for video, other in inspected if _shows_video(normal[video], others[other])}
+    return _format_warning(suspects, "remove it from the normal videos")
+
+
+def _reject_abnormal_copies(
+    normal: Mapping[str, Path], others: Mapping[str, Path], is_abnormal: Callable[[str], bool]
+) -> None:
+    """Raise DatasetError if a normal video is a link to an abnormal one, or has its name and its bytes."""
+    by_target = {os.path.realpath(path): video for video, path in others.items()}
+    by_stem = _group_by_stem(others)
     for video, path in normal.items():
         linked = by_target.get(os.path.realpath(path))
         for other in filter(is_abnormal, [linked] if linked else by_stem[_stem(video)]):
             if linked or _have_same_bytes(path, others[other]):
-                suspects[video] = other
-            elif _file_type(path) != _file_type(others[other]):
-                converted.append((video, other))
+                raise DatasetError(
+                    f"{video} would count as normal, but is the same video as the abnormal {other}; "
+                    f"keep it only as {other}, or correct the labels"
+                )
 
-    inspected = converted[:MAX_INSPECTED]
-    suspects |= {video: other for video, other in inspected if _shows_video(normal[video], others[other])}
-    return _format_warning(suspects, "remove it from the normal videos")
+
+def _group_by_stem(videos: Iterable[str]) -> defaultdict[str, list[str]]:
+    by_stem = defaultdict(list)
+    for video in videos:
+        by_stem[_stem(video)].append(video)
+    return by_stem
 
 
 def _have_same_bytes(file: Path, other: Path) -> bool:
