@@ -111,19 +111,20 @@ def test_the_store_comes_from_the_config_in_the_folder(
     assert message in err
 
 
-@pytest.mark.parametrize("words", ["ls --store", "--help"])
-def test_broken_pipe_is_not_an_error(store: Store, words: str) -> None:
-    command = f"{sys.executable} -c 'import features.cli, sys; sys.exit(features.cli.main())' {words} {store.path}"
-    done = subprocess.run(["bash", "-c", f"set -o pipefail; {command} | true"], capture_output=True, text=True)
-    assert "Traceback" not in done.stderr and "BrokenPipe" not in done.stderr
-
-
-def test_a_closed_pipe_is_no_success(store: Store) -> None:
+@pytest.mark.parametrize("unbuffered", ["", "1"])
+@pytest.mark.parametrize(
+    ("words", "closed"),
+    [("ls", "stdout"), ("verify", "stdout"), ("--help", "stdout"), ("--version", "stdout"), ("show nothing", "stderr")],
+)
+def test_a_closed_pipe_gives_status_141_quietly(store: Store, words: str, closed: str, unbuffered: str) -> None:
     read_end, write_end = os.pipe()
     os.close(read_end)
-    program = [sys.executable, "-u", "-c", "import features.cli, sys; sys.exit(features.cli.main())"]
+    program = [sys.executable, "-c", "import features.cli, sys; sys.exit(features.cli.main())"]
     with os.fdopen(write_end, "wb") as pipe:
-        assert subprocess.run([*program, "verify", "--store", str(store.path)], stdout=pipe).returncode == 141
+        streams = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, closed: pipe}
+        environment = os.environ | {"PYTHONUNBUFFERED": unbuffered, "FEATURES_STORE": str(store.path)}
+        done = subprocess.run([*program, *words.split()], env=environment, text=True, **streams)
+    assert done.returncode == 141 and "Pipe" not in (done.stderr or "")
 
 
 @pytest.mark.parametrize("words", [["--help"], ["ls"]])
