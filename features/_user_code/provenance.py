@@ -82,7 +82,8 @@ def _git_state(files: list[Path]) -> dict[str, Any]:
         return done.stdout.decode(errors="surrogateescape")
 
     try:
-        top, commit = git("rev-parse", "--show-toplevel", "HEAD").rstrip("\n").rsplit("\n", 1)
+        # If the caller ignores SIGCHLD, only the missing lines show that Git has failed.
+        top, commit = git("rev-parse", "--show-toplevel", "--verify", "HEAD").rstrip("\n").rsplit("\n", 1)
         inside = [str(file) for file in files if file.is_relative_to(top)]
         return {"commit": commit, "modified": bool(git("status", "--porcelain", "-uall", "--ignored", "--", *inside))}
     except (OSError, ValueError, subprocess.SubprocessError):  # no Git, no repository, or no commit yet
