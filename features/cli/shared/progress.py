@@ -30,7 +30,7 @@ RULE_TITLES = {
     "evaluate": "evaluating",
     "report": "writing the report",
 }
-_DETAIL_SECONDS = 60.0  # between the lines on a running step, without a terminal
+_LINE_SECONDS = 60.0  # between the lines on a running step, without a terminal
 
 
 def show_progress(stands: Iterable[Sequence["RuleProgress"]]) -> None:
@@ -73,14 +73,17 @@ def show_progress(stands: Iterable[Sequence["RuleProgress"]]) -> None:
 
 
 def _print_if_due(title: str, state: "RuleProgress", due: dict[str, float]) -> None:
-    """Print a line on a running step once a minute, and a training's first estimate at once. Updates `due`."""
+    """Print a running step's progress once a minute. `due` holds the time of each step's next line."""
     now = time.monotonic()
     if state.detail:
-        name, first, text = f"{state.rule} detail", now, state.detail
-    elif state.running and 0 < state.done < state.total and state.rule != "train":
-        name, first, text = state.rule, now + _DETAIL_SECONDS, f"{int(100 * state.done / state.total)} %"
+        text = state.detail
+        due.setdefault(title, now)  # a training's first estimate is printed at once
+    elif state.running and state.done:
+        text = f"{int(100 * state.done / state.total)} %"
+        due.setdefault(title, now + _LINE_SECONDS)
     else:
         return
-    if now >= due.setdefault(name, first):
-        due[name] = now + _DETAIL_SECONDS
+
+    if now >= due[title]:
+        due[title] = now + _LINE_SECONDS
         print(f"{title}: {text}", file=sys.stderr, flush=True)

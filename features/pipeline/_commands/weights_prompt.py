@@ -24,8 +24,7 @@ def get_missing_weights(run: Run, agreed: bool) -> bool:
         return False
     if fetch_on_demand(missing, run.config.weights):
         return True
-    interactive = sys.stdin.isatty() and has_terminal()
-    if not (agreed or interactive) or not any(map(can_download, missing)):
+    if not (agreed or _can_ask()) or not any(map(can_download, missing)):
         flag = "\nOr add --get-weights to this command." if all(map(can_download, missing)) else ""
         raise WeightsUnavailable(describe_missing_weights(missing, run.config) + flag)
     print(f"These weight files are missing:\n{weights_table(missing)}", file=sys.stderr)
@@ -45,6 +44,10 @@ def _require_found(downloaded: Sequence[Weights], config: Config) -> None:
                 f"{weights.name} is still missing after its download to {config.weights[0]}; check that the files "
                 "there are those of the model that the config needs"
             )
+
+
+def _can_ask() -> bool:
+    return sys.stdin.isatty() and has_terminal()
 
 
 def _confirm(question: str) -> bool:

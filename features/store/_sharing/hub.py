@@ -1,6 +1,5 @@
 """A store on the Hugging Face Hub, at `hf://datasets/NAME/REPOSITORY`."""
 
-import sys
 from contextlib import suppress
 from json import JSONDecodeError
 from pathlib import Path
@@ -13,6 +12,7 @@ from features.store.retry import (
     call_with_retries,
     open_filesystem,
 )
+from features.utils._environment import has_terminal
 from features.utils.formatting import format_count
 
 HUB_PREFIX = "hf://"
@@ -87,7 +87,7 @@ class HubStore(RemoteStore):
         from huggingface_hub import CommitOperationAdd, HfApi
         from huggingface_hub.utils import disable_progress_bars  # type: ignore[attr-defined]
 
-        if not sys.stderr.isatty():
+        if not has_terminal():
             disable_progress_bars()
         api = HfApi()
         repo = self._repo

@@ -5,10 +5,9 @@ import sys
 from features.config.schema import Config
 from features.datasets._missing_files import MissingData
 from features.errors import DatasetError
-from features.pipeline._commands.weights_prompt import _confirm
+from features.pipeline._commands.weights_prompt import _can_ask, _confirm
 from features.pipeline._planning.inspection import inspect_run
 from features.pipeline._state.run import Run
-from features.utils._environment import has_terminal
 from features.utils.formatting import printable
 
 
@@ -20,7 +19,7 @@ def inspect_with_data(config: Config, agreed: bool) -> Run:
         try:
             return inspect_run(config)
         except MissingData as missing:
-            if not missing.automatic or not (agreed or (sys.stdin.isatty() and has_terminal())):
+            if not missing.automatic or not (agreed or _can_ask()):
                 raise
             sources, folder = missing.automatic, missing.folder
             advice = missing.own_videos_advice
