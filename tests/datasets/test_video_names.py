@@ -123,6 +123,11 @@ def test_the_target_of_a_normal_link_is_tested_only_on_purpose(tmp_path, folder,
         (root / "b.mp4").unlink()
 
     dataset = Folder(root, tmp_path / "work", normal=tmp_path / folder)
+    if stated == "labels":
+        with pytest.raises(DatasetError, match=r"normal/calm would count as normal, but .* the abnormal a;"):
+            dataset.videos()
+        np.save(root / "labels/a.npy", [0, 0])
+        dataset = Folder(root, tmp_path / "work", normal=tmp_path / folder)
     assert ("a" in [video.id for video in dataset.videos()]) == bool(stated)
     note = "as normal and tested: normal/calm and a;" if stated else "a (read as normal/calm)"
     assert note in "".join(dataset.input_warnings())

@@ -107,7 +107,7 @@ def _names_in_files(files: FolderFiles, names: VideoNames) -> dict[str, bool]:
     """Return the videos' names in frame labels other than a table of ranges -> whether those need timestamps."""
     if files.labels_folder is None:
         return {}
-    typed = [*files.label_names(names), *read_label_archives(files.labels_folder, names, [])]
+    typed = [*files.label_names(names), *read_label_archives(files.labels_folder, names, [], {})]
     entries = read_entries(files.labels_folder / INTERVALS_FILE)
     timed = {name for name, entry in entries.items() if entry.in_seconds and not entry.fps}
     return {name: name in timed for name in typed if names.find(name)}
