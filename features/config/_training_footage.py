@@ -2,7 +2,6 @@
 
 import json
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import islice
 from math import inf
 from typing import NamedTuple
 
@@ -10,7 +9,7 @@ import numpy as np
 
 from features.config._trained_lookup import with_all_projects
 from features.config.stages import ModelStage, Stages
-from features.errors import DatasetError
+from features.errors import ConfigError, DatasetError
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.feature import FeatureRecipe
 from features.store._retention.trainings import is_training, model_keys
@@ -20,7 +19,8 @@ from features.store.store import Store
 from features.store.video_metadata import DatasetMetadata, VideoMetadata
 from features.utils.formatting import format_count
 from features.video._image_folders.image_rate import RATE_FILE, RETRAIN_ADVICE
-from features.video.rate import DEFAULT_FPS, mean_rate
+from features.video.index import VideoIndex
+from features.video.rate import DEFAULT_FPS, RATE_TOLERANCE, mean_rate
 from features.video.scan import open_scan_cache
 
 TOLERANCE = 1.05  # 29.97 and 30 fps are alike, as are 1080 and 1088 pixels
@@ -76,17 +76,47 @@ def require_training_clock(store: Store, stage: ModelStage, unstated: str = "") 
     """
     if not stage.learned or "motion" not in stage.reads:
         return
-    for manifest, source, video in islice(_training_videos(store, stage), 1):  # they share one clock
-        index = open_scan_cache(store).index_by_digest(source)  # a copied model comes without
-        if unstated and (index.clock != "none" if index else video.time_base != (1, DEFAULT_FPS)):
-            raise DatasetError(
-                f"the speeds in {unstated} cannot be compared with those that {stage.label} has learned without a "
-                f"frame rate; write it into {RATE_FILE} in or above each image folder"
-            )
-        if not unstated and manifest.place and index and index.clock == "none":
-            raise DatasetError(
-                f"{stage.label} has learned its speeds from images without a frame rate, such as {video.id}; write "
-                f"that into {RATE_FILE} in {manifest.place}, {RETRAIN_ADVICE}"
+    training = next(_training_videos(store, stage), None)  # they all have one clock
+    if training is None:
+        return
+
+    manifest, source, video = training
+    clock = manifest.clock or _clock_of_earlier_release(store, source, video)
+    if unstated and clock == "stated":
+        raise DatasetError(
+            f"without a frame rate, the speeds in {unstated} cannot be compared with those that {stage.label} has "
+            f"learned; write the rate into {RATE_FILE} in or above each image folder"
+        )
+    if not unstated and clock == "assumed" and manifest.place:  # a benchmark's rate cannot be changed
+        raise DatasetError(
+            f"{stage.label} has learned its speeds from images without a frame rate, such as {video.id}; write "
+            f"the rate into {RATE_FILE} in {manifest.place}, {RETRAIN_ADVICE}"
+        )
+
+
+def describe_clock(index: VideoIndex) -> str:
+    """Return the `Manifest.clock` of a video."""
+    return "assumed" if index.clock == "none" else "stated"
+
+
+def _clock_of_earlier_release(store: Store, source: str, video: VideoMetadata) -> str:
+    """Return the `Manifest.clock` of a training video, as far as other records show it."""
+    if index := open_scan_cache(store).index_by_digest(source):  # a copied model comes without
+        return describe_clock(index)
+    return "" if video.time_base == (1, DEFAULT_FPS) else "stated"
+
+
+def require_gaps_excluded(store: Store, stages: Stages, stage: ModelStage, learned: str) -> None:
+    """Raise ConfigError if an earlier release has fitted a model on a frame rate that recording gaps had lowered."""
+    with store.open("model", stage.learned) as model:
+        inputs = {kind: stages.recipes[name] for kind, name in stage.reads.items()}
+        if not stage.recipe._unwrapped._has_counted_gaps(model.meta["inputs"], inputs):
+            return
+    for *_, video in _training_videos(store, stage):
+        if np.ptp(video.seconds) > (1 + RATE_TOLERANCE) * np.ptp(video._footage_seconds):
+            raise ConfigError(
+                f"the model of {learned} has a wrong alarm threshold, because an earlier release counted the recording "
+                f"gaps of {video.id} as footage; repeat the run that trained it"
             )
 
 

@@ -16,7 +16,7 @@ import numpy as np
 
 from features.errors import NotStored, PackageMissing
 from features.store.arrays import Array
-from features.utils._gaps import mean_rate
+from features.utils._gaps import close_gaps, mean_rate
 from features.utils.run_lengths import _expand_runs
 
 
@@ -43,12 +43,14 @@ class VideoMetadata:
     time_base: tuple[int, int] = (1, 25)
     _ticks: Sequence[Sequence[int]] = field(default=(), repr=False)
     _labels: Sequence[Sequence[int]] | None = field(default=None, repr=False)
+    _gaps: Sequence[tuple[int, float]] = field(default=(), repr=False, kw_only=True)  # (next frame, seconds) of each
 
     @classmethod
     def from_row(cls, name: str, row: Sequence[Any]) -> "VideoMetadata":
         """Build the metadata of video `name` from its row in a manifest."""
         split, category, frames, height, width, base, ticks, labels = row
-        return cls(name, split, category, frames, height, width, (base[0], base[1]), ticks, labels)
+        # The gaps follow the time base, because earlier releases reject a longer row.
+        return cls(name, split, category, frames, height, width, (base[0], base[1]), ticks, labels, _gaps=base[2:])
 
     @cached_property
     def seconds(self) -> Array:
@@ -64,9 +66,19 @@ class VideoMetadata:
         return np.asarray(ticks.astype(np.float64) * self.time_base[0] / self.time_base[1])
 
     @property
+    def _footage_seconds(self) -> Array:
+        """Like `seconds`, but no time passes in a recording gap."""
+        if not self._gaps:  # earlier releases did not list them
+            return close_gaps(self.seconds)
+        unrecorded = np.zeros(self.frames)
+        for frame, seconds in self._gaps:
+            unrecorded[frame] = seconds
+        return self.seconds - np.cumsum(unrecorded)
+
+    @property
     def fps(self) -> float:
         """The mean frame rate without recording gaps; 25 for a single frame."""
-        return mean_rate(self.seconds)
+        return mean_rate(self._footage_seconds, gaps=())
 
     @cached_property
     def labels(self) -> Array | None:

@@ -8,7 +8,8 @@ IMAGE_FOLDER_CODEC = "images"  # codec name used for a folder of images
 class VideoHeader(NamedTuple):
     """The frame count (0 if not stated), frame size, frame rate and FFmpeg codec name of a video.
 
-    `fps` counts recording gaps as time. `footage_fps` does not; it is 0 unless the header shows such a gap.
+    Recording gaps lower `fps`, or raise `frames` if that is derived from the duration. `footage_frames` and
+    `footage_fps` are estimates without them, or 0 if the start of the file shows no reason for one.
     """
 
     frames: int
@@ -16,4 +17,5 @@ class VideoHeader(NamedTuple):
     width: int
     fps: float
     codec: str
+    footage_frames: int = 0
     footage_fps: float = 0.0

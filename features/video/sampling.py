@@ -100,9 +100,10 @@ def footage_seconds(index: VideoIndex, sampling: Sampling) -> np.ndarray:
     if sampling.policy != "fps" or not sampling.fps:
         return np.asarray(seconds)
     # The last frame before a gap is sampled even if it is early. The frames after it must not become early too.
-    parts = np.searchsorted(index.gaps, numbers)
-    first = np.searchsorted(parts, parts)
-    return np.asarray(seconds + np.where(first, seconds[0] + first / sampling.fps - seconds[first], 0))
+    gaps_before = np.searchsorted(index.gaps, numbers)
+    resumed = np.searchsorted(gaps_before, gaps_before)  # the first sample since the latest gap, or 0
+    shifts = seconds[0] + resumed / sampling.fps - seconds[resumed]
+    return np.asarray(seconds + shifts)
 
 
 def exact_seconds(index: VideoIndex) -> np.ndarray:

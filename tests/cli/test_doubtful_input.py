@@ -47,6 +47,7 @@ def test_a_model_of_motion_needs_both_rates_or_none(typed, trained, scored):
     Path("still.py").write_text(STILL)
     configure("features: {motion: dis}, models: still.py:Still", root=trained)
     typed("run")
+    shutil.rmtree("store/sources")  # as in a copy of the model
     for root, status in ((trained, 0), (scored, 2)):
         configure("learned: config.yaml", "new.yaml", f"{root}/test")
         assert ("without a frame rate" in typed("plan --config-file new.yaml", status)) == bool(status)

@@ -115,6 +115,9 @@ class AttributesRecipe(ClassicalModelRecipe):
     def _filters_in_training(self) -> bool:
         return True
 
+    def _has_counted_gaps(self, inputs: Mapping[str, Any], features: Mapping[str, Any]) -> bool:
+        return "rates" not in inputs and features["objects"].splits_at_gaps
+
     @property
     def by_camera(self) -> bool:
         """Whether speeds are measured against the scene, which differs by camera."""

@@ -1,7 +1,7 @@
 """Look-up of scored videos and their alarms, using only the store."""
 
 from collections.abc import Collection, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from features.errors import ConfigError
 from features.evaluate.events import top_events
@@ -120,7 +120,8 @@ def open_scored_features(library: Library, judged: ScoredVideo, label: str) -> t
         return library.read(judged.dataset, judged.video, judged.root.feature(label, kind))
 
     size = (facts.frames, facts.height, facts.width)
-    return facts, Features(judged.source, *size, "test", open_feature, id=judged.video, clock=lambda: facts.seconds)
+    video = Features(judged.source, *size, "test", open_feature, id=judged.video, clock=lambda: facts.seconds)
+    return facts, replace(video, _footage_clock=lambda: facts._footage_seconds)
 
 
 def find_alarm_span(

@@ -96,6 +96,16 @@ def video_metadata_json(run: Run) -> str:
     return json.dumps(rows, separators=(",", ":"))
 
 
+def _sampled_gaps(run: Run, row: int, numbers: np.ndarray) -> list[tuple[int, float]]:
+    """Return each sampled frame that follows a recording gap, with the seconds that are no footage."""
+    gaps = run.index(row).gaps
+    if not gaps:
+        return []
+    unrecorded = np.diff(run.seconds(row) - run._footage_seconds(row))
+    before = np.flatnonzero(np.diff(np.searchsorted(gaps, numbers))).tolist()
+    return [(frame + 1, float(unrecorded[frame])) for frame in before]
+
+
 def _metadata_row(run: Run, row: int) -> list[Any]:
     """Return a video's compact metadata: split, category, frame count and size, timestamps and labels."""
     video = run.videos[row]
@@ -114,7 +124,7 @@ def _metadata_row(run: Run, row: int) -> list[Any]:
         video.annotation.category if video.annotation else "",
         len(numbers),
         *frame_size(index, sampling)[:2],
-        list(base),
+        [*base, *_sampled_gaps(run, row, numbers)],
         encode_runs(ticks),
         None if labels is None else encode_runs(labels[numbers]),
     ]
