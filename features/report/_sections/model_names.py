@@ -4,6 +4,7 @@ import re
 
 from markupsafe import Markup
 
+from features.report._page_paths import FolderFilter
 from features.report.data import ReportData
 from features.report.results import ranked_families
 from features.utils.formatting import printable
@@ -19,6 +20,7 @@ class ModelNames:
         names.update(info.name for info in data.models)
         names.update(family.name for family in ranked_families(data.evaluation, data.models))
         self._baselines = {row.system for row in data.evaluation.rows if row.role != "model"}
+        self._hide_folders = FolderFilter(data._paths)
 
         longest_first = sorted((printable(name) for name in names if name), key=len, reverse=True)
         any_name = "|".join(map(re.escape, longest_first)) or "(?!)"  # without models, nothing matches
@@ -34,7 +36,7 @@ class ModelNames:
 
     def anywhere(self, text: str) -> Markup:
         """Escape a text about models, and mark each name in it."""
-        shown = printable(text, keep="\n")
+        shown = self._hide_folders(printable(text, keep="\n"))  # a mark inside a path would hide it from the filter
         parts = [shown] if self._is_baseline(text) else self._pattern.split(shown)
         return Markup().join(CODE.format(part) if index % 2 else part for index, part in enumerate(parts))
 
