@@ -36,7 +36,7 @@ from features.store.table import OFFSETS
 from features.utils.atomic import atomic_write
 from features.utils.formatting import format_count
 
-IMAGE_VERSION = 1  # of the images; increment it when the drawing changes
+IMAGE_VERSION = 2  # of the images; increment it when the drawing changes
 JPEG_QUALITY = 82
 # Decoding starts at the first frame. Unless frames are stored, the shown frame is within this many decoded source
 # pixels: 146 frames of 856x480, or 7 of 4K.

@@ -1,6 +1,7 @@
 """Feature visualisations for the report and `features view`. All images are RGB, uint8 (height, width, 3)."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 import cv2
 import numpy as np
@@ -14,12 +15,15 @@ from features.store.artifact import Artifact
 Size = tuple[int, int]  # height, width
 
 MAX_TILE_SIZE: Size = (480, 640)
-# Tiles are displayed at half size for high-DPI screens, so lines and text must stay legible when scaled down.
-PEN = Pen(line=2, dot=2, edge=1, font=0.55, weight=1)
+# A tile is displayed at 0.4 of its size, and on a phone at 0.27, so lines and text must stay legible when scaled down.
+PEN = Pen(line=2, dot=2, edge=1, font=0.8, weight=1)
+LEGEND_PEN = Pen(line=2, dot=2, edge=6, font=1.3, weight=2)
+WHEEL_SIDE = 80  # of the colour wheel of flow
 BACKGROUND_BRIGHTNESS = 0.72  # brightness of the frame behind boxes and skeletons
 CUBE_COLUMNS = 2
 MAX_HEATMAP_ROWS = 256  # rows of a heat map
-HEATMAP_MARGINS = (12, 14, 34, 62)  # of a heat map: top, right, bottom, left
+HEATMAP_MARGINS = (12, 14, 96, 130)  # of a heat map: top, right, bottom, left
+MIN_HEATMAP_SIZE: Size = (360, 640)  # which its legend needs
 
 
 def tile_size(height: int, width: int) -> Size:
@@ -46,13 +50,19 @@ def flow_image(flow: np.ndarray, size: Size, floor: float, unit: str) -> np.ndar
     limit = max(float(np.percentile(lengths, 99.8)), floor)
     smooth = cv2.INTER_AREA if size[1] < vectors.shape[1] else cv2.INTER_LINEAR
     image = np.asarray(cv2.resize(flow_to_rgb(vectors, limit), size[::-1], interpolation=smooth))
-    side = 44
     text = f"{limit:.2g} {unit}" if limit < 100 else f"{limit:.0f} {unit}"
-    if min(size) >= 4 * side:
-        wheel = wheel_legend(side, limit)[:side]
-        image[-side - 8 : -8, -side - 8 : -8] = wheel
-        PEN.write(image, text, (size[1] - side - 14 - PEN.width_of(text), size[0] - 12), BLACK)
+    if min(size) >= 2 * WHEEL_SIDE:
+        image[-WHEEL_SIDE - 8 : -8, -WHEEL_SIDE - 8 : -8] = wheel_legend(WHEEL_SIDE, limit)[:WHEEL_SIDE]
+        right = size[1] - WHEEL_SIDE - 16
+        pen = _pen_to_fit(text, right)
+        pen.write(image, text, (right - pen.width_of(text), size[0] - 16), BLACK)
     return image
+
+
+def _pen_to_fit(text: str, width: int) -> Pen:
+    """Return the pen of legends, with a smaller font if the text would be wider than `width`."""
+    scale = min(1.0, 0.9 * width / LEGEND_PEN.width_of(text))
+    return replace(LEGEND_PEN, font=scale * LEGEND_PEN.font)
 
 
 def boxes_image(frame: np.ndarray, boxes: np.ndarray, scale: float, labels: Sequence[str] = ()) -> np.ndarray:
@@ -116,7 +126,7 @@ def clips_image(clips: Artifact, rows: Sequence[int], size: Size, current: int |
     percentile. Clips are read one at a time, so memory use does not depend on the video's length.
     """
     values = np.stack([clips[FEATURES][row, 0] for row in rows])
-    size = max(size[0], 160), max(size[1], 320)
+    size = max(size[0], MIN_HEATMAP_SIZE[0]), max(size[1], MIN_HEATMAP_SIZE[1])
     top, right, bottom, left = HEATMAP_MARGINS
     height, width = size[0] - top - bottom, size[1] - left - right
     low, high = np.percentile(values, (1, 99)).tolist()
@@ -129,16 +139,21 @@ def clips_image(clips: Artifact, rows: Sequence[int], size: Size, current: int |
     if step >= 12:
         image[[top + round(number * step) for number in range(1, len(rows))], left : left + width] = WHITE
     starts = clips[START][rows[0] : rows[-1] + 1]
-    for number in range(0, len(rows), int(np.ceil(40 / step))):
+    for number in range(0, len(rows), int(np.ceil(2 * LEGEND_PEN.height / step))):
         label = str(starts[rows[number] - rows[0]])
-        y = top + round((number + 0.5) * step) + PEN.height // 2
-        PEN.write(image, label, (max(0, left - 6 - PEN.width_of(label)), y), BLACK)
+        y = top + round((number + 0.5) * step) + LEGEND_PEN.height // 2
+        pen = _pen_to_fit(label, left)
+        pen.write(image, label, (left - 6 - pen.width_of(label), y), BLACK)
     if current is not None and current in rows:
         x, y = left + width + 2, top + round((list(rows).index(current) + 0.5) * step)
         cv2.fillConvexPoly(image, np.array([(x, y), (x + 10, y - 7), (x + 10, y + 7)]), BLACK, cv2.LINE_AA)
-    PEN.write(image, "frame", (4, size[0] - 11), BLACK)
-    legend = f"{values.shape[1]} channels; dark {low:.2g}, bright {high:.2g}"
-    PEN.write(image, legend, (max(left, left + (width - PEN.width_of(legend)) // 2), size[0] - 11), BLACK)
+    LEGEND_PEN.write(image, "frame", (4, size[0] - 54), BLACK)
+    for line, y in (
+        (f"{values.shape[1]} channels", size[0] - 54),
+        (f"dark {low:.2g}, bright {high:.2g}", size[0] - 14),
+    ):
+        pen = _pen_to_fit(line, width)
+        pen.write(image, line, (left + (width - pen.width_of(line)) // 2, y), BLACK)
     return image
 
 
@@ -159,7 +174,7 @@ def clips_overview(clips: Artifact) -> np.ndarray:
 def stamp_untrained(image: np.ndarray) -> np.ndarray:
     """Return a copy of the image stamped as untrained, so that the warning survives copying it from the page."""
     marked = np.ascontiguousarray(image).copy()
-    pen = Pen(2, 2, 6, 0.6, 1)
     text = "UNTRAINED: random weights"
+    pen = _pen_to_fit(text, marked.shape[1])
     draw_label(marked, text, ((marked.shape[1] - pen.width_of(text)) // 2, 0), (230, 159, 0), pen)
     return marked
