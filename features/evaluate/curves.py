@@ -11,6 +11,7 @@ from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
 
 LABELS, CURVES, VIDEO_OFFSETS = "labels", "curves", "video_offsets"
+_BLOCK_FRAMES = 1 << 16  # read at a time
 
 
 @dataclass(frozen=True)
@@ -55,12 +56,22 @@ def _needs_float64(system: System) -> bool:
 def read_curves(evaluation: Artifact, systems: Sequence[str]) -> dict[str, ScoreCurves]:
     """Read the labels and the scores of `systems`, by video ID."""
     offsets, labels = np.asarray(evaluation[VIDEO_OFFSETS][:]), np.asarray(evaluation[LABELS][:])
-    columns = list(evaluation.meta["statistics"]["systems"])
-    curves = np.asarray(evaluation[CURVES][:]) if columns else np.zeros((len(labels), 0))
+    curves = _read_columns(evaluation, systems) if systems else {}
     by_video = {}
     for row, video in enumerate(evaluation.meta["names"]):
         part = slice(int(offsets[row]), int(offsets[row + 1]))
         video_labels = None if (labels[part] == UNKNOWN_LABEL).all() else labels[part]
-        scores = {name: curves[part, columns.index(name)] for name in systems}
+        scores = {name: curve[part] for name, curve in curves.items()}
         by_video[video] = ScoreCurves(part.stop - part.start, video_labels, scores)
     return by_video
+
+
+def _read_columns(evaluation: Artifact, systems: Sequence[str]) -> dict[str, np.ndarray]:
+    """Read the scores (frames,) of these systems in blocks, because those of all systems may take gigabytes."""
+    stored = evaluation[CURVES]
+    columns = [evaluation.meta["statistics"]["systems"].index(name) for name in systems]
+    curves = np.empty((len(columns), len(stored)), stored.dtype)
+    for start in range(0, len(stored), _BLOCK_FRAMES):
+        block = slice(start, start + _BLOCK_FRAMES)
+        curves[:, block] = np.asarray(stored[block])[:, columns].T
+    return dict(zip(systems, curves, strict=True))
