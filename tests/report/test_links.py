@@ -49,7 +49,10 @@ def test_an_alarm_across_files_plays_from_the_file_of_its_peak():
 
 def test_a_gap_is_named_and_marked():
     assert "30.0 s after 0:04.9" in render_page(DATA)
-    assert values(DATA, "class").count("gap") >= 1
+    marks = [(tag, attributes) for tag, attributes in Page(render_page(DATA)).tags if attributes.get("class") == "gap"]
+    (_, on_timeline), (_, on_curve) = marks
+    assert on_timeline["style"] == "left: 50.0%"
+    assert float(on_curve["x"]) + float(on_curve["width"]) / 2 == 500
 
 
 def test_a_time_in_the_next_file_counts_the_gaps_before():

@@ -46,6 +46,7 @@ class CameraTimeline:
     """The timeline of one camera.
 
     recordings  (left, width) in per cent of each series of consecutive videos
+    gaps        the positions in per cent of the recording gaps inside its videos
     curve       SVG path of the highest score over time, in a box of `SCORE_BINS` by 100
     ticks       labels at the start, the middle and the end
     more        number of alarms and outages beyond `entries`
@@ -56,6 +57,7 @@ class CameraTimeline:
     alarms: int
     outages: int
     recordings: Sequence[tuple[float, float]]
+    gaps: Sequence[float]
     curve: str
     ticks: Sequence[str]
     entries: Sequence[TimelineEntry]
@@ -90,6 +92,10 @@ class TimeAxis:
     def recordings(self) -> list[tuple[float, float]]:
         """Return the left edge and the width of each series of consecutive videos."""
         return [(float(self._lefts[a]), float(self._widths[a:b].sum())) for a, b in pairwise(self._starts)]
+
+    def gaps(self) -> list[float]:
+        """Return the positions of the recording gaps inside the videos. Those within a pixel or so count once."""
+        return sorted({round(self.position(video, frame + 1), 1) for video in self.videos for frame, _ in video._gaps})
 
     def label(self, percent: float) -> str:
         """Return the time of day at a position, or else the name of the video there."""
@@ -136,6 +142,7 @@ def _build_timeline(
         len(alarms),
         len(outages),
         axis.recordings(),
+        axis.gaps(),
         _score_path(axis, {video.id: video.curves.get(table.model) for video in videos}, score_range),
         [axis.label(percent) for percent in TICK_PERCENTS] if axis.videos else [],
         [_alarm_entry(axis, each) if isinstance(each, ListedEvent) else _outage_entry(axis, each) for each in kept],

@@ -8,8 +8,7 @@ document.documentElement.classList.add("live");
 document.querySelectorAll("video").forEach(player => { player.controls = false; });
 document.addEventListener("click", event => {
   if (!event.target.matches(".play")) return;
-  const player = event.target.previousElementSibling;
-  event.target.remove();
+  const player = event.target.parentElement.querySelector("video");
   player.controls = true;
   player.focus();
   player.play();
@@ -39,18 +38,29 @@ if (list) {
   const excerpts = new IntersectionObserver(entries => entries.forEach(addPlayer));
   document.querySelectorAll(".excerpt").forEach(each => excerpts.observe(each));
 
+  // A preview skips most frames, so the card has an image of each one that a link leads to.
+  const showStill = (card, seconds) => {
+    card.querySelectorAll(".still").forEach(still => { still.hidden = Number(still.dataset.time) !== seconds; });
+  };
+  list.addEventListener("play", event => showStill(event.target.closest(".card"), null), true);
+
   // A slider overlays each video's curves and stays in sync with its preview.
   const show = (card, seconds) => {
     const player = card.querySelector("video");
     card.querySelector("input").value = seconds;
     player.preload = "auto";
     player.currentTime = seconds;
+    showStill(card, player.paused ? seconds : null);
+  };
+  const stopAt = (card, seconds) => {
+    card.querySelector("video").pause();
+    show(card, seconds);
   };
   list.addEventListener("input", event => show(event.target.closest(".card"), event.target.valueAsNumber));
   list.addEventListener("click", event => {
     const { dataset, type, max, offsetWidth } = event.target;
     const card = event.target.closest(".card");
-    if (dataset.at) show(card, Number(dataset.at));
+    if (dataset.at) stopAt(card, Number(dataset.at));
     if (type === "range") show(card, max * event.offsetX / offsetWidth); // some phones move only the slider's thumb
   });
   list.addEventListener("timeupdate", event => {
@@ -87,8 +97,7 @@ if (list) {
     const slider = card.querySelector("input"), { left, width } = link.getBoundingClientRect();
     card.hidden = false;
     count();
-    card.querySelector("video")?.pause();
-    if (slider) show(card, Number(link.dataset.at ?? slider.max * (event.clientX - left) / width));
+    if (slider) stopAt(card, Number(link.dataset.at ?? slider.max * (event.clientX - left) / width));
     card.focus({ preventScroll: true });
     card.scrollIntoView({ block: "center" });
   });
