@@ -2,9 +2,13 @@
 
 from itertools import product
 
+import pytest
 from accelerate import Accelerator
+from accelerate.data_loader import prepare_data_loader
 from torch.utils.data import DataLoader
 
+from features.errors import ConfigError
+from features.torch import Shuffled
 from tests.support.trainers.common import BATCH, COUNT, EPOCHS, SAMPLERS, assert_whole_epochs
 
 
@@ -26,8 +30,20 @@ def train(accelerator, make, prepared, workers, step=0, state=None):
             yield epoch, batch.tolist(), sampler.state(seen)
 
 
+def assert_second_division_is_rejected(accelerator):
+    sampler = Shuffled(COUNT, rank=accelerator.process_index, world_size=accelerator.num_processes)
+    for dispatch in (False, True):
+        loader = DataLoader(range(COUNT), BATCH, sampler=sampler)
+        loader = prepare_data_loader(loader, put_on_device=True, dispatch_batches=dispatch)
+        if accelerator.is_main_process:  # with `dispatch_batches`, the others would wait for its batch
+            with pytest.raises(ConfigError, match="divide the epoch"):
+                next(iter(loader))
+
+
 if __name__ == "__main__":
     accelerator = Accelerator(cpu=True)
+    if accelerator.num_processes > 1:
+        assert_second_division_is_rejected(accelerator)
     for make, prepared, workers in product(SAMPLERS.values(), (False, True), (0, 1)):
         whole = list(train(accelerator, make, prepared, workers))
         assert_whole_epochs([each[:2] for each in whole], drop_last=prepared)
