@@ -6,6 +6,7 @@ import re
 import stat
 from collections.abc import Mapping
 from pathlib import Path
+from typing import Any
 
 from features.errors import ConfigError, FeaturesError
 
@@ -35,6 +36,23 @@ def relative_if_inside(folder: Path, file: Path | str) -> str:
     """Return the path relative to `folder` if it is inside it, and the absolute path otherwise."""
     path = Path(os.path.normpath(Path(file).absolute()))
     return str(path.relative_to(folder) if path.is_relative_to(folder) else path)
+
+
+def strip_local_paths(value: Any) -> Any:
+    """Convert a value to JSON, reducing the paths that lead out of a project to their file names, at any depth.
+
+    >>> strip_local_paths({"/home/ann/a.pt": ("<code>/../ann/b.npy", "~/c.png", "masks/d.png", "~old/wait.../e")})
+    {'a.pt': ['b.npy', 'c.png', 'masks/d.png', '~old/wait.../e']}
+    """
+    if isinstance(value, Mapping):
+        return {strip_local_paths(str(name)): strip_local_paths(entry) for name, entry in value.items()}
+    if isinstance(value, list | tuple):
+        return [strip_local_paths(entry) for entry in value]
+    if not isinstance(value, str | Path):
+        return value
+    path = Path(value)
+    is_outside = path.is_absolute() or ".." in path.parts or path.parts[:1] == ("~",)
+    return path.name if is_outside else value
 
 
 def file_size(path: Path) -> int | None:
