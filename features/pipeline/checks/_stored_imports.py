@@ -11,11 +11,11 @@ from features.datasets.formats.chad import reject_misplaced_poses
 from features.datasets.keypoints import bounding_boxes
 from features.errors import DatasetError, SourceError, StoreError, Transient
 from features.extract.boxes.backend import IMPORTED
-from features.extract.flow.imported import _DOUBT
+from features.extract.flow._arrays import check_names, list_arrays
+from features.extract.flow.imported import ImportedFlowRecipe
 from features.extract.frames.alignment import require_pixel_corners
 from features.extract.poses.table import JOINTS, POSES
 from features.pipeline._state.run import Run
-from features.store.artifact import Artifact
 
 CHECKED_VIDEOS, CHECKED_ROWS = 8, 1000  # every run repeats the check, and a tool writes all its files alike
 
@@ -24,14 +24,14 @@ def require_valid_imports(run: Run) -> None:
     """Raise DatasetError if one of a few stored artifacts of an import would not be imported today."""
     for name, recipe in run.stages.features.items():
         is_import = any(each.backend == "import" for each in (recipe, *recipe.backends))
-        if not is_import or recipe.kind not in ("boxes", POSES, "flow"):
+        if not is_import or recipe.kind not in _CHECKS:
             continue
         for row in sample_stored_rows(run, name, CHECKED_VIDEOS):
             try:
-                with suppress(StoreError, Transient), run.store.open(recipe.kind, run.keys[name][row]) as artifact:
-                    _check(run, row, artifact)
+                with suppress(StoreError, Transient):  # a job that needs it reports that
+                    _CHECKS[recipe.kind](run, name, row)
             except SourceError as error:
-                raise DatasetError(f"the stored {name} are wrong: {error}") from None
+                raise DatasetError(f"the stored import of {name} is wrong: {error}") from None
 
 
 def sample_stored_rows(run: Run, name: str, count: int) -> list[int]:
@@ -40,21 +40,42 @@ def sample_stored_rows(run: Run, name: str, count: int) -> list[int]:
     return rows[:: -(-len(rows) // count) or 1]
 
 
-def _check(run: Run, row: int, artifact: Artifact) -> None:
-    video = run.videos[row]
-    if artifact.kind == "flow":
-        if doubt := artifact.meta["statistics"].get(_DOUBT):
-            raise SourceError(f"the files of {video.id} {doubt}; correct that")
+def _check_flow(run: Run, name: str, row: int) -> None:
+    """Check the files' present names. Renaming them may keep the key."""
+    recipe = run.stages.features[name]
+    folder = run.videos[row].files.get("flow")
+    if not isinstance(recipe, ImportedFlowRecipe) or not recipe._reads_arrays:
         return
+    if folder and (paths := list_arrays(folder)):
+        check_names(paths, recipe.pairing)
 
-    index, table = run.index(row), artifact[artifact.kind]
+
+def _check_boxes(run: Run, name: str, row: int) -> None:
+    boxes = _sample_table(run, name, row)
+    _check_corners(run, row, boxes[boxes[:, -1] == IMPORTED, :4])
+
+
+def _check_poses(run: Run, name: str, row: int) -> None:
+    poses = _sample_table(run, name, row)
+    joints = poses[:, JOINTS].reshape(-1, 17, 3)
+    if (file := run.videos[row].files.get(POSES)) and file.suffix == ".pkl":
+        reject_misplaced_poses(joints, poses[:, :4], file)
+    _check_corners(run, row, bounding_boxes(joints[..., :2], joints[..., 2] > 0))
+    _check_corners(run, row, poses[:, :4])
+
+
+def _sample_table(run: Run, name: str, row: int) -> np.ndarray:
+    kind = run.stages.features[name].kind
+    with run.store.open(kind, run.keys[name][row]) as artifact:
+        table = artifact[kind]
+        return table[np.sort(np.random.default_rng(0).permutation(len(table))[:CHECKED_ROWS])]
+
+
+def _check_corners(run: Run, row: int, corners: np.ndarray) -> None:
+    """Check stored boxes (n, 4) in the pixels of the video, as they were imported."""
+    index = run.index(row)
     scale = np.tile(np.divide(index.unstretched_size, run.size(row))[::-1], 2)
-    rows = table[np.sort(np.random.default_rng(0).permutation(len(table))[:CHECKED_ROWS])]
-    if artifact.kind != POSES:
-        require_pixel_corners(rows[rows[:, -1] == IMPORTED, :4] * scale, index, video.id)
-        return
-    joints = rows[:, JOINTS].reshape(-1, 17, 3)
-    if (file := video.files.get(POSES)) and file.suffix == ".pkl":
-        reject_misplaced_poses(joints, rows[:, :4], file)
-    for corners in (bounding_boxes(joints[..., :2], joints[..., 2] > 0), rows[:, :4]):
-        require_pixel_corners(corners * scale, index, video.id)
+    require_pixel_corners(corners * scale, index, run.videos[row].id)
+
+
+_CHECKS = {"flow": _check_flow, "boxes": _check_boxes, POSES: _check_poses}

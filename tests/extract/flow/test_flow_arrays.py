@@ -117,6 +117,24 @@ def test_exported_flow_is_imported_unchanged_from_beside_its_frames(typed, prese
 
 
 @pytest.mark.integration
+def test_stored_flow_of_unpadded_files_is_rejected_until_they_are_padded(typed, monkeypatch):
+    write_videos("videos/a", size=(48, 48))
+    Path("flow/a").mkdir(parents=True)
+    for frame in range(16):
+        np.save(f"flow/a/{frame}.npy", np.full((48, 48, 2), frame, np.float32))
+    flow = "{preset: lbrspr, backend: import}"
+    Path("config.yaml").write_text(f"{{root: videos, published: {{flow: flow}}, features: {{flow: {flow}}}}}")
+    with monkeypatch.context() as released:
+        released.setattr("features.extract.flow.imported.check_names", lambda *_: None)
+        typed("run --config report=table")
+    assert "the stored import of flow is wrong" in typed("plan", status=2)
+
+    for frame in range(10):
+        Path(f"flow/a/{frame}.npy").rename(f"flow/a/0{frame}.npy")
+    typed("run --config report=table")
+
+
+@pytest.mark.integration
 def test_other_videos_continue_after_a_wrong_file(typed):
     write_videos("videos/bad", "videos/good", "videos/other", size=(48, 48))
     for video in ("bad", "good", "other"):
