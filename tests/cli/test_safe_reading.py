@@ -22,6 +22,16 @@ import numpy as np
 def embed(clips, k=1, file="{file}"):
     return np.full((len(clips), 2), k * np.loadtxt(file))
 """
+MEAN = """
+class Mean:
+    reads = ("clips",)
+
+    def fit(self, videos):
+        return {"mean": videos[0].open("clips")["features"][:].mean()}
+
+    def score(self, state, video):
+        return video.open("clips")["features"][:].mean((1, 2)) - state["mean"]
+"""
 
 
 @pytest.fixture
@@ -86,6 +96,23 @@ def test_a_published_set_names_no_folder(typed, gain, options, portable):
     published, stored = features.open("set"), features.open("store")
     assert published.key("yard", "a", "clips") == stored.key("yard", "a", "clips") and read_mean(published) == 1
     typed("verify --store set")
+
+
+def test_new_videos_are_not_scored_with_another_feature_than_the_training_had(typed, gain):
+    def train(options):
+        clips = f"{{backend: 'gain.py:embed', {options}}}"
+        Path("c.yaml").write_text(f"{{root: v, features: {{clips: {clips}}}, models: 'm.py:Mean', report: table}}")
+        typed("run --config-file c.yaml")
+
+    write_videos("v/train/a", "v/test/b", "new/c")
+    Path("m.py").write_text(MEAN)
+    train("")
+    gain.write_text("5")
+    assert "restore it, or train c.yaml again" in typed("score new --model c.yaml", status=2)
+    assert "gain.txt changed" in typed("plan --json --config-file c.yaml", status=2)
+    train(f"files: {gain}")
+    typed("score new --model c.yaml")
+    assert np.unique(features.open("store").read_named("new/mean", "scores")["scores"][:]).tolist() == [0]
 
 
 def test_later_runs_on_the_same_videos_keep_the_normal_ones(typed):

@@ -2,19 +2,20 @@
 
 import inspect
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from features._user_code.modules import is_installed
 from features._user_code.opened_files import OPENED_FILES, OPENED_STORE, STORE_REFUSAL, changed_files
 from features._user_code.plugin_source import METADATA_FIELD, plugin_classes, plugin_name, read_source_digests
-from features.errors import ConfigError
+from features.errors import ConfigError, StoreError
 from features.extract._user_code import UserCodeRecipe, is_in_cache
 from features.pipeline._state.backend_names import own_backends
 from features.pipeline._state.run import Run
 from features.pipeline.checks._stored_imports import require_valid_imports, sample_stored_rows
 from features.recipe import Recipe
-from features.store._inspection.provenance import _metadata_if_stored
+from features.store._inspection.provenance import _metadata_if_stored, trace_provenance
 from features.utils._text import and_more
 
 # Reading an artifact's metadata takes 3 ms, so only this many of each feature are checked.
@@ -72,17 +73,18 @@ def _changed_files(run: Run) -> Iterator[Change]:
 
 
 def _advice_on_files(run: Run) -> str:
-    advice = "to recompute them, list it in the option 'files', or raise 'version'"
-    if learned := run.config.learned:  # this config has no options of its own
-        return f"{advice}, in the config of {learned}, and run that first"
-    return advice
+    options = "list it in the option 'files', or raise 'version'"
+    if learned := run.config.learned:  # this config has no such options
+        return f"restore it, or train {learned} again: in its config, {options}"
+    return f"to recompute them, {options}"
 
 
 def _stored_by_own_code(run: Run) -> Iterator[tuple[str, UserCodeRecipe, list[tuple[str, str]]]]:
     """Yield the name, the user's recipe, and the kind and key of some artifacts of each such feature and model."""
     for name, recipe in run.stages.features.items():
         for own in (each for each in own_backends(recipe) if isinstance(each, UserCodeRecipe)):
-            yield name, own, [(recipe.kind, key) for key in _sample_keys(run, name)]
+            keys = [*_sample_keys(run, name), *_training_keys(run, recipe)]
+            yield name, own, [(recipe.kind, key) for key in keys]
     for stage in run.stages.models:
         if isinstance(model := stage.recipe._unwrapped, UserCodeRecipe):
             trained = [] if stage.learned else [("model", run.model_key(stage))]
@@ -91,6 +93,14 @@ def _stored_by_own_code(run: Run) -> Iterator[tuple[str, UserCodeRecipe, list[tu
 
 def _sample_keys(run: Run, name: str) -> list[str]:
     return [run.keys[name][row] for row in sample_stored_rows(run, name, CHECKED_ARTIFACTS)]
+
+
+def _training_keys(run: Run, recipe: Recipe) -> Iterator[str]:
+    """Yield keys of a feature that `learned` models were trained on. New videos must get the same feature."""
+    for model in filter(None, (stage.learned for stage in run.stages.models)):
+        with suppress(StoreError):
+            inputs = trace_provenance(run.store, "model", model, everything=False)
+            yield from (key for key, record in inputs.items() if record["recipe_digest"] == recipe.digest)
 
 
 def _changed_plugins(run: Run) -> Iterator[Change]:
