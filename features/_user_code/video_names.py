@@ -26,7 +26,7 @@ def _may_read_name(node: ast.AST) -> bool:
             pass
         case ast.Attribute(attr="id" | "name", ctx=ast.Load()):
             return True
-        case ast.Subscript(slice=ast.Constant(value="video")):  # of an item of `Windows` or `Bags`
+        case ast.Constant(value="video"):  # the key of the name in an item of `Windows` or `Bags`
             return True
         case ast.Call() if ast.unparse(node.func).endswith(("getattr", "attrgetter")):
             if any(isinstance(each, ast.Constant) and each.value in ("id", "name") for each in node.args):
