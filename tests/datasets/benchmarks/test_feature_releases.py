@@ -178,14 +178,17 @@ def test_segments_of_unknown_length_stop_only_what_needs_frame_labels(typed):
     for seed, name in enumerate(["Abuse001", "Normal_Videos001", "Abuse028", "Normal_Videos_003"]):
         is_abnormal = (np.arange(32) // 4 == 5) & ("Abuse" in name)  # the frames 1000 to 1199 of 1600
         np.save(f"data/clips/{name}_x264.npy", np.c_[is_abnormal, np.arange(32) + seed].astype("f"))
-    Path("idea.py").write_text(ORACLE)
-    clips = {"backend": "import", "layout": "segments"}
+    Path("idea.py").write_text(ORACLE.replace("[:, 0, 0]", "[:, 0, 0].repeat(video.frames // 32)"))
+    clips = {"backend": "import", "provenance": "arnet-segments"}
     config = {"dataset": "ucf_crime", "root": "data", "features": {"clips": clips}, "report": "table", "models": []}
-    Path("config.yaml").write_text(json.dumps(config))
 
-    assert "Micro AUC" not in typed("run")
+    Path("config.yaml").write_text("{dataset: ucf_crime, root: data}")
+    typed("import clips data/clips --provenance arnet-segments")
     typed("export clips --layout sultani --out out")
     assert Path("out/Temporal_Anomaly_Annotation.txt").read_text().splitlines() == annotation
+
+    Path("config.yaml").write_text(json.dumps(config))
+    assert "Micro AUC" not in typed("run")
     assert "add frame counts" in typed("export labels --out labels", status=2)
     assert "add frame counts" in typed("export clips --layout rtfm --out rtfm")
     assert not list(Path("rtfm").glob("gt*"))
