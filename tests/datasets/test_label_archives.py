@@ -67,3 +67,11 @@ def test_label_files_in_a_neighbouring_folder_are_named_until_there_are_labels(r
     assert f"are ignored: {name}; " in "".join(dataset.input_warnings()) and dataset.labels("test/b") is None
     np.savez(root / "labels/gt.npz", b=[0, 1, 1])
     assert not Folder(root, root.parent / "work").input_warnings()
+
+
+def test_an_array_and_a_file_must_agree_on_255(root):
+    np.savez(root / "labels/gt.npz", a=np.array([0, 1, 1, 0]))
+    (root / "labels/test").mkdir(exist_ok=True)
+    np.save(root / "labels/test/b.npy", np.array([0, 255, 255, 0]))
+    with pytest.raises(DatasetError, match="255 may mean abnormal or unknown"):
+        Folder(root, root.parent / "work").input_warnings()
