@@ -7,7 +7,7 @@ import json
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import islice
 from pathlib import Path
 from typing import Any
@@ -223,7 +223,8 @@ class DetectionCache:
 
     def _open_footage(self, row: int) -> Footage:
         sampling = replace(self.run.stages.sampling, max_side=DETECTOR_MAX_SIDE)
-        return Footage(self.run.videos[row].path, self.run.index(row), sampling)
+        is_unchanged = partial(self.run._is_unchanged, row)
+        return Footage(self.run.videos[row].path, self.run.index(row), sampling, is_unchanged=is_unchanged)
 
     def _detect(self, row: int, frames: Sequence[int]) -> dict[int, list[NamedDetection]]:
         """Return frame -> its detections."""

@@ -8,7 +8,7 @@ import os
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, replace
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
 
 import cv2
@@ -70,7 +70,8 @@ def build_tiles(run: Run, row: int, nodes: Mapping[str, FeatureNode], folder: Pa
     if problem := run.videos.problems[row]:
         return SampleFrame(video.id, video.split, problem=problem)
     try:
-        footage = Footage(video.path, run._index_with_start(row), run.stages.sampling)
+        is_unchanged = partial(run._is_unchanged, row)
+        footage = Footage(video.path, run._index_with_start(row), run.stages.sampling, is_unchanged=is_unchanged)
     except SourceError as error:
         return SampleFrame(video.id, video.split, problem=str(error))
     with ExitStack() as stack:
@@ -381,8 +382,8 @@ def _cached_image(sample: TileSource, nodes: list[FeatureNode], draw: Callable[[
             os.utime(path)
     else:
         image = feature_images.stamp_untrained(draw()) if any(node.origin == "untrained" for node in nodes) else draw()
-        with atomic_write(path) as partial:
-            partial.write_bytes(
+        with atomic_write(path) as temporary:
+            temporary.write_bytes(
                 cv2.imencode(".jpg", image[..., ::-1], [cv2.IMWRITE_JPEG_QUALITY, JPEG_QUALITY])[1].tobytes()
             )
     return f"{folder.name}/{path.name}"

@@ -1,12 +1,13 @@
 """Access to the sampled frames of a source video, for drawing."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
 
 import numpy as np
 
+from features.errors import SourceError
 from features.video.index import VideoIndex
 from features.video.rate import close_gaps
 from features.video.reading import DEFAULT_LIMITS, read_frames_at
@@ -22,7 +23,8 @@ class Footage:
 
     Frames are decoded again from the source, on `threads` threads. A source without images (its index has the reader
     `none`) yields blank frames of the recorded size. With `source_detail`, frames that are requested at some width may
-    be larger than the sampled ones, up to the size of the source.
+    be larger than the sampled ones, up to the size of the source. `is_unchanged` says whether the source still has the
+    indexed content, which matters to a caller that caches what it draws under the index's digest.
     """
 
     path: Path
@@ -30,6 +32,7 @@ class Footage:
     sampling: Sampling
     threads: int = 1
     source_detail: bool = False
+    is_unchanged: Callable[[], bool] = lambda: True
 
     @cached_property
     def sampled(self) -> np.ndarray:
@@ -92,6 +95,14 @@ class Footage:
         limits = replace(DEFAULT_LIMITS, threads=self.threads)
         chosen = self.sampled[list(numbers)]
         scaler = self.sampling.scaler if width is None else "swscale"
-        return read_frames_at(
+        images = read_frames_at(
             self.path, self.index, chosen, size, quick=width is not None, limits=limits, scaler=scaler
         )
+        return self._checked(images, len(chosen))
+
+    def _checked(self, images: Iterator[np.ndarray], count: int) -> Iterator[np.ndarray]:
+        """Yield the images. Raises SourceError before the first or the last if the source has changed."""
+        for number, image in enumerate(images, 1):
+            if number in (1, count) and not self.is_unchanged():
+                raise SourceError(f"{self.path}: changed during the run")
+            yield image
