@@ -1,16 +1,23 @@
 """Every link and excerpt leads to its frame in the preview, which leaves out recording gaps."""
 
 from dataclasses import replace
+from pathlib import Path
+from types import SimpleNamespace
 
 import numpy as np
+import pytest
 
 from features.evaluate.events import DescribedEvent
-from features.evaluate.scores import AlarmThreshold
+from features.evaluate.scores import AlarmThreshold, Outage
 from features.evaluate.timelines import EventPart
 from features.models.events import AnomalyEvent
-from features.report.data import CameraDay, OffHoursActivity, Preview, ReportData, ReportVideo
+from features.pipeline.steps.previews import _linked_frames
+from features.report._media.footage import Footage
+from features.report.data import CameraDay, OffHoursActivity, Preview, ReportData, ReportVideo, _with_times
 from features.report.event_table import Span, Stretch
 from features.report.page import render_page
+from features.video.index import VideoIndex
+from features.video.sampling import Sampling
 from tests.support.pages import Page
 
 EVENT = DescribedEvent(AnomalyEvent(68, 72, 70, 1.0))
@@ -59,3 +66,20 @@ def test_a_time_in_the_next_file_counts_the_gaps_before():
     after = replace(VIDEO, id="after")
     span = Span([Stretch(VIDEO, 90, 99), Stretch(after, 0, 10)])
     assert span.interval == "0:39.0 to 0:41.0"
+
+
+def test_events_outages_and_visits_get_their_own_frames():
+    visits = {source: {"began": "2026-12-22T03:10:00", "at": [[at, 1.0]]} for source, at in (("a", 38.3), ("b", 2.0))}
+    day = {"visits": visits, "example": "a", "usual": [], "dates": {}}
+    lead = SimpleNamespace(name="net", scores=SimpleNamespace(days=[day]))
+    video = replace(VIDEO, outages={"net": [Outage(11, 20, "covered")], "other": [Outage(31, 40, "covered")]})
+    assert _linked_frames(video, lead, "a") == {70, 11, 83}
+
+
+def test_a_gap_that_sampling_hides_is_left_out_of_links_and_previews():
+    numbers = np.arange(400)
+    seconds = numbers / 10 + 15 * (numbers >= 200)  # shorter than ten steps between sampled frames
+    index = VideoIndex("", "none", 400, 8, 8, 0, tuple(seconds.tolist()), (), time_base=(1, 10))
+    footage = Footage(Path(), index, Sampling("every", 20))
+    video = _with_times(ReportVideo("a", 0, film=VIDEO.film), index, footage.sampled)
+    assert [video.preview_seconds(15), footage.played[15], video.seconds] == pytest.approx([30, 30, 40])

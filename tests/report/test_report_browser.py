@@ -21,7 +21,7 @@ from features.report.runs import StoredRun, run_entries
 from features.report.runs_page import render_table
 from features.store.manifest import Manifest
 from tests.report import numbered_video
-from tests.report.sample import sample, with_persons
+from tests.report.sample import PREVIEW, sample, with_persons
 from tests.support.browser import DESKTOP, PHONE, Browser, element, find_chromium, start_browser
 
 pytestmark = pytest.mark.integration
@@ -178,6 +178,18 @@ def test_back_returns_to_the_link_of_a_jump(browser, show, width):
     browser.evaluate("history.back()")
     browser.wait_for(f"document.activeElement === {element(link)}")
     assert top_of(browser, link) == pytest.approx(browser.evaluate("was"), abs=2)
+
+
+def test_cursor_and_preview_agree_after_back_from_another_page(browser, show, tmp_path):
+    show(render_page(sample()))
+    browser.click(f"{CARD} input", 0.8)
+    report = browser.send("Page.getNavigationHistory")["entries"][-1]
+    (tmp_path / "other.html").write_text("<p>other</p>")
+    browser.open(tmp_path / "other.html")
+
+    browser.go_back_to(report["id"])
+    assert browser.evaluate(f"{element(f'{CARD} input')}.valueAsNumber") == pytest.approx(PREVIEW.start, abs=0.003)
+    assert browser.evaluate(f"{element(f'{CARD} video')}.played.length") == 0  # so it shows its poster
 
 
 def test_a_jump_pauses_reveals_and_counts_its_video(browser, show):

@@ -21,6 +21,7 @@ FLAGS = (
     "--disable-sync",
     "--hide-scrollbars",
     "--force-prefers-reduced-motion",  # so that a scroll has ended before the next click
+    "--disable-back-forward-cache",  # which would hide what Back does to a page that is loaded again
     "--remote-debugging-pipe",
 )
 DESKTOP, PHONE = 1280, 390
@@ -53,7 +54,7 @@ class Browser:
         self._session: dict[str, str] = {}
         self.events: list[dict[str, Any]] = []
 
-        target = self.send("Target.createTarget", url="about:blank")
+        target = self.send("Target.createTarget", url="")
         self._session = self.send("Target.attachToTarget", **target, flatten=True)
         for domain in ("Page", "Runtime", "Log", "Network"):
             self.send(f"{domain}.enable")
@@ -69,8 +70,17 @@ class Browser:
 
     def open(self, page: Path, width: int = DESKTOP) -> None:
         self.send("Emulation.setDeviceMetricsOverride", width=width, height=800, deviceScaleFactor=1, mobile=False)
+        self._load("Page.navigate", url=page.as_uri())
+
+    def go_back_to(self, entry: int) -> None:
+        """Load an earlier page of the tab's history again."""
+        self._load("Page.navigateToHistoryEntry", entryId=entry)
+
+    def _load(self, method: str, **parameters: object) -> None:
         self.events.clear()
-        self.send("Page.navigate", url=page.as_uri())
+        self.send(method, **parameters)
+        while not self.reported("Page.frameNavigated"):
+            self.events.append(next(self._messages))
         self.wait_for("document.readyState === 'complete'")
 
     def evaluate(self, expression: str) -> Any:

@@ -113,7 +113,7 @@ def test_view_draws_the_clips(chain, monkeypatch):
     monkeypatch.chdir(chain.folder)
     assert main(["view", "plaza/test/1", "--kind", "clips", "--store", "store"]) == 0
     image = cv2.imread("plaza-test-1-clips.png")
-    assert image.shape == (558, 1100, 3) and image[100:500, 100:1000].std() > 10
+    assert image.shape == (620, 1168, 3) and image[100:500, 200:1000].std() > 10
 
 
 def test_the_summary_of_the_demo_names_its_ground_truth_and_the_real_chain(chain):
