@@ -83,6 +83,15 @@ def test_a_list_takes_the_names_that_the_audit_suggests(typed):
     assert next(row for row in features.run("config.yaml").rows if row["model"] == "import")["micro_auc"] == 1
 
 
+def test_an_audit_rejects_labels_with_another_rate_than_the_videos_beside_them(typed):
+    write_videos("v/a")
+    Path("v/labels").mkdir()
+    intervals = {"unit": "seconds", "fps": 7, "videos": {"a": {"frames": 16, "abnormal": [[0.2, 0.4]]}}}
+    Path("v/labels/intervals.json").write_text(json.dumps(intervals))
+    np.savez("s.npz", a=np.arange(16.0))
+    assert "states 7 fps" in typed("audit s.npz --ground-truth v/labels", status=2)
+
+
 def test_stored_boxes_that_an_import_would_reject_stop_the_run(typed, monkeypatch):
     write_videos("v/a")
     configure("features: {boxes: {backend: import, files: ./boxes.npz}}, models: []")
