@@ -9,9 +9,27 @@ from features.registry import find
 from features.store.layout import kind_of
 from features.store.library import Library
 from features.store.selection import select_by_names
+from features.utils.quoting import shell_command
 
 if TYPE_CHECKING:
     from features.extract.feature import FeatureRecipe
+
+
+def require_named_images(library: Library, names: Sequence[str]) -> None:
+    """Raise ConfigError if the name of a dataset, or of a part of it, is all that selects a feature with images.
+
+    A plug-in's feature that does not declare its images counts as one.
+    """
+    unnamed = []
+    for name in names:
+        kinds = [*kinds_with_images(library, [name]), *_undeclared_kinds(library, [name])]
+        named_kind = kind_of(name.rpartition("/")[2])
+        unnamed += [f"{name}/{kind}" for kind in kinds if kind != named_kind and f"{name}/{kind}" not in names]
+    if unnamed:
+        raise ConfigError(
+            "this could publish images of the videos, and of anyone in them; name only the other features, or to "
+            f"publish the images too, add: {shell_command(*unnamed)}"
+        )
 
 
 def kinds_with_images(library: Library, names: Sequence[str]) -> list[str]:

@@ -1,4 +1,4 @@
-"""`publish` names the features that contain images, from what each feature declares."""
+"""`publish` copies a feature with images only if it is named, and follows what each feature declares."""
 
 from typing import ClassVar
 
@@ -17,8 +17,8 @@ from features.store.store import Store
 SOURCE, KEY = "11" * 32, "22" * 32
 
 
-def publish_one(folder, kind, array):
-    """Publish a dataset whose only artifact has one array."""
+def store_one(folder, kind, array):
+    """Store a dataset whose only artifact has one array."""
     recipe = type("Mock", (Recipe,), {"__module__": __name__, "kind": kind, "backend": "mock"})()
     store = Store(folder / "store", create=True)
     with store.create(kind, KEY, recipe=recipe, inputs={"source": SOURCE}, names=["a"]) as out:
@@ -26,26 +26,31 @@ def publish_one(folder, kind, array):
         out.append(array, np.zeros((2, 4), np.uint8))
     manifest = new_manifest(folder, {"lobby": {"a": SOURCE}}, {"lobby": {kind: {SOURCE: KEY}}}, {})
     store.write_root(manifest.name, manifest)
-    assert main(["publish", str(folder / "set"), f"lobby/{kind}", "--store", str(store.path)]) == 0
 
 
 @pytest.mark.parametrize(
-    ("kind", "array", "note"),
+    ("kind", "array", "status"),
     [
-        ("things", "picture", "and of anyone in them, are part of: things"),
-        ("frames", "frames", "are part of: frames"),
-        ("frames", "data", "are part of: frames"),
-        ("cubes", "cubes", "are part of: cubes"),
-        ("faces", "crops", "may contain images of the videos: faces"),
-        ("motion", "motion", None),
-        ("cells", "cells", None),
+        ("things", "picture", 2),
+        ("frames", "frames", 2),
+        ("frames", "data", 2),
+        ("cubes", "cubes", 2),
+        ("motion", "view", 2),
+        ("faces", "crops", 2),  # a plug-in that is not installed
+        ("motion", "motion", 0),
+        ("cells", "cells", 0),
     ],
 )
-def test_the_note_follows_the_declaration(tmp_path, capsys, monkeypatch, kind, array, note):
+def test_a_feature_that_may_have_images_must_be_named(tmp_path, capsys, monkeypatch, kind, array, status):
+    def publish(*names):
+        return main(["publish", str(tmp_path / "set"), *names, "--store", str(tmp_path / "store")])
+
     monkeypatch.setattr("features.cli.publish.publish", lambda *_: CopyResult())  # copying needs a whole dataset
-    publish_one(tmp_path, kind, array)
-    printed = capsys.readouterr().err
-    assert note in printed if note else "images" not in printed
+    store_one(tmp_path, kind, array)
+    assert publish("lobby") == status
+    assert capsys.readouterr().err.endswith(f"add: lobby/{kind}\n") == bool(status)
+    assert publish("lobby", f"lobby/{kind}") == publish(f"lobby/{kind}") == 0
+    assert (f"are part of: {kind}" in capsys.readouterr().err) == bool(status and kind != "faces")
 
 
 @pytest.mark.parametrize("kind", BUILTIN["feature"])
