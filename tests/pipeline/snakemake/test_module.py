@@ -89,6 +89,14 @@ def test_a_rule_that_opens_the_receipts_runs_once_for_each_change():
 
 
 @pytest.mark.slow
+def test_a_failed_video_gives_status_1_after_the_users_rules():
+    Path("videos/test/broken.mp4").write_bytes(b"no video")
+    assert "test/broken" in snakemake("receipts", status=1)
+    assert computed() == [("flow", ["test/a"])]
+    snakemake("notes")
+
+
+@pytest.mark.slow
 def test_only_the_pipelines_artifacts_cannot_be_forced():
     snakemake("receipts")
     for words in (["--forcerun", "receipts", "vad_report", "-n"], ["--force", "-n"], ["--forceall"]):
