@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import pytest
 
-from tests.store.census.oracle import DETECTOR_TRIAL, LIMIT
+from tests.store.census.oracle import LIMIT
 from tests.store.census.project import STEPS
 from tests.support.paths import PROJECT
 
@@ -61,15 +61,7 @@ def has_equal_rows(fault):
     return (fault.verdict, fault.reader) == ("repeated row", "runs")
 
 
-def is_only_named_after_the_file(fault):
-    """A trial of the default detector is named after config.yaml, and programs select it so. Commands give a note."""
-    has_plain_run = any(step in PLAIN_RUNS for step in fault.steps)
-    is_by_file = fault.reader in ("view --config-file", "runs --config-file")
-    return is_by_file and fault.verdict == "silently wrong" and DETECTOR_TRIAL in fault.steps and not has_plain_run
-
-
 ALLOWED = (
-    is_only_named_after_the_file,
     is_trial_left_behind,
     follows_a_target_without_weights,
     is_rivalled_by_the_run_before_an_edit,
