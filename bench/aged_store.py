@@ -62,6 +62,7 @@ CASES = {
         command("plan --config-file idea.yaml"), 1.5, idea=IDEA.replace("return 1.0 *", "return 2.0 *")
     ),
     "read one array": Case(READ, 2),
+    "read one array, without a config": Case(READ.replace(", config='idea.yaml'", "")),
     "ls": Case(command("ls --store ../store"), 3),
     "plan of a new config": Case(command("plan --config-file new.yaml"), 3),
     "read one array, a folder per run": Case(READ, RUNS[-1] / RUNS[0], lab="folders"),
