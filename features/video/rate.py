@@ -30,6 +30,17 @@ def snap_rate(fps: float) -> float:
     return whole if round(abs(fps - whole), 9) <= RATE_TOLERANCE * whole else fps
 
 
+def had_other_widths(fps: float) -> bool:
+    """Return whether earlier releases, which lacked `snap_rate`, may have derived other widths from a rate.
+
+    0 stands for a variable rate. At 6, 10, 14, ... fps, even a float's rounding changed the median filter.
+
+    >>> [had_other_widths(fps) for fps in (0, 10, 29.97, 12.5, 25)]
+    [True, True, True, False, False]
+    """
+    return fps == 0 or fps % 4 == 2 or snap_rate(fps) != fps
+
+
 def constant_frame_rate(ticks: np.ndarray, base: tuple[int, int]) -> float:
     """Return the frame rate if it is constant, and 0 otherwise.
 

@@ -8,10 +8,12 @@ import cv2
 import numpy as np
 import pytest
 
+from features.config.resolve import resolve
 from features.config.stages import ModelStage
 from features.evaluate.scores import Scores
 from features.models.cells import CellsModelRecipe
 from features.pipeline._planning.run_loader import open_run
+from features.pipeline._state.evaluation_key import _rates_input
 from tests.support.lab import Lab
 
 CONFIG: dict[str, Any] = {"features": {"boxes": "motion", "tracks": {"of": "boxes"}}, "models": []}
@@ -62,4 +64,20 @@ def test_a_model_that_uses_the_rate_has_new_keys(tmp_path: Path, monkeypatch: py
     # The table of rates has 0 for a variable one.
     for rate, is_marked in {0: True, 10: True, 10.01: True, -29.97: True, 12.5: False, 25: False}.items():
         steady = replace(run, videos=replace(run.videos, rates=np.array([rate], np.float64)))
-        assert bool(steady._widths_digest([0])) == is_marked
+        assert bool(_rates_input(steady, [0])) == is_marked
+
+
+@pytest.mark.parametrize(
+    ("frames", "rate", "is_marked"),
+    [
+        ({}, 25, False),
+        ({}, 29.97, True),
+        ({}, 0, True),
+        ({"every": 2}, 20, True),  # the mean rate is 10 only up to rounding
+        ({"fps": 10}, 25, False),  # uneven steps are corrected to exactly 10
+    ],
+)
+def test_the_threshold_of_attributes_has_a_new_key_at_some_rates(tmp_path, frames, rate, is_marked):
+    features = {"frames": frames, "flow": "dis", "boxes": "motion", "objects": {"look": "off"}}
+    stages = resolve(Lab(tmp_path).config(features=features, models=["attributes"]), "folder")
+    assert stages.models[0].recipe._had_other_widths([rate], stages.recipes) == is_marked
