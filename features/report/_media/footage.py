@@ -67,7 +67,7 @@ class Footage:
     @cached_property
     def played(self) -> np.ndarray:
         """The timestamps with recording gaps removed, as played in a preview."""
-        return close_gaps(np.array(self.index.seconds), self.index.gaps)[self.sampled]
+        return np.take(close_gaps(np.array(self.index.seconds), self.index.gaps), self.sampled)
 
     @cached_property
     def key_frames(self) -> np.ndarray:
