@@ -20,7 +20,7 @@ from features.cli.shared._execution import lock_work_folder
 from features.cli.shared.progress import show_progress
 from features.errors import ConfigError
 from features.installation import find_config_file
-from features.store.naming import config_name
+from features.store.naming import config_name, work_folder_name
 from features.utils.formatting import format_percent, printable
 from features.utils.system import usable_cores
 
@@ -115,7 +115,7 @@ def write_cross_config(file: Path, learned: Path, name: str) -> Path:
     own = {key: value for key, value in own.items() if key not in ("features", "models", "only")}
     own["published"] = {role: path for role, path in (own.get("published") or {}).items() if role in roles}
     scored = load_config(file)
-    work = MATRIX_FOLDER / name
+    work = MATRIX_FOLDER / work_folder_name(name)
     dataset = {"name": scored.dataset_name, **scored.dataset_options, "as": name}
     changes = {"dataset": dataset, "work": str(work), "learned": config_name([learned], {})}
     generated = generated_file(work)
@@ -124,18 +124,22 @@ def write_cross_config(file: Path, learned: Path, name: str) -> Path:
 
 
 def _run(file: Path, cores: int, title: str) -> bool:
-    """Run a config and return whether a video failed."""
+    """Run a config, name its failed videos and models, and return whether there are any."""
     from features.config.schema import load_config
     from features.pipeline._commands.launcher import run_workflow
     from features.pipeline._state.plan import new_plan_folder
-    from features.pipeline._state.receipts import failed_videos
+    from features.pipeline._state.receipts import failed_models, failed_videos
 
     print(title, file=sys.stderr, flush=True)
     work = load_config(file).work
     with lock_work_folder(work):
         folder = new_plan_folder(work)
         show_progress(run_workflow(file, folder, cores))
-    return bool(failed_videos(folder))
+
+    failed = failed_videos(folder) | failed_models(folder)
+    for name, reason in failed.items():
+        print(printable(f"{name} failed: {reason}"), file=sys.stderr)
+    return bool(failed)
 
 
 def _report_lines(files: Mapping[str, Path]) -> list[str]:

@@ -8,6 +8,7 @@ import pytest
 import yaml
 
 from features.pipeline._commands import launcher
+from features.pipeline._commands.launcher import run_workflow
 from tests.support.commands import Run, commands
 from tests.support.in_process import in_this_process
 from tests.support.lab import write_video
@@ -15,6 +16,16 @@ from tests.support.lab import write_video
 pytestmark = pytest.mark.integration
 
 MODEL = {"features": {"flow": "dis", "boxes": "motion", "objects": {"look": "off"}}, "models": "attributes"}
+FAILING_MODEL = """
+class Idea:
+    reads = ("boxes",)
+
+    def fit(self, videos):
+        raise ValueError("no luck")
+
+    def score(self, state, video):
+        return [0.0] * video.frames
+"""
 
 
 def config(name: str, labelled: bool = True, **changes: Any) -> str:
@@ -54,6 +65,16 @@ def test_two_datasets_are_cross_evaluated(features: Run) -> None:
     assert status == 0
     assert set(Path("store", "objects").glob("*/*")) == before, "nothing is computed twice"
     assert "best baseline" in output
+
+
+@pytest.mark.slow
+@pytest.mark.direct
+def test_a_model_that_fails_everywhere_is_named(features: Run, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(launcher, "run_workflow", run_workflow)
+    Path("idea.py").write_text(FAILING_MODEL)
+    files = (config(name, models=["attributes", "idea.py:Idea"], report="table") for name in ("lobby", "yard"))
+    status, _, errors = features("matrix", *files, "--cores", "1")
+    assert status == 1 and "no luck" in errors
 
 
 @pytest.mark.slow
