@@ -8,6 +8,7 @@ from features.pipeline._jobs.part_store import Part, PartStore
 from features.pipeline._state.run import Run
 from features.store.artifact import Artifact
 from features.store.digest import artifact_key, digest
+from features.video.rate import snap_rate
 
 
 class StoredScoreCache:
@@ -48,6 +49,8 @@ class StoredScoreCache:
         identity = (video.source, camera, video.began)
         if identity not in self._digests:
             shape = [video.frames, video.height, video.width, video.rate]
+            if snap_rate(video.rate) != video.rate:  # earlier releases derived widths from the exact rate
+                shape.append(snap_rate(video.rate))
             self._digests[identity] = digest("video", [*identity, self._keys[video.source], shape])
         return self._digests[identity]
 

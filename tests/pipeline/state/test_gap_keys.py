@@ -12,8 +12,8 @@ from features.config.resolve import resolve
 from features.config.stages import ModelStage
 from features.evaluate.scores import Scores
 from features.models.cells import CellsModelRecipe
+from features.models.unusual.recipe import UnusualRecipe
 from features.pipeline._planning.run_loader import open_run
-from features.pipeline._state.evaluation_key import _rates_input
 from tests.support.lab import Lab
 
 CONFIG: dict[str, Any] = {"features": {"boxes": "motion", "tracks": {"of": "boxes"}}, "models": []}
@@ -61,10 +61,11 @@ def test_a_model_that_uses_the_rate_has_new_keys(tmp_path: Path, monkeypatch: py
     assert released.scores_key(stage) != run.scores_key(stage)
     assert not run._gaps_digest(ModelStage("cells", CellsModelRecipe.model_construct()), [0])
 
+    stored = ModelStage("unusual", UnusualRecipe.of_version(5)(use=["speed"]))
     # The table of rates has 0 for a variable one.
     for rate, is_marked in {0: True, 10: True, 10.01: True, -29.97: True, 12.5: False, 25: False}.items():
         steady = replace(run, videos=replace(run.videos, rates=np.array([rate], np.float64)))
-        assert bool(_rates_input(steady, [0])) == is_marked
+        assert bool(steady._widths_digest([0])) == bool(steady._scoring_rates_digest(stored, [0])) == is_marked
 
 
 @pytest.mark.parametrize(
