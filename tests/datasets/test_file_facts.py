@@ -24,7 +24,7 @@ from tests.datasets import posed_layouts
 from tests.datasets.weak_layouts import lines
 from tests.support.lab import Lab
 
-CLIPS = {"Abuse001_x264": 3, "Normal_Videos066_x264": 6, "Normal_Videos_003_x264": 4}
+CLIPS = {"Abuse001_x264": 3, "Normal_Videos066_x264": 6, "Arrest001_x264": 4}
 Watch = Callable[[Path], list[str]]
 
 
@@ -64,7 +64,7 @@ def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
 def write_clips(lab: Lab, file_format: str, clips: dict[str, int], folder: Path | None = None) -> dict[str, Any]:
     """Write UCF-Crime with these clip counts, and return the config's settings."""
     lines(lab.videos / "Anomaly_Train.txt", "Abuse/Abuse001_x264.mp4", "Normal/Normal_Videos066_x264.mp4")
-    lines(lab.videos / "Temporal_Anomaly_Annotation.txt", "Normal_Videos_003_x264.mp4  Normal  -1  -1  -1  -1")
+    lines(lab.videos / "Temporal_Anomaly_Annotation.txt", "Arrest001_x264.mp4  Arrest  5  10  -1  -1")
     random, crops = np.random.default_rng(0), 10 if file_format in ("rtfm", "crop-files") else 1
     arrays = [(name, of_array(name, random.random((count, crops, 16), np.float32))) for name, count in clips.items()]
     folder = folder or lab.videos / "clips"
