@@ -10,6 +10,8 @@ from pathlib import Path
 
 import pytest
 
+from features.extract.motion.recipe import MotionRecipe
+from features.models.unusual.recipe import UnusualRecipe
 from tests.releases.samples import releases_since
 from tests.support.releases import git
 from tests.support.typed_commands import typed as typed
@@ -50,6 +52,15 @@ def old(request, tmp_path):
         return [output for _, output in json.loads(done.stdout)]
 
     return run
+
+
+@pytest.fixture(autouse=True)
+def _released_recipes(monkeypatch):
+    """Train with the recipes of those releases. Under `learned`, a release rejects a recipe that it cannot compute."""
+    resolve = MotionRecipe.resolve
+    earlier = {"spread_stalls": False}
+    monkeypatch.setattr(MotionRecipe, "resolve", lambda *args: resolve(*args).model_copy(update=earlier))
+    monkeypatch.setattr(UnusualRecipe, "version", 5)
 
 
 @pytest.mark.slow
