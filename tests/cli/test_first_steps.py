@@ -98,15 +98,15 @@ def test_a_splits_folder_as_the_root_is_pointed_out(typed):
     assert "one split" not in typed("plan hall/test --normal hall/train") + typed("plan --config-file hall.yaml")
 
 
-def test_an_overruled_config_file_gets_a_warning(typed):
+def test_a_second_config_file_is_rejected(typed):
     write_dataset("hall")
-    assert "--config-file yard.yaml is ignored" in typed("plan --config-file yard.yaml --config-file hall.yaml")
+    assert "--config-file is given twice" in typed("plan --config-file yard.yaml --config-file hall.yaml", status=2)
     assert "ignored" not in typed("plan --config-file hall.yaml --config-file hall.yaml")
 
 
-def test_an_overruled_store_gets_a_warning(typed):
+def test_a_second_store_is_rejected(typed):
     write_dataset("hall")
-    assert "--store a is ignored, because only the last one counts: b" in typed("plan hall --store a --store b")
+    assert "--store is given twice, as a and as b" in typed("plan hall --store a --store b", status=2)
     assert "ignored" not in typed("plan hall --store b --store b")
 
 
