@@ -2,16 +2,17 @@
 
 import io
 import re
-import shutil
-import subprocess
 from pathlib import Path
 
 import av
 import numpy as np
 import pytest
 
+import features
 from tests.support.typed_commands import typed as typed
 from tests.support.typed_commands import write_videos
+
+UNDECODABLE_KEYFRAME = b"\0\0\1\x65\x88\x01\xff\xff"  # it refers to a parameter set that does not exist
 
 
 def write_labels(row):
@@ -77,7 +78,7 @@ def raw_h264(width, height):
 )
 def test_a_range_in_the_lost_part_of_a_video_costs_only_that_video(typed, split, status, name, text):
     write_videos("v/test/b", "v/train/c")
-    Path(f"v/{split}/a.h264").write_bytes(raw_h264(64, 48) + raw_h264(128, 72))
+    Path(f"v/{split}/a.h264").write_bytes(raw_h264(64, 48) + UNDECODABLE_KEYFRAME)
     Path("v/labels").mkdir()
     Path("v/labels", name).write_text(text)
     Path("config.yaml").write_text("{root: v, features: {clips: 'idea.py:one'}, models: [], report: table}")
@@ -87,16 +88,12 @@ def test_a_range_in_the_lost_part_of_a_video_costs_only_that_video(typed, split,
 
 
 @pytest.mark.integration
-def test_a_recording_that_changes_size_gets_a_command_that_converts_it(typed):
+def test_a_recording_that_changes_size_is_read_whole(typed):
     Path("v/test").mkdir(parents=True)
     Path("v/test/a.h264").write_bytes(raw_h264(64, 48) + raw_h264(128, 72))
     write_labels("a,0:03,0:03.5")
-    Path("config.yaml").write_text("{root: v, features: {flow: dis}, models: []}")
-    advice = re.search(r"ends at 0:02.0; .*its size changes.*: (ffmpeg .* NEW.mkv)", typed("plan"))
-    assert advice
-    if not shutil.which("ffmpeg"):
-        pytest.skip("following the advice needs the ffmpeg program")
-    Path("v/test/a.h264").rename("VIDEO")
-    subprocess.run(advice[1].split(), check=True, capture_output=True)
-    Path("NEW.mkv").rename("v/test/a.mkv")
-    assert "1 range of anomalies" in typed("plan")
+    Path("config.yaml").write_text("{root: v, features: {frames: lossless}, models: []}")
+    assert "partly usable" not in typed("run")
+    frames = features.open("store").read("v", "test/a", "frames")["frames"][:]
+    assert frames.shape == (100, 48, 64, 3)
+    np.testing.assert_allclose(frames.mean((1, 2, 3)), [*range(50)] * 2, atol=4)

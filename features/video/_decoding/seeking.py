@@ -92,7 +92,7 @@ def read_spans(
     converter = None
     with LAST_VIDEO.open(path, threads, reuse=not plan["provisional"]) as (container, stream):
         for number, frame in _verified_frames(container, stream, plan, numbers[0] if numbers else 0, beat):
-            converter = converter or FrameConverter(frame, Orientation(*plan["orientation"]))
+            converter = converter or FrameConverter(frame, Orientation(*plan["orientation"]), tuple(plan["size"]))
             if number in repeats:
                 yield from repeat(converter.rgb(frame, levels, size), repeats[number])
 

@@ -13,13 +13,13 @@ BT2020_MATRICES = frozenset({10, 14})  # constant luminance, ICtCp
 MATRIX_OF_PRIMARIES = {1: Colorspace.ITU709, 9: Colorspace.BT2020}
 
 
-def to_rgb24(frame: Any, converter: VideoReformatter) -> np.ndarray:
-    """Convert a frame to RGB according to its colour tags: uint8 (height, width, 3)."""
+def to_rgb24(frame: Any, converter: VideoReformatter, **scaling: Any) -> np.ndarray:
+    """Convert a frame to RGB according to its colour tags: uint8 (height, width, 3). `scaling` goes to `converter`."""
     if frame.colorspace in SUPPORTED_MATRICES or not _is_yuv(frame.format):
-        return np.asarray(converter.reformat(frame, format="rgb24", threads=1).to_ndarray())
+        return np.asarray(converter.reformat(frame, format="rgb24", threads=1, **scaling).to_ndarray())
     if frame.colorspace == YCGCO:
-        return _from_ycgco(frame, converter)
-    return _convert(frame, converter, "rgb24")
+        return _from_ycgco(frame, converter, **scaling)
+    return _convert(frame, converter, "rgb24", **scaling)
 
 
 def to_scaled_rgb24(frame: Any, converter: VideoReformatter, height: int, width: int) -> np.ndarray:
@@ -40,9 +40,9 @@ def is_high_bit_depth(pixel_format: Any) -> bool:
     return 8 < bits <= 16 and (bits == 16 or _is_gray(pixel_format)) and "f16" not in pixel_format.name
 
 
-def to_uint16(frame: Any, converter: VideoReformatter) -> np.ndarray:
+def to_uint16(frame: Any, converter: VideoReformatter, **scaling: Any) -> np.ndarray:
     """Convert a frame to uint16 gray (height, width) or RGB (height, width, 3), on a scale of 0 to 65535."""
-    return _convert(frame, converter, "gray16le" if _is_gray(frame.format) else "rgb48le")
+    return _convert(frame, converter, "gray16le" if _is_gray(frame.format) else "rgb48le", **scaling)
 
 
 def _is_gray(pixel_format: Any) -> bool:
@@ -53,21 +53,23 @@ def _is_yuv(pixel_format: Any) -> bool:
     return not (pixel_format.is_rgb or _is_gray(pixel_format))
 
 
-def _convert(frame: Any, converter: VideoReformatter, pixel_format: str) -> np.ndarray:
+def _convert(frame: Any, converter: VideoReformatter, pixel_format: str, **scaling: Any) -> np.ndarray:
     """Convert a frame, substituting the closest supported colour matrix for an unsupported one."""
     matrix = None
     if frame.colorspace in BT2020_MATRICES:
         matrix = Colorspace.BT2020
     elif frame.colorspace not in SUPPORTED_MATRICES:
         matrix = MATRIX_OF_PRIMARIES.get(frame.color_primaries, Colorspace.ITU601)
-    converted = converter.reformat(frame, format=pixel_format, src_colorspace=matrix, dst_colorspace=matrix, threads=1)
+    converted = converter.reformat(
+        frame, format=pixel_format, src_colorspace=matrix, dst_colorspace=matrix, threads=1, **scaling
+    )
     return np.asarray(converted.to_ndarray())
 
 
-def _from_ycgco(frame: Any, converter: VideoReformatter) -> np.ndarray:
+def _from_ycgco(frame: Any, converter: VideoReformatter, **scaling: Any) -> np.ndarray:
     """Apply the inverse YCgCo transform of H.273. libswscale only upsamples the chroma planes."""
     full_range = frame.color_range == ColorRange.JPEG
-    luma, green, orange = _convert(frame, converter, "yuv444p").astype(np.float32)
+    luma, green, orange = _convert(frame, converter, "yuv444p", **scaling).astype(np.float32)
     green, orange = green - 128, orange - 128
     rgb = np.stack([luma - green + orange, luma + green, luma - green - orange], axis=2)
     return np.asarray(np.rint(np.clip(rgb if full_range else (rgb - 16) * (255 / 219), 0, 255)), np.uint8)

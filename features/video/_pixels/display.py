@@ -49,6 +49,10 @@ class Orientation(NamedTuple):
             image = image[:, ::-1]
         return image[::-1] if self.up_down else image
 
+    def orient_size(self, size: tuple[int, int]) -> tuple[int, int]:
+        """Convert a stored (height, width) to the upright one, or the reverse."""
+        return (size[1], size[0]) if self.swapped else size
+
     def orient_points(self, points: np.ndarray, height: int, width: int) -> np.ndarray:
         """Map (x, y) points (..., 2) from the stored image to the upright image of the given size."""
         points = points[..., ::-1] if self.swapped else points

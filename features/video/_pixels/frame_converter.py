@@ -57,14 +57,15 @@ def _unlisted_type(enum: Any, value: int) -> Any:
 
 
 class FrameConverter:
-    """A converter from the frames of one stream to upright RGB arrays, as a video player would show them."""
+    """A converter from the frames of one stream to upright RGB arrays, all of one size."""
 
-    def __init__(self, first: Any, position: Orientation | None = None) -> None:
-        """`first` is the stream's first PyAV frame, unless its orientation `position` is known.
+    def __init__(self, first: Any, position: Orientation | None = None, size: tuple[int, int] | None = None) -> None:
+        """The PyAV frame `first` gives the default orientation `position` and upright `size` (height, width).
 
         Raises SourceError for an unsupported rotation.
         """
         self.position = read_orientation(first) if position is None else position
+        self.size = size or self.position.orient_size((first.height, first.width))
         # Reusing one converter is three times as fast as creating one per frame.
         self._converter = VideoReformatter()
 
@@ -75,14 +76,22 @@ class FrameConverter:
         upright `size` (height, width) in the same step.
         """
         if size:
-            height, width = size[::-1] if self.position.swapped else size
+            height, width = self.position.orient_size(size)
             return self.position.orient(to_scaled_rgb24(frame, self._converter, height, width))
-        pixels = apply_levels(self.deep(frame), levels) if levels else to_rgb24(frame, self._converter)
-        return self.position.orient(pixels)
+        if levels:
+            return self.position.orient(apply_levels(self.deep(frame), levels))
+        return self.position.orient(to_rgb24(frame, self._converter, **self._scaling(frame)))
 
     def deep(self, frame: Any) -> np.ndarray:
         """Return the 16-bit values of a frame in its stored orientation. See `to_uint16`."""
-        return to_uint16(frame, self._converter)
+        return to_uint16(frame, self._converter, **self._scaling(frame))
+
+    def _scaling(self, frame: Any) -> dict[str, Any]:
+        """Return the options that scale a frame of another size as FFmpeg does by default."""
+        height, width = self.position.orient_size(self.size)
+        if (frame.height, frame.width) == (height, width):  # the filter would change its chroma upsampling
+            return {}
+        return {"height": height, "width": width, "interpolation": "BICUBIC"}
 
     def aspect(self, stream: Any) -> tuple[int, int]:
         """Return the pixel aspect ratio (width, height) of the upright frame."""

@@ -1,14 +1,14 @@
-"""The two readings of a raw stream that states another rate than 25 fps.
+"""The two readings of a raw stream that states another rate than 25 fps, and of a video whose frame size changes.
 
-Each has its own digest, so a key never means both. A store keeps the former reading for as long as its scan cache
-knows the file.
+Each has its own digest, so a key never means both. A store keeps the former reading of a raw stream for as long as its
+scan cache knows the file.
 """
 
 from dataclasses import replace
 from pathlib import Path
 
 from features.store.digest import digest
-from features.video.index import VideoIndex, corrected_digest, display_digest, ticks_to_seconds
+from features.video.index import _SIZE_CHANGE, VideoIndex, corrected_digest, display_digest, ticks_to_seconds
 from features.video.source import source_digest
 
 CORRECTION = "its stated frame rate was ignored"  # in stored indexes, so it must not change
@@ -25,9 +25,20 @@ def _stated_rate_digest(content: str) -> str:
     return digest("stated rate", content)
 
 
+def past_first_change(index: VideoIndex, first_change: int) -> VideoIndex:
+    """Like `at_stated_rate`, for a video whose size or rotation changes at the frame `first_change`."""
+    correction = "it ended where its frame size or rotation changes"
+    return replace(index, digest=_scaled_digest(index.digest), correction=correction, _first_change=first_change)
+
+
+def _scaled_digest(content: str) -> str:
+    """The part before the change may have had any of the other digests."""
+    return digest("scaled frames", content)
+
+
 def stored_digests(content: str) -> tuple[str, ...]:
     """Return the digests that any source with these bytes can have before display adjustments, the newest first."""
-    return _stated_rate_digest(content), corrected_digest(content), content
+    return _scaled_digest(content), _stated_rate_digest(content), corrected_digest(content), content
 
 
 def possible_digests(content: str) -> set[str]:
@@ -42,12 +53,32 @@ def reading_with_digest(path: Path, index: VideoIndex, wanted: str | None) -> Vi
     `index` is the source's current index. Raises Transient if the source cannot be read.
     """
     readings = [index]
-    if index.correction == CORRECTION and wanted not in (index.digest, index.as_stored().digest):
+    is_former = wanted not in (index.digest, index.as_stored().digest)
+    if is_former and index._first_change:
+        readings += [_before_first_change(index, former) for former in stored_digests(source_digest(path))]
+    if is_former and index.correction == CORRECTION:
         content = source_digest(path)
         readings += [_at_former_rate(index, former) for former in (content, corrected_digest(content))]
 
     candidates = (each for reading in readings for each in (reading, reading.as_stored()))
     return next((each for each in candidates if each.digest == wanted), None)
+
+
+def _before_first_change(index: VideoIndex, former_digest: str) -> VideoIndex:
+    """Cut the index where the frame size or rotation first changes."""
+    end = index._first_change
+    stored = replace(
+        index.as_stored(),
+        digest=former_digest,
+        frames=end,
+        seconds=index.seconds[:end],
+        key_frames=tuple(number for number in index.key_frames if number < end),
+        damaged=tuple(number for number in index.damaged if number < end),
+        missing=tuple(number for number in index.missing if number < index.whole[end - 1]),
+        problem=f"frame {end} {_SIZE_CHANGE} from the previous frames",
+        correction="",
+    )
+    return stored.with_display(index.display, index.height, index.width)
 
 
 def _at_former_rate(index: VideoIndex, former_digest: str) -> VideoIndex:

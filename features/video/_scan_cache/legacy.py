@@ -12,9 +12,10 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Any, BinaryIO
 
-from features.errors import Transient
-from features.video.index import VideoIndex, ticks_to_seconds
-from features.video.source import list_frames
+from features.errors import SourceError, Transient
+from features.video._image_folders.images import _has_several_pages
+from features.video.index import _SIZE_CHANGE, VideoIndex, ticks_to_seconds
+from features.video.source import list_frames, list_images
 
 HEADER_BYTES = 4096
 # The bytes that mark a video track in Matroska (matroska.org, element TrackType).
@@ -49,6 +50,23 @@ def _legacy_seconds(stamps: Sequence[int | None], stream: Any) -> tuple[float, .
     if base and len(known) == len(stamps) and all(one <= other for one, other in pairwise(known)):
         return tuple(ticks_to_seconds(stamp - known[0], (base.numerator, base.denominator)) for stamp in known)
     return tuple(ticks_to_seconds(number, (rate.denominator, rate.numerator)) for number in range(len(stamps)))
+
+
+def may_lack_frames(line: Mapping[str, Any]) -> bool:
+    """Return whether a line of the scan cache ends at a change of size, or was not checked for TIFF stacks."""
+    index = line.get("index") or {}
+    is_unchecked_folder = index.get("reader") == "images" and not line.get("no_stacks")
+    return is_unchecked_folder or _SIZE_CHANGE in index.get("problem", "")
+
+
+def lacks_frames(path: Path, line: Mapping[str, Any]) -> bool:
+    """Return whether an earlier version left out frames of a source. Only the headers of TIFF files are read."""
+    if not may_lack_frames(line):
+        return False
+    try:
+        return line["index"]["reader"] != "images" or any(map(_has_several_pages, list_images(path)))
+    except SourceError:  # indexing reports it
+        return True
 
 
 def may_be_misread(path: Path, line: Mapping[str, Any]) -> bool:

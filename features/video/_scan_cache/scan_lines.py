@@ -2,8 +2,9 @@
 
 `digest` and `index` describe the frames as stored, which is all that earlier versions understand. `display` holds the
 adjustments and the adjusted frame size, or `{}` if there are none. Earlier versions ignore this field and write lines
-without it. They also ignore `seek`, which holds the seek table, or null if the source has none, `start`, and
-`rate_assumed`, which marks a raw stream that states no rate.
+without it. They also ignore `seek`, which holds the seek table, or null if the source has none, `start`,
+`first_change`, `rate_assumed`, which marks a raw stream that states no rate, and `no_stacks`, which says that no frame
+is a TIFF stack.
 """
 
 from collections.abc import Mapping, Sequence
@@ -44,6 +45,8 @@ def index_fields(index: VideoIndex) -> dict[str, Any]:
         "seek": seek,
         "start": start,
         "rate_assumed": stored.pop("_is_rate_assumed", False),
+        "first_change": stored.pop("_first_change", 0),
+        "no_stacks": True,
     }
 
 
@@ -54,6 +57,7 @@ def stored_index_from_line(line: Mapping[str, Any]) -> VideoIndex:
     if not str(fields.get("digest")).isalnum():
         fields["digest"] = bytes.fromhex(line["digest"]).hex()
     fields["_is_rate_assumed"] = line.get("rate_assumed") is True
+    fields["_first_change"] = line.get("first_change", 0)
     return VideoIndex.from_json({**fields, "seek": line.get("seek"), "start": _valid_start(line.get("start"))})
 
 

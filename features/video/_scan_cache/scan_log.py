@@ -28,7 +28,8 @@ from features.store.commit import Disk, replacing_file
 from features.utils._local_paths import file_size
 from features.utils._signal_errors import raise_if_from_handler, raise_if_handler_raised
 from features.utils.safe_read import read_each
-from features.video._scan_cache.scan_lines import RateOrigin, is_outdated, rate_origin
+from features.video._scan_cache.legacy import may_lack_frames
+from features.video._scan_cache.scan_lines import is_outdated, rate_origin
 from features.video._scan_cache.signature import unpack_signatures
 from features.video.index import VideoIndex, display_digest
 
@@ -61,8 +62,9 @@ DISPLAY_COLUMNS = np.dtype(
         ("display_width", np.int32),
     ]
 )
-# `rate_origin` is a third array. A snapshot without it stays in use, since rebuilding a large one takes long.
-ROW_DTYPE = np.dtype([*SHARED_COLUMNS.descr, *DISPLAY_COLUMNS.descr, ("rate_origin", np.int8)])
+# Each of these is an array of its own. A snapshot without them is rebuilt, since only the lines have their values.
+SINGLE_COLUMNS = {"rate_origin": np.int8, "may_lack_frames": np.bool_}
+ROW_DTYPE = np.dtype([*SHARED_COLUMNS.descr, *DISPLAY_COLUMNS.descr, *SINGLE_COLUMNS.items()])
 
 
 @dataclass(frozen=True)
@@ -185,19 +187,22 @@ class ScanLog:
             with (self.folder / "snapshot.npz").open("rb") as file, np.load(file, allow_pickle=False) as snapshot:
                 segments = dict(zip(map(str, snapshot["names"]), map(int, snapshot["covered"]), strict=True))
                 shared, display = snapshot["rows"], snapshot["display"]
-                origins = snapshot.get("rate_origin", np.full(shared.shape, RateOrigin.UNRECORDED, np.int8))
+                single = {name: snapshot[name] for name in SINGLE_COLUMNS}
         except (OSError, ValueError, KeyError, EOFError, zipfile.BadZipFile):
             return EMPTY_TABLE
         if (shared.dtype, display.dtype, shared.shape) != (SHARED_COLUMNS, DISPLAY_COLUMNS, display.shape):
             return EMPTY_TABLE
-        if (origins.dtype, origins.shape) != (np.int8, shared.shape):
+        if any(
+            (single[name].dtype, single[name].shape) != (kind, shared.shape) for name, kind in SINGLE_COLUMNS.items()
+        ):
             return EMPTY_TABLE
         if any(sizes.get(name, -1) < covered for name, covered in segments.items()):
             return EMPTY_TABLE
         rows = np.empty(len(shared), ROW_DTYPE)
         for part in (shared, display):
             rows[list(part.dtype.names)] = part
-        rows["rate_origin"] = origins
+        for name, column in single.items():
+            rows[name] = column
         return ScanTable(segments, np.ascontiguousarray(rows["signature"]), rows)
 
     def _write_snapshot(self, table: ScanTable) -> None:
@@ -205,9 +210,8 @@ class ScanLog:
         names, covered = np.array(list(table.segments), np.str_), np.array(list(table.segments.values()), np.int64)
         with replacing_file(Disk(), self._writable("snapshot.npz")) as file:
             shared, display = (_columns(table.rows, kind) for kind in (SHARED_COLUMNS, DISPLAY_COLUMNS))
-            np.savez(
-                file, names=names, covered=covered, rows=shared, display=display, rate_origin=table.rows["rate_origin"]
-            )
+            single: dict[str, Any] = {name: table.rows[name] for name in SINGLE_COLUMNS}
+            np.savez(file, names=names, covered=covered, rows=shared, display=display, **single)
 
 
 def _columns(rows: np.ndarray, kind: np.dtype) -> np.ndarray:
@@ -268,6 +272,7 @@ def _as_row(line: bytes, segment: int, offset: int) -> tuple[Any, ...] | None:
             (display or index)["height"],
             (display or index)["width"],
             rate_origin(value),
+            may_lack_frames(value),
         )
     except (ValueError, KeyError, IndexError, TypeError, AttributeError):
         return None
