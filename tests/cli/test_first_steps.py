@@ -98,16 +98,15 @@ def test_a_splits_folder_as_the_root_is_pointed_out(typed):
     assert "one split" not in typed("plan hall/test --normal hall/train") + typed("plan --config-file hall.yaml")
 
 
-def test_a_second_config_file_is_rejected(typed):
+@pytest.mark.parametrize(
+    ("option", "one", "other"), [("--config-file", "hall.yaml", "yard.yaml"), ("--store", "a", "b")]
+)
+def test_a_second_config_file_or_store_is_rejected(typed, capsys, option, one, other):
     write_dataset("hall")
-    assert "--config-file is given twice" in typed("plan --config-file yard.yaml --config-file hall.yaml", status=2)
-    assert "ignored" not in typed("plan --config-file hall.yaml --config-file hall.yaml")
-
-
-def test_a_second_store_is_rejected(typed):
-    write_dataset("hall")
-    assert "--store is given twice, as a and as b" in typed("plan hall --store a --store b", status=2)
-    assert "ignored" not in typed("plan hall --store b --store b")
+    with pytest.raises(SystemExit, match="2"):
+        typed(f"plan hall {option} {one} {option} {other}")
+    assert f"{option} is given twice, as {one} and as {other}" in capsys.readouterr().err
+    assert "twice" not in typed(f"plan hall {option} {one} {option} {one}")
 
 
 def test_score_gives_a_config_for_a_model_on_imported_features(typed):

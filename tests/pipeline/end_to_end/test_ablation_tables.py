@@ -65,6 +65,7 @@ def test_wide_keeps_a_model_in_one_row(runs):
 
 
 @pytest.mark.integration
-def test_a_repeated_config_file_selects_the_last(runs):
-    listed = json.loads(runs("--json", "--config-file", "a.yaml", "--config-file", "c.yaml"))
-    assert [row["config"] for row in listed] == ["c.yaml"]
+def test_a_repeated_config_file_is_rejected(runs):
+    with pytest.raises(SystemExit, match="2"):
+        runs("--json", "--config-file", "a.yaml", "--config-file", "c.yaml")
+    assert [row["config"] for row in json.loads(runs("--json", "--config-file", "c.yaml"))] == ["c.yaml"]
