@@ -115,7 +115,8 @@ def unpack(name: str, folder: Path) -> dict[str, Any]:
         return unusual_videos.skeletons(folder / "skeletons", ALL)
     with tarfile.open(shared("data", "hr_avenue_skeletons", "HR-Avenue.tar.xz")) as archive:
         archive.extractall(folder, filter="data")
-    return {"dataset": {"name": "trajectories", "part": "avenue"}, "root": str(folder / "HR-Avenue")}
+    # A trial needs a label for every frame, which HR-Avenue's default selection lacks.
+    return {"dataset": {"name": "trajectories", "part": "avenue", "frames": "all"}, "root": str(folder / "HR-Avenue")}
 
 
 def choose(videos: list[Features], amount: str) -> list[list[Features]]:

@@ -13,6 +13,7 @@ from features.errors import ConfigError, DatasetError
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.feature import FeatureRecipe
 from features.store._retention.trainings import is_training, model_keys
+from features.store._sharing.remote import RemoteStore
 from features.store.library import Library
 from features.store.manifest import Manifest
 from features.store.store import Store
@@ -106,7 +107,7 @@ def _clock_of_earlier_release(store: Store, source: str, video: VideoMetadata) -
     return "" if video.time_base == (1, DEFAULT_FPS) else "stated"
 
 
-def require_gaps_excluded(store: Store, stages: Stages, stage: ModelStage, learned: str) -> None:
+def require_gaps_excluded(store: Store | RemoteStore, stages: Stages, stage: ModelStage, learned: str) -> None:
     """Raise ConfigError if an earlier release has fitted a model on a frame rate that recording gaps had lowered."""
     with store.open("model", stage.learned) as model:
         inputs = {kind: stages.recipes[name] for kind, name in stage.reads.items()}
@@ -125,7 +126,7 @@ def training_footage(store: Store, stage: ModelStage) -> list[Footage]:
     return sorted({Footage.of(each.seconds, each.height, each.width) for *_, each in _training_videos(store, stage)})
 
 
-def _training_videos(store: Store, stage: ModelStage) -> Iterator[tuple[Manifest, str, VideoMetadata]]:
+def _training_videos(store: Store | RemoteStore, stage: ModelStage) -> Iterator[tuple[Manifest, str, VideoMetadata]]:
     """Yield the manifest, the digest and the metadata of each video that a model was trained on."""
     if not store.has("model", stage.learned):
         return
