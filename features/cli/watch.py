@@ -127,6 +127,7 @@ def _watch(args: argparse.Namespace, stdout: TextIO) -> None:
     from features.live.scorer import LiveScorer
     from features.live.stream_scorer import stream_scorer
     from features.live.watcher import Watcher
+    from features.pipeline.checks.stale_results import require_training_files
     from features.store.library import Library
     from features.video.stored_regions import to_stored_region
 
@@ -135,6 +136,7 @@ def _watch(args: argparse.Namespace, stdout: TextIO) -> None:
     library = Library(store)
     model = select_trained_model(library, args.model)
     stages = load_trained_stages(library, model)
+    require_training_files(store, stages, model)
     for stage in stages.models:
         require_training_clock(store, stage)
     scorer = LiveScorer(stages, store, configure_machine(args.device, args.cores))

@@ -109,6 +109,7 @@ def test_new_videos_are_not_scored_with_another_feature_than_the_training_had(ty
     train("")
     gain.write_text("5")
     assert "restore it, or train c.yaml again" in typed("score new --model c.yaml", status=2)
+    assert "restore it, or train c.yaml again" in typed("watch new/c.avi --model c.yaml --threshold 1", status=2)
     assert "gain.txt changed" in typed("plan --json --config-file c.yaml", status=2)
     train(f"files: {gain}")
     typed("score new --model c.yaml")

@@ -1,7 +1,7 @@
 """Stored results that a run would reuse, although something that their key does not cover has changed."""
 
 import inspect
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 from features._user_code.modules import is_installed
 from features._user_code.opened_files import OPENED_FILES, OPENED_STORE, STORE_REFUSAL, changed_files
 from features._user_code.plugin_source import METADATA_FIELD, plugin_classes, plugin_name, read_source_digests
+from features.config.stages import Stages
 from features.errors import ConfigError, StoreError
 from features.extract._user_code import UserCodeRecipe, is_in_cache
 from features.pipeline._state.backend_names import own_backends
@@ -16,6 +17,7 @@ from features.pipeline._state.run import Run
 from features.pipeline.checks._stored_imports import require_valid_imports, sample_stored_rows
 from features.recipe import Recipe
 from features.store._inspection.provenance import _metadata_if_stored, trace_provenance
+from features.store.store import Store
 from features.utils._text import and_more
 
 # Reading an artifact's metadata takes 3 ms, so only this many of each feature are checked.
@@ -36,7 +38,21 @@ def require_current_results(run: Run) -> None:
     Raises DatasetError for a stored import that is wrong.
     """
     require_valid_imports(run)
-    for change in _find_changes(run):
+    _refuse(_find_changes(run))
+
+
+def require_training_files(store: Store, stages: Stages, learned: str) -> None:
+    """Raise ConfigError if a file has changed that the user's functions read for the training of `learned` models.
+
+    This is for `watch`, which has no run.
+    """
+    for name, recipe, own in _own_features(stages):
+        artifacts = [(recipe.kind, key) for key in _training_keys(store, stages, recipe)]
+        _refuse(_changed_inputs(store, name, own, artifacts, learned))
+
+
+def _refuse(changes: Iterable[Change]) -> None:
+    for change in changes:
         if not change.is_routine:
             raise ConfigError(f"{change.problem}; {change.advice}")
 
@@ -47,44 +63,52 @@ def reuse_warnings(run: Run) -> list[str]:
     return [*dict.fromkeys(f"{each.problem}, and they are reused; {each.advice}" for each in routine)]
 
 
-def read_statistics(run: Run, kind: str, key: str) -> list[Mapping[str, Any]]:
+def read_statistics(store: Store, kind: str, key: str) -> list[Mapping[str, Any]]:
     """Return an artifact's statistics, or those of each of its folds; none if it is not stored."""
-    metadata = _metadata_if_stored(run.store, kind, key)
+    metadata = _metadata_if_stored(store, kind, key)
     return list(metadata["statistics"].get("facts") or [metadata["statistics"]]) if metadata else []
 
 
 def _find_changes(run: Run) -> Iterator[Change]:
-    yield from _changed_files(run)
+    for name, recipe, artifacts in _stored_by_own_code(run):
+        yield from _changed_inputs(run.store, name, recipe, artifacts, run.config.learned)
     yield from _changed_plugins(run)
 
 
-def _changed_files(run: Run) -> Iterator[Change]:
-    for name, recipe, artifacts in _stored_by_own_code(run):
-        statistics = [each for kind, key in artifacts for each in read_statistics(run, kind, key)]
-        if any(each.get(OPENED_STORE) for each in statistics):
-            yield Change(f"{name}: the stored results may be outdated", STORE_REFUSAL)
+def _changed_inputs(
+    store: Store, name: str, recipe: UserCodeRecipe, artifacts: list[tuple[str, str]], learned: str
+) -> Iterator[Change]:
+    """Yield the changes in what the user's code has opened for these artifacts, each given as (kind, key)."""
+    statistics = [each for kind, key in artifacts for each in read_statistics(store, kind, key)]
+    if any(each.get(OPENED_STORE) for each in statistics):
+        yield Change(f"{name}: the stored results may be outdated", STORE_REFUSAL)
 
-        changed = {file for each in statistics for file in changed_files(each.get(OPENED_FILES), recipe.folder)}
-        own = [file for file in changed if not is_in_cache(file)]
-        if files := sorted(own or changed):
-            listed = ", ".join(files[:3]) + and_more(files, 3)
-            problem = f"{name}: {listed} changed since {recipe.backend} read it for the stored results"
-            yield Change(problem, _advice_on_files(run), is_routine=not own)
+    changed = {file for each in statistics for file in changed_files(each.get(OPENED_FILES), recipe.folder)}
+    own = [file for file in changed if not is_in_cache(file)]
+    if files := sorted(own or changed):
+        listed = ", ".join(files[:3]) + and_more(files, 3)
+        problem = f"{name}: {listed} changed since {recipe.backend} read it for the stored results"
+        yield Change(problem, _advice_on_files(learned), is_routine=not own)
 
 
-def _advice_on_files(run: Run) -> str:
+def _advice_on_files(learned: str) -> str:
     options = "list it in the option 'files', or raise 'version'"
-    if learned := run.config.learned:  # this config has no such options
+    if learned:  # the scoring config has no such options
         return f"restore it, or train {learned} again: in its config, {options}"
     return f"to recompute them, {options}"
 
 
+def _own_features(stages: Stages) -> Iterator[tuple[str, Recipe, UserCodeRecipe]]:
+    """Yield the name and recipe of each feature that runs the user's code, with the recipe of that code."""
+    for name, recipe in stages.features.items():
+        yield from ((name, recipe, own) for own in own_backends(recipe) if isinstance(own, UserCodeRecipe))
+
+
 def _stored_by_own_code(run: Run) -> Iterator[tuple[str, UserCodeRecipe, list[tuple[str, str]]]]:
     """Yield the name, the user's recipe, and the kind and key of some artifacts of each such feature and model."""
-    for name, recipe in run.stages.features.items():
-        for own in (each for each in own_backends(recipe) if isinstance(each, UserCodeRecipe)):
-            keys = [*_sample_keys(run, name), *_training_keys(run, recipe)]
-            yield name, own, [(recipe.kind, key) for key in keys]
+    for name, recipe, own in _own_features(run.stages):
+        keys = [*_sample_keys(run, name), *_training_keys(run.store, run.stages, recipe)]
+        yield name, own, [(recipe.kind, key) for key in keys]
     for stage in run.stages.models:
         if isinstance(model := stage.recipe._unwrapped, UserCodeRecipe):
             trained = [] if stage.learned else [("model", run.model_key(stage))]
@@ -95,11 +119,11 @@ def _sample_keys(run: Run, name: str) -> list[str]:
     return [run.keys[name][row] for row in sample_stored_rows(run, name, CHECKED_ARTIFACTS)]
 
 
-def _training_keys(run: Run, recipe: Recipe) -> Iterator[str]:
+def _training_keys(store: Store, stages: Stages, recipe: Recipe) -> Iterator[str]:
     """Yield keys of a feature that `learned` models were trained on. New videos must get the same feature."""
-    for model in filter(None, (stage.learned for stage in run.stages.models)):
+    for model in filter(None, (stage.learned for stage in stages.models)):
         with suppress(StoreError):
-            inputs = trace_provenance(run.store, "model", model, everything=False)
+            inputs = trace_provenance(store, "model", model, everything=False)
             yield from (key for key, record in inputs.items() if record["recipe_digest"] == recipe.digest)
 
 
