@@ -97,3 +97,13 @@ def test_a_recording_that_changes_size_is_read_whole(typed):
     frames = features.open("store").read("v", "test/a", "frames")["frames"][:]
     assert frames.shape == (100, 48, 64, 3)
     np.testing.assert_allclose(frames.mean((1, 2, 3)), [*range(50)] * 2, atol=4)
+
+
+@pytest.mark.integration
+def test_a_run_without_features_names_an_unreadable_video(typed):
+    write_videos("v/test/a")
+    Path("v/test/bad.avi").write_bytes(b"x" * 999)
+    Path("config.yaml").write_text("{root: v, features: {}, models: [], report: table}")
+    for _ in range(2):
+        output = typed("run", status=1)
+        assert "test/bad" in output and "Nothing failed" not in output
