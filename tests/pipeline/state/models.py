@@ -6,6 +6,7 @@ from typing import Any
 from features.datasets.base import Annotation, Video
 from features.extract.feature import Machine
 from features.models.base import Model, ModelRecipe, Supervision
+from features.config.stages import Stages
 from features.pipeline._state.run import Run
 from tests.pipeline.state.runs import run_of, videos_of
 
@@ -44,4 +45,5 @@ def video(name: str, split: str = "train", annotation: Annotation | None = None)
 
 def with_clips(*videos: Video, sources: str = "abcdef") -> Run:
     digests = sources[: len(videos)]
-    return run_of(videos_of(videos, digests), {"clips": [f"clips of {source}" for source in digests]})
+    keys = {"clips": [f"clips of {source}" for source in digests]}
+    return run_of(videos_of(videos, digests), keys, stages=Stages({"clips": None}, ()))
