@@ -2,7 +2,6 @@
 
 from contextlib import contextmanager
 
-import numpy as np
 import pytest
 
 from bench._support.crowds import PEOPLE, write_skeletons
@@ -28,7 +27,7 @@ def test_a_run_never_holds_all_poses_windows_or_clips(tmp_path, monkeypatch):
     lab = Lab(tmp_path)
     lab.run(**CONFIG | {"models": [], "report": "table"})
 
-    poses, windows, open_clips = [], [], [0]
+    poses, windows, spans, open_clips = [], [], [], [0]
     as_people, window_scores, open_preview = _reader._as_people, model.window_scores, previews._open_preview
 
     def count_poses(frames, *others):
@@ -40,9 +39,10 @@ def test_a_run_never_holds_all_poses_windows_or_clips(tmp_path, monkeypatch):
         return window_scores(network, batch, *others)
 
     @contextmanager
-    def count_clips(*arguments):
+    def count_clips(folder, spec, footage):
+        spans.append(range(spec.numbers[0], spec.numbers[-1] + 1))
         open_clips.append(open_clips[-1] + 1)
-        with open_preview(*arguments) as writer:
+        with open_preview(folder, spec, footage) as writer:
             yield writer
         open_clips.append(open_clips[-1] - 1)
 
@@ -56,4 +56,5 @@ def test_a_run_never_holds_all_poses_windows_or_clips(tmp_path, monkeypatch):
 
     assert 0 < max(poses) < PEOPLE * FRAMES / 2
     assert max(windows) == model.SCORING_BATCH_SIZE
-    assert max(open_clips) < np.count_nonzero(np.diff(open_clips) > 0) / 2
+    overlapping = max(sum(frame in span for span in spans) for frame in range(FRAMES))
+    assert max(open_clips) == overlapping < len(spans)
