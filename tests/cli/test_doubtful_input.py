@@ -125,3 +125,12 @@ def test_seeds_share_a_row_under_each_form_of_a_label(typed):
         configure(f"features: {{frames: native}}, models: [{entry}]")
         assert f"{label}, 2 seeds" in typed("run")
         assert [row["model"] for row in features.run("config.yaml").rows].count(label) == 1
+
+
+def test_a_list_alone_can_name_videos_whose_names_end_in_numbers(typed):
+    truth = np.r_[EVENT, EVENT[::-1], np.zeros(8)]
+    np.save("gt.npy", truth)
+    np.save("row.npy", truth + np.arange(40) / 99)
+    Path("order.txt").write_text("cam 1 16\ncam 2 16\ncam 8\n")
+    audit = json.loads(typed("audit row.npy --ground-truth gt.npy --list order.txt --json"))
+    assert audit["scorers"][0]["figures"]["micro_auc"]["value"] == 1
