@@ -141,8 +141,17 @@ class AlarmLog:
     def _print(self, alarm: AnomalyEvent, over: bool, fields: dict[str, Any]) -> str:
         """Print the JSON line and return it. Models that take measurements add a description in `words`."""
         head = {"alarm": self._count, "over": over, "from": self._from}
-        scores = {"score": round(alarm.score, 3), "threshold": round(self._recent.threshold, 3)}
+        scores = {"score": _round_score(alarm.score), "threshold": _round_score(self._recent.threshold)}
         words = {"words": self._sight.told} if self._sight and self._sight.told else {}
         line = json.dumps(head | fields | words | scores)
         print(line, file=self._stdout, flush=True)
         return line
+
+
+def _round_score(score: float) -> float:
+    """Round to three decimals, but keep three digits of a small score, such as a reconstruction error.
+
+    >>> _round_score(9.7412), _round_score(0.00012345)
+    (9.741, 0.000123)
+    """
+    return round(score, 3) if abs(score) >= 0.1 else float(f"{score:.3g}")
