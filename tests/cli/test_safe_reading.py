@@ -1,6 +1,8 @@
 """A read gives the values that its reader means, and what is shared names no folder."""
 
 import shutil
+import subprocess
+import sys
 from contextlib import chdir
 from pathlib import Path
 
@@ -127,3 +129,16 @@ def test_later_runs_on_the_same_videos_keep_the_normal_ones(typed):
     assert with_normal[0] == ["normal/n", "a"]
     assert train("--config") == with_normal
     assert train("--config dataset.normal=null")[0] == ["a"]
+
+
+def test_scoring_names_a_model_that_failed_in_the_training_run(typed, gain, caplog):
+    write_videos("v/train/a", "v/test/b", "new/c")
+    Path("m.py").write_text(
+        f"{MEAN}\nclass Broken(Mean):\n    def fit(self, videos):\n        raise ValueError('no')\n"
+    )
+    models = "['m.py:Broken', 'm.py:Mean']"
+    Path("c.yaml").write_text(f"{{root: v, features: {{clips: 'gain.py:embed'}}, models: {models}, report: table}}")
+    command = [Path(sys.executable).with_name("features"), "run", "--config-file", "c.yaml", "--cores", "1"]
+    assert subprocess.run(command, capture_output=True, check=False).returncode == 1
+    output = typed("score new --model c.yaml")
+    assert "they failed in the run of c.yaml: broken" in output + caplog.text
