@@ -22,7 +22,7 @@ def close_gaps(seconds: np.ndarray, gaps: Sequence[int] | None = None) -> np.nda
     """Return the frame times, float64 (frames,), with each gap shortened to the median frame interval.
 
     Every rate, duration and age is measured on these times. Only a position or a time of day uses the true ones.
-    `gaps` are the frames that precede one. Pass them if the index is at hand, since sampling can hide or mimic a gap.
+    `gaps` are the frames that precede one. Pass them if the index is available, since sampling can hide or mimic a gap.
     """
     if gaps is None:  # the copies that `fps` adds must not turn a time lapse into gaps
         last_copies = np.flatnonzero(np.diff(seconds, append=np.inf))
