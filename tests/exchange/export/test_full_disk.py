@@ -89,7 +89,7 @@ def make_project(project):
         compute(lab, "config.yaml", NETWORK_FEATURES, weights=[lab.folder])
     elif project == "poses":
         for stem in stems:
-            pose_format("tracked-person").write(crowd(frames=FRAMES), Path(f"poses/{stem}.json"))
+            pose_format("tracked-person").write(crowd(frames=FRAMES, side=70), Path(f"poses/{stem}.json"))
         features = {"poses": "import", "tracks": "import", "person_labels": "inclusive"}
         compute(lab, "config.yaml", features, published={"poses": lab.folder / "poses"})
     else:
