@@ -36,6 +36,13 @@ def short_reference(reference: str) -> str:
     return f"{file.name}:{name}"
 
 
+def entry_label(entry: Mapping[str, Any]) -> str:
+    """Return the label of a model's entry. The model `repository` is named after its fork or trainer."""
+    if entry.get("name") == "repository" and not entry.get("label"):
+        return Path(str(entry.get("code") or "")).name or str(entry.get("trainer") or "repository")
+    return str(entry.get("label") or default_label(str(entry.get("name"))))
+
+
 def default_label(name: str) -> str:
     """Return the label of a model or a variant that sets none.
 

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from typing import Any
 
-from features._user_code.references import default_label
+from features._user_code.references import entry_label
 from features.config._trained_lookup import chosen_config, config_from_here
 from features.config.resolve import _model_stages, _variants, resolve
 from features.config.schema import Config, open_store
@@ -68,7 +68,7 @@ def _is_trained_feature(kind: str, entry: Any, context: Context) -> bool:
 
 
 def _untrained_labels(entry: Mapping[str, Any], context: Context, trained: Stages) -> list[str]:
-    label = str(entry.get("label") or default_label(entry["name"]))
+    label = entry_label(entry)
     with suppress(FeaturesError):
         stages = _model_stages({**entry, "label": label}, context, {})
         return [stage.label for stage in stages if not _is_trained_model(stage, trained)]

@@ -3,7 +3,7 @@
 from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
-from features._user_code.references import default_label
+from features._user_code.references import entry_label
 from features.config._inline import inline_yaml
 
 
@@ -31,7 +31,7 @@ def list_models(models: Any) -> list[Any]:
 def model_labels(models: Any) -> list[str]:
     """Return the label of each entry of `models`."""
     entries = [model if isinstance(model, Mapping) else {"name": model} for model in list_models(models)]
-    return [str(entry.get("label") or default_label(str(entry.get("name")))) for entry in entries]
+    return [entry_label(entry) for entry in entries]
 
 
 def conflict_notes(values: Mapping[str, Any]) -> Iterator[str]:

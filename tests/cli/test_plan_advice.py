@@ -37,7 +37,7 @@ def test_provenance_decides_an_ambiguous_crop_axis(tmp_path):
 
 def test_every_built_in_network_declares_its_cost():
     for recipe in (find("model", name) for name in names("model")):
-        if recipe.__module__.startswith("features.") and recipe.uses_gpu:
+        if recipe.__module__.startswith("features.") and recipe.uses_gpu and not recipe._has_scores_by_name:
             assert recipe.estimated_training_seconds is not ModelRecipe.estimated_training_seconds, recipe
             assert recipe.estimated_scoring_seconds is not ModelRecipe.estimated_scoring_seconds, recipe
 

@@ -24,7 +24,7 @@ from features.errors import ConfigError
 from features.pipeline.workflow import Workflow
 from tests.support.mock_partitions import ON_CLUSTER, program
 from tests.support.mock_partitions import cluster as cluster
-from tests.support.plans import batch, plan_in
+from tests.support.plans import batch, plan_in, plan_with_new_training
 
 
 def profile(folder: Path, text: str) -> ResourceSettings:
@@ -274,7 +274,7 @@ def test_job_uses_its_allocated_cores(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_no_job_asks_for_more_than_the_cluster_grants(tmp_path: Path) -> None:
-    plan = plan_in(tmp_path, batches={"flow": [batch("long")], "train": [batch("new", seconds=0)]})
+    plan = plan_with_new_training(tmp_path, flow=[batch("long")])
     granted = Resources("cpu", cores=8, feeding=4, gpus=0, minutes=100, memory=3000, overhead=500)
     workflow: Any = Workflow(plan, granted)
     new = SimpleNamespace(batch="new")

@@ -218,3 +218,8 @@ def test_too_many_own_models_are_rejected_before_each_is_parsed(tmp_path, monkey
     with pytest.raises(ConfigError, match="models or more; list values for at most 1,000"):
         resolve(read_config({"features": {"clips": clips}, "models": models}), "folder")
     assert len(calls) < 30
+
+
+def test_one_folder_cannot_have_two_provenances():
+    with pytest.raises(ConfigError, match="would read the same files"):
+        stages_of("arnet", features={"clips": {"backend": "import", "grid": {"provenance": ["rgb", "flow"]}}})

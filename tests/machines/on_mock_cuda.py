@@ -1,6 +1,7 @@
 """Tests that need the mock CUDA devices. `test_mock_cuda.py` runs them, in a process that starts with the mock."""
 
 import gc
+import io
 
 import mock_cuda
 import numpy as np
@@ -95,6 +96,28 @@ def test_the_mock_computes_real_values_and_counts():
 def test_the_mock_rejects_mixed_devices(other):
     with pytest.raises(RuntimeError, match="same device"):
         torch.ones(2, device="cuda:1") + torch.ones(2, device=other)
+
+
+@pytest.mark.filterwarnings("ignore:torch.set_default_tensor_type", "ignore:.*fork")
+@pytest.mark.parametrize(
+    ("options", "error"),
+    [({"num_workers": 1}, "forked"), ({"pin_memory": True}, "cannot pin"), ({"shuffle": True}, "generator")],
+)
+def test_the_mock_rejects_loaders_whose_batches_are_on_the_gpu(options, error):
+    loader = torch.utils.data.DataLoader([np.ones(2)], **options)
+    assert len([*loader]) == 1 and torch.cuda.is_available()
+    torch.set_default_tensor_type("torch.cuda.FloatTensor")
+    try:
+        with pytest.raises(RuntimeError, match=error):
+            next(iter(loader))
+    finally:
+        torch.set_default_tensor_type("torch.FloatTensor")
+
+
+def test_the_mock_loads_a_checkpoint_onto_its_device():
+    torch.save(torch.arange(3, device="cuda:1"), file := io.BytesIO())
+    loaded = torch.load(io.BytesIO(file.getvalue()))
+    assert str(loaded.device) == "cuda:1" and loaded.tolist() == [0, 1, 2]
 
 
 @pytest.mark.parametrize(("kind", "name"), BACKENDS)

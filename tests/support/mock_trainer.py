@@ -10,9 +10,9 @@ from pathlib import Path
 import numpy as np
 
 
-def commit_all(folder, tag="start"):
+def commit_all(folder):
     identity = "-c user.name=test -c user.email=test@example.org"
-    command = f"git init -q && git add . && git {identity} commit -qm start && git tag {tag}"
+    command = f"git init -q && git add . && git {identity} commit -qm start && git tag start"
     subprocess.run(["sh", "-c", command], cwd=folder, check=True)
 
 
@@ -28,7 +28,7 @@ def write_checkout(script):
     for name, content in contents.items():
         (code / name).parent.mkdir(parents=True, exist_ok=True)
         (code / name).write_text(content)
-    commit_all(code, re.search(r"checkout --quiet (\w+)", text)[1])
+    commit_all(code)
 
 
 def start(script, *arguments, programs=()):
@@ -49,4 +49,7 @@ def run_with_arrays(script, **arrays):
     ours = f'[ "$1" = - ] && exec {shlex.quote(sys.executable)} -'
     (mock / "python").write_text(f"#!/bin/sh\n{ours}\ncp {shlex.quote(str(mock))}/*.npy .\n")
     (mock / "python").chmod(0o755)
-    return start(script, programs=[mock])
+    text = script.read_bytes()
+    (mock / "script").write_bytes(text.replace(re.search(rb"checkout --quiet (\w+)", text)[1], b"start"))
+    (mock / "script").chmod(0o755)
+    return start(mock / "script", programs=[mock])

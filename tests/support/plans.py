@@ -3,6 +3,7 @@
 from pathlib import Path
 
 from features.cluster.resources import Resources
+from features.config.resolve import resolve
 from features.config.schema import Config, read_config
 from features.config.stages import Stages
 from features.pipeline._state.plan import Batch, Plan
@@ -18,3 +19,10 @@ def plan_in(folder: Path, config: Config | None = None, **facts: object) -> Plan
 
 def batch(name: str, group: int = 0, members: int = 1, seconds: float = 1.5) -> Batch:
     return Batch(name, "", group, members, 10 * members, seconds)
+
+
+def plan_with_new_training(folder: Path, **batches: list[Batch]) -> Plan:
+    """Return a plan whose job `new` trains a model for the first time."""
+    config = read_config({"features": {"motion": "dis"}, "models": ["unusual"]})
+    training = Batch("new", "unusual", 0, 1, 10, 0)
+    return plan_in(folder, config, frozen=resolve(config, "plaza").frozen(), batches={"train": [training], **batches})

@@ -24,5 +24,6 @@ def _is_planned_for_gpu(plan: Plan, rule: str, job: str) -> bool:
     if not plan.device(rule).startswith("cuda"):
         return False
     if rule in MODEL_RULES:
-        return any(plan.stages.model(batch.name).recipe.uses_gpu for batch in plan._batches_of_job(rule, job))
+        models = (plan.stages.model(batch.name) for batch in plan._batches_of_job(rule, job))
+        return any(model.recipe._uses_gpu_in(rule) for model in models)
     return rule in plan.gpus

@@ -20,7 +20,7 @@ def training_footage(run: Run) -> list[tuple[str, str]]:
 def _footage_of(run: Run, stage: ModelStage) -> list[tuple[str, str]]:
     if stage.learned:
         return [(key, "") for key in _stored_inputs(run, stage.learned)]
-    usable = set(run.select([KIND], run.trained_splits(stage)).used)
+    usable = set(run.select([KIND], run._fitted_splits(stage)).used)
     videos = ((row, run.videos[row]) for row in run.training_rows(stage) if row in usable)
     return [
         (run.keys[KIND][row], video.camera)

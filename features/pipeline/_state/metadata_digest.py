@@ -28,6 +28,11 @@ def metadata_digest(videos: RunVideos, frames_digest: str, dataset_of: Callable[
     return hasher.hexdigest()
 
 
+def labels_digest(dataset: Dataset, video: str, frames: int) -> str:
+    """Hash one video's frame labels."""
+    return hashlib.sha256(_label_bytes(dataset, video, frames)).hexdigest()
+
+
 def _label_bytes(dataset: Dataset, video: str, frames: int) -> bytes:
     try:
         labels = dataset.labels_for(video, frames)

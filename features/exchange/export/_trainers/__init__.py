@@ -5,6 +5,7 @@
   `expected_files` the checks of a further export.
 - `script` collects one repository's steps, `script_text` turns them into Bash, and `script_files` writes that with the
   export. `instructions` is what the export prints.
+- `jobs` runs a script as a job of the workflow.
 - `score_order` writes the list by which a script divides the scores among the videos.
 
 docs/development/architecture.md says how to add a trainer.

@@ -12,7 +12,10 @@ StepKind = TypeVar("StepKind")
 
 @dataclass(frozen=True)
 class Script:
-    """The steps of one repository on one export. `code` is the path of its unchanged checkout."""
+    """The steps of one repository on one export. `code` is the path of its unchanged checkout.
+
+    Without a `commit`, `code` is a job's own copy, and is edited in place.
+    """
 
     name: str
     source: str
@@ -53,4 +56,7 @@ def plan_script(repository: Repository[Export], steps: Iterable[Step], out: Path
         if isinstance(step, Obstacle):
             break
     code = out.absolute() / repository.folder_name
-    return Script(repository.name, repository.source, repository.commit, code, planned, options)
+    script = Script(repository.name, repository.source, repository.commit, code, planned, options)
+    if options.on_script:
+        options.on_script(script)
+    return script

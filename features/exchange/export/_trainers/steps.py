@@ -6,7 +6,7 @@ Paths that are strings are relative to the repository; `Path`s are absolute.
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Generic, TypeVar
+from typing import Any, Generic, TypeVar
 
 from features.exchange.export._trainers.expected_files import Expected
 from features.utils.quoting import quote_shell
@@ -16,6 +16,8 @@ Export = TypeVar("Export")
 SCORES_FILE = "scores.npy"
 CLASS_SCORES_FILE = "class_scores.npy"
 SAVE_SCORES = "It must save the scores of its latest test"
+# The table ranks imported scores as fair, so no script may let the test labels choose among checkpoints.
+KEEP_LAST = "As published, it keeps the checkpoint that is best on the test labels; for a fair row, it keeps the last"
 
 
 @dataclass(frozen=True)
@@ -24,10 +26,12 @@ class ConfigOptions:
 
     audit   those of `features audit`; "" if it cannot select that config
     export  the words after the kind in `features export`, which also select the same run
+    on_script  gets each `Script` as soon as it is planned
     """
 
     audit: str = ""
     export: str = ""
+    on_script: Callable[[Any], None] | None = None
 
 
 NO_OPTIONS = ConfigOptions()
@@ -114,11 +118,15 @@ class Option:
 
 @dataclass(frozen=True)
 class Run:
-    """Run a shell command, with the preceding options, in a `folder` of the repository."""
+    """Run a shell command, with the preceding options, in a `folder` of the repository.
+
+    `last_words` follow those options, and so override them.
+    """
 
     purpose: str
     command: str
     folder: str = ""
+    last_words: str = ""
 
 
 @dataclass(frozen=True)
@@ -165,6 +173,7 @@ class Repository(Generic[Export]):
 
     name     the method's name
     source   the repository on GitHub, as `owner/name`
+    commit   all 40 digits, since Git prefers a tag or branch to an abbreviation with the same name
     steps    yields the steps for one export
     repairs  what it needs with today's libraries, whatever the export
     """

@@ -136,12 +136,16 @@ def test_hf2vad_never_keeps_its_own_labels_or_lengths(name, theirs, tmp_path):
     assert f"mv data/{theirs} data/{theirs}.original" in text
     assert "{'testing_video_num': 2, 'testing_frames_cnt': [7, 6]}" in replacements(text)["testset_num_frames ="]
     assert ("Its configs name the dataset" in text) == (theirs != "ped2")
-    assert "as normal" not in text
 
 
-def test_hf2vad_counts_the_abnormal_training_videos(tmp_path):
-    train = [video("train/a", [0, 0]), video("train/b", None, category="fall"), video("train/c", [0, 1])]
-    assert "2 abnormal training videos as normal, e.g. train/b" in steps("hf2vad", tmp_path, train=train)
+def test_hf2vad_needs_a_normal_training_video(tmp_path):
+    train = [video("train/b", None, category="fall"), video("train/c", [0, 1])]
+    assert "it needs normal training videos" in steps("hf2vad", tmp_path, train=train)
+    assert "cannot run" not in steps("hf2vad", tmp_path, train=[*train, video("train/a", [0, 0])])
+
+
+def test_no_stage_of_hf2vad_chooses_its_checkpoint_by_the_test_labels(tmp_path):
+    assert steps("hf2vad", tmp_path).count("'if auc > best_auc' 'if True'") == 3
 
 
 @pytest.mark.parametrize(

@@ -27,7 +27,7 @@ def test_rtfm_gets_copies_since_it_ignores_its_options(tmp_path):
     ("layout", "abnormal", "normal", "crops", "channels", "expected"),
     [
         ("rtfm", 63, 175, 10, 2048, ["return rec_auc"]),
-        ("mgfn", 810, 800, 10, 2048, ["return rec_auc"]),
+        ("mgfn", 810, 800, 10, 2048, ["args.batch_size, shuffle=False", "return rec_auc"]),
         ("deepmil", 810, 800, 10, 4096, ["return rec_auc"]),
         ("cliptsa", 810, 800, 1, 512, ["return rec_auc"]),
         ("urdmu", 810, 800, 10, 1024, ["_data, _label =", "auc_score ="]),
@@ -54,6 +54,12 @@ def test_a_small_dataset_gets_its_numbers(layout, expected, options, tmp_path):
     text = printed_steps(layout, tmp_path, SMALL, crops=2)
     assert expected.items() <= replacements(text).items()
     assert command(text).endswith(options)
+
+
+@pytest.mark.parametrize(("abnormal", "crops", "pairs"), [(7, 1, 6), (7, 5, 6), (7, 10, 7), (1, 1, 1)])
+def test_mgfn_can_halve_its_batch(abnormal, crops, pairs, tmp_path):
+    text = printed_steps("mgfn", tmp_path, training_videos(abnormal, 9), crops)
+    assert command(text).endswith(f"--batch_size {pairs}")
 
 
 @pytest.mark.parametrize("layout", ["rtfm", "mgfn", "cliptsa"])

@@ -2,6 +2,7 @@
 
 import os
 import shutil
+import signal
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
@@ -124,6 +125,16 @@ def test_without_the_code_no_copy_is_made(is_folder, out, tmp_path):
     done = start(script)
     assert done.returncode and f"must be a clone of {URL} with the commit start" in done.stderr
     assert [path.name for path in out.glob("net-code*")] == ["net-code"] * is_folder
+
+
+def test_a_trainer_that_catches_ctrl_c_publishes_no_scores(out):
+    caught = Run("Train", """sh -c 'trap "" INT; kill -INT $PPID'""")
+    previous = signal.signal(signal.SIGINT, signal.default_int_handler)  # a background job would pass on "ignore"
+    try:
+        assert run([SAVE, caught, Scores("scores.npy", out / "test.csv", 1)], out).returncode
+    finally:
+        signal.signal(signal.SIGINT, previous)
+    assert not (out / "net-code.npz").exists()
 
 
 def test_arguments_are_rejected(out):

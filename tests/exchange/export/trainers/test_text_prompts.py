@@ -56,9 +56,9 @@ def test_a_video_without_clips_is_named(layout, tmp_path):
 
 
 class TestVadclip:
-    def test_ucf_crime_only_saves_its_scores(self, tmp_path):
+    def test_ucf_crime_only_keeps_its_last_checkpoint_and_saves_its_scores(self, tmp_path):
         text = steps("vadclip", tmp_path, training_videos(81, 80), crops=10, classes=UCF_CLASSES)
-        assert list(replacements(text)) == ["ROC1 =", "ROC2 ="]
+        assert list(replacements(text)) == ["if AP > ap_best", "step % 1280 == 0 and step != 0", "ROC1 =", "ROC2 ="]
         assert text.count("python src/ucf_train.py\n") == 2
         assert "cp ../gt_label_yard.npy list/gt_label_ucf.npy" in text
 
@@ -99,13 +99,11 @@ class TestVadclip:
         assert "A perfect detector gets 50.00" in vadclip
         assert replacements(dsanet).keys() - edits.keys() == {"DESCRIPTIONS.items()"}
 
-    @pytest.mark.parametrize(
-        ("pairs", "crops", "test", "option"),
-        [(3, 2, "i == 0", " --batch-size 6"), (70, 10, "i == 9", ""), (71, 10, None, "")],
-    )
-    def test_each_epoch_saves_a_checkpoint(self, pairs, crops, test, option, tmp_path):
+    @pytest.mark.parametrize(("pairs", "crops", "option"), [(3, 2, " --batch-size 6"), (71, 10, "")])
+    def test_each_epoch_saves_its_last_step(self, pairs, crops, option, tmp_path):
         text = steps("vadclip", tmp_path, training_videos(pairs + 9, pairs), crops=crops)
-        assert replacements(text).get("step % 1280 == 0 and step != 0") == test
+        assert replacements(text)["step % 1280 == 0 and step != 0"].startswith("i + 1 == min(len(")
+        assert text.count("'if AP > ap_best' 'if True'") == 2  # also DSANet
         assert f"python src/ucf_train.py{option}\n" in text
 
     @pytest.mark.parametrize(

@@ -15,6 +15,7 @@ from features.exchange.export._trainers.clips.shared.text_prompts import (
     require_abnormal_test_video,
     require_clip_channels,
 )
+from features.exchange.export._trainers.repairs import ONE_LIGHTNING_PROCESS
 from features.exchange.export._trainers.score_order import SCORE_ORDER_NAME, SCORE_ORDER_SUMMARY, write_score_order
 from features.exchange.export._trainers.steps import (
     SAVE_SCORES,
@@ -177,5 +178,13 @@ ANOMALYCLIP_LAYOUT = TrainerLayout(
     place=_by_class,
     check=require_per_frame_features,
     timing="frames",
-    repositories=[Repository("AnomalyCLIP", "lucazanella/AnomalyCLIP", "6e58b6e", _steps)],
+    repositories=[
+        Repository(
+            "AnomalyCLIP",
+            "lucazanella/AnomalyCLIP",
+            "6e58b6ef32e79e855a13fadeea9c39a8ef89f2e4",
+            _steps,
+            [ONE_LIGHTNING_PROCESS],
+        )
+    ],
 )

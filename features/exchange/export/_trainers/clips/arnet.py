@@ -60,5 +60,9 @@ ARNET_LAYOUT = TrainerLayout(
     ArNetFormat(),
     write_arnet_labels,
     "features_video/i3d/{}",
-    repositories=[Repository("AR-Net", "wanboyang/Anomaly_AR_Net_ICME_2020", "82e18e1", _steps, REPAIRS)],
+    repositories=[
+        Repository(
+            "AR-Net", "wanboyang/Anomaly_AR_Net_ICME_2020", "82e18e1c646d4b53716b9c91a50e6e466bcb9a02", _steps, REPAIRS
+        )
+    ],
 )

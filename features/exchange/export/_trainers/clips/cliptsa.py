@@ -59,5 +59,7 @@ def _steps(export: ClipExport) -> Iterator[Step]:
 CLIPTSA_LAYOUT = TrainerLayout(
     SingleCropFormat(),
     _LISTS.write,
-    repositories=[Repository("CLIP-TSA", "joos2010kj/CLIP-TSA", "a58353c", _steps, _REPAIRS)],
+    repositories=[
+        Repository("CLIP-TSA", "joos2010kj/CLIP-TSA", "a58353c48c22ba8973e5c180ac799efa3af2e8ea", _steps, _REPAIRS)
+    ],
 )

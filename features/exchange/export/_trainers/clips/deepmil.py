@@ -23,7 +23,16 @@ from features.exchange.export._trainers.steps import (
 )
 
 _LISTS = OrderedLists("{}_train.list", "{}_test.list", "gt-{}.npy", first_crop)
-_REPAIRS = [numpy_int("utils.py"), no_visdom("utils.py"), shuffle_on_cpu("main.py")]
+_REPAIRS = [
+    numpy_int("utils.py"),
+    no_visdom("utils.py"),
+    shuffle_on_cpu("main.py"),
+    Replace(
+        "Its batches are on the GPU by default, so its loaders can neither use workers nor pin them",
+        "main.py",
+        {"num_workers=args.workers, pin_memory=True": "num_workers=0"},
+    ),
+]
 
 
 def _steps(export: ClipExport) -> Iterator[Step]:
@@ -44,5 +53,9 @@ def _steps(export: ClipExport) -> Iterator[Step]:
 
 
 DEEPMIL_LAYOUT = TrainerLayout(
-    CropFilesFormat(), _LISTS.write, repositories=[Repository("DeepMIL", "Roc-Ng/DeepMIL", "f11b964", _steps, _REPAIRS)]
+    CropFilesFormat(),
+    _LISTS.write,
+    repositories=[
+        Repository("DeepMIL", "Roc-Ng/DeepMIL", "f11b964db1f5ed0381166d140c3c7071caa3592e", _steps, _REPAIRS)
+    ],
 )

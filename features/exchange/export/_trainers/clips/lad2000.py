@@ -133,5 +133,13 @@ LAD2000_LAYOUT = TrainerLayout(
     write_lad2000_labels,
     "features_video/i3d/{}",
     check=require_all_labels,
-    repositories=[Repository("LAD2000", "wanboyang/anomaly_detection_LAD2000", "ca51f97", _steps, REPAIRS)],
+    repositories=[
+        Repository(
+            "LAD2000",
+            "wanboyang/anomaly_detection_LAD2000",
+            "ca51f97361460e98764b3d817a3ab11ab82893f0",
+            _steps,
+            REPAIRS,
+        )
+    ],
 )

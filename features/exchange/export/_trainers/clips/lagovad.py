@@ -121,5 +121,7 @@ LAGOVAD_LAYOUT = TrainerLayout(
     SingleCropFormat(half=True),
     _write_lists,
     timing="spread",
-    repositories=[Repository("LaGoVAD", "Kamino666/LaGoVAD-PreVAD", "873de76", _steps)],
+    repositories=[
+        Repository("LaGoVAD", "Kamino666/LaGoVAD-PreVAD", "873de76f51e09778487f7b2cb5cf616fdd410add", _steps)
+    ],
 )

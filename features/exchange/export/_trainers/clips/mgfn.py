@@ -7,7 +7,7 @@ from features.exchange.export._trainers.clips.rtfm import LISTS, small_dataset_s
 from features.exchange.export._trainers.clips.shared.layout import TrainerLayout
 from features.exchange.export._trainers.clips.shared.lists import ClipExport
 from features.exchange.export._trainers.clips.shared.ordered_lists import keep_clip_axis
-from features.exchange.export._trainers.repairs import no_visdom, numpy_int
+from features.exchange.export._trainers.repairs import keep_given_gpu, no_visdom, numpy_int, shuffle_on_cpu
 from features.exchange.export._trainers.steps import (
     SAVE_SCORES,
     SCORES_FILE,
@@ -20,13 +20,25 @@ from features.exchange.export._trainers.steps import (
 )
 
 _MODEL = "models/mgfn.py"
-_REPAIRS = [numpy_int("utils/utils.py"), no_visdom("utils/utils.py")]
+_REPAIRS = [
+    numpy_int("utils/utils.py"),
+    no_visdom("utils/utils.py"),
+    shuffle_on_cpu("main.py"),
+    keep_given_gpu("option.py", "args.gpus"),
+]
 
 
 def _steps(export: ClipExport) -> Iterator[Step]:
     yield from LISTS.obstacles(export)
     paths = LISTS.paths(export)
     batch_size = LISTS.batch_size(export, 16)
+    if batch_size > 1 and export.crops % 2:  # its loss compares one half of a batch's crops with the other
+        batch_size -= batch_size % 2
+    yield Replace(
+        "Without shuffling, it would never train on the videos at the end of its lists",
+        "main.py",
+        {"args.batch_size, shuffle=False": "args.batch_size, shuffle=True"},
+    )
     yield LISTS.replace_boundary(export, "datasets/dataset.py", 810)
     yield Replace("It assumes ten crops", _MODEL, {"batch_size * 10": f"batch_size * {export.crops}"})
     yield Replace("It assumes 2048 channels, whatever its option says", _MODEL, {"2048": str(export.channels)})
@@ -42,5 +54,7 @@ def _steps(export: ClipExport) -> Iterator[Step]:
 
 
 MGFN_LAYOUT = TrainerLayout(
-    RtfmFormat(), LISTS.write, repositories=[Repository("MGFN", "carolchenyx/MGFN", "98e9389", _steps, _REPAIRS)]
+    RtfmFormat(),
+    LISTS.write,
+    repositories=[Repository("MGFN", "carolchenyx/MGFN", "98e9389e7f7f52aad401c81457fc286653de9990", _steps, _REPAIRS)],
 )

@@ -21,6 +21,7 @@ from features.exchange.export._trainers.clips.shared.named_lists import (
     write_test_order,
 )
 from features.exchange.export._trainers.clips.shared.requirements import count_pairs, require_both_kinds
+from features.exchange.export._trainers.repairs import keep_given_gpu
 from features.exchange.export._trainers.score_order import SCORE_ORDER_NAME
 from features.exchange.export._trainers.steps import (
     SAVE_SCORES,
@@ -44,6 +45,14 @@ FIRST_STAGE = "stage1training"
 SCRIPT = "train_MIL_Generator.py"
 USUAL_PAIRS = 40
 PART_CLIPS = 7
+_REPAIRS = [
+    keep_given_gpu(f"{FIRST_STAGE}/{SCRIPT}", "args.gpu"),
+    Replace(
+        "Its workers must be forked, which Python 3.14 no longer does by default",
+        f"{FIRST_STAGE}/{SCRIPT}",
+        {"if __name__==": "torch.multiprocessing.set_start_method('fork')\nif __name__=="},
+    ),
+]
 
 
 def write_mist_labels(export: ClipExport) -> list[str]:
@@ -113,5 +122,7 @@ MIST_LAYOUT = TrainerLayout(
     MistFormat(),
     write_mist_labels,
     check=require_test_labels,
-    repositories=[Repository("MIST", "fjchange/MIST_VAD", "d720cab", _steps)],
+    repositories=[
+        Repository("MIST", "fjchange/MIST_VAD", "d720cabd8db396b20d64c88733782402026e43c4", _steps, _REPAIRS)
+    ],
 )

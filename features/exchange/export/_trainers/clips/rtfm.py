@@ -66,5 +66,7 @@ def _steps(export: ClipExport) -> Iterator[Step]:
 
 
 RTFM_LAYOUT = TrainerLayout(
-    RtfmFormat(), LISTS.write, repositories=[Repository("RTFM", "tianyu0207/RTFM", "cf938f4", _steps, _REPAIRS)]
+    RtfmFormat(),
+    LISTS.write,
+    repositories=[Repository("RTFM", "tianyu0207/RTFM", "cf938f4c38c908ba19936ecfc60d54de7da0d8b9", _steps, _REPAIRS)],
 )

@@ -118,5 +118,12 @@ SULTANI_LAYOUT = TrainerLayout(
     segments=True,
     place=_by_set,
     timing="spread",
-    repositories=[Repository("Sultani et al.", "WaqasSultani/AnomalyDetectionCVPR2018", "8aa957c", _steps)],
+    repositories=[
+        Repository(
+            "Sultani et al.",
+            "WaqasSultani/AnomalyDetectionCVPR2018",
+            "8aa957cdaa7eac821e07115fe63920c3b07da59d",
+            _steps,
+        )
+    ],
 )

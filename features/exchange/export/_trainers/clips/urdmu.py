@@ -91,5 +91,7 @@ URDMU_LAYOUT = TrainerLayout(
     _LISTS.write,
     place=_normal_by_name,
     check=_check_not_named_normal,
-    repositories=[Repository("UR-DMU", "henrryzh1/UR-DMU", "40cfdf5", _steps, _REPAIRS)],
+    repositories=[
+        Repository("UR-DMU", "henrryzh1/UR-DMU", "40cfdf5f8bebbc3b59373935f9d6ca00e2f32bbc", _steps, _REPAIRS)
+    ],
 )

@@ -29,6 +29,7 @@ from features.exchange.export._trainers.clips.shared.text_prompts import (
 from features.exchange.export._trainers.repairs import unused_import
 from features.exchange.export._trainers.steps import (
     CLASS_SCORES_FILE,
+    KEEP_LAST,
     SAVE_SCORES,
     SCORES_FILE,
     Copy,
@@ -44,8 +45,6 @@ from features.exchange.export._trainers.steps import (
 )
 
 BATCH_SIZE = 64
-# The training script for UCF-Crime tests, and saves a checkpoint, whenever an epoch has seen a multiple of this.
-LINES_PER_TEST = 1280
 _REPAIRS = [
     Replace(
         "Setuptools has dropped pkg_resources",
@@ -91,8 +90,13 @@ def _prepare(export: ClipExport) -> Iterator[Step]:
         )
     if _has_own_classes(export):
         yield from _replace_classes(export)
+    yield Replace(KEEP_LAST, f"src/{_prefix(export)}_train.py", {"if AP > ap_best": "if True"})
     if not _has_xd_names(export):
-        yield from _test_in_each_epoch(export)
+        yield Replace(
+            "It must test and save at the end of each epoch, since it discards the steps after its checkpoint",
+            "src/ucf_train.py",
+            {"step % 1280 == 0 and step != 0": "i + 1 == min(len(normal_loader), len(anomaly_loader))"},
+        )
 
 
 def _obstacles(export: ClipExport) -> Iterator[Obstacle]:
@@ -157,16 +161,6 @@ def _count_lines(export: ClipExport) -> int:
     return min(lines.values())
 
 
-def _test_in_each_epoch(export: ClipExport) -> Iterator[Replace]:
-    batches = max(1, _count_lines(export) // BATCH_SIZE)
-    if 2 * BATCH_SIZE * (batches - 1) < LINES_PER_TEST:
-        yield Replace(
-            "Its epochs would end before it has tested and saved a checkpoint",
-            "src/ucf_train.py",
-            {f"step % {LINES_PER_TEST} == 0 and step != 0": f"i == {batches - 1}"},
-        )
-
-
 def _run(export: ClipExport, branch: int) -> Iterator[Step]:
     """Yield the last steps. `branch` is the network's output whose results the paper reports."""
     prefix = _prefix(export)
@@ -182,7 +176,7 @@ def _run(export: ClipExport, branch: int) -> Iterator[Step]:
         yield Option("--batch-size", min(BATCH_SIZE, _count_lines(export)), default=BATCH_SIZE)
     yield Run(f"Train. {DOWNLOADS_CLIP}", f"python src/{prefix}_train.py")
     yield Run(
-        f"Test its best checkpoint. The saved scores give AUC{branch} and AP{branch}", f"python src/{prefix}_test.py"
+        f"Test its last checkpoint. The saved scores give AUC{branch} and AP{branch}", f"python src/{prefix}_test.py"
     )
     yield Scores(SCORES_FILE, export.out / f"gt_{export.dataset}.csv", classes=classes)
 
@@ -199,11 +193,11 @@ VADCLIP_LAYOUT = TrainerLayout(
     CropFilesFormat(half=True),
     write_vadclip_lists,
     repositories=[
-        Repository("VadCLIP", "nwpu-zxr/VadCLIP", "f643c91", _vadclip_steps, _REPAIRS),
+        Repository("VadCLIP", "nwpu-zxr/VadCLIP", "f643c9132adcc0ea2aa549568ab30c49a45f0159", _vadclip_steps, _REPAIRS),
         Repository(
             "DSANet",
             "lessiYin/DSANet",
-            "1417406",
+            "141740637856f75f5590ffd5fdf54f6a267a5742",
             _dsanet_steps,
             [*_REPAIRS, unused_import("ipdb", "src/utils/adapter_modules.py")],
         ),

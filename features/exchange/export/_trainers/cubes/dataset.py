@@ -7,7 +7,7 @@ from pathlib import Path
 
 import numpy as np
 
-from features.datasets.base import Split
+from features.datasets.base import NORMAL, Split
 from features.exchange.export._trainers.cubes.files import DatasetPaths
 from features.exchange.export._trainers.expected_files import Expected, ExpectedContents
 from features.exchange.export._trainers.steps import Obstacle
@@ -49,6 +49,13 @@ class CubeDataset:
             folder = written if written.is_dir() else written.parent
             files = {file.name: file.read_bytes() for file in sorted(folder.iterdir())}
             return ExpectedContents(self.out / folder.relative_to(scratch), files)
+
+
+def is_abnormal(video: VideoMetadata) -> bool:
+    """Return whether a video has an abnormal frame or, if its frames have no labels, an abnormal class."""
+    if video.labels is None:
+        return video.category not in ("", NORMAL)
+    return bool((video.labels == 1).any())
 
 
 def require_cubes(dataset: CubeDataset) -> Iterator[Obstacle]:

@@ -106,4 +106,4 @@ def _box_edits(dataset: CubeDataset) -> Iterator[Replace]:
         yield Replace("It ignores boxes that start above or left of the frame", "test.py", texts)
 
 
-LBRSPR = Repository("LBR-SPR", "yuguangnudt/LBR_SPR", "420d334", _steps, _REPAIRS)
+LBRSPR = Repository("LBR-SPR", "yuguangnudt/LBR_SPR", "420d334dad8f84cdbb96926195a989504e121ba8", _steps, _REPAIRS)

@@ -15,9 +15,11 @@ from features.exchange.export._trainers.poses.layout import (
     split_by_track,
     write_lists,
 )
+from features.exchange.export._trainers.repairs import ONE_LIGHTNING_PROCESS
 from features.exchange.export._trainers.steps import (
     SAVE_SCORES,
     SCORES_FILE,
+    Environment,
     FixedSeed,
     Remark,
     Replace,
@@ -58,8 +60,9 @@ def _config(name: str, stage: str) -> str:
     return f"config/STC/{name.lower()}_{stage}.yaml"
 
 
-def _repairs(name: str) -> list[Replace]:
-    return [Replace("Torch 2.7 has dropped this argument", f"models/{name}.py", {", verbose=False": ""})]
+def _repairs(name: str) -> list[Replace | Environment]:
+    verbose = Replace("Torch 2.7 has dropped this argument", f"models/{name}.py", {", verbose=False": ""})
+    return [verbose, ONE_LIGHTNING_PROCESS]
 
 
 def _longest_training_track(export: PoseExport) -> int:
@@ -136,8 +139,16 @@ MOCODAD_LAYOUT = PoseLayout(
     write=_write,
     finish=_finish,
     repositories=[
-        Repository("MoCoDAD", "aleflabo/MoCoDAD", "4eb672d", _mocodad_steps, _repairs("mocodad")),
-        Repository("DCMD", "guijiejie/DCMD-main", "481ec10", _dcmd_steps, _repairs("dcmd")),
+        Repository(
+            "MoCoDAD",
+            "aleflabo/MoCoDAD",
+            "4eb672d310430ea9956ce10127ef49876f65483f",
+            _mocodad_steps,
+            _repairs("mocodad"),
+        ),
+        Repository(
+            "DCMD", "guijiejie/DCMD-main", "481ec100553ec3c1b8cabcfd03b217673bfb2710", _dcmd_steps, _repairs("dcmd")
+        ),
     ],
     normal_only=True,
     shortest_track=WINDOW,

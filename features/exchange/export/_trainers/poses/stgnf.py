@@ -121,5 +121,5 @@ STGNF_LAYOUT = PoseLayout(
     masks=MASK_DIR,
     write=_write,
     finish=_finish,
-    repositories=[Repository("STG-NF", "orhir/STG-NF", "edb5f32", _steps, _REPAIRS)],
+    repositories=[Repository("STG-NF", "orhir/STG-NF", "edb5f3220332e160e4d20ce258787d5e2d7e0200", _steps, _REPAIRS)],
 )

@@ -1,0 +1,100 @@
+"""The model `repository`: what its key covers, and what a plan learns before any job."""
+
+import hashlib
+import shlex
+import sys
+
+import pytest
+
+from features.errors import ConfigError, UserCodeError
+from features.evaluate._caveats import saw_test_labels
+from features.exchange.export._trainers.jobs.fork import copy_fork, fit_steps
+from features.exchange.export._trainers.jobs.recipe import RepositoryRecipe, _missing_packages
+from features.exchange.export._trainers.jobs.table import HOSTED, PLACES
+from features.exchange.export._trainers.repairs import numpy_int
+from features.exchange.export._trainers.steps import Replace
+from features.extract.pretrained.missing import can_download, missing_weights
+from features.installation import PACKAGE_DIR
+from features.recipe import Context
+from tests.support.mock_trainer import commit_all
+
+STEPS_DIGEST = "edaae7dab842aad9"
+
+
+def recipe(folder, trainer="RTFM", **options):
+    return RepositoryRecipe.resolve({"name": "repository", "trainer": trainer, **options}, Context("", (folder,), {}))
+
+
+def test_a_change_of_the_steps_has_been_judged():
+    folder = PACKAGE_DIR / "exchange/export"
+    files = sorted(path for path in folder.glob("_trainers/**/*.py") if path.parent.name != "jobs")
+    files += [folder / f"{kind}.py" for kind in ("clips", "cubes", "labels", "poses")]
+    found = hashlib.sha256(b"".join(path.read_bytes() for path in files)).hexdigest()[:16]
+    assert found == STEPS_DIGEST, "raise `revision` of each trainer whose scores can change, then update this digest"
+
+
+def test_every_trainer_that_trains_can_be_a_job():
+    assert PLACES.keys() - HOSTED.keys() == {"LaGoVAD"}
+
+
+@pytest.mark.parametrize("change", [{"seed": 1}, {"args": "-x"}, {"edits": {"a": {"b": "c"}}}, {"crop": 0}])
+def test_the_key_covers_each_option(tmp_path, change):
+    assert recipe(tmp_path, **change).digest != recipe(tmp_path).digest
+
+
+def test_the_key_ignores_where_the_clone_and_python_are(tmp_path):
+    assert recipe(tmp_path / "a", python="/envs/x/bin/python").digest == recipe(tmp_path).digest
+
+
+def test_a_missing_clone_is_fetched_like_weights(tmp_path):
+    (missing,) = missing_weights(recipe(tmp_path))
+    assert can_download(missing)
+    (tmp_path / "github.com/tianyu0207/RTFM").mkdir(parents=True)
+    assert missing_weights(recipe(tmp_path)) == []
+
+
+def test_other_code_must_be_a_folder_under_git(tmp_path):
+    with pytest.raises(ConfigError, match="expected the folder"):
+        recipe(tmp_path, code="github.com/someone/else")
+    with pytest.raises(ConfigError, match="git init"):
+        recipe(tmp_path, code=str(tmp_path))
+
+
+@pytest.fixture
+def fork(tmp_path):
+    (folder := tmp_path / "mine").mkdir()
+    (folder / "main.py").write_text("size = np.int64(3)\n")
+    commit_all(folder)
+    return folder
+
+
+@pytest.mark.parametrize(("file", "counts"), [("main.py", True), ("new.py", True), ("best.pkl", False)])
+def test_the_key_covers_a_forks_tracked_and_python_files(fork, file, counts):
+    before = recipe(fork, code=str(fork)).digest
+    (fork / file).write_text("other")
+    assert (recipe(fork, code=str(fork)).digest != before) == counts
+
+
+def test_a_fork_that_has_changed_since_the_plan_is_refused(fork, tmp_path):
+    planned = recipe(fork, code=str(fork)).code
+    copy_fork(planned, tmp_path / "first")
+    (fork / "main.py").write_text("other")
+    with pytest.raises(UserCodeError, match="has changed"):
+        copy_fork(planned, tmp_path / "second")
+
+
+def test_only_a_repair_may_find_nothing_to_edit(fork):
+    repair = numpy_int("main.py")
+    assert [*fit_steps([repair], [repair], fork, "mine")] == []
+    with pytest.raises(UserCodeError, match=r"'return auc' in main\.py"):
+        [*fit_steps([Replace("It must save", "main.py", {"return auc": "save()"})], [repair], fork, "mine")]
+
+
+def test_a_missing_module_has_its_name_for_pip():
+    assert f"{shlex.quote(sys.executable)} -m pip install absent," in _missing_packages(
+        sys.executable, ("os", "absent")
+    )
+
+
+def test_every_trainer_is_ranked(tmp_path):
+    assert not [name for name in HOSTED if saw_test_labels(recipe(tmp_path, name)._pretraining_caveats)]
