@@ -37,9 +37,9 @@ def short_reference(reference: str) -> str:
 
 
 def entry_label(entry: Mapping[str, Any]) -> str:
-    """Return the label of a model's entry. The model `repository` is named after its fork or trainer."""
-    if entry.get("name") == "repository" and not entry.get("label"):
-        return Path(str(entry.get("code") or "")).name or str(entry.get("trainer") or "repository")
+    """Return the label of a model's entry. A `script` is named after its folder, a `repository` after its trainer."""
+    if entry.get("name") in ("repository", "script") and not entry.get("label"):
+        return Path(str(entry.get("code") or "")).name or str(entry.get("trainer") or entry["name"])
     return str(entry.get("label") or default_label(str(entry.get("name"))))
 
 

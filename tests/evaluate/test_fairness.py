@@ -30,6 +30,7 @@ def test_every_caveat_is_declared():
     assert {caveat: fair for caveat, fair in declared.items() if not fair} == {
         "trained on test labels": False,
         "training saw the test videos and their labels": False,
+        "its script gets the test labels, and may choose by them": False,
         "snapshot chosen on test labels": False,
         "uses test labels": False,
         "folds not isolated, so it may have seen test labels": False,

@@ -14,7 +14,7 @@ from tests.models import scenes
 from tests.models.bags import balanced_videos
 
 # These models use NumPy and scikit-learn.
-LEFT_OUT = {"attributes", "cells", "fusion", "import", "repository", "unusual"}
+LEFT_OUT = {"attributes", "cells", "fusion", "import", "repository", "script", "unusual"}
 FEATURES: dict[str, Any] = {
     **{"flow": "dis", "boxes": "motion", "cubes": "lbrspr", "poses": "import", "tracks": "import"},
     **{"clips": {"preset": "vadclip", "weights": "random"}, "maps": {"weights": "random"}},

@@ -52,8 +52,8 @@ def overhead_bytes(store: Path) -> dict[str, int]:
 
 
 def folder_bytes(folder: Path) -> int:
-    """Return the total size in bytes of the files directly in a folder."""
-    return sum(map(_size, folder.glob("*")))
+    """Return the total size in bytes of the files under a folder."""
+    return sum(map(_size, folder.rglob("*")))
 
 
 def _references(roots: Sequence[Manifest]) -> Iterator[tuple[str, str, str, Iterable[str]]]:

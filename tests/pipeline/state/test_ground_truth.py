@@ -118,7 +118,7 @@ def test_a_model_gets_the_intervals_rate_and_size_of_the_sampled_frames(monkeypa
     config, stages = SimpleNamespace(features={"frames": {"every": 2}}), SimpleNamespace(sampling=SAMPLING)
     videos = Videos([replace(VIDEO, annotation=Annotation("Fighting", ((3, 7),)))])
     run = Run(config, "", UNLABELLED, stages, store=None, videos=videos, keys={}, present={}, failed={})
-    stage = SimpleNamespace(recipe=SimpleNamespace(taught="frames", _gets_whole_dataset=False))
+    stage = SimpleNamespace(recipe=SimpleNamespace(taught="frames", _gets_whole_dataset=False, _gets_test_labels=False))
     assert run.annotation(stage, 0) == Annotation("Fighting", ((2, 4),))
     assert (run.fps(0), run.size(0)) == (12.5, (24, 32))
     assert run.seconds(0).tolist() == [0, 0.08, 0.16, 0.24, 0.32]

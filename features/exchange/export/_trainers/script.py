@@ -12,10 +12,7 @@ StepKind = TypeVar("StepKind")
 
 @dataclass(frozen=True)
 class Script:
-    """The steps of one repository on one export. `code` is the path of its unchanged checkout.
-
-    Without a `commit`, `code` is a job's own copy, and is edited in place.
-    """
+    """The steps of one repository on one export. `code` is the path of its unchanged checkout."""
 
     name: str
     source: str

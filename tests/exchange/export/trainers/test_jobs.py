@@ -6,19 +6,15 @@ import sys
 
 import pytest
 
-from features.errors import ConfigError, UserCodeError
+from features.errors import ConfigError
 from features.evaluate._caveats import saw_test_labels
-from features.exchange.export._trainers.jobs.fork import copy_fork, fit_steps
-from features.exchange.export._trainers.jobs.recipe import RepositoryRecipe, _missing_packages
+from features.exchange.export._trainers.jobs.recipe import RepositoryRecipe, missing_packages
 from features.exchange.export._trainers.jobs.table import HOSTED, PLACES
-from features.exchange.export._trainers.repairs import numpy_int
-from features.exchange.export._trainers.steps import Replace
 from features.extract.pretrained.missing import can_download, missing_weights
 from features.installation import PACKAGE_DIR
 from features.recipe import Context
-from tests.support.mock_trainer import commit_all
 
-STEPS_DIGEST = "edaae7dab842aad9"
+STEPS_DIGEST = "ba35663dd118b05b"
 
 
 def recipe(folder, trainer="RTFM", **options):
@@ -53,47 +49,13 @@ def test_a_missing_clone_is_fetched_like_weights(tmp_path):
     assert missing_weights(recipe(tmp_path)) == []
 
 
-def test_other_code_must_be_a_folder_under_git(tmp_path):
-    with pytest.raises(ConfigError, match="expected the folder"):
-        recipe(tmp_path, code="github.com/someone/else")
-    with pytest.raises(ConfigError, match="git init"):
+def test_other_code_is_left_to_the_model_script(tmp_path):
+    with pytest.raises(ConfigError, match="'script'"):
         recipe(tmp_path, code=str(tmp_path))
 
 
-@pytest.fixture
-def fork(tmp_path):
-    (folder := tmp_path / "mine").mkdir()
-    (folder / "main.py").write_text("size = np.int64(3)\n")
-    commit_all(folder)
-    return folder
-
-
-@pytest.mark.parametrize(("file", "counts"), [("main.py", True), ("new.py", True), ("best.pkl", False)])
-def test_the_key_covers_a_forks_tracked_and_python_files(fork, file, counts):
-    before = recipe(fork, code=str(fork)).digest
-    (fork / file).write_text("other")
-    assert (recipe(fork, code=str(fork)).digest != before) == counts
-
-
-def test_a_fork_that_has_changed_since_the_plan_is_refused(fork, tmp_path):
-    planned = recipe(fork, code=str(fork)).code
-    copy_fork(planned, tmp_path / "first")
-    (fork / "main.py").write_text("other")
-    with pytest.raises(UserCodeError, match="has changed"):
-        copy_fork(planned, tmp_path / "second")
-
-
-def test_only_a_repair_may_find_nothing_to_edit(fork):
-    repair = numpy_int("main.py")
-    assert [*fit_steps([repair], [repair], fork, "mine")] == []
-    with pytest.raises(UserCodeError, match=r"'return auc' in main\.py"):
-        [*fit_steps([Replace("It must save", "main.py", {"return auc": "save()"})], [repair], fork, "mine")]
-
-
 def test_a_missing_module_has_its_name_for_pip():
-    assert f"{shlex.quote(sys.executable)} -m pip install absent," in _missing_packages(
-        sys.executable, ("os", "absent")
-    )
+    assert f"{shlex.quote(sys.executable)} -m pip install absent," in missing_packages(sys.executable, ("os", "absent"))
 
 
 def test_every_trainer_is_ranked(tmp_path):

@@ -1,23 +1,22 @@
-"""The job of the model `repository`: export, run the script, and store the file of scores that it leaves."""
+"""The job of the model `repository`, and what it shares with that of `script`: the export, and running a program."""
 
 import os
 import re
 import shlex
 import shutil
 import subprocess
-import sys
 import tempfile
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
+from typing import TypeVar
 
 import numpy as np
 
 from features._user_code.output import job_log_file
 from features.errors import ConfigError, DatasetError, UserCodeError
 from features.exchange.export._trainers.cubes.table import CUBE_TRAINERS
-from features.exchange.export._trainers.jobs.fork import copy_fork, fit_steps
-from features.exchange.export._trainers.jobs.recipe import RepositoryRecipe
+from features.exchange.export._trainers.jobs.recipe import JobRecipe, RepositoryRecipe
 from features.exchange.export._trainers.jobs.run_library import RunLibrary
 from features.exchange.export._trainers.jobs.table import HOSTED, PLACES
 from features.exchange.export._trainers.script import Script
@@ -29,7 +28,7 @@ from features.exchange.export.labels import export_labels
 from features.exchange.export.poses import _export_for_pose_trainer
 from features.extract.runtime._gpu_order import VARIABLE
 from features.models._imported import ScoreImportRecipe
-from features.models._user_model.scores import UserScoresWriter
+from features.models._user_model.scores import FrameScores, UserScoresWriter
 from features.models.base import Features, ProgressCallback
 from features.pipeline._state.run_model import RunModel
 from features.pipeline.steps._imported_scores import read_imported_scores
@@ -40,23 +39,90 @@ from features.utils.atomic import atomic_write, make_folder, write_text
 from features.utils.quoting import quote_shell
 
 FILE = "scores_file"
-# The script's processes form a group, which is killed when the job's end of the pipe closes, even after a SIGKILL.
-_GUARDED = '{ read -r; kill -KILL 0; } <&0 & bash "$0"'
-# Each of the trainer's programs runs these lines before its main part. Python before 3.8 cannot watch its files.
+# The program's processes form a group, which is killed when the job's end of the pipe closes, even after a SIGKILL.
+_GUARDED = '{ read -r; kill -KILL 0; } <&0 & exec "$@" < /dev/null'
+# Each of the trainer's programs runs these lines before its main part.
 _SEED = "import random, numpy, torch\nrandom.seed({0}), numpy.random.seed({0}), torch.manual_seed({0})\n"
-_WATCH = """\
-import os, sys
-def watch(event, args):
-    if event == "open" and isinstance(args[0], (str, os.PathLike)) and not os.path.exists({mark!a}):
-        path = os.path.realpath(args[0])
-        if path.startswith({export!a}) and not path.startswith({code!a}):
-            os.makedirs({mark!a}, exist_ok=True)
-sys.addaudithook(watch) if sys.version_info >= (3, 8) else os.makedirs({mark!a}, exist_ok=True)
-"""
-_START_FILE, _MARK = "start.py", "has-read-export"
+_START_FILE = "start.py"
+
+JobRecipeT = TypeVar("JobRecipeT", bound=JobRecipe)
 
 
-class RepositoryModel(RunModel[RepositoryRecipe]):
+class JobModel(RunModel[JobRecipeT]):
+    """A model whose training is another program."""
+
+    def _export_layout(self, trainer: str, out: Path, progress: ProgressCallback) -> Script:
+        """Write all that a trainer reads, and return its steps."""
+        kind, layout, _ = PLACES[trainer]
+        library, config = RunLibrary(self.run, self.stage), self.run.config
+        scripts: list[Script] = []
+
+        def take(script: Script) -> None:
+            if script.name != trainer:
+                return
+            if script.obstacle:
+                raise ConfigError(script.obstacle)
+            scripts.append(script)
+
+        options = ConfigOptions(on_script=take)
+        if kind == "clips":
+            _, missing = export_for_trainer(library, config, out, layout, None, self.recipe.crop, False, options)
+        elif kind == "poses":
+            _, missing = _export_for_pose_trainer(library, config, out, layout, False, options)
+        else:
+            _, missing = export_for_cube_trainer(library, config, kind, out, layout, False, options)
+        for line in missing:
+            progress(f"not exported: {line.strip()}")
+        if not scripts:
+            raise DatasetError(f"{trainer} needs every video, but {missing[0].strip()}")
+        for step in scripts[0].select(FurtherExport):
+            self._export_further(library, step)
+        return scripts[0]
+
+    def _export_further(self, library: RunLibrary, step: FurtherExport) -> None:
+        if step.layout not in CUBE_TRAINERS:
+            export_labels(self.run.config, step.out, step.layout)
+        elif not step.is_done():
+            export_for_cube_trainer(library, self.run.config, step.kind, step.out, step.layout)
+
+    def _execute(self, name: str, command: Sequence[str], folder: Path, scratch: Path) -> None:
+        """Run a command in `folder`, with the entry's Python and on the job's GPU. Its output goes to the job's log."""
+        make_folder(programs := scratch / "bin")
+        write_text(programs / "python", f'#!/bin/sh\nexec {quote_shell(self.recipe._python)} "$@"\n')
+        (programs / "python").chmod(0o755)
+        path = f"{programs}{os.pathsep}{self.recipe._search_path}"
+        environment = {**os.environ, "PATH": path, "PYTHONUNBUFFERED": "1", "MPLBACKEND": "Agg"}
+        if number := self.device.partition(":")[2]:
+            visible = os.environ.get(VARIABLE)
+            environment[VARIABLE] = visible.split(",")[int(number)] if visible else number
+
+        with (job_log_file() or scratch / "log").open("a+b") as log:
+            start = log.tell()
+            with subprocess.Popen(
+                ["bash", "-c", _GUARDED, "job", *command],
+                cwd=folder,
+                stdin=subprocess.PIPE,
+                stdout=log,
+                stderr=log,
+                env=environment,
+                start_new_session=True,
+            ) as process:
+                status = process.wait()
+            log.seek(max(start, log.seek(0, os.SEEK_END) - 1000))
+            last = log.read().decode(errors="replace").strip().splitlines()[-1:]
+        if status < 0:
+            raise UserCodeError(f"{name} was killed by signal {-status}")
+        if status:
+            raise UserCodeError(": ".join([f"{name} ended with status {status}", *last]))
+
+    def _write_scores(self, scores: Mapping[str, FrameScores], videos: Sequence[Features], out: ArtifactWriter) -> None:
+        writer = UserScoresWriter(out, self.stage.label)
+        for video in sorted(videos, key=lambda video: video.id):
+            writer.add(video, scores[video.id])
+        writer.close()
+
+
+class RepositoryModel(JobModel[RepositoryRecipe]):
     """Stores the trainer's scores as its model, since its one command both trains and tests."""
 
     def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: ProgressCallback) -> None:
@@ -64,13 +130,12 @@ class RepositoryModel(RunModel[RepositoryRecipe]):
         folder = resume.resolve() / "export"
         shutil.rmtree(folder, ignore_errors=True)
         try:
-            script = self._export(folder, progress)
-            script = self._place_code(replace(script, steps=[*self._adapt(script)]))
+            script = self._export_layout(self.recipe.trainer, folder, progress)
+            script = replace(script, steps=[*self._adapt(script)])
+            script.code.symlink_to(str(self.recipe.code.path))
+            write_text(folder / _START_FILE, _SEED.format(self.recipe.seed))
             write_text(script.path, script_text(script))
-            self._execute(script)
-            if self.recipe.is_fork and self._has_start and not (folder / _MARK).exists():
-                advice = f"let it read the lists and folders that {script.name} reads by default"
-                raise UserCodeError(f"{self.recipe.code.name} has trained on other files than this run's; {advice}")
+            self._execute(script.name, ["bash", str(script.path)], folder, folder)
             classes = list(script.select(Scores)[0].classes)
             content = Path(f"{script.code}{CLASS_TABLE_SUFFIX if classes else '.npz'}").read_bytes()
         finally:
@@ -91,63 +156,11 @@ class RepositoryModel(RunModel[RepositoryRecipe]):
             entry = {"file": path, "column": "score" if classes else "", "classes": classes}
             recipe = ScoreImportRecipe.resolve(entry, Context("", (), {}))
             scores = read_imported_scores(self.run, recipe, self.run.scored(self.stage).used)
-        writer = UserScoresWriter(out, self.recipe.trainer)
-        for video in sorted(videos, key=lambda video: video.id):
-            writer.add(video, scores[video.id])
-        writer.close()
-
-    def _export(self, out: Path, progress: ProgressCallback) -> Script:
-        """Write all that the trainer reads, and return its steps."""
-        kind, layout, _ = PLACES[self.recipe.trainer]
-        library, config = RunLibrary(self.run, self.stage), self.run.config
-        scripts: list[Script] = []
-
-        def take(script: Script) -> None:
-            if script.name != self.recipe.trainer:
-                return
-            if script.obstacle:
-                raise ConfigError(script.obstacle)
-            scripts.append(script)
-
-        options = ConfigOptions(on_script=take)
-        if kind == "clips":
-            _, missing = export_for_trainer(library, config, out, layout, None, self.recipe.crop, False, options)
-        elif kind == "poses":
-            _, missing = _export_for_pose_trainer(library, config, out, layout, False, options)
-        else:
-            _, missing = export_for_cube_trainer(library, config, kind, out, layout, False, options)
-        for line in missing:
-            progress(f"not exported: {line.strip()}")
-        if not scripts:
-            raise DatasetError(f"{self.recipe.trainer} needs every video, but {missing[0].strip()}")
-        for step in scripts[0].select(FurtherExport):
-            self._export_further(library, step)
-        return scripts[0]
-
-    def _export_further(self, library: RunLibrary, step: FurtherExport) -> None:
-        if step.layout not in CUBE_TRAINERS:
-            export_labels(self.run.config, step.out, step.layout)
-        elif not step.is_done():
-            export_for_cube_trainer(library, self.run.config, step.kind, step.out, step.layout)
+        self._write_scores(scores, videos, out)
 
     @property
     def _has_start(self) -> bool:
         return "torch" in HOSTED[self.recipe.trainer].common
-
-    def _place_code(self, script: Script) -> Script:
-        """Put the code beside the export, and return the script that runs it."""
-        export = script.code.parent
-        start = _SEED.format(self.recipe.seed)
-        if self.recipe.is_fork:
-            copy_fork(self.recipe.code, script.code)
-            repairs = PLACES[script.name][2].repairs
-            steps = [*fit_steps(script.steps, repairs, script.code, self.recipe.code.name)]
-            script = replace(script, commit="", steps=steps)
-            start += _WATCH.format(mark=str(export / _MARK), export=f"{export}/", code=f"{script.code}/")
-        else:
-            script.code.symlink_to(str(self.recipe.code.path))
-        write_text(export / _START_FILE, start)
-        return script
 
     def _adapt(self, script: Script) -> Iterator[Step]:
         """Yield the steps with the entry's seed, and with its edits and arguments at the first Python command."""
@@ -165,26 +178,3 @@ class RepositoryModel(RunModel[RepositoryRecipe]):
                 yield replace(training, last_words=shlex.join(shlex.split(self.recipe.args)))
             else:
                 yield step
-
-    def _execute(self, script: Script) -> None:
-        """Run the script with the entry's Python, on the job's GPU. Its output goes to the job's log."""
-        make_folder(programs := script.path.with_name("bin"))
-        write_text(programs / "python", f'#!/bin/sh\nexec {quote_shell(self.recipe.python or sys.executable)} "$@"\n')
-        (programs / "python").chmod(0o755)
-        environment = {**os.environ, "PATH": f"{programs}{os.pathsep}{os.environ['PATH']}", "PYTHONUNBUFFERED": "1"}
-        if number := self.device.partition(":")[2]:
-            visible = os.environ.get(VARIABLE)
-            environment[VARIABLE] = visible.split(",")[int(number)] if visible else number
-
-        log = job_log_file() or script.path.with_name("log")
-        command = ["bash", "-c", _GUARDED, str(script.path)]
-        with (
-            log.open("ab") as output,
-            subprocess.Popen(
-                command, stdin=subprocess.PIPE, stdout=output, stderr=output, env=environment, start_new_session=True
-            ) as process,
-        ):
-            status = process.wait()
-        if status:
-            last = log.read_bytes()[-1000:].decode(errors="replace").strip().splitlines()[-1]
-            raise UserCodeError(f"{script.name} ended with status {status}: {last}")

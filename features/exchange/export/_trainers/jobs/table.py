@@ -9,10 +9,12 @@ from features.exchange.export._trainers.steps import Repository
 
 # Module -> its name for pip, where the two differ.
 PIP_NAMES = {
+    "PIL": "pillow",
     "colorlog": "hydra-colorlog",
     "cv2": "opencv-python-headless",
     "hydra": "hydra-core",
     "png": "pypng",
+    "skimage": "scikit-image",
     "sklearn": "scikit-learn",
     "yaml": "pyyaml",
 }
@@ -65,4 +67,8 @@ PLACES: Mapping[str, tuple[str, str, Repository[Any]]] = {
     for kind, layouts in LAYOUTS.items()
     for name, layout in layouts.items()
     for repository in layout.repositories
+}
+# Layout -> the first trainer that reads it.
+TRAINER_OF_LAYOUT: Mapping[str, str] = {
+    name: layout.repositories[0].name for layouts in LAYOUTS.values() for name, layout in layouts.items()
 }

@@ -1,0 +1,119 @@
+"""The model `script`: what its key covers, what a plan refuses, and which files are stored."""
+
+import pytest
+
+from features.errors import ConfigError, UserCodeError
+from features.evaluate._caveats import saw_test_labels
+from features.exchange.export._trainers.jobs import outputs
+from features.exchange.export._trainers.jobs.own_code import copy_code, required_modules
+from features.exchange.export._trainers.jobs.own_recipe import ScriptRecipe
+from features.exchange.export._trainers.jobs.table import TRAINER_OF_LAYOUT
+from features.recipe import Context
+from features.store.store import Store
+from tests.support.mock_trainer import commit_all
+
+COMMAND = "python main.py {data} {out} {seed}"
+
+
+@pytest.fixture
+def code(tmp_path):
+    (folder := tmp_path / "mine").mkdir()
+    (folder / "main.py").write_text("import json\n")
+    commit_all(folder)
+    return folder
+
+
+def recipe(code, **options):
+    entry = {"name": "script", "code": str(code), "command": COMMAND, **options}
+    return ScriptRecipe.resolve(entry, Context("", (), {}))
+
+
+@pytest.mark.parametrize(
+    ("file", "counts"), [("main.py", True), ("new.py", True), ("best.pkl", False), (".snakemake/job.py", False)]
+)
+def test_the_key_covers_tracked_and_python_files(code, file, counts):
+    before = recipe(code).digest
+    (code / file).parent.mkdir(exist_ok=True)
+    (code / file).write_text("other")
+    assert (recipe(code).digest != before) == counts
+
+
+@pytest.mark.parametrize(
+    ("change", "trains"),
+    [
+        *((change, True) for change in ({"seed": 1}, {"command": f"{COMMAND} -x"}, {"layout": "rtfm"})),
+        *((change, False) for change in ({"python": "/x/python"}, {"smoothed": True}, {"classes": ["Arson"]})),
+    ],
+)
+def test_only_what_the_script_gets_trains_again(code, change, trains):
+    assert (recipe(code, **change)._for_training().digest != recipe(code)._for_training().digest) == trains
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ({"command": f"{COMMAND} {{output}}"}, "placeholder 'output'"),
+        ({"command": "python main.py {out}"}, "does not pass {data}"),
+        ({"command": "python main.py {data} {out}", "seed": 1}, "does not pass {seed}"),
+        ({"command": f"{COMMAND} 2>&1"}, "no shell"),
+        ({"command": f"{COMMAND} 'a"}, "cannot be split"),
+        ({"command": ["python"]}, "expected text"),
+        ({"command": "python /elsewhere/main.py {data} {out}"}, "git add"),
+        ({"command": f"{COMMAND} --config=new.yaml"}, "git add"),
+        ({"layout": "rtfn"}, "did you mean 'rtfm'"),
+        ({"layout": "rtfm", "inputs": ["poses"]}, "no effect"),
+        ({"crop": 0}, "no effect"),
+    ],
+)
+def test_mistakes_in_the_entry(code, options, message):
+    (code / "new.yaml").touch()
+    with pytest.raises(ConfigError, match=message):
+        recipe(code, **options)
+
+
+def test_the_code_must_be_a_folder_under_git(tmp_path):
+    with pytest.raises(ConfigError, match="expected the folder"):
+        recipe(tmp_path / "absent")
+    with pytest.raises(ConfigError, match="git init"):
+        recipe(tmp_path)
+
+
+def test_code_that_has_changed_since_the_plan_is_not_copied(code, tmp_path):
+    planned = recipe(code).code.sha256
+    copy_code(code, planned, tmp_path / "first")
+    (code / "main.py").write_text("other")
+    with pytest.raises(UserCodeError, match="has changed"):
+        copy_code(code, planned, tmp_path / "second")
+    assert not (tmp_path / "second").exists()
+
+
+def test_only_certain_imports_are_required(code):
+    (code / "main.py").write_text("import parts.net\ntry: import maybe\nexcept: pass\nimport paths, added\n")
+    (code / "parts").mkdir()
+    (code / "parts/net.py").write_text("from .layers import *\ndef plot(): import later\n")
+    (code / "parts/layers.py").write_text("from certain.sub import name\n")
+    (code / "paths.py").write_text("import sys\nsys.path.append('..')\n")
+    assert required_modules(code / "main.py") == ("certain",)
+    assert "pip install certain," in recipe(code)._package_problem(True)
+    assert recipe(code)._package_problem(False) == ""
+
+
+def test_only_a_script_without_test_labels_is_ranked(code):
+    assert recipe(code)._pretraining_caveats == ()
+    for options in ({"inputs": ["poses", "person_labels"]}, *({"layout": name} for name in TRAINER_OF_LAYOUT)):
+        assert saw_test_labels(recipe(code, **options)._pretraining_caveats)
+
+
+def test_stored_files_come_back_without_links_to_other_places(code, tmp_path, monkeypatch):
+    monkeypatch.setattr(outputs, "_BLOCK_BYTES", 4)
+    contents = {"out/empty": b"", "out/a b/é.pt": bytes(range(11)), "code/main.py": b"1234"}
+    for name, content in {**contents, "code/__pycache__/main.pyc": b"x"}.items():
+        (tmp_path / "job" / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / "job" / name).write_bytes(content)
+    (tmp_path / "job/out/link").symlink_to(code / "main.py")
+    store, key, back = Store(tmp_path / "store", create=True), "0" * 64, tmp_path / "back"
+    with store.create("model", key, recipe=recipe(code), inputs={}) as out:
+        outputs.store_files(tmp_path / "job", out)
+    with store.open("model", key) as model:
+        outputs.restore_files(model, back)
+    assert {str(path.relative_to(back)): path.read_bytes() for path in back.rglob("*") if path.is_file()} == contents
