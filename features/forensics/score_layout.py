@@ -7,6 +7,7 @@ from pathlib import PurePosixPath
 import numpy as np
 
 from features.datasets.annotations.clip_labels import CLIP_FRAMES, DISTINCT_TAIL_RULES, align_to_clips
+from features.datasets.annotations.frame_tables import ByVideo
 from features.datasets.benchmarks.ucf_crime import DEEPMIL_WHOLE
 from features.errors import DatasetError
 from features.forensics._option_names import FLAGS, OptionNames
@@ -218,3 +219,13 @@ def infer_row_layout(total: int, frames: Mapping[str, int], *, options: OptionNa
         f"{total:,} values in one row do not fit {format_count(len(frames), 'video')} ({expected}); {options.verb} "
         f"{offset_hint}one array per video, or {options.counted_list} with each video's frame count"
     )
+
+
+def split_row(row: np.ndarray, frames: Mapping[str, int], *, options: OptionNames = FLAGS) -> ByVideo:
+    """Split a concatenated row into videos, given their frame counts.
+
+    Raises DatasetError if no layout explains the length of the row.
+    """
+    fit = infer_row_layout(len(row), frames, options=options)
+    ends = np.cumsum([fit.count(video, count) for video, count in frames.items()])
+    return dict(zip(frames, np.split(row, ends[:-1]), strict=True))

@@ -5,7 +5,7 @@ import pytest
 
 from features.datasets.folder import Folder
 from features.errors import DatasetError
-from features.forensics.audit_files import match_video_names
+from features.forensics._video_names import match_video_names
 from tests.datasets import layouts
 
 

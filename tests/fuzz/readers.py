@@ -33,7 +33,8 @@ from features.extract.flow.imported import ImportedFlowBackend, ImportedFlowReci
 from features.extract.frames.recipe import FramesRecipe
 from features.extract.pretrained.weights import find_weights, load_state_dict, weights_path
 from features.extract.runtime.onnx_session import open_session, read_custom_header
-from features.forensics.audit_files import read_listed_videos, read_values
+from features.forensics._video_names import read_listed_videos
+from features.forensics.audit_files import read_values
 from features.forensics.clip_files import read_frame_counts
 from features.models.lbrspr._pretrained.errors import read_training_errors
 from features.models.lbrspr._pretrained.networks import read_state_dicts

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from features.errors import LONGEST, ConfigError, DatasetError, FeaturesError, SourceError, Transient
-from features.forensics.audit_files import read_listed_videos
+from features.forensics._video_names import read_listed_videos
 from features.utils.safe_read import reading
 
 

@@ -5,7 +5,7 @@ import pytest
 
 from features.errors import ConfigError
 from features.exchange.export.labels import export_labels
-from features.forensics.audit_files import ground_truth_from_dataset
+from features.forensics._ground_truth import ground_truth_from_dataset
 from features.pipeline._planning.inspection import inspect_run
 from features.pipeline._planning.run_loader import open_dataset, open_run
 from features.pipeline._state.ground_truth import load_ground_truth

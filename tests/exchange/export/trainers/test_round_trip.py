@@ -11,7 +11,7 @@ from sklearn.metrics import roc_auc_score
 
 import features
 from features.cli import main
-from features.forensics.audit_files import read_listed_videos
+from features.forensics._video_names import read_listed_videos
 from features.pipeline._commands import launcher
 from features.utils.quoting import csv_line
 from tests.support.in_process import in_this_process
