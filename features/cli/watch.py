@@ -21,6 +21,8 @@ from itertools import chain
 from pathlib import Path
 from typing import TYPE_CHECKING, TextIO
 
+import numpy as np
+
 from features._user_code.output import reserve_stdout
 from features.cli.shared import arguments, stores
 from features.cli.shared.trained_model import select_trained_model
@@ -38,6 +40,7 @@ from features.video.stream import ConnectionEvent, _IncompleteDownload
 
 if TYPE_CHECKING:
     from features.live.scorer import LiveScorer
+    from features.live.watcher import Watcher
     from features.store.library import Library
 
 EXAMPLE = """
@@ -170,16 +173,23 @@ def _watch(args: argparse.Namespace, stdout: TextIO) -> None:
     incomplete = None
     with hook as command, Watcher(stream, recent, folder, command, model, args.alarms_only, source, stdout) as watcher:
         try:
-            for part in chain(early_events, [first], parts):
-                if isinstance(part, Chunk):
-                    dated = replace(part, began=source_start_time(args.source, part))
-                    watcher.add(dated, outline_ignored(part.pictures, ignored))
-                else:
-                    watcher.interrupt(part)
+            _feed(watcher, chain(early_events, [first], parts), args.source, ignored)
         except _IncompleteDownload as error:  # the frames that did arrive still get their alarms and hooks
             incomplete = error
     if incomplete or not recent.frames:
         raise incomplete or too_short
+
+
+def _feed(
+    watcher: "Watcher", parts: Iterator[Chunk | ConnectionEvent], source: str, ignored: np.ndarray | None
+) -> None:
+    """Pass each chunk to the watcher, with its start time and the `ignored` pixels outlined, and each interruption."""
+    for part in parts:
+        if isinstance(part, Chunk):
+            dated = replace(part, began=source_start_time(source, part))
+            watcher.add(dated, outline_ignored(part.pictures, ignored))
+        else:
+            watcher.interrupt(part)
 
 
 def _await_first_chunk(parts: Iterator[Chunk | ConnectionEvent]) -> tuple[list[ConnectionEvent], Chunk | None]:

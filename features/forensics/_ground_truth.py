@@ -20,7 +20,7 @@ from features.datasets.annotations.folder_labels import (
 from features.datasets.annotations.frame_tables import ByVideo
 from features.datasets.annotations.video_lists import ListedVideo
 from features.datasets.base import Dataset
-from features.datasets.benchmarks.base_weak import WeakDataset
+from features.datasets.benchmarks.base_weak import WeakDataset, WeakEntry
 from features.errors import ConfigError, DatasetError
 from features.forensics._video_names import match_video_names, with_known_names
 from features.forensics.audit import PUBLISHED_RESULTS, PublishedResult
@@ -83,25 +83,38 @@ def _count_frames(video: Path) -> int:
 def _truth_of_annotation(dataset: WeakDataset, name: str, listed: Sequence[ListedVideo]) -> AuditGroundTruth:
     """Load the labels of all annotated test videos. A video is read only if no list has its frame count."""
     entries = {entry.id: entry for entry in dataset.entries.values() if entry.split == "test" and entry.annotation}
-    counts = {each.name: np.array(each.frames) for each in with_known_names(listed, entries) if each.frames}
-    in_list = match_video_names(counts, list(entries))
-    frames = {video: int(in_list[video]) if video in in_list else entry.frames for video, entry in entries.items()}
-    if None in frames.values():
-        # Only footage counts: a length that is estimated from clip features would shift the labels.
-        footage = dataset.pictures(dataset.folder)
-        uncounted = {video: entries[video].name for video, count in frames.items() if count is None}
-        if absent := [video for video, stem in uncounted.items() if stem not in footage]:
-            raise ConfigError(
-                f"{dataset.name} has no frame count for {absent[0]}; pass --list with a name and frame count on each "
-                "line, or --ground-truth, or put the video under --root"
-            )
-        frames |= {video: _count_frames(footage[stem]) for video, stem in uncounted.items()}
     if not entries:
         raise ConfigError(f"{dataset.name} has no labelled test videos; pass --ground-truth")
-    labels = {video: dataset._labels(entries[video], count or 0) for video, count in frames.items()}
+
+    frames = _frame_counts(dataset, entries, listed)
+    labels = {video: dataset._labels(entry, frames[video]) for video, entry in entries.items()}
     abnormal = [video for video, entry in entries.items() if entry.annotation and entry.annotation.abnormal]
     labelled = {video: video_labels for video, video_labels in labels.items() if video_labels is not None}
     return AuditGroundTruth(name, labelled, abnormal, dataset.fps, PUBLISHED_RESULTS.get(dataset.name, ()))
+
+
+def _frame_counts(
+    dataset: WeakDataset, entries: Mapping[str, WeakEntry], listed: Sequence[ListedVideo]
+) -> dict[str, int]:
+    """Return each video's frame count: from the user's list, or else from the dataset's, or else from its footage."""
+    counts = {each.name: np.array(each.frames) for each in with_known_names(listed, entries) if each.frames}
+    frames = {video: entry.frames for video, entry in entries.items() if entry.frames is not None}
+    frames |= {video: int(count) for video, count in match_video_names(counts, list(entries)).items()}
+
+    if uncounted := {video: entry.name for video, entry in entries.items() if video not in frames}:
+        frames |= _count_footage(dataset, uncounted)
+    return frames
+
+
+def _count_footage(dataset: WeakDataset, stems: Mapping[str, str]) -> dict[str, int]:
+    """Count the frames of videos, given their file names. An estimate from clip features would shift the labels."""
+    footage = dataset.pictures(dataset.folder)
+    if absent := [video for video, stem in stems.items() if stem not in footage]:
+        raise ConfigError(
+            f"{dataset.name} has no frame count for {absent[0]}; pass --list with a name and frame count on each "
+            "line, or --ground-truth, or put the video under --root"
+        )
+    return {video: _count_frames(footage[stem]) for video, stem in stems.items()}
 
 
 def ground_truth_from_file(path: Path, scores: np.ndarray | ByVideo, listed: Sequence[ListedVideo]) -> AuditGroundTruth:
@@ -140,20 +153,25 @@ def _needs_videos(path: Path) -> bool:
 def _labels_in_file(path: Path, scores: np.ndarray | ByVideo, listed: Sequence[ListedVideo]) -> ByVideo:
     """Read frame labels from one file and assign them to videos, splitting a concatenated row by frame counts."""
     values = read_values(path, LABEL)
+    scored = list(scores) if isinstance(scores, dict) else []
+    only = (scored[0] or path.stem) if len(scored) == 1 else None
     if isinstance(values, dict):
-        only = next(iter(scores)) if isinstance(scores, dict) and len(scores) == 1 else ""
         return {video or only or path.stem: row for video, row in values.items()}
-    if isinstance(scores, dict) and len(scores) == 1 and not listed:
-        return {next(iter(scores)) or path.stem: values}
-    names = scores if isinstance(scores, dict) else _names_before_counts(listed, len(values))
+    if only is not None and not listed:
+        return {only: values}
+    return split_row(values, _frames_in_row(path, len(values), scores, listed))
+
+
+def _frames_in_row(
+    path: Path, total: int, scores: np.ndarray | ByVideo, listed: Sequence[ListedVideo]
+) -> dict[str, int]:
+    """Return the frame counts of the videos in a row of `total` labels, in order. Raises ConfigError if unknown."""
+    names = scores if isinstance(scores, dict) else _names_before_counts(listed, total)
     listed = with_known_names(listed, names)
     frames = {video.name: video.frames for video in listed if video.frames is not None}
     if isinstance(scores, dict) and not frames:
-        matched = match_video_names(scores, [video.name for video in listed])
-        counts = {video.name: len(matched[video.name]) for video in listed if video.name in matched}
-        # Labels are always per frame, but scores may be per 16-frame clip.
-        frames_per_score = CLIP_FRAMES if len(values) == CLIP_FRAMES * sum(counts.values()) else 1
-        frames = {video: frames_per_score * count for video, count in counts.items()}
+        frames = _frames_from_scores(scores, [video.name for video in listed], total)
+
     lacking = [video.name for video in listed if video.name not in frames]
     if lacking:
         raise ConfigError(
@@ -166,7 +184,15 @@ def _labels_in_file(path: Path, scores: np.ndarray | ByVideo, listed: Sequence[L
             f"pass --list with the videos in order, with a name and frame count "
             f"on each line, or {_export_list(path)}"
         )
-    return split_row(values, frames)
+    return frames
+
+
+def _frames_from_scores(scores: ByVideo, videos: list[str], total: int) -> dict[str, int]:
+    """Derive frame counts from the number of scores. Labels are always per frame, but scores may be per clip."""
+    matched = match_video_names(scores, videos)
+    counts = {video: len(matched[video]) for video in videos if video in matched}
+    frames_per_score = CLIP_FRAMES if total == CLIP_FRAMES * sum(counts.values()) else 1
+    return {video: frames_per_score * count for video, count in counts.items()}
 
 
 def _names_before_counts(listed: Sequence[ListedVideo], frames: int) -> list[str]:

@@ -138,7 +138,8 @@ class TimelineStream:
         count = len(piece.pictures)
         self._hold(replace(piece, pictures=shown))
         with self._scorer.features(piece) as video:
-            kinds, time = self._scorer.model.recipe.reads, float(piece.times[start]) - self._unrecorded
+            kinds = self._scorer.model.recipe.reads
+            time = float(piece.times[start]) - self._unrecorded
             blocks = list(read_blocks(video, kinds, slice(start, count), self._frames, time))
             self._unrecorded += float(np.ptp((video.seconds - video._footage_seconds)[start:]))
         *blocks, end = (replace(block, fps=snap_rate(piece.fps)) for block in blocks)

@@ -32,31 +32,26 @@ def open_requested(args: argparse.Namespace, datasets: Sequence[str] = ()) -> Li
     Raises ConfigError if --config selects a dataset that has not run.
     """
     changes = configs.parse_overrides(args.config)
-    stated = {key.partition(".")[0] for key in changes}
     library = open_project(args)
     if changes:
         stores._reject_unused_overrides(args, stores._select_names(args, library.store, args.project))
+
+    stated = {key.partition(".")[0] for key in changes}
     roots = library._project_roots if "limit" in stated else library.roots
-    name = config_name([args.config_file], changes)
-    has_config = args.config_file is not DEFAULT_CONFIG or not stated.isdisjoint(RESULT_KEYS)
     has_dataset = not stated.isdisjoint(("root", "dataset"))
-    # Runs with other overrides share a generated file, so they supersede each other's manifests.
-    earlier = library.earlier_roots if has_config or has_dataset else []
-    if has_config:
-        of_config = latest_first(root for root in (*roots, *earlier) if _is_from(root, name))
-        legacy = [root for root in roots if root.config is None]
-        # The library also resolves the paths of other projects, and explains an unknown config.
-        roots, earlier = [*of_config, *legacy] if of_config else stores.open_library(args).roots, []
-    if args.config_file is not DEFAULT_CONFIG and config_name([args.config_file], {}) == str(DEFAULT_CONFIG):
-        roots = _without_short_forms(roots)
-    if has_dataset:
-        roots = _of_stated_dataset(args, roots, earlier, datasets)
-    if has_config:
+    # Earlier manifests count too: runs with other overrides share a generated file, so they supersede each other's.
+    if args.config_file is not DEFAULT_CONFIG or not stated.isdisjoint(RESULT_KEYS):
+        name = config_name([args.config_file], changes)
+        roots = _of_config(args, roots, library.earlier_roots, name)
+        if has_dataset:
+            roots = _of_stated_dataset(args, roots, [], datasets)
         roots = _without_trials(roots, name, data_overrides(changes))
         if not (has_dataset or datasets):
             roots = _of_config_file(args, roots, name)
-    if has_config or has_dataset:
         library.roots = latest_first(roots)  # so no other run decides the videos
+    elif has_dataset:
+        library.roots = latest_first(_of_stated_dataset(args, roots, library.earlier_roots, datasets))
+
     library._take_results_from(trials.latest_per_config(library.roots))
     return library
 
@@ -69,6 +64,17 @@ def open_project(args: argparse.Namespace) -> Library:
 def dataset_of(config: Config) -> str:
     """Return the name of a config's dataset in the store."""
     return config.called(open_dataset(config).name)
+
+
+def _of_config(args: argparse.Namespace, roots: list[Manifest], earlier: list[Manifest], name: str) -> list[Manifest]:
+    """Select the manifests of the named config, and those that do not record theirs."""
+    named = latest_first(root for root in (*roots, *earlier) if _is_from(root, name))
+    legacy = [root for root in roots if root.config is None]
+    # The library also resolves the paths of other projects, and explains an unknown config.
+    selected = [*named, *legacy] if named else stores.open_library(args).roots
+    if args.config_file is not DEFAULT_CONFIG and config_name([args.config_file], {}) == str(DEFAULT_CONFIG):
+        return _without_short_forms(selected)
+    return selected
 
 
 def _without_trials(roots: list[Manifest], name: str, data: frozenset[str]) -> list[Manifest]:

@@ -65,11 +65,16 @@ def show_progress(stands: Iterable[Sequence["RuleProgress"]]) -> None:
             progress.update(tasks[state.rule], completed=state.done, count=count)
             if not console.is_interactive:
                 _print_if_due(title, state, due)
-            if state.done >= state.total and not state.running and state.rule not in finished:
-                finished.add(state.rule)
-                if not console.is_interactive:
-                    outcome = "failed" if state.failed else "partly failed" if state.has_failures else "done"
-                    print(f"{title}: {outcome}", file=sys.stderr, flush=True)
+                _print_if_finished(title, state, finished)
+
+
+def _print_if_finished(title: str, state: "RuleProgress", finished: set[str]) -> None:
+    """Print a step's outcome once. `finished` holds the rules whose outcome is printed."""
+    if state.done < state.total or state.running or state.rule in finished:
+        return
+    finished.add(state.rule)
+    outcome = "failed" if state.failed else "partly failed" if state.has_failures else "done"
+    print(f"{title}: {outcome}", file=sys.stderr, flush=True)
 
 
 def _print_if_due(title: str, state: "RuleProgress", due: dict[str, float]) -> None:

@@ -48,7 +48,8 @@ def read_label_archives(
         if unknown := [name for name in arrays if not names.find(name)]:
             notes.append(f"arrays of {path.name} that name no video are ignored: {format_first_few(unknown)}")
         for name in filter(names.find, arrays):
-            video, labels = names.identify(name, str(path)), _as_labels(arrays[name])
+            video = names.identify(name, str(path))
+            labels = _as_labels(arrays[name])
             if labels is None:
                 found.setdefault(video, f"{name} in {path} is not one 1, 0 or -1 per frame; correct it")
             elif isinstance(found.get(video), ArrayLabels):

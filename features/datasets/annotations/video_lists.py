@@ -69,18 +69,19 @@ def read_video_list(path: Path, expected: str = "list of videos") -> list[Listed
     keys = [names] if column is None else [names, column]
     rows = sheet._filled_rows(keys) if sheet.head else range(len(sheet.rows))
     sheet._without_stray_errors(rows, keys).reject_errors(keys)
-    if sheet.head:
-        counts = np.full(len(sheet.rows), np.nan) if column is None else sheet.numbers(column)
-        pairs = [(sheet.rows[row][names], float(counts[row])) for row in rows]
-        lines = [""] * len(pairs)
-        if unnamed := [row for row in rows if not sheet.rows[row][names]]:
-            raise DatasetError(
-                f"{path} line {sheet.lines[unnamed[0]]} names no video; add its name, or remove the line"
-            )
-    else:
+    if not sheet.head:
         entries = [row for row in sheet.rows if not row[0].startswith("# ")]
-        pairs = _parse_headerless(entries)
-        lines = [" ".join(row) for row in entries]
+        return _listed_videos(path, _parse_headerless(entries), [" ".join(row) for row in entries])
+
+    counts = np.full(len(sheet.rows), np.nan) if column is None else sheet.numbers(column)
+    if unnamed := [row for row in rows if not sheet.rows[row][names]]:
+        raise DatasetError(f"{path} line {sheet.lines[unnamed[0]]} names no video; add its name, or remove the line")
+    pairs = [(sheet.rows[row][names], float(counts[row])) for row in rows]
+    return _listed_videos(path, pairs, [""] * len(pairs))
+
+
+def _listed_videos(path: Path, pairs: Sequence[tuple[str, float]], lines: Sequence[str]) -> list[ListedVideo]:
+    """Convert each line's (name, frame count or NaN) to an entry. Of a video's crops, only the first is kept."""
     videos = list[ListedVideo]()
     crops = set[str]()
     for (name, count), line in zip(pairs, lines, strict=True):

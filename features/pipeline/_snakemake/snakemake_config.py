@@ -23,31 +23,17 @@ def reparse_config(config: Mapping[str, Any], files: Sequence[str | Path], words
 
     `root=DIR` alone replaces the demo dataset of the default config with the videos in DIR.
     """
-    from snakemake.utils import update_config
-
-    typed: dict[str, Any] = {}
-    origins: dict[str, Path] = {}  # FILE.py:NAME -> the config file that has it
-    for file in files:
-        update_config(typed, keys := read_yaml(Path(file)) or {})
-        origins |= dict.fromkeys(references_in(keys), Path(file))
     words = words if isinstance(words, list) else []  # it is a string if there was no command line
-    for word in words:
-        with suppress(yaml.YAMLError, ValueError):  # Snakemake treats invalid YAML as a string
-            key, _, value = word.partition("=")
-            update_config(typed, keys := {key: parse_yaml(value, key)})
-            origins = {name: file for name, file in origins.items() if name not in references_in(keys)}
-    values = {
-        key: _restore_spelling(value, typed.get(key))
-        if key in (*PATH_KEYS, "dataset")
-        else _restore_types(value, typed.get(key))
-        for key, value in restore_nulls(dict(config), typed).items()
-    }
+    typed, origins = _parse_sources(files, words)
+
+    values = {}
+    for key, value in restore_nulls(dict(config), typed).items():
+        restore = _restore_spelling if key in (*PATH_KEYS, "dataset") else _restore_types
+        values[key] = restore(value, typed.get(key))
+
     changed = {word.partition("=")[0] for word in words}
     values |= {key: typed[key] for key in changed if _is_braced_path(typed.get(key))}
-    is_demo = values.get("dataset") == "plaza" and [Path(file).resolve() for file in files] == [
-        default_config().resolve()
-    ]
-    if is_demo and values.get("root") and "root" in changed and "dataset" not in changed:
+    if _replaces_demo(values, files, changed):
         values["dataset"] = "folder"
 
     def located(reference: str) -> str:
@@ -56,6 +42,30 @@ def reparse_config(config: Mapping[str, Any], files: Sequence[str | Path], words
         return anchor_override(reference, Path(files[-1])) if files else reference
 
     return map_references(values, located)
+
+
+def _parse_sources(files: Sequence[str | Path], words: Sequence[str]) -> tuple[dict[str, Any], dict[str, Path]]:
+    """Return the merged config as it was typed, and for each FILE.py:NAME that is not from --config, its file."""
+    from snakemake.utils import update_config
+
+    typed: dict[str, Any] = {}
+    origins: dict[str, Path] = {}
+    for file in files:
+        update_config(typed, keys := read_yaml(Path(file)) or {})
+        origins |= dict.fromkeys(references_in(keys), Path(file))
+    for word in words:
+        with suppress(yaml.YAMLError, ValueError):  # Snakemake treats invalid YAML as a string
+            key, _, value = word.partition("=")
+            update_config(typed, keys := {key: parse_yaml(value, key)})
+            origins = {name: file for name, file in origins.items() if name not in references_in(keys)}
+    return typed, origins
+
+
+def _replaces_demo(values: Mapping[str, Any], files: Sequence[str | Path], changed: set[str]) -> bool:
+    """Return whether --config gives the default config a `root`, and leaves it the demo dataset."""
+    is_demo = values.get("dataset") == "plaza" and "dataset" not in changed
+    has_new_root = bool(values.get("root")) and "root" in changed
+    return is_demo and has_new_root and [Path(file).resolve() for file in files] == [default_config().resolve()]
 
 
 def _is_braced_path(typed: Any) -> bool:

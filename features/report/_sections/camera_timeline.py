@@ -133,12 +133,9 @@ def _build_timeline(
     # If there are too many, the outages and the highest alarms are kept.
     listed: list[ListedEvent | ListedOutage] = [*_listed_outages(outages), *sorted(alarms, key=_descending_score)]
     kept = sorted(listed[:MAX_ENTRIES], key=lambda each: (rows[each.span.video.id], each.span.start[1]))
-    seconds = sum(video.seconds or 0.0 for video in videos)
-    which = videos[0].id if len(videos) == 1 else formatting.format_count(len(videos), "video")
-    facts = [which, *([formatting.format_duration(seconds)] if seconds else [])]
     return CameraTimeline(
         title,
-        ", ".join(facts),
+        _describe_footage(videos),
         len(alarms),
         len(outages),
         axis.recordings(),
@@ -148,6 +145,13 @@ def _build_timeline(
         [_alarm_entry(axis, each) if isinstance(each, ListedEvent) else _outage_entry(axis, each) for each in kept],
         len(listed) - len(kept),
     )
+
+
+def _describe_footage(videos: Sequence[ReportVideo]) -> str:
+    """Name the only video or count them all, and add their duration if it is known."""
+    which = videos[0].id if len(videos) == 1 else formatting.format_count(len(videos), "video")
+    seconds = sum(video.seconds or 0.0 for video in videos)
+    return f"{which}, {formatting.format_duration(seconds)}" if seconds else which
 
 
 def _descending_score(alarm: ListedEvent) -> float:
