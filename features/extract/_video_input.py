@@ -172,13 +172,13 @@ def _regroup(runs: Iterable[Iterator[np.ndarray]], rows: int) -> Iterator[np.nda
 
 
 def precomputed_files(video: VideoInput, role: str, example: str) -> list[Path]:
-    """Return a video's precomputed files for a role. For a recording, that is the source itself.
+    """Return a video's precomputed files for a role. For a recording, that is its source, unless that has another role.
 
     Raises SourceError if there are none. `example` is the suffix of a typical file name, for the message.
     """
     if paths := files_of(video.files, role):
         return paths
-    if video.index.reader == "none":
+    if video.index.reader == "none" and video.path not in video.files.values():
         return [video.path]
     name = video.names[0]
     raise SourceError(

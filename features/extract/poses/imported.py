@@ -9,6 +9,7 @@ from typing import Any, ClassVar, Literal, Self
 import numpy as np
 from pydantic import Field, field_validator
 
+from features.datasets.base import Recording
 from features.datasets.formats import detect, pose_format
 from features.datasets.keypoints import bounding_boxes
 from features.datasets.people import People, to_zero_based, validate_poses
@@ -120,6 +121,8 @@ class ImportedPoses(PoseBackend):
             people, warning = self._map_frame_indices(
                 people, constant_rate_numbers(np.asarray(index.seconds)), path.name
             )
+        if recording := video.video.recording:
+            people = _drop_spare_frames(people, recording, path.name)
         people = self._make_upright(people, video)
         for corners in (bounding_boxes(people.keypoints[..., :2], people.keypoints[..., 2] > 0), people.boxes[:, :4]):
             require_pixel_corners(corners, index, video.names[0])
@@ -165,6 +168,20 @@ class ImportedPoses(PoseBackend):
             )
         kept = people.only(np.isin(people.frames, image_indices))  # the other images duplicate a frame
         return replace(kept, frames=np.searchsorted(image_indices, kept.frames)), ""
+
+
+def _drop_spare_frames(people: People, recording: Recording, name: str) -> People:
+    """Drop the poses just after the end of a video whose length is not exact. Raises SourceError for later ones."""
+    if not recording._spare_frames:
+        return people
+
+    last = people.frames.max(initial=0)
+    if last >= recording.frames + recording._spare_frames:
+        raise SourceError(
+            f"{name} has poses up to frame {last}, but the video's clip features or its list give {recording.frames} "
+            "frames; add the video itself, or import poses that were estimated from this exact video"
+        )
+    return people.only(people.frames < recording.frames)
 
 
 def _reject_shifted_images(people: People, video: VideoInput) -> None:

@@ -19,9 +19,9 @@ def metadata_digest(videos: RunVideos, frames_digest: str, dataset_of: Callable[
     ):
         if source and not problem:
             labels = _label_bytes(dataset_of(video), video.id, frames)
-            # The source's digest covers `entry`, which the digests in stored manifests lack.
+            # The digests in stored manifests lack these fields. The source's digest covers `entry`.
             recording = video.recording and {
-                key: value for key, value in vars(video.recording).items() if key != "entry"
+                key: value for key, value in vars(video.recording).items() if key not in ("entry", "_spare_frames")
             }
             row = (video.id, source, video.split, video.annotation, recording, len(labels))
             hasher.update(json.dumps(row, default=vars).encode() + labels)

@@ -10,6 +10,7 @@ import pytest
 from examples.segments_from_npz import shanghaitech_weak
 from features.datasets.base import ABNORMAL, NORMAL, Annotation, Recording
 from features.datasets.benchmarks.shanghaitech_weak import ShanghaiTechWeak
+from features.datasets.precomputed.matching import require_precomputed
 from features.errors import ConfigError, DatasetError
 from tests.datasets import layouts, posed_layouts
 from tests.datasets.weak_layouts import TEST, TRAIN, by_id, features, ids, lines, of_split, totals
@@ -83,6 +84,17 @@ def test_length_without_frames_comes_from_masks_lists_or_clip_count(tree: Path) 
     notes = open_dataset(tree).notes()
     assert "4 of 4 videos are available as precomputed features only" in notes
     assert any(note.startswith("the length of 1 video is unknown") for note in notes)
+
+
+def test_only_a_mask_rules_out_further_frames(tree: Path) -> None:
+    assert [video.recording._spare_frames for video in open_dataset(tree).videos()] == [0, 32, 0, 32]
+
+
+def test_clip_features_are_not_taken_for_poses(tree: Path) -> None:
+    videos = open_dataset(tree).videos()
+    require_precomputed(videos, ["clips"])
+    with pytest.raises(ConfigError, match="needs precomputed poses, but there are none"):
+        require_precomputed(videos, ["poses"])
 
 
 def test_feature_file_is_both_source_and_clips_input(tree: Path) -> None:

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import numpy as np
 
+from features.datasets.base import Recording, Video
 from features.store.artifact import Artifact
 from features.video.index import VideoIndex
 
@@ -22,10 +23,12 @@ class PrecomputedVideo:
     names: tuple[str, ...] = ("test/01_0014",)
     path: Path = Path("01_0014.avi")
     upstream: Mapping[str, Artifact] = field(default_factory=dict)
+    recording: Recording | None = None
 
     def __post_init__(self) -> None:
         self.frames = len(self.numbers)
         self.digest = "0" * 64
+        self.video = Video(self.names[0], self.path, "test", self.files, self.recording)
         seconds = tuple(np.arange(5) / 25)
         self.index = VideoIndex(self.digest, self.reader, 5, 480, 856, 0, seconds, (0,))
 

@@ -8,6 +8,7 @@ from typing import Any
 import numpy as np
 import pytest
 
+from features.datasets.base import Recording
 from features.datasets.formats import pose_format
 from features.datasets.people import NO_TRACK_ID, People, make_people
 from features.errors import ConfigError, SourceError
@@ -155,6 +156,33 @@ def test_deleted_file_fails_only_its_video(store: Store, tmp_path: Path) -> None
 def test_recording_reads_its_source_file(store: Store, tmp_path: Path) -> None:
     path = write_precomputed(tmp_path, crowd())["poses"]
     same(import_poses(store, PrecomputedVideo({}, reader="none", path=path)), crowd())
+
+
+def test_a_recording_of_clip_features_lacks_its_poses(store: Store) -> None:
+    path = Path("01_0014.npy")
+    with pytest.raises(SourceError, match="test/01_0014 has no precomputed poses; put a file"):
+        import_poses(store, PrecomputedVideo({"clips": path}, reader="none", path=path))
+
+
+def with_poses_until(folder: Path, last: int, spare_frames: int) -> PrecomputedVideo:
+    """Return a recording of five frames."""
+    frames = np.arange(last + 1)
+    people = make_people(frames, np.ones_like(frames), np.full((len(frames), 17, 3), 9.0), np.ones(len(frames)))
+    recording = Recording(5, 480, 856, 25.0, _spare_frames=spare_frames)
+    return PrecomputedVideo(write_precomputed(folder, people), reader="none", recording=recording)
+
+
+def test_poses_just_after_an_inexact_length_are_dropped(store: Store, tmp_path: Path) -> None:
+    assert import_poses(store, with_poses_until(tmp_path, 36, 32)).frames.tolist() == [0, 1, 2, 3, 4]
+
+
+@pytest.mark.parametrize(
+    ("last", "spare_frames", "message"),
+    [(37, 32, "its list give 5 frames; add the video itself"), (5, 0, "but the video has frames 0 to 4")],
+)
+def test_later_poses_are_rejected(last: int, spare_frames: int, message: str, store: Store, tmp_path: Path) -> None:
+    with pytest.raises(SourceError, match=message):
+        import_poses(store, with_poses_until(tmp_path, last, spare_frames))
 
 
 def test_provenance_is_stored_as_text_and_presets_are_expanded() -> None:
