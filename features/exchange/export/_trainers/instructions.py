@@ -62,7 +62,8 @@ def _notes(script: Script) -> Iterator[str]:
         if scores.protocol:
             yield f"It smooths its scores. To smooth the other rows likewise, set 'protocols: [{scores.protocol}]'."
     for seed in script.select(FixedSeed):
-        yield f"It fixes its seed. To train several seeds, change seed={seed.value} in the script to seed=$number."
+        if seed.value is not None:
+            yield f"It fixes its seed. To train several seeds, change seed={seed.value} in the script to seed=$number."
     if (earlier := Path(f"{script.code}.npz")).exists():
         yield f"Until the script succeeds, {earlier.name} has the scores of an earlier training."
 

@@ -100,11 +100,14 @@ class Environment:
 
 @dataclass(frozen=True)
 class FixedSeed:
-    """The repository trains with the seed `value`, which follows `prefix` in a file. The script makes it a variable."""
+    """The repository trains with the seed `value`, which follows `prefix` in a file. The script makes it a variable.
+
+    With None, the repository draws a new seed at each start, and only the model `repository` sets one.
+    """
 
     file: str
     prefix: str
-    value: int
+    value: int | None
 
 
 @dataclass(frozen=True)

@@ -7,6 +7,7 @@ import subprocess
 from dataclasses import replace
 from pathlib import Path
 
+import joblib
 import numpy as np
 import pytest
 
@@ -14,6 +15,8 @@ from features.exchange.export._trainers.cubes.dataset import CubeDataset
 from features.exchange.export._trainers.cubes.lbrspr import LBRSPR
 from features.exchange.export._trainers.cubes.table import CUBE_TRAINERS
 from features.exchange.export._trainers.expected_files import ExpectedFolders
+from features.exchange.export._trainers.script import plan_script
+from features.exchange.export._trainers.script_text import script_text
 from features.exchange.export._trainers.steps import ConfigOptions
 from features.exchange.export.labels import LABEL_LAYOUTS, write_labels
 from features.store.video_metadata import VideoMetadata
@@ -140,8 +143,29 @@ def test_hf2vad_never_keeps_its_own_labels_or_lengths(name, theirs, tmp_path):
 
 def test_hf2vad_needs_a_normal_training_video(tmp_path):
     train = [video("train/b", None, category="fall"), video("train/c", [0, 1])]
+    train.append(video("train/d", [-1, -1], category="fall"))
     assert "it needs normal training videos" in steps("hf2vad", tmp_path, train=train)
     assert "cannot run" not in steps("hf2vad", tmp_path, train=[*train, video("train/a", [0, 0])])
+
+
+@pytest.mark.integration
+def test_hf2vad_gets_no_cubes_of_abnormal_training_videos(run):
+    """One is abnormal by its folder alone, and one by its frame labels."""
+    write_video(Path("videos/train/abnormal/c.mp4"), frames=11, speed=2)
+    write_video(Path("videos/train/d.mp4"), frames=13, speed=3)
+    with Path("videos/labels/anomalies.csv").open("a") as file:
+        file.write("d.mp4,3,5\n")
+    Path("box.py").write_text("def detect(frames):\n    return [[[2, 2, 30, 30, 0.9, 0]] for _ in frames]\n")
+    run("run videos --config 'flow={backend: dis, pairing: hf2vad}' boxes=box.py:detect cubes=hf2vad models=[]")
+
+    assert "15 cubes of 1 train video" in run("export cubes --layout hf2vad --out out")
+    [chunk] = Path("out/data/avenue/training/chunked_samples").iterdir()
+    assert joblib.load(chunk)["pred_frame"].ravel().tolist() == list(range(15))
+
+
+def test_lbrspr_trains_on_one_gpu(tmp_path):
+    script = plan_script(LBRSPR, [], tmp_path, ConfigOptions())
+    assert replacements(script_text(script))["use_flow=use_flow)).cuda()"].endswith("device_ids=[0]).cuda()")
 
 
 def test_no_stage_of_hf2vad_chooses_its_checkpoint_by_the_test_labels(tmp_path):

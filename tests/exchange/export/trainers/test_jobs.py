@@ -14,7 +14,7 @@ from features.extract.pretrained.missing import can_download, missing_weights
 from features.installation import PACKAGE_DIR
 from features.recipe import Context
 
-STEPS_DIGEST = "ba35663dd118b05b"
+STEPS_DIGEST = "3ab97b9d9b4b0bd4"
 
 
 def recipe(folder, trainer="RTFM", **options):

@@ -56,10 +56,11 @@ def test_a_small_dataset_gets_its_numbers(layout, expected, options, tmp_path):
     assert command(text).endswith(options)
 
 
-@pytest.mark.parametrize(("abnormal", "crops", "pairs"), [(7, 1, 6), (7, 5, 6), (7, 10, 7), (1, 1, 1)])
+@pytest.mark.parametrize(("abnormal", "crops", "pairs"), [(7, 1, 6), (7, 5, 6), (7, 10, 7), (1, 1, 1), (1, 5, 1)])
 def test_mgfn_can_halve_its_batch(abnormal, crops, pairs, tmp_path):
     text = printed_steps("mgfn", tmp_path, training_videos(abnormal, 9), crops)
     assert command(text).endswith(f"--batch_size {pairs}")
+    assert ("[int(seperate):]" in replacements(text)) == (pairs == 1)
 
 
 @pytest.mark.parametrize("layout", ["rtfm", "mgfn", "cliptsa"])

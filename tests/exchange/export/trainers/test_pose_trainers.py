@@ -13,6 +13,8 @@ from features.datasets.people import make_people
 from features.exchange.export._trainers.poses.layout import PoseExport, PoseVideo
 from features.exchange.export._trainers.poses.stgnf import count_windows
 from features.exchange.export._trainers.poses.table import POSE_LAYOUTS
+from features.exchange.export._trainers.script import plan_script
+from features.exchange.export._trainers.script_text import script_text
 from features.exchange.export._trainers.steps import NO_OPTIONS
 from tests.exchange.export.trainers.exports import all_steps, replacements
 from tests.support.lab import write_video
@@ -90,6 +92,11 @@ class TestStgnfSteps:
 
 
 class TestMocodadSteps:
+    @pytest.mark.parametrize("repository", POSE_LAYOUTS["mocodad"].repositories, ids=lambda each: each.name)
+    def test_the_order_of_the_tracks_does_not_depend_on_the_disk(self, repository):
+        edits = replacements(script_text(plan_script(repository, [], Path("/out"), NO_OPTIONS)))
+        assert {"in sorted(folder_names):", "in sorted(csv_file_names):"} <= {*edits.values()}
+
     def test_the_frame_size_is_the_largest_width_and_height(self):
         text = steps("MoCoDAD", [video(90, size=(720, 400))], [video(90), video(90, size=(300, 1280))])
         assert replacements(text)["vid_res: [856,480]"] == "vid_res: [1280,720]"
@@ -196,6 +203,13 @@ class TestFiles:
         files = sorted(path.name for path in Path("out").rglob("*.json"))
         assert len(files) == 4
         assert [fn.split("_a")[0] for fn in files if eval(condition, {"fn": fn})] == ["1_1", "2_10", "2_9"]
+
+    @pytest.mark.parametrize(("layout", "root"), [("mocodad", "out"), ("stgnf", "out/data/ShanghaiTech")])
+    def test_test_videos_with_equal_numbers_get_other_names(self, layout, root):
+        self.add_video("test/2_009", 20, np.arange(20))
+        assert self.export(f"--layout {layout}") == 0
+        masks = {tuple(map(int, path.stem.split("_"))): len(np.load(path)) for path in Path(root).rglob("*.npy")}
+        assert sorted(masks.values()) == [20, 24, 36]
 
     def test_all_folders_with_other_files_are_named_at_once(self, capsys):
         assert self.export("--layout mocodad") == 0

@@ -33,3 +33,9 @@ def test_each_clip_is_scored_by_a_segment_that_pooled_it(clips, tmp_path):
 def test_other_rows_are_spread_evenly_over_the_frames(row_kind, rows, expected, tmp_path):
     printed_steps("sultani", tmp_path, [video("hall", frames=96, rows=rows, aligned=False)], row_kind=row_kind)
     assert np.load(tmp_path / "test_segments/hall.npy").tolist() == np.repeat(expected, 96 // rows).tolist()
+
+
+def test_its_script_draws_a_seed_in_a_place_that_a_job_can_fill(tmp_path):
+    steps = printed_steps("sultani", tmp_path, training_videos(2, 3))
+    assert replacements(steps)['print("Create Model")'].startswith("np.random.seed(None);")
+    assert "fixes its seed" not in steps

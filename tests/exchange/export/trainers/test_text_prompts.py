@@ -153,6 +153,9 @@ class TestLagovad:
 
 
 class TestAnomalyclip:
+    def test_the_seed_0_is_a_seed(self, tmp_path):
+        assert replacements(steps("anomalyclip", tmp_path))['if cfg.get("seed"):'] == "if cfg.seed is not None:"
+
     def test_a_class_is_one_word_and_all_intervals_are_written(self, tmp_path):
         brawl = with_intervals("brawl", "fist fight", 3)
         text = steps("anomalyclip", tmp_path, [*VIDEOS, brawl])

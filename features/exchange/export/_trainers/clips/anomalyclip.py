@@ -137,6 +137,7 @@ def _steps(export: ClipExport) -> Iterator[Step]:
     yield Replace(SAVE_SCORES, MODULE, {"f1_scores = {}": f"{save}; f1_scores = {{}}"})
 
     experiment = EXPERIMENTS.get(export.dataset, "ucfcrime")
+    yield Replace("It takes the seed 0 for none", "src/train.py", {'if cfg.get("seed"):': "if cfg.seed is not None:"})
     yield FixedSeed(f"configs/experiment/{experiment}.yaml", "seed: ", 1024)
     command = ["python src/train.py", f"experiment={experiment}", "logger=csv", *_data_options(export)]
     yield Run(f"Train and test. {DOWNLOADS_CLIP}", " ".join(command))

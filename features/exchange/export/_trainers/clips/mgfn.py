@@ -34,6 +34,9 @@ def _steps(export: ClipExport) -> Iterator[Step]:
     batch_size = LISTS.batch_size(export, 16)
     if batch_size > 1 and export.crops % 2:  # its loss compares one half of a batch's crops with the other
         batch_size -= batch_size % 2
+    if batch_size * export.crops % 2:
+        halves = {"[int(seperate):]": "[-int(seperate):]"}
+        yield Replace("Its loss cannot halve the odd number of crops of a single pair", "train.py", halves)
     yield Replace(
         "Without shuffling, it would never train on the videos at the end of its lists",
         "main.py",

@@ -15,7 +15,7 @@ from features.exchange.export._trainers.clips.shared.requirements import (
     require_both_kinds,
     require_test_videos,
 )
-from features.exchange.export._trainers.steps import Link, Remark, Replace, Repository, Run, Scores, Step
+from features.exchange.export._trainers.steps import FixedSeed, Link, Remark, Replace, Repository, Run, Scores, Step
 
 SEGMENTS = 32
 SEGMENTS_FOLDER = "test_segments"
@@ -78,6 +78,13 @@ def _training_edits(export: ClipExport) -> Iterator[Replace]:
     yield Replace("Its training has its author's paths", TRAIN_SCRIPT, paths)
 
 
+def _seed_steps() -> Iterator[Step]:
+    """Its batches, and the weights and dropout of Keras 1, all come from NumPy's generator."""
+    start = 'print("Create Model")'
+    yield Replace("It needs a place for a seed", TRAIN_SCRIPT, {start: f"np.random.seed(None); {start}"})
+    yield FixedSeed(TRAIN_SCRIPT, "np.random.seed(", None)
+
+
 def _test_edits() -> Iterator[Replace]:
     paths = {
         f"{AUTHORS_DATA}/C3D_Complete_Video_txt/Test/": "features/test/",
@@ -106,6 +113,7 @@ def _steps(export: ClipExport) -> Iterator[Step]:
     yield Replace("It assumes 4096 channels", scripts, {"4096": str(export.channels)})
     yield Link(export.out / "features", "features")  # it takes a path that starts with `..` for a hidden file
     yield from _training_edits(export)
+    yield from _seed_steps()
     yield from _test_edits()
     yield Run("Train", f"{PYTHON} {TRAIN_SCRIPT}")
     yield Run("Test. It prints no AUC, and its MATLAB evaluation reads other files", f"{PYTHON} {TEST_SCRIPT}")

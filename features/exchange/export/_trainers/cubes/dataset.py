@@ -52,10 +52,9 @@ class CubeDataset:
 
 
 def is_abnormal(video: VideoMetadata) -> bool:
-    """Return whether a video has an abnormal frame or, if its frames have no labels, an abnormal class."""
-    if video.labels is None:
-        return video.category not in ("", NORMAL)
-    return bool((video.labels == 1).any())
+    """Return whether a video has an abnormal class or frame. With only a class, its frame labels may all be -1."""
+    has_abnormal_frame = video.labels is not None and bool((video.labels == 1).any())
+    return has_abnormal_frame or video.category not in ("", NORMAL)
 
 
 def require_cubes(dataset: CubeDataset) -> Iterator[Obstacle]:

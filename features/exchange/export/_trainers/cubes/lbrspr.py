@@ -30,7 +30,15 @@ from features.exchange.export._trainers.steps import (
 FRAME_SIZES = {"UCSDped1": (158, 238), "UCSDped2": (240, 360), "avenue": (360, 640), "ShanghaiTech": (480, 856)}
 # Its folder for ShanghaiTech's labels, with one npy file for each video.
 LABEL_FOLDER = "raw_datasets/{}/Testing/test_frame_mask"
-_REPAIRS: list[Replace | Environment] = [UNSAFE_LOADING, numpy_int("test.py", "utils.py", "vad_datasets.py")]
+_REPAIRS: list[Replace | Environment] = [
+    UNSAFE_LOADING,
+    numpy_int("test.py", "utils.py", "vad_datasets.py"),
+    Replace(
+        "It would divide each batch among all GPUs that it sees, which also changes its batch normalisation",
+        "train.py",
+        {"use_flow=use_flow)).cuda()": "use_flow=use_flow), device_ids=[0]).cuda()"},
+    ),
+]
 
 
 def _steps(dataset: CubeDataset) -> Iterator[Step]:

@@ -62,7 +62,12 @@ def _config(name: str, stage: str) -> str:
 
 def _repairs(name: str) -> list[Replace | Environment]:
     verbose = Replace("Torch 2.7 has dropped this argument", f"models/{name}.py", {", verbose=False": ""})
-    return [verbose, ONE_LIGHTNING_PROCESS]
+    in_order = Replace(
+        "It reads the tracks in the file system's order, so one seed would give other scores on another disk",
+        "utils/data.py",
+        {"in folder_names:": "in sorted(folder_names):", "in csv_file_names:": "in sorted(csv_file_names):"},
+    )
+    return [verbose, in_order, ONE_LIGHTNING_PROCESS]
 
 
 def _longest_training_track(export: PoseExport) -> int:
