@@ -11,7 +11,7 @@ from features.cluster._site.placement import Placement, Site
 from features.cluster._site.sample_job import PLACEMENT, sample_job
 from features.cluster.options import UNKNOWN_SUBMISSION, SubmissionOptions, configured_partitions
 from features.cluster.partitions import Partition, common_limits, list_partitions, named_partitions
-from features.extract.runtime.gpus import gpu_files, torch_has_cuda
+from features.extract.runtime.gpus import gpu_files, torch_has_cuda, visible_gpu_files
 from features.utils.system import usable_cores
 
 # CPU inference gains little from more cores, and smaller jobs are scheduled sooner.
@@ -79,6 +79,14 @@ def resources_of_run(device: str, settings: Any, sent: SubmissionOptions = UNKNO
     return _on_this_host(device, settings.cores or usable_cores())
 
 
+def resources_of_own_environment(device: str, settings: Any, sent: SubmissionOptions) -> Resources:
+    """Derive the resources of the trainings that run with another Python, and so need no CUDA in our torch."""
+    if not _uses_cluster(settings, sent):
+        return _on_this_host(device, settings.cores or usable_cores(), own_environment=True)
+    placed = (each for rule, each in _placed_rules(settings, sent).items() if computed_by(rule) == "train")
+    return _on_cluster(device, settings, next(placed, {}), list_partitions(), sent, own_environment=True)
+
+
 def _uses_cluster(settings: Any, sent: SubmissionOptions) -> bool:
     """Decide whether a run submits its jobs. Other modules read the answer from `Resources._shared`."""
     if not settings.nodes:
@@ -90,7 +98,7 @@ def _uses_cluster(settings: Any, sent: SubmissionOptions) -> bool:
     return settings.cores is None or bool(list_partitions())
 
 
-def _on_this_host(device: str, cores: int) -> Resources:
+def _on_this_host(device: str, cores: int, own_environment: bool = False) -> Resources:
     """Return the resources of a run without a cluster, whose GPUs share the cores."""
     # `cuda:N` is one GPU. A requested GPU counts even if it is missing, so that its job reports the error.
     if device == "cpu":
@@ -98,7 +106,7 @@ def _on_this_host(device: str, cores: int) -> Resources:
     elif ":" in device:
         count = 1
     else:
-        count = len(gpu_files()) or int(device == "cuda")
+        count = len(visible_gpu_files() if own_environment else gpu_files()) or int(device == "cuda")
     return Resources(device, cores, min(MAX_BATCH_CORES, max(1, cores // max(1, count))), count, groups=cores)
 
 
@@ -106,9 +114,7 @@ def resources_of_rules(
     device: str, settings: Any, sent: SubmissionOptions = UNKNOWN_SUBMISSION
 ) -> dict[str, Resources]:
     """Return feature or step -> resources, for the rules that `set-resources` gives their own partition or the like."""
-    rules = (settings.overwrite_resources or {}) if _uses_cluster(settings, sent) else {}
-    placement = PLACEMENT if sent.executor == "slurm" else ("slurm_partition",)
-    own = {rule: resources for rule, resources in rules.items() if any(name in resources for name in placement)}
+    own = _placed_rules(settings, sent) if _uses_cluster(settings, sent) else {}
     available = list_partitions() if own else []
     return {
         name: _on_cluster(device, settings, each, available, sent)
@@ -117,7 +123,21 @@ def resources_of_rules(
     }
 
 
-def _on_cluster(device: str, settings: Any, own: Any, known: Sequence[Partition], sent: SubmissionOptions) -> Resources:
+def _placed_rules(settings: Any, sent: SubmissionOptions) -> dict[str, Any]:
+    """Return rule -> its resource settings, if those say where its jobs go."""
+    placement = PLACEMENT if sent.executor == "slurm" else ("slurm_partition",)
+    rules = settings.overwrite_resources or {}
+    return {rule: resources for rule, resources in rules.items() if any(name in resources for name in placement)}
+
+
+def _on_cluster(
+    device: str,
+    settings: Any,
+    own: Any,
+    known: Sequence[Partition],
+    sent: SubmissionOptions,
+    own_environment: bool = False,
+) -> Resources:
     """Choose the device and per-job resources for a cluster run. `own` are the resource settings of one rule."""
     names = named_partitions(own if "slurm_partition" in own else settings.default_resources)
     uses_file = bool(sent.partitions and names == [])
@@ -132,19 +152,19 @@ def _on_cluster(device: str, settings: Any, own: Any, known: Sequence[Partition]
     cpu = site.place_cpu_jobs()
     if uses_file and job and expected:
         cpu = site.check_listed_partition(job, expected)
-    chosen = _choose_device(device, site, cpu, sent.executor)
+    chosen = _choose_device(device, site, cpu, sent.executor, has_cuda=own_environment or torch_has_cuda())
     if names is None and device == "auto":
         chosen = replace(chosen, note=UNKNOWN_LIMITS_NOTE)
     refusal = f"{cpu.problem}; {cpu.remedy}" if cpu.problem else ""
     return replace(chosen, _without_gpu=_within(cpu.limits, "cpu", note=cpu.note, refusal=refusal))
 
 
-def _choose_device(device: str, site: Site, cpu: Placement, executor: str) -> Resources:
+def _choose_device(device: str, site: Site, cpu: Placement, executor: str, has_cuda: bool) -> Resources:
     """Return the resources of the jobs that could use a GPU."""
     if device == "cpu":
         return _within(cpu.limits, device)
     if device == "auto":
-        return _use_gpus_if_possible(site, cpu, executor)
+        return _use_gpus_if_possible(site, cpu, executor, has_cuda)
     if executor != "slurm" and any(each.gpus for each in site.known):  # its command may name another partition
         return _within(site.expected, device)
     gpu = site.place_gpu_jobs()
@@ -152,7 +172,7 @@ def _choose_device(device: str, site: Site, cpu: Placement, executor: str) -> Re
     return _within(gpu.limits, device, note=gpu.note, refusal=refusal)
 
 
-def _use_gpus_if_possible(site: Site, cpu: Placement, executor: str) -> Resources:
+def _use_gpus_if_possible(site: Site, cpu: Placement, executor: str, has_cuda: bool) -> Resources:
     """Resolve `device: auto`. Each way to the CPU has a note."""
     gpu = site.place_gpu_jobs()
     if gpu.problem and executor == "slurm":
@@ -161,7 +181,7 @@ def _use_gpus_if_possible(site: Site, cpu: Placement, executor: str) -> Resource
     if gpu.problem or (gpu.limits is None and not gpu.asked):
         note = "no GPU is known where the jobs go, so networks will run on CPUs; set device: cuda to use GPUs"
         return _within(cpu.limits, "cpu", note=note)
-    if not torch_has_cuda():
+    if not has_cuda:
         offer = f"partition {gpu.limits.name} has GPUs" if gpu.limits else "the cluster may have GPUs"
         return _within(
             cpu.limits, "cpu", note=f"{offer}, but the installed torch is CPU-only; run make setup TORCH=cuda"

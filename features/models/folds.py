@@ -55,6 +55,8 @@ class FoldsRecipe(ModelRecipe):
 
         Raises ConfigError if the model uses no labels, or if `folds` is invalid.
         """
+        if model._gets_whole_dataset:
+            raise ConfigError(f"model {model.backend!r} trains on the training videos in one command; remove 'folds'")
         if not model.taught:
             raise ConfigError(f"model {model.backend!r} does not use labels, so it needs no folds; remove 'folds'")
         values = {"model": model, "folds": folds, "isolated": _needs_isolation(model, folds)}

@@ -10,7 +10,7 @@ import yaml
 
 import features
 from features.cli import main
-from features.exchange.export._trainers.jobs.own_model import ScriptModel
+from features.exchange.export._trainers.jobs.script_model import ScriptModel
 from features.pipeline._commands import launcher
 from tests.docs.documented import PROJECT, section_blocks
 from tests.support import top_k

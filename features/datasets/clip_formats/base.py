@@ -79,7 +79,8 @@ class ClipFile:
         """Return `self`, or raise ConfigError if there are several crops, which `reader` does not support."""
         if self.crops > 1:
             raise ConfigError(
-                f"{video} has {self.crops} crops, but {reader} supports only one; select it, e.g. --crop 0"
+                f"{video} has {self.crops} crops, but {reader} supports only one; "
+                "select it, e.g. --crop 0, or crop: 0 in a model's entry"
             )
         return self
 

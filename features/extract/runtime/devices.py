@@ -45,6 +45,16 @@ def configure_machine(device: str, threads: int, *, for_subprocess: bool = False
     return machine
 
 
+def assign_machine(device: str, threads: int, has_gpu: bool) -> Machine:
+    """Name the device of a job whose program opens it alone, perhaps with another torch. Nothing is tested.
+
+    The job's GPU is the first visible one. `auto` takes it if the job `has_gpu`.
+    """
+    set_num_threads(threads)
+    chosen = {"auto": "cuda:0" if has_gpu else "cpu", "cuda": "cuda:0"}.get(device, device)
+    return Machine(chosen, BATCH_SIZES[chosen.partition(":")[0]], required=device != "auto")
+
+
 def fall_back_to_cpu(machine: Machine, problem: str, remedy: str) -> None:
     """Warn that a backend falls back to the CPU, stating the `problem` with the GPU and its `remedy`.
 

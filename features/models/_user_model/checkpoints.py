@@ -63,6 +63,11 @@ class Checkpoints:
         return self.job_folder / "files.jsonl"
 
     @property
+    def export(self) -> Path:
+        """The folder with the inputs of another program's training. Only a SIGKILL leaves it, and nothing resumes."""
+        return self.job_folder / "export"
+
+    @property
     def _marker(self) -> Path:
         """The file with which the user asks to resume from work that was set aside."""
         return self.job_folder / "resume"

@@ -54,8 +54,9 @@ class Job:
 
     @property
     def config(self) -> Config:
-        """The plan's config, with the device of this job's rule."""
-        return self.plan.config.model_copy(update={"device": self.plan.device(self.rule)})
+        """The plan's config, with the device of this job."""
+        device = self.plan.device(self.plan._placement(self.rule, self.batch))
+        return self.plan.config.model_copy(update={"device": device})
 
     @property
     def progress(self) -> Path | None:

@@ -13,7 +13,7 @@ from features.pipeline._state.plan import Plan
 
 def set_visible_gpus(plan: Plan, rule: str, job: str, resources: Mapping[str, Any]) -> None:
     """Choose the job's GPU, unless the config does. A cluster job without one sees none: they belong to other jobs."""
-    if resources.get("gpu") and plan.device(rule) in ("auto", "cuda"):
+    if resources.get("gpu") and plan.device(plan._placement(rule, job)) in ("auto", "cuda"):
         acquire_gpu_as_first()
     elif plan._on_cluster and not requests_gpu(resources) and not _is_planned_for_gpu(plan, rule, job):
         os.environ[VARIABLE] = ""
@@ -21,7 +21,7 @@ def set_visible_gpus(plan: Plan, rule: str, job: str, resources: Mapping[str, An
 
 def _is_planned_for_gpu(plan: Plan, rule: str, job: str) -> bool:
     """Return whether a job runs a network on a GPU. A user may set `gpu: 0` for it, and get the card in another way."""
-    if not plan.device(rule).startswith("cuda"):
+    if not plan.device(plan._placement(rule, job)).startswith("cuda"):
         return False
     if rule in MODEL_RULES:
         models = (plan.stages.model(batch.name) for batch in plan._batches_of_job(rule, job))

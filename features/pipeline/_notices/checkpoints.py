@@ -34,7 +34,7 @@ def checkpoint_notices(run: Run) -> Iterator[str]:
 def _checkpoints_with_work(root: Path) -> list[Checkpoints]:
     names = {folder.name.removesuffix(".job") for folder in root.glob("*/")}
     candidates = (Checkpoints(root / name) for name in sorted(names))
-    return [each for each in candidates if each.has_work()]
+    return [each for each in candidates if each.has_work() or each.export.exists()]
 
 
 def _resume_notices(run: Run, stage: ModelStage, set_aside: Sequence[Checkpoints]) -> Iterator[str]:

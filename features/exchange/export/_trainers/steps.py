@@ -18,6 +18,7 @@ CLASS_SCORES_FILE = "class_scores.npy"
 SAVE_SCORES = "It must save the scores of its latest test"
 # The table ranks imported scores as fair, so no script may let the test labels choose among checkpoints.
 KEEP_LAST = "As published, it keeps the checkpoint that is best on the test labels; for a fair row, it keeps the last"
+USUAL_MODULES = ("torch", "sklearn", "matplotlib", "tqdm")
 
 
 @dataclass(frozen=True)
@@ -179,6 +180,13 @@ class Repository(Generic[Export]):
     commit   all 40 digits, since Git prefers a tag or branch to an abbreviation with the same name
     steps    yields the steps for one export
     repairs  what it needs with today's libraries, whatever the export
+
+    The model `repository` needs the other fields for its plan, before any export exists:
+
+    modules      the libraries that it imports
+    splits       those that it reads, of which it trains on the first; none if it only tests a given checkpoint
+    clip_loader  the file with its copy of OpenAI's `clip.load`, if it needs CLIP ViT-B/16
+    revision     incremented whenever a change of its steps or its export can change its scores
     """
 
     name: str
@@ -186,6 +194,10 @@ class Repository(Generic[Export]):
     commit: str
     steps: Callable[[Export], Iterable[Step]]
     repairs: Sequence[Replace | Environment] = ()
+    modules: tuple[str, ...] = USUAL_MODULES
+    splits: tuple[str, ...] = ("train", "test")
+    clip_loader: str = ""
+    revision: int = 1
 
     @property
     def folder_name(self) -> str:

@@ -12,6 +12,7 @@ from features.pipeline._planning.planner import draft_from_forecast
 from features.pipeline._snakemake.job_resources import JobResources
 from features.pipeline._state.plan import Plan
 from features.pipeline._state.run import Run
+from features.pipeline._state.run_model import RunRecipe
 from features.pipeline.estimates.forecast import Forecast
 from features.pipeline.estimates.measurements import measured_rates
 from features.pipeline.estimates.steps import JOB_START_SECONDS
@@ -33,7 +34,7 @@ def can_run_directly(run: Run, cores: int, plan: Plan | None = None) -> bool:
 
     The command has no `plan`. It drafts one last, since that takes a while for a large dataset.
     """
-    if not _can_replace_snakemake():
+    if not _can_replace_snakemake() or _starts_a_trainer(run):
         return False
     forecast = Forecast(run, measured_rates(run.config.work, update_cache=False))
     if not _is_extraction_short(forecast):
@@ -57,6 +58,11 @@ def _can_replace_snakemake() -> bool:
         and _plugin_packages().isdisjoint(sys.modules)  # the jobs would share whatever a plug-in has opened
         and not is_workflow_customised()
     )
+
+
+def _starts_a_trainer(run: Run) -> bool:
+    """Return whether another program trains. It may take any time, and use a GPU that our torch cannot."""
+    return any(isinstance(stage.recipe, RunRecipe) and run._needs_training(stage) for stage in run.stages.models)
 
 
 def _is_extraction_short(forecast: Forecast) -> bool:

@@ -8,9 +8,11 @@ import pytest
 
 from features.errors import ConfigError
 from features.evaluate._caveats import saw_test_labels
-from features.exchange.export._trainers.jobs.recipe import RepositoryRecipe, missing_packages
-from features.exchange.export._trainers.jobs.table import HOSTED, PLACES
+from features.exchange.export._trainers.jobs.packages import missing_packages
+from features.exchange.export._trainers.jobs.repository_recipe import RepositoryRecipe
+from features.exchange.export._trainers.layouts import TRAINER_BY_NAME
 from features.extract.pretrained.missing import can_download, missing_weights
+from features.extract.pretrained.weights import allow_missing_weights
 from features.installation import PACKAGE_DIR
 from features.recipe import Context
 
@@ -18,7 +20,9 @@ STEPS_DIGEST = "3ab97b9d9b4b0bd4"
 
 
 def recipe(folder, trainer="RTFM", **options):
-    return RepositoryRecipe.resolve({"name": "repository", "trainer": trainer, **options}, Context("", (folder,), {}))
+    entry = {"name": "repository", "trainer": trainer, **options}
+    with allow_missing_weights():
+        return RepositoryRecipe.resolve(entry, Context("", (folder,), {}))
 
 
 def test_a_change_of_the_steps_has_been_judged():
@@ -29,8 +33,9 @@ def test_a_change_of_the_steps_has_been_judged():
     assert found == STEPS_DIGEST, "raise `revision` of each trainer whose scores can change, then update this digest"
 
 
-def test_every_trainer_that_trains_can_be_a_job():
-    assert PLACES.keys() - HOSTED.keys() == {"LaGoVAD"}
+def test_a_trainer_that_only_tests_is_left_to_its_script(tmp_path):
+    with pytest.raises(ConfigError, match="features export clips --layout lagovad"):
+        recipe(tmp_path, "LaGoVAD")
 
 
 @pytest.mark.parametrize("change", [{"seed": 1}, {"args": "-x"}, {"edits": {"a": {"b": "c"}}}, {"crop": 0}])
@@ -59,4 +64,6 @@ def test_a_missing_module_has_its_name_for_pip():
 
 
 def test_every_trainer_is_ranked(tmp_path):
-    assert not [name for name in HOSTED if saw_test_labels(recipe(tmp_path, name)._pretraining_caveats)]
+    names = TRAINER_BY_NAME.keys() - {"LaGoVAD"}
+    assert len(names) == 18
+    assert not [name for name in names if saw_test_labels(recipe(tmp_path, name)._pretraining_caveats)]

@@ -5,9 +5,9 @@ import pytest
 from features.errors import ConfigError, UserCodeError
 from features.evaluate._caveats import saw_test_labels
 from features.exchange.export._trainers.jobs import outputs
-from features.exchange.export._trainers.jobs.own_code import copy_code, required_modules
-from features.exchange.export._trainers.jobs.own_recipe import ScriptRecipe
-from features.exchange.export._trainers.jobs.table import TRAINER_OF_LAYOUT
+from features.exchange.export._trainers.jobs.script_code import copy_code, required_modules
+from features.exchange.export._trainers.jobs.script_recipe import ScriptRecipe
+from features.exchange.export._trainers.layouts import TRAINER_BY_LAYOUT
 from features.recipe import Context
 from features.store.store import Store
 from tests.support.mock_trainer import commit_all
@@ -94,13 +94,12 @@ def test_only_certain_imports_are_required(code):
     (code / "parts/layers.py").write_text("from certain.sub import name\n")
     (code / "paths.py").write_text("import sys\nsys.path.append('..')\n")
     assert required_modules(code / "main.py") == ("certain",)
-    assert "pip install certain," in recipe(code)._package_problem(True)
-    assert recipe(code)._package_problem(False) == ""
+    assert "pip install certain," in recipe(code)._software_problem()
 
 
 def test_only_a_script_without_test_labels_is_ranked(code):
     assert recipe(code)._pretraining_caveats == ()
-    for options in ({"inputs": ["poses", "person_labels"]}, *({"layout": name} for name in TRAINER_OF_LAYOUT)):
+    for options in ({"inputs": ["poses", "person_labels"]}, *({"layout": name} for name in TRAINER_BY_LAYOUT)):
         assert saw_test_labels(recipe(code, **options)._pretraining_caveats)
 
 

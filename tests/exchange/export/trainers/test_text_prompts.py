@@ -45,9 +45,11 @@ class TestObstacles:
     def test_an_auc_needs_an_abnormal_test_video(self, layout, tmp_path):
         assert "no test video is abnormal" in steps(layout, tmp_path, VIDEOS[:4])
 
-    def test_unknown_labels_point_to_the_summary(self, layout, tmp_path):
+    def test_unknown_labels_name_their_video(self, layout, tmp_path):
         unknown = replace(video("a4", labels=None), annotation=Annotation("Arson"))
-        assert "summary says why" in steps(layout, tmp_path, [*VIDEOS, unknown])
+        assert re.search(
+            r"it needs \S+, but the (labels|abnormal frames) of a4 are not", steps(layout, tmp_path, [*VIDEOS, unknown])
+        )
 
 
 @pytest.mark.parametrize("layout", ["vadclip", "lagovad"])

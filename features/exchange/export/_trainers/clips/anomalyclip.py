@@ -10,6 +10,7 @@ from features.exchange.export._trainers.clips.shared.layout import TrainerLayout
 from features.exchange.export._trainers.clips.shared.lists import ClipExport, ClipVideo, write_lines
 from features.exchange.export._trainers.clips.shared.requirements import count_pairs, require_both_kinds, require_file
 from features.exchange.export._trainers.clips.shared.text_prompts import (
+    CLIP_MODULES,
     DOWNLOADS_CLIP,
     anomaly_classes,
     require_abnormal_test_video,
@@ -173,6 +174,10 @@ def _data_options(export: ClipExport) -> list[str]:
     return [f"data.{name}={value}" for name, value in options.items()]
 
 
+_MODULES = (
+    *(*CLIP_MODULES, "pytorch_lightning", "torchmetrics", "hydra", "colorlog", "pyrootutils"),
+    *("dotmap", "einops", "axial_attention", "seaborn", "rich"),
+)
 ANOMALYCLIP_LAYOUT = TrainerLayout(
     SingleCropFormat(),
     write_anomalyclip_labels,
@@ -186,6 +191,8 @@ ANOMALYCLIP_LAYOUT = TrainerLayout(
             "6e58b6ef32e79e855a13fadeea9c39a8ef89f2e4",
             _steps,
             [ONE_LIGHTNING_PROCESS],
+            modules=_MODULES,
+            clip_loader="src/models/components/clip/clip.py",
         )
     ],
 )

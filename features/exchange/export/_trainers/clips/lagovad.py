@@ -122,6 +122,12 @@ LAGOVAD_LAYOUT = TrainerLayout(
     _write_lists,
     timing="spread",
     repositories=[
-        Repository("LaGoVAD", "Kamino666/LaGoVAD-PreVAD", "873de76f51e09778487f7b2cb5cf616fdd410add", _steps)
+        Repository(
+            "LaGoVAD",
+            "Kamino666/LaGoVAD-PreVAD",
+            "873de76f51e09778487f7b2cb5cf616fdd410add",
+            _steps,
+            splits=(),
+        )
     ],
 )

@@ -11,6 +11,7 @@ from features.exchange.export._trainers.repairs import keep_given_gpu, no_visdom
 from features.exchange.export._trainers.steps import (
     SAVE_SCORES,
     SCORES_FILE,
+    USUAL_MODULES,
     Option,
     Replace,
     Repository,
@@ -59,5 +60,14 @@ def _steps(export: ClipExport) -> Iterator[Step]:
 MGFN_LAYOUT = TrainerLayout(
     RtfmFormat(),
     LISTS.write,
-    repositories=[Repository("MGFN", "carolchenyx/MGFN", "98e9389e7f7f52aad401c81457fc286653de9990", _steps, _REPAIRS)],
+    repositories=[
+        Repository(
+            "MGFN",
+            "carolchenyx/MGFN",
+            "98e9389e7f7f52aad401c81457fc286653de9990",
+            _steps,
+            _REPAIRS,
+            modules=(*USUAL_MODULES, "einops", "tensorboardX"),
+        )
+    ],
 )

@@ -26,6 +26,7 @@ from features.exchange.export._trainers.score_order import SCORE_ORDER_NAME
 from features.exchange.export._trainers.steps import (
     SAVE_SCORES,
     SCORES_FILE,
+    USUAL_MODULES,
     FixedSeed,
     Obstacle,
     Option,
@@ -123,6 +124,13 @@ MIST_LAYOUT = TrainerLayout(
     write_mist_labels,
     check=require_test_labels,
     repositories=[
-        Repository("MIST", "fjchange/MIST_VAD", "d720cabd8db396b20d64c88733782402026e43c4", _steps, _REPAIRS)
+        Repository(
+            "MIST",
+            "fjchange/MIST_VAD",
+            "d720cabd8db396b20d64c88733782402026e43c4",
+            _steps,
+            _REPAIRS,
+            modules=(*USUAL_MODULES, "h5py"),
+        )
     ],
 )

@@ -132,6 +132,7 @@ SULTANI_LAYOUT = TrainerLayout(
             "WaqasSultani/AnomalyDetectionCVPR2018",
             "8aa957cdaa7eac821e07115fe63920c3b07da59d",
             _steps,
+            modules=(),
         )
     ],
 )

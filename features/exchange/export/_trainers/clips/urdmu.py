@@ -16,6 +16,7 @@ from features.exchange.export._trainers.repairs import no_visdom, numpy_int, unu
 from features.exchange.export._trainers.steps import (
     SAVE_SCORES,
     SCORES_FILE,
+    USUAL_MODULES,
     Copy,
     FixedSeed,
     Replace,
@@ -92,6 +93,13 @@ URDMU_LAYOUT = TrainerLayout(
     place=_normal_by_name,
     check=_check_not_named_normal,
     repositories=[
-        Repository("UR-DMU", "henrryzh1/UR-DMU", "40cfdf5f8bebbc3b59373935f9d6ca00e2f32bbc", _steps, _REPAIRS)
+        Repository(
+            "UR-DMU",
+            "henrryzh1/UR-DMU",
+            "40cfdf5f8bebbc3b59373935f9d6ca00e2f32bbc",
+            _steps,
+            _REPAIRS,
+            modules=(*USUAL_MODULES, "einops"),
+        )
     ],
 )

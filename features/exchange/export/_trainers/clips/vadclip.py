@@ -19,6 +19,7 @@ from features.exchange.export._trainers.clips.shared.requirements import (
     shortest_test_video,
 )
 from features.exchange.export._trainers.clips.shared.text_prompts import (
+    CLIP_MODULES,
     DOWNLOADS_CLIP,
     anomaly_classes,
     format_names,
@@ -45,10 +46,11 @@ from features.exchange.export._trainers.steps import (
 )
 
 BATCH_SIZE = 64
+_CLIP_LOADER = "src/clip/clip.py"
 _REPAIRS = [
     Replace(
         "Setuptools has dropped pkg_resources",
-        "src/clip/clip.py",
+        _CLIP_LOADER,
         {"from pkg_resources import packaging": "import packaging.version"},
     )
 ]
@@ -193,13 +195,23 @@ VADCLIP_LAYOUT = TrainerLayout(
     CropFilesFormat(half=True),
     write_vadclip_lists,
     repositories=[
-        Repository("VadCLIP", "nwpu-zxr/VadCLIP", "f643c9132adcc0ea2aa549568ab30c49a45f0159", _vadclip_steps, _REPAIRS),
+        Repository(
+            "VadCLIP",
+            "nwpu-zxr/VadCLIP",
+            "f643c9132adcc0ea2aa549568ab30c49a45f0159",
+            _vadclip_steps,
+            _REPAIRS,
+            modules=CLIP_MODULES,
+            clip_loader=_CLIP_LOADER,
+        ),
         Repository(
             "DSANet",
             "lessiYin/DSANet",
             "141740637856f75f5590ffd5fdf54f6a267a5742",
             _dsanet_steps,
             [*_REPAIRS, unused_import("ipdb", "src/utils/adapter_modules.py")],
+            modules=CLIP_MODULES,
+            clip_loader=_CLIP_LOADER,
         ),
     ],
 )

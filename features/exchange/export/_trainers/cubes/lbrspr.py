@@ -14,6 +14,7 @@ from features.exchange.export._trainers.repairs import UNSAFE_LOADING, numpy_int
 from features.exchange.export._trainers.steps import (
     SAVE_SCORES,
     SCORES_FILE,
+    USUAL_MODULES,
     Environment,
     FurtherExport,
     Link,
@@ -114,4 +115,12 @@ def _box_edits(dataset: CubeDataset) -> Iterator[Replace]:
         yield Replace("It ignores boxes that start above or left of the frame", "test.py", texts)
 
 
-LBRSPR = Repository("LBR-SPR", "yuguangnudt/LBR_SPR", "420d334dad8f84cdbb96926195a989504e121ba8", _steps, _REPAIRS)
+LBRSPR = Repository(
+    "LBR-SPR",
+    "yuguangnudt/LBR_SPR",
+    "420d334dad8f84cdbb96926195a989504e121ba8",
+    _steps,
+    _REPAIRS,
+    modules=(*USUAL_MODULES, "torchvision", "cv2", "png"),
+    splits=("test",),
+)

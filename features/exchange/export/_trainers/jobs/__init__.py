@@ -2,9 +2,10 @@
 
 Like plug-ins, they are found only through the registry, so the layers below do not import them.
 
-- `repository` runs a paper's code: `table` has what a plan must know about each trainer, `recipe` the config entry,
-  and `model` the job. The last two also have the base classes of both models.
-- `script` runs the user's command: `own_recipe` has the config entry, and `own_model` the job. `own_code` gives the job
-  its code, and `outputs` stores the files that it leaves.
-- `run_library` gives an export exactly the run's features.
+- `recipe` and `model` have what both share: the options, and the job, which exports, runs a command, and checks and
+  stores its scores. `process` runs that command, and `outputs` stores the files that it leaves.
+- `repository_recipe` and `repository_model` run a paper's code.
+- `script_recipe` and `script_model` run the user's command, in the copy of their code that `script_code` makes.
+- `layout_export` writes a trainer's layout, from exactly the run's features (`run_library`).
+- `packages` and `obstacles` find what would stop a training, before any job is queued.
 """

@@ -1,17 +1,19 @@
-"""The files that a script leaves. They are stored as its model, so `gc`, `pin` and `pull` treat them as any result."""
+"""The files that a training leaves. They are stored as its model, so `gc`, `pin` and `pull` handle them."""
 
 import json
-from collections.abc import Iterable
+from collections.abc import Collection
 from pathlib import Path
 
 import numpy as np
 
 from features.errors import NotStored, StoreError
 from features.exchange.export.output import staged_export
-from features.exchange.view.videos import _score_names
+from features.store._runs.trials import without_superseded
+from features.store._sharing.remote import RemoteStore
 from features.store.arrays import ArraySpec
 from features.store.artifact import Artifact, ArtifactWriter
 from features.store.library import Library
+from features.store.store import Store
 from features.utils.atomic import atomic_write, make_folder
 from features.utils.formatting import format_count
 
@@ -51,19 +53,27 @@ def restore_files(model: Artifact, folder: Path, prefix: str = "") -> int:
     return len(files)
 
 
-def export_outputs(library: Library, datasets: Iterable[str], out: Path, replace: bool) -> list[str]:
+def is_script_model(store: Store | RemoteStore, key: str) -> bool:
+    """Return whether the store has this model, and it is that of a `script`, with the user's code and logs."""
+    if not store.has("model", key):
+        return False
+    with store.open("model", key) as model:
+        return bool(model.meta["recipe"]["backend"] == "script" and INDEX in model.names)
+
+
+def export_outputs(library: Library, datasets: Collection[str], out: Path, replace: bool) -> list[str]:
     """Write each script's files into a folder that is named after its row, and return a line on each."""
-    labels = {name: name.removeprefix(f"{each}/") for each in datasets for name in _score_names(library, each)}
+    names = (name for root in without_superseded(library.roots) for name in root.named.get("model", ()))
+    labels = {name: name.removeprefix(f"{each}/") for name in names for each in datasets if name.startswith(f"{each}/")}
+    keys = {label: library.named_key(name, "model") for name, label in labels.items()}
+    scripts = {label: key for label, key in keys.items() if key and is_script_model(library.store, key)}
+    if not scripts:
+        raise NotStored("no `script` has finished in this run; a failed one leaves its files in work/checkpoints")
+
     lines = []
     with staged_export(out, replace) as staging:
-        for name, label in labels.items():
-            key = library.named_key(name, "model")
-            if not (key and library.store.has("model", key)):
-                continue
+        for label, key in scripts.items():
+            folder = label.replace("/", "_").lstrip(".")
             with library.store.open("model", key) as model:
-                if INDEX in model.names:
-                    folder = label.replace("/", "_").lstrip(".")
-                    lines.append(f"{out / folder}: {format_count(restore_files(model, staging / folder), 'file')}")
-        if not lines:
-            raise NotStored("no `script` has finished in this run; a failed one leaves its files in work/checkpoints")
+                lines.append(f"{out / folder}: {format_count(restore_files(model, staging / folder), 'file')}")
     return lines

@@ -1,33 +1,24 @@
-"""The config entry of the model `repository`, and what it shares with that of `script`."""
+"""What the config entries of `repository` and `script` share."""
 
-import hashlib
 import os
-import shlex
 import shutil
-import subprocess
 import sys
+from abc import abstractmethod
 from collections.abc import Mapping
-from functools import cache
 from pathlib import Path
-from typing import Any, ClassVar, Self
+from typing import Any, ClassVar
 
 from pydantic import Field
 
+from features.config.stages import ModelStage
 from features.errors import ConfigError
-from features.evaluate import _caveats
-from features.exchange.export._trainers.jobs.table import HOSTED, PIP_NAMES, PLACES
-from features.extract.parameters import validate_options
-from features.extract.pretrained._clones import find_clone
-from features.models.base import ModelRecipe, Workload, entry_parameters
-from features.recipe import Context, Weights
-from features.utils.quoting import quote_shell
-from features.validation import require_known
-
-READS = {"clips": ("clips",), "poses": ("poses", "tracks"), "cubes": ("cubes", "boxes")}
-_PRINT_MISSING = "import importlib.util, sys; print(*(m for m in sys.argv[1:] if not importlib.util.find_spec(m)))"
+from features.exchange.export._trainers.layouts import Trainer
+from features.models.base import Workload, entry_parameters
+from features.pipeline._state.run import Run
+from features.pipeline._state.run_model import RunRecipe
 
 
-class JobRecipe(ModelRecipe):
+class JobRecipe(RunRecipe):
     """A program that trains on an export of the features, and scores its test videos.
 
     seed      its seed
@@ -50,7 +41,17 @@ class JobRecipe(ModelRecipe):
     @property
     def trains_on(self) -> tuple[str, ...]:
         """The splits that it gets. One command trains and tests, so another test video needs another training."""
-        return ("train", "test")
+        splits = self._trainer.repository.splits if self._trainer else ()
+        return splits or ("train", "test")
+
+    @property
+    @abstractmethod
+    def _trainer(self) -> Trainer | None:
+        """The trainer whose layout it reads, if any."""
+
+    @property
+    def _has_own_environment(self) -> bool:
+        return bool(self.python)
 
     @property
     def _python(self) -> str:
@@ -60,6 +61,11 @@ class JobRecipe(ModelRecipe):
     def _search_path(self) -> str:
         """The program's PATH, which starts with the commands of its Python environment."""
         return os.pathsep.join(filter(None, [self._python.rpartition(os.sep)[0], *os.get_exec_path()]))
+
+    def _dataset_problem(self, run: Run, stage: ModelStage) -> str:
+        from features.exchange.export._trainers.jobs.obstacles import foreseen_obstacle  # lazy: it imports the exports
+
+        return foreseen_obstacle(run, stage, self._trainer, self.crop) if self._trainer else ""
 
     def _scratch_bytes(self, frames: int, features: Mapping[str, Any]) -> int:
         """Estimate the export of clips, whose rows have 16 frames."""
@@ -74,72 +80,6 @@ class JobRecipe(ModelRecipe):
         return 1e-5 * int(workload.frames.sum())
 
 
-class RepositoryRecipe(JobRecipe):
-    """A paper's own code, run on an export of the features.
-
-    trainer    its name in the table of layouts, such as `RTFM`
-    code       set automatically: the authors' commit
-    args       further words for the command that trains, such as `--max-epoch 100`
-    edits      file -> old text -> new text, replaced after the script's own edits
-    """
-
-    backend: ClassVar[str] = "repository"
-    worker: ClassVar[str] = "features.exchange.export._trainers.jobs.model:RepositoryModel"
-
-    trainer: str
-    code: Weights
-    args: str = ""
-    edits: dict[str, dict[str, str]] = Field(default_factory=dict)
-
-    @classmethod
-    def resolve(cls, choice: Mapping[str, Any], context: Context) -> Self:
-        """Build the recipe from an entry such as `{name: repository, trainer: RTFM}`. The clone need not exist."""
-        what = f"model {choice.get('label') or cls.backend}"
-        options = job_options(what, choice)
-        if "code" in options:
-            raise ConfigError(f"{what}: 'code' is set automatically; to run your own code, use the model 'script'")
-        name = str(options.get("trainer", ""))
-        require_known(what, [name], HOSTED, "trainer")
-        repository = PLACES[name][2]
-        commit = hashlib.sha256(repository.commit.encode()).hexdigest()
-        options["code"] = find_clone(repository.source, commit, context.weights)
-        try:
-            shlex.split(str(options.get("args", "")))
-        except ValueError as error:
-            raise ConfigError(f"{what}: 'args' cannot be split into words: {error}") from None
-        return validate_options(cls, what, options | {"revision": HOSTED[name].revision})
-
-    @property
-    def reads(self) -> tuple[str, ...]:
-        """The features that its export reads."""
-        return READS[PLACES[self.trainer][0]]
-
-    @property
-    def trains_on(self) -> tuple[str, ...]:
-        """The splits that it gets. LBR-SPR trains on the test videos."""
-        return ("test",) if self.trainer == "LBR-SPR" else super().trains_on
-
-    @property
-    def _is_smoothed(self) -> bool:
-        return PLACES[self.trainer][0] != "clips"
-
-    @property
-    def _may_score_classes(self) -> bool:
-        return PLACES[self.trainer][1] == "vadclip"
-
-    @property
-    def _pretraining_caveats(self) -> tuple[str, ...]:
-        changes = [_caveats.CHANGED_TRAINING] if self.args or self.edits else []
-        return (_caveats.GETS_TEST_LABELS, *changes)
-
-    def _package_problem(self, uses_this_environment: bool) -> str:
-        if not (self.python or uses_this_environment):
-            return ""
-        hosted = HOSTED[self.trainer]
-        problem = missing_packages(self._python, (*hosted.common, *hosted.modules))
-        return problem and f"{self.trainer} {problem}"
-
-
 def job_options(what: str, choice: Mapping[str, Any]) -> dict[str, Any]:
     """Return an entry's options, with an absolute path in `python`."""
     options = entry_parameters(choice)
@@ -149,16 +89,3 @@ def job_options(what: str, choice: Mapping[str, Any]) -> dict[str, Any]:
         python = Path(options["python"]).expanduser()
         options["python"] = str(python.parent.resolve() / python.name)  # its link would leave a virtual environment
     return options
-
-
-@cache
-def missing_packages(python: str, modules: tuple[str, ...]) -> str:
-    """Ask an interpreter for the modules, without importing them. Return the problem as a phrase; "" if it has all."""
-    if not modules:
-        return ""
-    try:
-        answer = subprocess.run([python, "-c", _PRINT_MISSING, *modules], capture_output=True, text=True, check=True)
-    except (OSError, subprocess.CalledProcessError):
-        return f"needs Python 3, but {python} does not run; correct its 'python'"
-    names = " ".join(PIP_NAMES.get(module, module) for module in answer.stdout.split() if module in modules)
-    return names and f"lacks packages; run {quote_shell(python)} -m pip install {names}, or set its 'python'"

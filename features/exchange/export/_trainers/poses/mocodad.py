@@ -19,6 +19,7 @@ from features.exchange.export._trainers.repairs import ONE_LIGHTNING_PROCESS
 from features.exchange.export._trainers.steps import (
     SAVE_SCORES,
     SCORES_FILE,
+    USUAL_MODULES,
     Environment,
     FixedSeed,
     Remark,
@@ -150,9 +151,15 @@ MOCODAD_LAYOUT = PoseLayout(
             "4eb672d310430ea9956ce10127ef49876f65483f",
             _mocodad_steps,
             _repairs("mocodad"),
+            modules=(*USUAL_MODULES, "pytorch_lightning"),
         ),
         Repository(
-            "DCMD", "guijiejie/DCMD-main", "481ec100553ec3c1b8cabcfd03b217673bfb2710", _dcmd_steps, _repairs("dcmd")
+            "DCMD",
+            "guijiejie/DCMD-main",
+            "481ec100553ec3c1b8cabcfd03b217673bfb2710",
+            _dcmd_steps,
+            _repairs("dcmd"),
+            modules=(*USUAL_MODULES, "pytorch_lightning"),
         ),
     ],
     normal_only=True,

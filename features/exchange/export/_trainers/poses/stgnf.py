@@ -22,6 +22,7 @@ from features.exchange.export._trainers.repairs import numpy_int
 from features.exchange.export._trainers.steps import (
     SAVE_SCORES,
     SCORES_FILE,
+    USUAL_MODULES,
     Link,
     Obstacle,
     Option,
@@ -121,5 +122,14 @@ STGNF_LAYOUT = PoseLayout(
     masks=MASK_DIR,
     write=_write,
     finish=_finish,
-    repositories=[Repository("STG-NF", "orhir/STG-NF", "edb5f3220332e160e4d20ce258787d5e2d7e0200", _steps, _REPAIRS)],
+    repositories=[
+        Repository(
+            "STG-NF",
+            "orhir/STG-NF",
+            "edb5f3220332e160e4d20ce258787d5e2d7e0200",
+            _steps,
+            _REPAIRS,
+            modules=(*USUAL_MODULES, "tensorboard"),
+        )
+    ],
 )

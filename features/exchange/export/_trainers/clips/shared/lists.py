@@ -79,6 +79,7 @@ class ClipExport:
     channels  the length of a feature vector
     out      the absolute path to which the files in `folder` will move
     row_kind  what the stored rows are: consecutive `clips` of 16 source or sampled frames, `segments`, or `other` clips
+    summary  a line on each list and file of labels, or `no NAME: REASON`, once the layout has written them
     """
 
     folder: Path
@@ -91,6 +92,7 @@ class ClipExport:
     channels: int = 0
     out: Path = Path()
     row_kind: Literal["clips", "segments", "other"] = "clips"
+    summary: Sequence[str] = ()
 
     def of_split(self, split: Split) -> list[ClipVideo]:
         """Return the videos of one split, in order."""

@@ -35,7 +35,8 @@ def require_file(export: ClipExport, name: str) -> Iterator[Obstacle]:
     """Require a file about the test videos that the layout writes only if it can."""
     yield from require_test_videos(export)
     if not (export.folder / name).exists():
-        yield Obstacle(f"it needs {name}; the export's summary says why that is missing")
+        reasons = (line.partition(": ")[2] for line in export.summary if line.startswith("no "))
+        yield Obstacle(f"it needs {name}, but {next(reasons)}")
 
 
 def shortest_test_video(export: ClipExport) -> int:

@@ -10,9 +10,10 @@ from typing import Any, ClassVar, Self
 
 from features.errors import ConfigError
 from features.evaluate import _caveats
-from features.exchange.export._trainers.jobs.own_code import code_digest, list_code, required_modules
-from features.exchange.export._trainers.jobs.recipe import READS, JobRecipe, job_options, missing_packages
-from features.exchange.export._trainers.jobs.table import HOSTED, PLACES, TRAINER_OF_LAYOUT, Hosted
+from features.exchange.export._trainers.jobs.packages import missing_packages
+from features.exchange.export._trainers.jobs.recipe import JobRecipe, job_options
+from features.exchange.export._trainers.jobs.script_code import code_digest, list_code, required_modules
+from features.exchange.export._trainers.layouts import TRAINER_BY_LAYOUT, Trainer
 from features.extract.parameters import validate_options
 from features.recipe import Context, Weights
 from features.utils.quoting import quote_shell
@@ -20,6 +21,8 @@ from features.validation import require_known
 
 PLACEHOLDER = re.compile(r"\{(\w+)\}")
 _SHELL_WORD = re.compile(r"[;&|]+|<|\d?>.*")
+# Incremented whenever a change of the export without a layout can change a script's scores.
+_EXPORT_REVISION = 1
 _EXAMPLE = '"python train.py --data {data} --seed {seed} --out {out}"'
 
 
@@ -35,7 +38,7 @@ class ScriptRecipe(JobRecipe):
     """
 
     backend: ClassVar[str] = "script"
-    worker: ClassVar[str] = "features.exchange.export._trainers.jobs.own_model:ScriptModel"
+    worker: ClassVar[str] = "features.exchange.export._trainers.jobs.script_model:ScriptModel"
 
     code: Weights
     command: str
@@ -51,18 +54,22 @@ class ScriptRecipe(JobRecipe):
         options = job_options(what, choice)
         words = _split_command(what, options)
         options["code"] = _hash_code(what, options.get("code"), words)
-        hosted = Hosted()
+        options["revision"] = _EXPORT_REVISION
         if layout := str(options.get("layout") or ""):
-            require_known(what, [layout], TRAINER_OF_LAYOUT, "layout")
-            hosted = HOSTED.get(TRAINER_OF_LAYOUT[layout], hosted)
+            require_known(what, [layout], TRAINER_BY_LAYOUT, "layout")
+            options["revision"] = TRAINER_BY_LAYOUT[layout].repository.revision
         if (unused := "inputs" if layout else "crop") in options:
             raise ConfigError(f"{what}: {unused!r} has no effect {'with' if layout else 'without'} 'layout'; remove it")
-        return validate_options(cls, what, options | {"revision": hosted.revision})
+        return validate_options(cls, what, options)
+
+    @property
+    def _trainer(self) -> Trainer | None:
+        return TRAINER_BY_LAYOUT.get(self.layout)
 
     @property
     def reads(self) -> tuple[str, ...]:
         """The features that its export reads."""
-        return READS[PLACES[TRAINER_OF_LAYOUT[self.layout]][0]] if self.layout else self.inputs
+        return self._trainer.reads if self._trainer else self.inputs
 
     @property
     def _gets_test_labels(self) -> bool:
@@ -84,16 +91,16 @@ class ScriptRecipe(JobRecipe):
         fields = {name: getattr(self, name) for name in type(self).model_fields}
         return type(self)(**{**fields, "classes": (), "smoothed": False})
 
-    def _package_problem(self, uses_this_environment: bool) -> str:
+    def _software_problem(self) -> str:
         program, *arguments = shlex.split(self.command)
         folder = Path(str(self.code.path))
-        if not (self.python or uses_this_environment) or (folder / program).is_file():
+        if (folder / program).is_file():
             return ""
         if program != "python" and not shutil.which(program, path=self._search_path):
             return f"{self.code.name} needs the program {program!r}; install it, or correct its 'command'"
         runs_file = program == "python" and arguments and arguments[0].endswith(".py")
         modules = required_modules(folder / arguments[0]) if runs_file else ()
-        problem = missing_packages(self._python, ("sys", *modules))
+        problem = missing_packages(self._python, modules)
         return problem and f"{self.code.name} {problem}"
 
 

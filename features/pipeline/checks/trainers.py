@@ -1,0 +1,30 @@
+"""What would stop another program's training only after its job has waited for a GPU."""
+
+from collections.abc import Iterator
+
+from features.pipeline._state.run import Run
+from features.pipeline._state.run_model import RunRecipe
+from features.pipeline._state.scope import WHOLE_PLAN, Scope
+
+
+def trainer_problems(run: Run, scope: Scope = WHOLE_PLAN, in_this_environment: bool = True) -> list[str]:
+    """Return a line for each problem of the trainings in `scope`.
+
+    Unless jobs run `in_this_environment`, the packages are known only for a model with an environment of its own.
+    """
+    return list(dict.fromkeys(filter(None, _problems(run, scope, in_this_environment))))
+
+
+def _problems(run: Run, scope: Scope, in_this_environment: bool) -> Iterator[str]:
+    checked = set()
+    for stage in run.stages.models:
+        recipe = stage.recipe
+        if not (isinstance(recipe, RunRecipe) and scope.has_model(stage.label) and run._needs_training(stage)):
+            continue
+        if in_this_environment or recipe._has_own_environment:
+            yield recipe._software_problem()
+        # All seeds get the same export.
+        export = (recipe.unseeded, *stage.reads.values())
+        if export not in checked:
+            checked.add(export)
+            yield recipe._dataset_problem(run, stage)
