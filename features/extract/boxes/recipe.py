@@ -12,7 +12,7 @@ from features.errors import ConfigError, UserCodeError
 from features.extract._row_sizes import BOX_ROWS, RowArray, RowPerObject
 from features.extract._user_function import UserFunctionRecipe
 from features.extract.boxes._classes import ONLY, chosen_labels, keep_labels, require_classes, takes_only
-from features.extract.boxes._crowds import LimitWarning
+from features.extract.boxes._crowds import requiring_boxes
 from features.extract.boxes._tiling.missed_people import (
     PROBE,
     PROBE_FRAMES,
@@ -68,7 +68,6 @@ class BoxExtractor(Extractor):
         self.keep, self.batch = keep, machine.batch
         detector_classes = [recipe.classes for recipe in backends if recipe.origin == DETECTOR]
         self.classes = next((classes for classes in detector_classes if [*classes.values()] != [*COCO80]), None)
-        self._limit = LimitWarning("boxes")
         # These are set by `BoxesRecipe.load`.
         self._labels: list[int] | None = None
         self._tiling: Tiling | None = None
@@ -125,10 +124,10 @@ class BoxExtractor(Extractor):
         height, width = block.frames.shape[1:3]
         choose = partial(self._filter, height=height, width=width)
 
-        with self._limit.watching(self.keep.score if self.keep else 0, choose):
+        with requiring_boxes(block.video, self.keep.score if self.keep else 0, choose):
             tables = detector.boxes(block, found)
         if self._tiling is not None:
-            with self._limit.watching(self._tiling.score, choose):
+            with requiring_boxes(block.video, self._tiling.score, choose):
                 tables = [self._detect_on_tiles(self._tiling, block, *pair) for pair in enumerate(tables)]
         return [choose(rows) for rows in tables]
 

@@ -13,7 +13,7 @@ from pydantic import Field
 
 from features.datasets.keypoints import COCO17
 from features.errors import WeightsError
-from features.extract.boxes._crowds import DEFAULT_LIMIT, UNCAPPED_DECODER, LimitWarning, max_candidates
+from features.extract.boxes._crowds import DEFAULT_LIMIT, UNCAPPED_DECODER, max_candidates, truncate
 from features.extract.boxes.decode import letterbox, non_max_suppression
 from features.extract.feature import Machine, VideoInput
 from features.extract.poses.backend import FramePoses, PoseBackend, _estimate_in_frames
@@ -29,7 +29,7 @@ class RtmoRecipe(PoseNetworkRecipe):
 
     min_score  minimum score of a person
     nms        IoU threshold of non-maximum suppression
-    limit      maximum number of people per frame
+    limit      maximum number of people per frame. At the default, a video with more fails
     decoder    decoder revision, set from `limit`; prevents the reuse of incomplete poses
     """
 
@@ -62,7 +62,6 @@ class Rtmo(PoseBackend):
         super().__init__(recipe, machine)
         self.network = PoseNetwork(recipe, machine, DEFAULT_INPUT_SIZE)
         self.batch = self.network.batch(machine.batch)
-        self._limit = LimitWarning("poses")
         self.persons([np.zeros((self.network.height, self.network.width, 3), np.uint8)])
 
     def poses(self, video: VideoInput) -> Iterator[FramePoses]:
@@ -94,6 +93,6 @@ class Rtmo(PoseBackend):
         rows = np.concatenate([boxes, label, flat], axis=1)[confident]
         candidates = max_candidates(self.recipe.decoder, self.recipe.limit)
         rows = non_max_suppression(rows, self.recipe.nms, self.recipe.limit + 1, candidates)
-        rows = self._limit.truncate(rows, self.recipe.limit)
+        rows = truncate(rows, self.recipe.limit, DEFAULT_LIMIT)
         keypoints = rows[:, BOX_COLUMNS + 1 :].reshape(-1, len(COCO17), 3) / np.array([ratio, ratio, 1])
         return rows[:, :BOX_COLUMNS] / np.array([ratio] * 4 + [1]), keypoints

@@ -14,7 +14,7 @@ import numpy as np
 from pydantic import Field, SerializeAsAny
 
 from features.errors import ConfigError
-from features.extract.boxes._crowds import LimitWarning
+from features.extract.boxes._crowds import requiring_boxes
 from features.extract.boxes.backend import (
     COLUMNS,
     DETECTOR,
@@ -159,7 +159,6 @@ class ThingExtractor(Extractor):
         self.recipe, self.machine = recipe, replace(machine, batch=1) if machine.device == "cpu" else machine
         self.detector: BoxBackend = recipe.detector.load(self.machine)
         self.network = recipe.look.networks(machine.device)["rgb"]
-        self._limit = LimitWarning("things")
 
     def extract(self, video: VideoInput, out: ArtifactWriter, progress: Progress) -> None:
         """Write one row per detection. Most frames have none, because only some are sampled.
@@ -195,7 +194,9 @@ class ThingExtractor(Extractor):
         """Yield each frame with its unfiltered detections."""
         for block in blocks_with_neighbours(video, frames_per_block(video.height, video.width, self.machine.batch)):
             no_boxes = [np.empty((0, len(COLUMNS)), np.float32)] * len(block.numbers)
-            with self._limit.watching(self.recipe.score, lambda rows: self._filter(rows, video.height, video.width)[0]):
+            with requiring_boxes(
+                video, self.recipe.score, lambda rows: self._filter(rows, video.height, video.width)[0]
+            ):
                 tables = self.detector.boxes(block, no_boxes)
             yield from zip(block.frames, tables, strict=True)
 

@@ -1,11 +1,14 @@
-"""A crowd keeps all its boxes, or a warning names `limit`."""
+"""A crowd keeps all its boxes, or the video fails and names `limit`."""
 
 import tracemalloc
+from contextlib import nullcontext
+from dataclasses import replace
 
 import cv2
 import numpy as np
 import pytest
 
+from features.errors import SourceError
 from features.extract.boxes.backend import blocks_with_neighbours
 from features.extract.boxes.decode import non_max_suppression
 from features.extract.boxes.recipe import BoxesRecipe
@@ -42,10 +45,12 @@ def context_with_network(folder, *outputs):
     return Context("lobby", (folder,), {"frames": FramesRecipe()})
 
 
-def count_boxes(folder, boxes, layout="ultralytics", frames=FRAMES, **options):
+def count_boxes(folder, boxes, layout="ultralytics", frames=FRAMES, reader="pyav", **options):
     context = context_with_network(folder, yolo_output(boxes, 84) if layout == "ultralytics" else boxes)
     recipe = BoxesRecipe.resolve({"backend": "onnx", "weights": "net.onnx", "layout": layout, **options}, context)
-    (block,) = blocks_with_neighbours(ArrayVideo(frames), 2)
+    video = ArrayVideo(frames)
+    video.index = replace(video.index, reader=reader)
+    (block,) = blocks_with_neighbours(video, 2)
     return len(recipe.load(Machine()).find(block)[-1])
 
 
@@ -82,27 +87,43 @@ def test_memory_is_below_one_float_for_each_pair():
     assert peak < 4 * len(boxes) ** 2
 
 
-@pytest.mark.parametrize(("options", "count", "warnings"), [({}, 100, 1), ({"limit": 150}, 150, 0)])
-def test_a_detector_finds_everyone_or_warns_once(tmp_path, caplog, options, count, warnings):
-    assert count_boxes(tmp_path, crowd(150, 12), **options) == count
-    assert caplog.text.count("'limit: ") == warnings
+def refused_if(is_refused, limit=100):
+    return (
+        pytest.raises(SourceError, match=f"default limit of {limit}; .*'limit: 1000'") if is_refused else nullcontext()
+    )
+
+
+@pytest.mark.parametrize(
+    ("people", "options", "count"),
+    [(100, {}, 100), (101, {}, None), (150, {"limit": 1000}, 150), (150, {"limit": 120}, 120), (150, {"limit": 3}, 3)],
+)
+def test_a_detector_drops_people_only_for_a_limit_of_the_user(tmp_path, caplog, people, options, count):
+    with refused_if(count is None):
+        assert count_boxes(tmp_path, crowd(people, 12), **options) == count
+    assert not caplog.text
+
+
+def test_a_live_stream_outlasts_a_crowd(tmp_path):
+    assert count_boxes(tmp_path, crowd(150), reader="none") == 100
 
 
 @pytest.mark.parametrize("layout", ["ultralytics", "end-to-end"])
 @pytest.mark.parametrize(
-    ("dropped", "options", "warnings"),
+    ("dropped", "options", "is_refused"),
     [
-        pytest.param([(50, 50, 70, 90, 0.5, CAR)], {}, 1, id="wanted"),
-        pytest.param([(50, 50, 70, 90, 0.15, CAR)], {}, 0, id="weak"),
-        pytest.param([(50, 50, 53, 53, 0.5, CAR)], {}, 0, id="small"),
-        pytest.param([(0, 0, 9, 10, 0.5, CAR)], {}, 0, id="rival class"),
-        pytest.param([(50, 50, 70, 90, 0.5, CAR)], {"only": ["person"]}, 0, id="other class"),
-        pytest.param([(50, 50, 70, 90, 0.5, CAR), (5, 50, 25, 90, 0.4, PERSON)], {"only": ["person"]}, 1, id="later"),
+        pytest.param([(50, 50, 70, 90, 0.5, CAR)], {}, True, id="wanted"),
+        pytest.param([(50, 50, 70, 90, 0.15, CAR)], {}, False, id="weak"),
+        pytest.param([(50, 50, 53, 53, 0.5, CAR)], {}, False, id="small"),
+        pytest.param([(0, 0, 9, 10, 0.5, CAR)], {}, False, id="rival class"),
+        pytest.param([(50, 50, 70, 90, 0.5, CAR)], {"only": ["person"]}, False, id="other class"),
+        pytest.param(
+            [(50, 50, 70, 90, 0.5, CAR), (5, 50, 25, 90, 0.4, PERSON)], {"only": ["person"]}, True, id="later"
+        ),
     ],
 )
-def test_only_a_box_that_the_filter_would_keep_is_reported(tmp_path, caplog, layout, dropped, options, warnings):
-    assert count_boxes(tmp_path, np.vstack([crowd(3), dropped]), layout, limit=3, **options) == 3
-    assert caplog.text.count("'limit: 3'") == warnings
+def test_only_a_box_that_the_filter_would_keep_fails_the_video(tmp_path, layout, dropped, options, is_refused):
+    with refused_if(is_refused):
+        assert count_boxes(tmp_path, np.vstack([crowd(100), dropped]), layout, **options) == 100
 
 
 @pytest.mark.parametrize(
@@ -111,27 +132,30 @@ def test_only_a_box_that_the_filter_would_keep_is_reported(tmp_path, caplog, lay
         (RtmoRecipe, {}, 100),
         (RtmoRecipe, {"limit": 310}, 310),
         (OnnxPoseRecipe, {}, 300),
+        (OnnxPoseRecipe, {"limit": 5}, 5),
         (OnnxPoseRecipe, {"limit": 310}, 310),
     ],
 )
-def test_a_pose_network_finds_everyone_or_warns_once(tmp_path, caplog, monkeypatch, backend, options, count):
+def test_a_pose_network_finds_everyone_or_fails(tmp_path, monkeypatch, backend, options, count):
     monkeypatch.setattr("features.extract.poses.onnx.is_yolo_pose", lambda header: True)
     boxes = crowd(310, 4)
     outputs = [boxes[:, :5], np.ones((len(boxes), 17, 3))] if backend is RtmoRecipe else [yolo_output(boxes, 56)]
     recipe = backend.configured({"weights": "net.onnx", **options}, context_with_network(tmp_path, *outputs))
 
-    assert [len(rows) for rows, _ in recipe.load(Machine()).poses(ArrayVideo(FRAMES))] == [count] * 2
-    assert caplog.text.count("'limit: ") == (count < 310)
+    network = recipe.load(Machine())
+
+    with refused_if(not options, limit=count):
+        assert [len(rows) for rows, _ in network.poses(ArrayVideo(FRAMES))] == [count] * 2
     # The parameter that 0.9.0 lacks is in the key only with a higher limit.
     assert (("decoder" if backend is RtmoRecipe else "limit") in recipe.content()["parameters"]) == bool(options)
 
 
-@pytest.mark.parametrize(("width", "min_area", "warnings"), [(2 * SIDE, 100, 1), (SIDE // 2, 25, 0)])
-def test_a_dropped_box_is_measured_in_the_pixels_of_the_frame(tmp_path, caplog, width, min_area, warnings):
-    boxes = np.float32([(10, 100, 60, 200, 0.9, PERSON), (150, 150, 156, 156, 0.5, CAR)])
-    frames = np.zeros((2, width // 2, width, 3), np.uint8)
-    assert count_boxes(tmp_path, boxes, frames=frames, limit=1, min_area=min_area) == 1
-    assert caplog.text.count("'limit: 1'") == warnings
+@pytest.mark.parametrize(("width", "min_area", "is_refused"), [(2 * SIDE, 100, True), (SIDE // 2, 25, False)])
+def test_a_dropped_box_is_measured_in_the_pixels_of_the_frame(tmp_path, width, min_area, is_refused):
+    boxes = np.vstack([crowd(100), (150, 150, 156, 156, 0.5, CAR)])
+    frames = np.zeros((2, width, width, 3), np.uint8)
+    with refused_if(is_refused):
+        assert count_boxes(tmp_path, boxes, frames=frames, min_area=min_area) == 100
 
 
 @pytest.mark.parametrize(("decoder", "limit", "count"), [(1, 101, 84), (2, 150, 84), (3, 150, 150), (1, 100, 100)])
