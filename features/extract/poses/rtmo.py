@@ -13,7 +13,7 @@ from pydantic import Field
 
 from features.datasets.keypoints import COCO17
 from features.errors import WeightsError
-from features.extract.boxes._crowds import DEFAULT_LIMIT, UNCAPPED_DECODER, max_candidates, truncate
+from features.extract.boxes._crowds import DEFAULT_LIMIT, UNCAPPED_DECODER, check_dropped, max_candidates
 from features.extract.boxes.decode import letterbox, non_max_suppression
 from features.extract.feature import Machine, VideoInput
 from features.extract.poses.backend import FramePoses, PoseBackend, _estimate_in_frames
@@ -93,6 +93,8 @@ class Rtmo(PoseBackend):
         rows = np.concatenate([boxes, label, flat], axis=1)[confident]
         candidates = max_candidates(self.recipe.decoder, self.recipe.limit)
         rows = non_max_suppression(rows, self.recipe.nms, self.recipe.limit + 1, candidates)
-        rows = truncate(rows, self.recipe.limit, DEFAULT_LIMIT)
+        rows, dropped = np.split(rows, [self.recipe.limit])
+        if self.recipe.limit == DEFAULT_LIMIT:
+            check_dropped(self.recipe.backend, self.recipe.weights, rows, dropped[:, None])
         keypoints = rows[:, BOX_COLUMNS + 1 :].reshape(-1, len(COCO17), 3) / np.array([ratio, ratio, 1])
         return rows[:, :BOX_COLUMNS] / np.array([ratio] * 4 + [1]), keypoints

@@ -89,7 +89,9 @@ def test_memory_is_below_one_float_for_each_pair():
 
 def refused_if(is_refused, limit=100):
     return (
-        pytest.raises(SourceError, match=f"default limit of {limit}; .*'limit: 1000'") if is_refused else nullcontext()
+        pytest.raises(SourceError, match=f"default limit of {limit}; .*net.onnx, limit: 1000")
+        if is_refused
+        else nullcontext()
     )
 
 
