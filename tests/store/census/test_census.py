@@ -43,9 +43,8 @@ def is_trial_left_behind(fault):
 
 
 def follows_a_target_without_weights(fault):
-    """Its manifest has placeholder keys, so a read may be refused, and `view` may show an older trial."""
-    is_tolerated = fault.verdict == "false refusal" or (fault.verdict, fault.reader) == ("silently wrong", "view")
-    return is_tolerated and "unweighted" in fault.steps
+    """Its manifest has placeholder keys, so a read may be refused. `view` takes the latest run that has the scores."""
+    return fault.verdict == "false refusal" and fault.reader != "view" and "unweighted" in fault.steps
 
 
 def is_rivalled_by_the_run_before_an_edit(fault):
@@ -77,6 +76,12 @@ def test_only_the_known_kinds_of_fault_remain(tmp_path, depth, sequences):
     unexpected = [fault for fault in map(Fault._make, faults) if not any(allows(fault) for allows in ALLOWED)]
     shortest = {(fault.reader, fault.verdict): fault for fault in reversed(unexpected)}
     assert not shortest, "\n".join(map(str, shortest.values()))
+
+
+@pytest.mark.parametrize("steps", ["feature,model,unweighted", "detector,limit,unweighted"])
+def test_a_target_without_weights_does_not_uncover_an_older_run(tmp_path, steps):
+    verdicts = [verdict for reader, _, verdict, _ in census(tmp_path, steps) if reader == "view"]
+    assert verdicts == ["right"]
 
 
 @pytest.mark.slow
