@@ -5,6 +5,7 @@ from abc import abstractmethod
 from features.config.stages import ModelStage
 from features.models.base import Model, ModelRecipe, ModelRecipeT
 from features.pipeline._state.run import Run
+from features.pipeline._state.videos import RunVideos
 
 
 class RunRecipe(ModelRecipe):
@@ -17,6 +18,10 @@ class RunRecipe(ModelRecipe):
     @abstractmethod
     def _dataset_problem(self, run: Run, stage: ModelStage) -> str:
         """Explain why it cannot take the run's videos or features; "" if no reason is known yet."""
+
+    @abstractmethod
+    def _export_bytes(self, run: Run, stage: ModelStage, videos: RunVideos) -> int:
+        """Estimate the size of the export that stays in the work folder during the training."""
 
 
 class RunModel(Model[ModelRecipeT]):

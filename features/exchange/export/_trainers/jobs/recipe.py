@@ -8,14 +8,23 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, ClassVar
 
+import numpy as np
 from pydantic import Field
 
 from features.config.stages import ModelStage
 from features.errors import ConfigError
 from features.exchange.export._trainers.layouts import Trainer
+from features.extract.clips.recipe import ClipsRecipe
+from features.extract.cubes.recipe import CubesRecipe
+from features.extract.feature import FeatureRecipe
 from features.models.base import Workload, entry_parameters
 from features.pipeline._state.run import Run
 from features.pipeline._state.run_model import RunRecipe
+from features.pipeline._state.videos import RunVideos
+from features.pipeline.estimates.sizes import expected_frames, feature_bytes
+from features.video.sampling import Sampling
+
+_CUBE_BYTES = 5 * 32 * 32 * (3 + 2 * 4)  # five patches of uint8 colours and float32 flow
 
 
 class JobRecipe(RunRecipe):
@@ -67,13 +76,19 @@ class JobRecipe(RunRecipe):
 
         return foreseen_obstacle(run, stage, self._trainer, self.crop) if self._trainer else ""
 
-    def _scratch_bytes(self, frames: int, features: Mapping[str, Any]) -> int:
-        """Estimate the export of clips, whose rows have 16 frames."""
-        if "clips" not in self.reads:
-            return 0
-        source = features["clips"].source
-        crops = (source.crops or 1) if self.crop is None else 1
-        return int(frames // 16 * crops * (source.channels or 1024) * 4)
+    def _export_bytes(self, run: Run, stage: ModelStage, videos: RunVideos) -> int:
+        rows = np.array(run.training_rows(stage), np.int64)
+        recipes = (run.stages.feature(name) for name in stage.reads.values())
+        return sum(self._exported_bytes(each, videos, rows, run.stages.sampling) for each in recipes if len(rows))
+
+    def _exported_bytes(self, feature: FeatureRecipe, videos: RunVideos, rows: np.ndarray, sampling: Sampling) -> int:
+        """Estimate one feature's export. That of cubes is much larger than their compressed artifacts."""
+        if isinstance(feature, CubesRecipe):
+            return int(expected_frames(videos, sampling)[rows].sum() * feature.typical_cubes_per_frame * _CUBE_BYTES)
+        stored = feature_bytes(feature, videos, rows, sampling)
+        if isinstance(feature, ClipsRecipe) and self.crop is not None:
+            return stored // feature.source.estimated_shape(videos[rows[0]])[0]
+        return stored
 
     def estimated_scoring_seconds(self, workload: Workload) -> float:
         """Estimate the CPU seconds to read the scores that the training has stored."""

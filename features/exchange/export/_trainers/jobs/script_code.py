@@ -22,9 +22,20 @@ def list_code(folder: Path) -> list[str]:
     """List the files that Git tracks and the new Python files, so that data and checkpoints stay out of the key."""
     names: set[str] = set()
     for words in (_TRACKED, _NEW_MODULES):
-        listed = subprocess.run(["git", "-C", folder, "ls-files", "-z", *words], capture_output=True, check=False)
-        names.update(os.fsdecode(listed.stdout).split("\0"))
+        names.update(_git_files(folder, words))
     return sorted(name for name in names if (folder / name).is_file())
+
+
+def _git_files(folder: Path, words: Sequence[str]) -> list[str]:
+    """Raises ConfigError if Git fails, unless the folder is merely outside any repository."""
+    if not shutil.which("git"):
+        raise ConfigError(f"the files of {folder} are those that Git tracks, but git is not installed; install it")
+    command = ["git", "-C", str(folder), "ls-files", "-z", *words]
+    listed = subprocess.run(command, capture_output=True, env={**os.environ, "LC_ALL": "C"}, check=False)
+    message = " ".join(os.fsdecode(listed.stderr).split())
+    if listed.returncode and "not a git repository" not in message:
+        raise ConfigError(f"cannot list the files of {folder}: {message}")
+    return os.fsdecode(listed.stdout).split("\0")
 
 
 def code_digest(folder: Path, files: Sequence[str]) -> str:
