@@ -1,7 +1,7 @@
 """Look-up of scored videos and their alarms, using only the store."""
 
 from collections.abc import Collection, Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 from features.errors import ConfigError
 from features.evaluate.events import top_events
@@ -119,9 +119,17 @@ def open_scored_features(library: Library, judged: ScoredVideo, label: str) -> t
     def open_feature(kind: str) -> Artifact:
         return library.read(judged.dataset, judged.video, judged.root.feature(label, kind))
 
-    size = (facts.frames, facts.height, facts.width)
-    video = Features(judged.source, *size, "test", open_feature, id=judged.video, clock=lambda: facts.seconds)
-    return facts, replace(video, _footage_clock=lambda: facts._footage_seconds)
+    return facts, Features(
+        judged.source,
+        facts.frames,
+        facts.height,
+        facts.width,
+        "test",
+        open_feature,
+        id=judged.video,
+        clock=lambda: facts.seconds,
+        _footage_clock=lambda: facts._footage_seconds,
+    )
 
 
 def find_alarm_span(
