@@ -220,6 +220,13 @@ def test_too_many_own_models_are_rejected_before_each_is_parsed(tmp_path, monkey
     assert len(calls) < 30
 
 
-def test_one_folder_cannot_have_two_provenances():
+@pytest.mark.parametrize(
+    "clips",
+    [
+        {"backend": "import", "grid": {"provenance": ["rgb", "flow"]}},
+        ["import", {"backend": "import", "provenance": "flow", "label": "flow"}],
+    ],
+)
+def test_one_folder_cannot_have_two_provenances(clips):
     with pytest.raises(ConfigError, match="would read the same files"):
-        stages_of("arnet", features={"clips": {"backend": "import", "grid": {"provenance": ["rgb", "flow"]}}})
+        stages_of("arnet", features={"clips": clips})
