@@ -140,6 +140,18 @@ def _on_cluster(
 ) -> Resources:
     """Choose the device and per-job resources for a cluster run. `own` are the resource settings of one rule."""
     names = named_partitions(own if "slurm_partition" in own else settings.default_resources)
+    site, cpu = _find_site(device, settings, own, known, sent, names)
+    chosen = _choose_device(device, site, cpu, sent.executor, has_cuda=own_environment or torch_has_cuda())
+    if names is None and device == "auto":
+        chosen = replace(chosen, note=UNKNOWN_LIMITS_NOTE)
+    refusal = f"{cpu.problem}; {cpu.remedy}" if cpu.problem else ""
+    return replace(chosen, _without_gpu=_within(cpu.limits, "cpu", note=cpu.note, refusal=refusal))
+
+
+def _find_site(
+    device: str, settings: Any, own: Any, known: Sequence[Partition], sent: SubmissionOptions, names: list[str] | None
+) -> tuple[Site, Placement]:
+    """Return the site as it answers one rule's jobs, and where those without a GPU go."""
     uses_file = bool(sent.partitions and names == [])
     listed = configured_partitions(known, sent.partitions) if sent.partitions else []  # the plugin reads it in any case
     if uses_file:
@@ -152,11 +164,7 @@ def _on_cluster(
     cpu = site.place_cpu_jobs()
     if uses_file and job and expected:
         cpu = site.check_listed_partition(job, expected)
-    chosen = _choose_device(device, site, cpu, sent.executor, has_cuda=own_environment or torch_has_cuda())
-    if names is None and device == "auto":
-        chosen = replace(chosen, note=UNKNOWN_LIMITS_NOTE)
-    refusal = f"{cpu.problem}; {cpu.remedy}" if cpu.problem else ""
-    return replace(chosen, _without_gpu=_within(cpu.limits, "cpu", note=cpu.note, refusal=refusal))
+    return site, cpu
 
 
 def _choose_device(device: str, site: Site, cpu: Placement, executor: str, has_cuda: bool) -> Resources:

@@ -47,6 +47,7 @@ from tests.slurm.cluster import (
 )
 from tests.support import top_k
 from tests.support.lab import write_video
+from tests.support.mock_trainer import commit_all
 from tests.support.paths import SHARED
 from tests.support.schedulers import SPECIAL_NAME, documented_options, write_program
 from tests.support.segments import contents, lease_holder
@@ -283,6 +284,32 @@ def test_first_run_at_a_site_with_rules(default, named, with_gpu, without_gpu, s
     assert jobs == [(without_gpu, False)] * 2 + [(with_gpu, True)] * 3 + [(without_gpu, False)]
     (plan,) = (run.folder / "work/plans").iterdir()
     assert {each.rule for each in read_receipts(plan) if each.device == "cuda:0"} == {"flow", "train", "score"}
+
+
+SCRIPT = """
+import csv, os, pathlib, sys
+import numpy as np
+data, out = map(pathlib.Path, sys.argv[1:])
+print("computing on", os.environ["CUDA_VISIBLE_DEVICES"])
+(row,) = csv.DictReader((data / "test.csv").read_text().splitlines())
+np.savez(out / "scores.npz", **{row["video"]: np.arange(4.0)})
+"""
+
+
+@pytest.mark.slow
+def test_a_script_with_its_own_python_gets_a_gpu_and_nothing_else_does(shared):
+    run = Run(shared, "own script", partition="")
+    run.write_project("", features={"flow": "dis"})
+    (code := run.folder / "code").mkdir()
+    (code / "main.py").write_text(SCRIPT)
+    commit_all(code)
+    entry = {"code": "code", "command": "python main.py {data} {out}", "inputs": ["flow"], "python": sys.executable}
+    run.configure("config.yaml", {"models": [{"name": "script", **entry}]})
+    with site("main"):
+        run.end(run.submit("--retries", "0"))
+    assert re.search(r"(?m)^code +100\.0", run.log())
+    assert [minutes for size, minutes in run.accounted("ReqTRES,TimelimitRaw") if "gpu" in size] == ["720"]
+    assert "computing on 0" in next(run.folder.glob("work/plans/*/logs/train/*.log")).read_text()
 
 
 @pytest.mark.slow

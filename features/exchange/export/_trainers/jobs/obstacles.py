@@ -115,7 +115,8 @@ def _assumed_clips(run: Run, recipe: ClipsRecipe, rows: Sequence[int], is_aligne
     source = recipe.source
     is_imported = isinstance(source, ClipImportRecipe)
     has_segments = isinstance(source, ClipImportRecipe) and source.layout == "segments"
-    crops, channels = source.crops or 1, source.channels or CLIP_CHANNELS
+    crops = source.crops or 1
+    channels = source.channels or CLIP_CHANNELS
     if is_imported:
         crops, channels = mode(source.estimated_shape(run.videos[row]) for row in rows[:_SAMPLED_FILES])
     return StoredClips(

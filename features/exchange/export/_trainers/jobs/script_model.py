@@ -59,13 +59,18 @@ class ScriptModel(JobModel[ScriptRecipe]):
         named = {self._name(video.id, video.source): video for video in videos}
         for kind in self.recipe.reads:
             make_folder(folder / kind)
-            for name, video in named.items():
+            for name, video in sorted(named.items()):  # or the files' times would show the original order
                 with video.open(kind) as artifact:
                     _write_contents(read_contents(library, artifact), folder / kind / name, kind, "csv")
 
-        train, test = set(), set()
+        self._write_lists(folder)
+
+    def _write_lists(self, folder: Path) -> None:
+        train: set[str] = set()
+        test: set[str] = set()
         for row in self.run.trained_on(self.stage).used:
-            name, frames = self._name("", self.run.videos.digests[row]), self.run.frames(row)
+            name = self._name("", self.run.videos.digests[row])
+            frames = self.run.frames(row)
             if category := self.run._training_category(row):
                 train.add(csv_line(name, frames, int(category != NORMAL), category))
             else:

@@ -1,0 +1,3 @@
+from tests.exchange.export.trainers.jobs.project import project
+
+__all__ = ["project"]

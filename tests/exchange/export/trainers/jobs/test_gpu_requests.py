@@ -1,0 +1,64 @@
+"""With `python` set, a training gets a GPU whatever our own build of torch is."""
+
+import sys
+from types import SimpleNamespace
+
+import pytest
+from snakemake.settings.types import ResourceSettings
+
+from features.cluster.options import UNKNOWN_SUBMISSION, SubmissionOptions
+from features.cluster.resources import resources_of_own_environment, resources_of_run
+from features.extract.runtime.gpus import torch_has_cuda
+from features.pipeline._jobs.job import Job
+from features.pipeline._planning.planner import draft_plan
+from features.pipeline._snakemake.job_resources import JobResources
+from features.pipeline._state.plan import OWN_ENVIRONMENT
+from tests.exchange.export.trainers.jobs.project import OWN
+from tests.support.mock_site import install_site
+from tests.support.workflow import snakemake
+
+pytestmark = [pytest.mark.integration, pytest.mark.skipif(torch_has_cuda(), reason="needs a CPU-only build of torch")]
+
+THEIRS = OWN | {"label": "theirs", "python": sys.executable, "seed": 1}
+OURS = OWN | {"label": "ours"}
+
+
+@pytest.fixture
+def site(tmp_path, monkeypatch):
+    (programs := tmp_path / "bin").mkdir()
+    install_site(programs, "routes")
+    monkeypatch.setenv("PATH", str(programs), prepend=":")
+
+
+def requests(project, settings, sent):
+    """Return each training's label -> its GPUs, its cores and its device."""
+    usual = resources_of_run("auto", settings, sent)
+    own = resources_of_own_environment("auto", settings, sent)
+    config = project.config(models=[THEIRS, OURS], device=usual.device)
+    plan = draft_plan(config, 1, devices={OWN_ENVIRONMENT: own.device}).plan
+    jobs = JobResources(plan, usual, None, {OWN_ENVIRONMENT: own})
+    found = {}
+    for batch in plan.batches["train"]:
+        job = SimpleNamespace(batch=batch.id)
+        device = Job(plan, "train", batch.id, 1).config.device
+        found[batch.name] = (jobs.gpus_of_model("train")(job), jobs.cores_of_model("train")(job), device)
+    return found
+
+
+def test_on_a_cluster_only_that_training_requests_a_gpu(project, site):
+    found = requests(project, ResourceSettings(nodes=2), SubmissionOptions(executor="slurm"))
+    assert found == {"theirs": (1, 8, "cuda"), "ours": (0, 2, "cpu")}
+
+
+def test_on_a_host_it_gets_its_share_of_the_cores(project, monkeypatch):
+    monkeypatch.setattr("features.cluster.resources.visible_gpu_files", lambda: ["nvidia0", "nvidia1"])
+    found = requests(project, ResourceSettings(cores=16), UNKNOWN_SUBMISSION)
+    assert found == {"theirs": (1, 6, "auto"), "ours": (0, 4, "auto")}
+
+
+def test_a_requested_gpu_is_refused_only_for_our_environment(project, site):
+    def dry_run(*models):
+        return snakemake(project, "-n", "--executor=slurm", "--jobs=2", asked={"models": models, "device": "cuda"})
+
+    assert dry_run(THEIRS).returncode == 0
+    assert "torch here is built for CPUs" in dry_run(THEIRS, OURS).stderr

@@ -1,0 +1,91 @@
+"""The job of `repository` and `script`: what the program gets, what is stored, and what trains again."""
+
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+import features
+from features.errors import DatasetError, UserCodeError
+from features.evaluate.scores import Scores
+from features.pipeline._notices.checkpoints import checkpoint_notices
+from features.pipeline._planning.run_loader import open_run
+from tests.exchange.export.trainers.jobs.project import EVENTS, OWN, REPOSITORY
+from tests.support.lab import do, do_all
+
+pytestmark = pytest.mark.integration
+
+
+def frame_scores(project, entry, video):
+    run = open_run(project.config(models=[entry]))
+    (row,) = (row for row, each in enumerate(run.videos) if each.id == video)
+    with run.store.open("scores", run.scores_key(run.stages.models[0])) as artifact:
+        return Scores(artifact).frames(run.videos.digests[row])
+
+
+def test_a_trainer_gets_its_seeds_and_arguments_and_its_scores_come_back(project):
+    entry = REPOSITORY | {"args": "--name 'a; b'", "seeds": [0, 3]}
+    project.run(models=[entry])
+    assert sorted((start["seed"], start["words"]) for start in project.starts()) == [
+        (seed, ["--name", "a; b"]) for seed in (0, 3)
+    ]
+    np.testing.assert_array_equal(frame_scores(project, entry, "test/fall"), np.arange(48) >= 32)
+    assert not [*Path("work/checkpoints").glob("*/")]
+
+
+@pytest.mark.parametrize(
+    ("events", "trained"), [({}, 0), ({"test/fall": (16, 47)}, 1), ({"train/calm": (0, 9), "train/slip": None}, 2)]
+)
+def test_only_a_model_that_reads_a_changed_label_trains_again(project, events, trained):
+    project.run(models=[REPOSITORY, OWN])
+    assert len(project.starts()) == 2
+    project.label(EVENTS | events)
+    project.run(models=[REPOSITORY, OWN])
+    starts = project.starts()
+    assert len(starts) == trained and sum("seed" in start for start in starts) == min(trained, 1)
+
+
+def test_a_script_gets_neither_test_labels_nor_names(project):
+    project.run(models=[OWN])
+    (start,) = project.starts()
+    assert not any(video.partition("/")[2] in str(start["files"]) for video in EVENTS)
+    assert start["files"]["test.csv"].splitlines()[0] == "video,frames"
+    assert sorted(line.split(",")[2] for line in start["files"]["train.csv"].splitlines()[1:]) == ["0", "1"]
+    assert start["gpus"] == ""  # the config's device is the CPU
+
+
+def test_a_video_label_that_is_edited_in_the_queue_is_refused(project):
+    project.run(models=[])
+    plan = project.plan(models=[REPOSITORY])
+    do(plan, "survey", plan.batches["survey"][0].id)
+    project.label(EVENTS | {"train/calm": (0, 9), "train/slip": None})
+    with pytest.raises(DatasetError, match="labels of train/calm have changed since the run was planned"):
+        do(plan, "train", plan.batches["train"][0].id)
+    assert not project.starts()
+
+
+def test_a_failed_trainer_has_its_last_line_and_leaves_no_export(project):
+    with pytest.raises(UserCodeError, match=r"^RTFM ended with status 1: out of memory$"):
+        project.run(models=[REPOSITORY | {"args": "--crash"}])
+    assert not [path for path in Path("work/checkpoints").rglob("*") if path.is_file()]
+
+
+@pytest.mark.parametrize(("fate", "message"), [("crash", "status 1: out of memory"), ("inf", "finite")])
+def test_a_failed_script_stores_nothing_and_finds_its_files_again(project, monkeypatch, fate, message):
+    monkeypatch.setenv("FATE", fate)
+    with pytest.raises(UserCodeError, match=f"{message}.*its files stay in work/checkpoints"):
+        project.run(models=[OWN])
+    assert not [each for each in features.open("store").store.artifacts() if each.kind == "model"]
+    monkeypatch.delenv("FATE")
+    do_all(project.plan(models=[OWN]))
+    assert [start["left"] for start in project.starts()] == [[], ["network.pt"]]
+
+
+def test_the_export_that_a_kill_leaves_is_not_resumed_but_named_once_abandoned(project):
+    project.run(models=[])
+    run = open_run(project.config(models=[REPOSITORY]))
+    (export := Path(f"work/checkpoints/{run.model_key(run.stages.models[0])}.job/export/data")).mkdir(parents=True)
+    (export / "a.npy").write_bytes(bytes(5000))
+    assert not [*checkpoint_notices(run)]
+    (notice,) = checkpoint_notices(open_run(project.config(models=[REPOSITORY | {"seed": 1}])))
+    assert "kB from 1 abandoned training" in notice
