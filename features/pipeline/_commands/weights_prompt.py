@@ -4,12 +4,13 @@ import sys
 from collections.abc import Sequence
 
 from features.config.schema import Config
-from features.errors import WeightsUnavailable
+from features.errors import ConfigError, WeightsUnavailable
 from features.extract.pretrained._on_demand import fetch_on_demand
 from features.extract.pretrained.missing import can_download, download_all, weights_table
 from features.pipeline._planning.inspection import inspect_run
 from features.pipeline._state.run import Run
 from features.pipeline.checks.required_weights import describe_missing_weights, required_weights
+from features.pipeline.checks.trainers import trainer_problems
 from features.recipe import Weights
 from features.utils._environment import has_terminal
 
@@ -22,6 +23,8 @@ def get_missing_weights(run: Run, agreed: bool) -> bool:
     missing = required_weights(run, if_unindexed=agreed)
     if not missing:
         return False
+    if problems := trainer_problems(run, in_this_environment=False):  # a download would be in vain
+        raise ConfigError("\n".join(problems))
     if fetch_on_demand(missing, run.config.weights):
         return True
     if not (agreed or _can_ask()) or not any(map(can_download, missing)):

@@ -41,7 +41,7 @@ def test_role_that_no_feature_reads_is_rejected() -> None:
     [({"flow": "dis"}, "flow"), ({"boxes": "motion"}, "boxes"), ({"poses": "import", "tracks": "botsort"}, "tracks")],
 )
 def test_frame_features_are_rejected_for_a_pose_only_dataset(features: dict[str, Any], kind: str) -> None:
-    with pytest.raises(ConfigError, match=f"{kind!r} needs frames, but skeletons provides only poses"):
+    with pytest.raises(ConfigError, match=f"{kind!r} needs frames, but skeletons has only precomputed features"):
         listed(features)
 
 

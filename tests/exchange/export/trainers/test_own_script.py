@@ -56,6 +56,7 @@ def test_only_what_the_script_gets_trains_again(code, change, trains):
         ({"command": "python main.py {out}"}, "does not pass {data}"),
         ({"command": "python main.py {data} {out}", "seed": 1}, "does not pass {seed}"),
         ({"command": f"{COMMAND} 2>&1"}, "no shell"),
+        ({"command": f"DEBUG=1 {COMMAND}"}, "write env before it"),
         ({"command": f"{COMMAND} 'a"}, "cannot be split"),
         ({"command": ["python"]}, "expected text"),
         ({"command": "python /elsewhere/main.py {data} {out}"}, "git add"),

@@ -107,7 +107,7 @@ def require_per_frame_features(videos: Sequence[ClipVideo]) -> None:
         if video.labels is not None and len(video.labels) != video.rows:
             raise ConfigError(
                 f"AnomalyCLIP needs one vector per frame, but {video.name} has {video.rows} for "
-                f"{len(video.labels)} frames; set 'clips: anomalyclip' to compute them"
+                f"{len(video.labels)} frames; set 'clips: anomalyclip' to compute them from the videos"
             )
 
 

@@ -21,6 +21,7 @@ from features.validation import require_known
 
 PLACEHOLDER = re.compile(r"\{(\w+)\}")
 _SHELL_WORD = re.compile(r"[;&|]+|<|\d?>.*")
+_ASSIGNMENT = re.compile(r"\w+=")
 # Incremented whenever a change of the export without a layout can change a script's scores.
 _EXPORT_REVISION = 1
 _EXAMPLE = '"python train.py --data {data} --seed {seed} --out {out}"'
@@ -113,6 +114,8 @@ def _split_command(what: str, options: Mapping[str, Any]) -> list[str]:
         raise ConfigError(f"{what}: 'command' cannot be split into words: {error}") from None
     if word := next(filter(_SHELL_WORD.fullmatch, words), None):
         raise ConfigError(f"{what}: no shell reads the {word!r} in 'command'; put that line into a script of the code")
+    if words and _ASSIGNMENT.match(words[0]):
+        raise ConfigError(f"{what}: no shell reads the {words[0]!r} in 'command'; write env before it")
     used = PLACEHOLDER.findall(command)
     require_known(what, used, ("data", "out", "seed"), "placeholder")
     for name in ("data", "out", *(["seed"] if "seed" in options else [])):

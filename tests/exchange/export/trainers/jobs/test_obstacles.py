@@ -11,6 +11,7 @@ from features.cli import main
 from features.errors import ConfigError, NoSpace
 from features.exchange.export._trainers.layouts import TRAINER_BY_NAME
 from features.extract.pretrained.weights import allow_missing_weights
+from features.pipeline._commands.weights_prompt import get_missing_weights
 from features.pipeline._planning.run_loader import open_run
 from features.pipeline.checks.trainers import trainer_problems
 from features.pipeline.estimates import sizes
@@ -76,6 +77,12 @@ def test_plan_names_packages_clones_and_clip(project, capsys, monkeypatch):
     assert f"{sys.executable} -m pip install absent_package" in printed
     assert "no/python does not run" in printed
     assert "github.com/lessiYin/DSANet" in printed and "ViT-B-16.pt" in printed
+
+
+def test_nothing_is_downloaded_for_a_trainer_that_cannot_run(project):
+    run = open_run(project.config(models=[REPOSITORY | {"trainer": "HL-Net"}]))
+    with pytest.raises(ConfigError, match="HL-Net cannot run on this dataset"):
+        get_missing_weights(run, agreed=False)
 
 
 def test_a_stored_training_needs_no_packages(project):

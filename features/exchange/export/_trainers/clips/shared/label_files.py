@@ -65,6 +65,4 @@ def write_pickle(path: Path, content: Mapping[str, Any]) -> None:
 def require_labels(need: str, videos: Sequence[ClipVideo]) -> None:
     unknown = [video.name for video in videos if not video.known]
     if unknown:
-        raise ConfigError(
-            f"{need}, but they are unknown for {len(unknown)}, e.g. {unknown[0]}; export for another trainer"
-        )
+        raise ConfigError(f"{need}, but they are unknown for {len(unknown)}, e.g. {unknown[0]}; choose another trainer")

@@ -172,7 +172,7 @@ def check_labels_in_names(videos: Sequence[ClipVideo]) -> None:
         if (XD_NORMAL_MARKER in video.name) == video.annotation.abnormal:
             raise ConfigError(
                 f"{video.name}: HL-Net takes the label from the name, and exactly the normal videos must contain "
-                f"{XD_NORMAL_MARKER}; export for another trainer"
+                f"{XD_NORMAL_MARKER}; choose another trainer"
             )
 
 

@@ -24,9 +24,13 @@ def format_names(names: Iterable[str]) -> str:
 
 def require_clip_channels(export: ClipExport, preset: str) -> Iterator[Obstacle]:
     if export.channels != CLIP_CHANNELS:
+        is_imported = any(video._is_imported for video in export.videos)
+        advice = f"set 'clips: {preset}', and run again"
+        if is_imported:
+            advice = f"import features of CLIP ViT-B/16, or compute them from the videos with 'clips: {preset}'"
         yield Obstacle(
             f"it compares the features with CLIP's text embeddings, which have {CLIP_CHANNELS} channels, but these "
-            f"have {export.channels}; set 'clips: {preset}', and run again"
+            f"have {export.channels}; {advice}"
         )
 
 
