@@ -83,7 +83,8 @@ def test_a_range_in_the_lost_part_of_a_video_costs_only_that_video(typed, split,
     Path("v/labels", name).write_text(text)
     Path("config.yaml").write_text("{root: v, features: {clips: 'idea.py:one'}, models: [], report: table}")
     screen = " ".join(typed("run", status).split())
-    assert re.search(f"{split}/a.*only partly usable", screen) and "Nothing failed" not in screen
+    assert re.search(f"{split}/a.*only partly usable", screen)
+    assert ("Nothing failed" in screen, "failure" in screen) == (status == 0, status == 1)
     assert "Micro AUC" in Path("work/summary.txt").read_text()
 
 

@@ -1,7 +1,7 @@
 """What a run tells its user without stopping: warnings and caveats, one module for each problem, and the work table.
 
 - Before a run, collected by `_dry_run.summary.run_warnings`: `code_changes`, with `checkpoints`.
-- On stored features, collected by `steps.caveats.collect_caveats`: `clip_shapes`, `missed_people`,
+- On stored features, collected by `steps.caveats.collect_caveats`: `clip_shapes`, `damaged_videos`, `missed_people`,
   `moving_camera`, `resized_flow`, and `unscored`, with `unscored_advice` and `weak_poses`.
 - In a run's summary: some of `code_changes`, and `work_rows` for the table.
 

@@ -77,6 +77,18 @@ def test_a_retry_is_advised_only_for_a_remembered_failure(lab: Lab, monkeypatch:
         assert ("retry=failed" in text) == (error is SourceError)
 
 
+def test_damaged_videos_are_all_named_but_have_not_failed(lab: Lab) -> None:
+    for number in range(7):
+        cut = lab.videos / "test" / f"cut{number}.mkv"
+        write_video(cut, frames=30 + number)
+        cut_bytes(cut, cut, 0.7)
+    lab.run(features={"flow": "dis"}, models=[], report="table")
+
+    summary = (lab.folder / "work" / "summary.txt").read_text(encoding="utf-8")
+    assert [summary.count(f"test/cut{number} is damaged: only partly usable") for number in range(7)] == [1] * 7
+    assert "Nothing failed." in summary and "2 more damaged videos" in summary
+
+
 def test_a_video_that_cannot_be_decoded_is_listed_as_failed(ran: Lab, capsys: pytest.CaptureFixture[str]) -> None:
     capsys.readouterr()
     assert main(["ls", "videos", "--store", str(ran.folder / "store"), "--json"]) == 0
