@@ -104,7 +104,7 @@ class UcfCrime(WeakDataset):
     published = OfficialCounts(1610, 290, frames=1111808, abnormal=84338)
     size, fps = (240, 320), 30.0
     _published_normal_class = "zero"  # its labels call that class `A`, and its script `Normal`
-    _length_advice = "add the video itself, or add frame counts to the annotation file"
+    _length_advice = "add the video itself, or add frame counts to the annotation file, at the end of each line"
     _shared_roots: ClassVar[Mapping[str, str]] = {"lad2000/UCF_Crime": _ARCHIVE.folder}
 
     def data_sources(self) -> Sequence[DataSource]:

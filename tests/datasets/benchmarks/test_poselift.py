@@ -83,7 +83,7 @@ def test_other_values_must_be_finite(tmp_path, name, change):
 def test_a_pickle_whose_poses_are_outside_their_boxes_is_rejected(tmp_path, box, shift, fails):
     joints = np.reshape(JOINTS, (17, 3)) + np.array([shift, 0, 0])
     (path := tmp_path / "1_1.pkl").write_bytes(pickle.dumps({0: {1: [box, joints]}}))
-    with pytest.raises(SourceError, match="use its JSON files") if fails else nullcontext():
+    with pytest.raises(SourceError, match="use its JSON files with 'provenance: poselift'") if fails else nullcontext():
         detect(path).load(path)
 
 

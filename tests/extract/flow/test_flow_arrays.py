@@ -94,6 +94,14 @@ def test_doubtful_names():
             check_names([*map(Path, names)], "lbrspr")
 
 
+@pytest.mark.parametrize("frames", [12, 1200])
+def test_the_advised_padding_fits_the_last_frame(frames):
+    with pytest.raises(SourceError) as raised:
+        check_names([Path(f"{number + 1}.npy") for number in range(frames)], "lbrspr")
+    width = len(str(raised.value).partition("named like ")[2].partition(",")[0])
+    check_names([Path(f"{number + 1:0{width}}.npy") for number in range(frames)], "lbrspr")
+
+
 @pytest.mark.integration
 @pytest.mark.parametrize("preset", ["lbrspr", "hf2vad"])
 def test_exported_flow_is_imported_unchanged_from_beside_its_frames(typed, preset):
