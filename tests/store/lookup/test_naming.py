@@ -12,7 +12,7 @@ from features.errors import NotStored, StoreError
 from features.store import naming
 from features.store.library import Library
 from features.store.manifest import Manifest, new_manifest
-from features.store.naming import config_name
+from features.store.naming import config_name, filter_by_config
 from features.store.store import Store
 from tests.store.engine.mocks import Smooth, key_of, put
 
@@ -64,6 +64,14 @@ def test_each_config_keeps_its_own_names(project: Path, store: Store) -> None:
         StoreError, match=r"no manifest for the config 'c.yaml'; run it first; available: config/b.yaml, a"
     ):
         features.open(store.path, config="c.yaml").datasets()
+
+
+@pytest.mark.parametrize(("key", "hint"), [("windw", " (did you mean 'window'?)"), ("window", ""), ("levels", "")])
+def test_a_misspelt_key_of_a_trial_gets_a_suggestion(tmp_path: Path, key: str, hint: str) -> None:
+    trial = make_manifest(tmp_path, "a.yaml features.flow.window=9", key_of(1))
+    with pytest.raises(StoreError) as raised:
+        filter_by_config([trial], f"a.yaml features.flow.{key}=7")
+    assert f"=7'{hint}; run it first" in str(raised.value)
 
 
 def test_the_first_store_with_a_run_of_a_config_gives_its_names(project, store, tmp_path):
