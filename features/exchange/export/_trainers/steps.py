@@ -183,7 +183,8 @@ class Repository(Generic[Export]):
 
     The model `repository` needs the other fields for its plan, before any export exists:
 
-    modules      the libraries that it imports
+    modules      the libraries that it imports, except those that pip installs with them
+    setup        the command that creates its environment, if pip alone cannot
     splits       those that it reads, of which it trains on the first; none if it only tests a given checkpoint
     clip_loader  the file with its copy of OpenAI's `clip.load`, if it needs CLIP ViT-B/16
     revision     incremented whenever a change of its steps or its export can change its scores
@@ -195,6 +196,7 @@ class Repository(Generic[Export]):
     steps: Callable[[Export], Iterable[Step]]
     repairs: Sequence[Replace | Environment] = ()
     modules: tuple[str, ...] = USUAL_MODULES
+    setup: str = ""
     splits: tuple[str, ...] = ("train", "test")
     clip_loader: str = ""
     revision: int = 1

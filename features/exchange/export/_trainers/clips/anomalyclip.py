@@ -16,14 +16,14 @@ from features.exchange.export._trainers.clips.shared.text_prompts import (
     require_abnormal_test_video,
     require_clip_channels,
 )
-from features.exchange.export._trainers.repairs import ONE_LIGHTNING_PROCESS
+from features.exchange.export._trainers.repairs import ONE_LIGHTNING_PROCESS, UNSAFE_LOADING, no_pkg_resources
 from features.exchange.export._trainers.score_order import SCORE_ORDER_NAME, SCORE_ORDER_SUMMARY, write_score_order
 from features.exchange.export._trainers.steps import (
     SAVE_SCORES,
     SCORES_FILE,
     Copy,
+    Environment,
     FixedSeed,
-    Remark,
     Replace,
     Repository,
     Run,
@@ -38,10 +38,31 @@ TEST_LIST = "Anomaly_Test.txt"
 ANNOTATION = "Temporal_Anomaly_Annotation_for_Testing_Videos.txt"
 MODULE = "src/models/anomaly_clip_module.py"
 LOADER = "src/data/components/feature_dataset.py"
+CLIP_LOADER = "src/models/components/clip/clip.py"
 # The datasets that have other hyperparameters than UCF-Crime -> the names of their configs.
 EXPERIMENTS = {"xd_violence": "xdviolence", "shanghaitech-weak": "shanghaitech"}
 PAIRS = 32
 WHITESPACE = re.compile(r"\s")
+_COLLECT_OUTPUTS = """def on_test_batch_end(self, output, *_):
+        vars(self).setdefault('test_outputs', []).append(output)
+
+    def on_test_epoch_end(self):
+        outputs = self.test_outputs"""
+_REPAIRS: list[Replace | Environment] = [
+    ONE_LIGHTNING_PROCESS,
+    UNSAFE_LOADING,
+    no_pkg_resources(CLIP_LOADER),
+    Replace(
+        "Lightning 1.9 has dropped the old name of its loggers' class",
+        ("src/train.py", "src/utils/instantiators.py"),
+        {"import LightningLoggerBase": "import Logger as LightningLoggerBase"},
+    ),
+    Replace(
+        "Lightning 2 does not collect the outputs of its test",
+        MODULE,
+        {"def test_epoch_end(self, outputs: List[Any]):": _COLLECT_OUTPUTS},
+    ),
+]
 
 
 def write_anomalyclip_labels(export: ClipExport) -> list[str]:
@@ -123,7 +144,6 @@ def _steps(export: ClipExport) -> Iterator[Step]:
     yield from require_file(export, ANNOTATION)
     yield from require_abnormal_test_video(export)
 
-    yield Remark("It needs the library versions of its README.")
     yield Copy({export.out / f"{export.dataset}_labels.csv": "data/labels.csv"})
     yield from _allow_spaces(export)
     yield Replace(
@@ -176,7 +196,7 @@ def _data_options(export: ClipExport) -> list[str]:
 
 _MODULES = (
     *(*CLIP_MODULES, "pytorch_lightning", "torchmetrics", "hydra", "colorlog", "pyrootutils"),
-    *("dotmap", "einops", "axial_attention", "seaborn", "rich"),
+    *("dotmap", "einops", "axial_attention", "matplotlib", "seaborn", "rich", "cv2"),
 )
 ANOMALYCLIP_LAYOUT = TrainerLayout(
     SingleCropFormat(),
@@ -190,9 +210,9 @@ ANOMALYCLIP_LAYOUT = TrainerLayout(
             "lucazanella/AnomalyCLIP",
             "6e58b6ef32e79e855a13fadeea9c39a8ef89f2e4",
             _steps,
-            [ONE_LIGHTNING_PROCESS],
+            _REPAIRS,
             modules=_MODULES,
-            clip_loader="src/models/components/clip/clip.py",
+            clip_loader=CLIP_LOADER,
         )
     ],
 )

@@ -62,7 +62,12 @@ ARNET_LAYOUT = TrainerLayout(
     "features_video/i3d/{}",
     repositories=[
         Repository(
-            "AR-Net", "wanboyang/Anomaly_AR_Net_ICME_2020", "82e18e1c646d4b53716b9c91a50e6e466bcb9a02", _steps, REPAIRS
+            "AR-Net",
+            "wanboyang/Anomaly_AR_Net_ICME_2020",
+            "82e18e1c646d4b53716b9c91a50e6e466bcb9a02",
+            _steps,
+            REPAIRS,
+            modules=("torch", "sklearn", "matplotlib"),
         )
     ],
 )

@@ -56,6 +56,13 @@ DEEPMIL_LAYOUT = TrainerLayout(
     CropFilesFormat(),
     _LISTS.write,
     repositories=[
-        Repository("DeepMIL", "Roc-Ng/DeepMIL", "f11b964db1f5ed0381166d140c3c7071caa3592e", _steps, _REPAIRS)
+        Repository(
+            "DeepMIL",
+            "Roc-Ng/DeepMIL",
+            "f11b964db1f5ed0381166d140c3c7071caa3592e",
+            _steps,
+            _REPAIRS,
+            modules=("torch", "sklearn", "matplotlib"),
+        )
     ],
 )

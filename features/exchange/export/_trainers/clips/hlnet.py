@@ -62,5 +62,13 @@ HLNET_LAYOUT = TrainerLayout(
     write_xd_lists,
     "{}",
     check=check_labels_in_names,
-    repositories=[Repository("HL-Net", "Roc-Ng/XDVioDet", "f846d8cfc454943ec165bd2489b71e7dc0a1064d", _steps)],
+    repositories=[
+        Repository(
+            "HL-Net",
+            "Roc-Ng/XDVioDet",
+            "f846d8cfc454943ec165bd2489b71e7dc0a1064d",
+            _steps,
+            modules=("torch", "sklearn"),
+        )
+    ],
 )

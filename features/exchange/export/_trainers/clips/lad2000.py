@@ -140,6 +140,7 @@ LAD2000_LAYOUT = TrainerLayout(
             "ca51f97361460e98764b3d817a3ab11ab82893f0",
             _steps,
             REPAIRS,
+            modules=("torch", "sklearn", "matplotlib"),
         )
     ],
 )

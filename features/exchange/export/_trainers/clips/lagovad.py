@@ -127,6 +127,7 @@ LAGOVAD_LAYOUT = TrainerLayout(
             "Kamino666/LaGoVAD-PreVAD",
             "873de76f51e09778487f7b2cb5cf616fdd410add",
             _steps,
+            modules=("lightning", "transformers", "einops", "decord", "matplotlib", "scipy", "rich", "numpy"),
             splits=(),
         )
     ],

@@ -26,7 +26,6 @@ from features.exchange.export._trainers.score_order import SCORE_ORDER_NAME
 from features.exchange.export._trainers.steps import (
     SAVE_SCORES,
     SCORES_FILE,
-    USUAL_MODULES,
     FixedSeed,
     Obstacle,
     Option,
@@ -130,7 +129,7 @@ MIST_LAYOUT = TrainerLayout(
             "d720cabd8db396b20d64c88733782402026e43c4",
             _steps,
             _REPAIRS,
-            modules=(*USUAL_MODULES, "h5py"),
+            modules=("torch", "sklearn", "tqdm", "h5py"),
         )
     ],
 )

@@ -23,6 +23,10 @@ TRAIN_SCRIPT = "TrainingAnomalyDetector_public.py"
 TEST_SCRIPT = "Test_Anomaly_Detector_public.py"
 AUTHORS_DATA = "/newdata/UCF_Anomaly_Dataset/Dataset/CVPR_Data"
 PYTHON = "KERAS_BACKEND=theano python"
+SETUP = (
+    "conda create -y -p py27 -c conda-forge python=2.7 pip && "
+    "py27/bin/python -m pip install Keras==1.1.0 Theano==1.0.2 scikit-image path.py"
+)
 
 
 def write_sultani_labels(export: ClipExport) -> list[str]:
@@ -132,7 +136,8 @@ SULTANI_LAYOUT = TrainerLayout(
             "WaqasSultani/AnomalyDetectionCVPR2018",
             "8aa957cdaa7eac821e07115fe63920c3b07da59d",
             _steps,
-            modules=(),
+            modules=("ConfigParser", "keras", "theano", "skimage", "path"),
+            setup=SETUP,
         )
     ],
 )

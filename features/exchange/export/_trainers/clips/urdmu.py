@@ -16,7 +16,6 @@ from features.exchange.export._trainers.repairs import no_visdom, numpy_int, unu
 from features.exchange.export._trainers.steps import (
     SAVE_SCORES,
     SCORES_FILE,
-    USUAL_MODULES,
     Copy,
     FixedSeed,
     Replace,
@@ -99,7 +98,7 @@ URDMU_LAYOUT = TrainerLayout(
             "40cfdf5f8bebbc3b59373935f9d6ca00e2f32bbc",
             _steps,
             _REPAIRS,
-            modules=(*USUAL_MODULES, "einops"),
+            modules=("torch", "sklearn", "tqdm", "einops"),
         )
     ],
 )

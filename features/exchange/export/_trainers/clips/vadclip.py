@@ -27,7 +27,7 @@ from features.exchange.export._trainers.clips.shared.text_prompts import (
     require_clip_channels,
     require_rows,
 )
-from features.exchange.export._trainers.repairs import unused_import
+from features.exchange.export._trainers.repairs import no_pkg_resources, unused_import
 from features.exchange.export._trainers.steps import (
     CLASS_SCORES_FILE,
     KEEP_LAST,
@@ -46,14 +46,9 @@ from features.exchange.export._trainers.steps import (
 )
 
 BATCH_SIZE = 64
+_MODULES = (*CLIP_MODULES, "sklearn")
 _CLIP_LOADER = "src/clip/clip.py"
-_REPAIRS = [
-    Replace(
-        "Setuptools has dropped pkg_resources",
-        _CLIP_LOADER,
-        {"from pkg_resources import packaging": "import packaging.version"},
-    )
-]
+_REPAIRS = [no_pkg_resources(_CLIP_LOADER)]
 
 
 def _vadclip_steps(export: ClipExport) -> Iterator[Step]:
@@ -201,7 +196,7 @@ VADCLIP_LAYOUT = TrainerLayout(
             "f643c9132adcc0ea2aa549568ab30c49a45f0159",
             _vadclip_steps,
             _REPAIRS,
-            modules=CLIP_MODULES,
+            modules=_MODULES,
             clip_loader=_CLIP_LOADER,
         ),
         Repository(
@@ -210,7 +205,7 @@ VADCLIP_LAYOUT = TrainerLayout(
             "141740637856f75f5590ffd5fdf54f6a267a5742",
             _dsanet_steps,
             [*_REPAIRS, unused_import("ipdb", "src/utils/adapter_modules.py")],
-            modules=CLIP_MODULES,
+            modules=_MODULES,
             clip_loader=_CLIP_LOADER,
         ),
     ],

@@ -14,7 +14,6 @@ from features.exchange.export._trainers.repairs import UNSAFE_LOADING, numpy_int
 from features.exchange.export._trainers.steps import (
     SAVE_SCORES,
     SCORES_FILE,
-    USUAL_MODULES,
     Environment,
     FurtherExport,
     Link,
@@ -121,6 +120,6 @@ LBRSPR = Repository(
     "420d334dad8f84cdbb96926195a989504e121ba8",
     _steps,
     _REPAIRS,
-    modules=(*USUAL_MODULES, "torchvision", "cv2", "png"),
+    modules=("torch", "torchvision", "sklearn", "matplotlib", "cv2", "png"),
     splits=("test",),
 )

@@ -84,7 +84,10 @@ class RepositoryRecipe(JobRecipe):
         return (_caveats.GETS_TEST_LABELS, *changes)
 
     def _software_problem(self) -> str:
-        problem = missing_packages(self._python, self._trainer.repository.modules)
+        repository = self._trainer.repository
+        problem = missing_packages(self._python, repository.modules)
+        if problem and repository.setup:
+            problem = f"needs another Python; run `{repository.setup}`, and set its 'python' to that interpreter"
         return problem and f"{self.trainer} {problem}"
 
 

@@ -4,11 +4,11 @@ from collections.abc import Iterable, Iterator
 
 from features.exchange.export._trainers.clips.shared.label_files import anomaly_categories
 from features.exchange.export._trainers.clips.shared.lists import ClipExport, ClipVideo
-from features.exchange.export._trainers.steps import USUAL_MODULES, Obstacle
+from features.exchange.export._trainers.steps import Obstacle
 from features.utils.quoting import quote_python
 
 CLIP_CHANNELS = 512
-CLIP_MODULES = (*USUAL_MODULES, "torchvision", "ftfy", "regex", "pandas")
+CLIP_MODULES = ("torch", "torchvision", "tqdm", "ftfy", "regex", "packaging", "pandas")
 DOWNLOADS_CLIP = "It downloads CLIP ViT-B/16, and expects the features of that network"
 
 
