@@ -1,1 +1,1 @@
-"""The parts of `bench.trainers`: datasets, the reader of printed steps, shims, and one driver per repository."""
+"""The parts of `bench.trainers`: datasets, the routes to a row, shims, and one driver per repository."""

@@ -9,8 +9,7 @@ def plant(args, kwargs, output):
 
 DRIVER = Driver(
     name="AR-Net",
-    folder="Anomaly_AR_Net_ICME_2020",
-    export="clips --layout arnet --crop 0",
+    crop=0,
     auc=r"AUC_score_all_video is ([\d.]+)",
     network="Model_single",
     plant=plant,

@@ -5,8 +5,7 @@ from bench._support.trainers.drivers.rtfm import plant
 
 DRIVER = Driver(
     name="CLIP-TSA",
-    folder="CLIP-TSA",
-    export="clips --layout cliptsa --crop 0",
+    crop=0,
     auc=r"AUC @ ROC: ([\d.]+)",
     shorten={"main.py": ["--max_epoch", "2"]},
     network="Model",

@@ -9,7 +9,6 @@ SMALL = {"_dim: 512": "_dim: 16", "_dims: 512": "_dims: 32", "[512,256,512]": "[
 DRIVER = dataclasses.replace(
     mocodad.DRIVER,
     name="DCMD",
-    folder="DCMD-main",
     edits={
         "config/STC/dcmd_train.yaml": {**SMALL, **mocodad.FEWER_WINDOWS, "n_epochs: 50": "n_epochs: 3"},
         "config/STC/dcmd_test.yaml": {**SMALL, **mocodad.SHORT_TEST},

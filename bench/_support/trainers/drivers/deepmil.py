@@ -9,8 +9,6 @@ def plant(args, kwargs, output):
 
 DRIVER = Driver(
     name="DeepMIL",
-    folder="DeepMIL",
-    export="clips --layout deepmil",
     auc=r"auc:\((?:np.float64\()?([\d.]+)",
     shorten={"main.py": ["--max-epoch", "1"]},
     network="Model",

@@ -9,7 +9,6 @@ SHALLOW = ["--decoder_depth", "1"]
 DRIVER = replace(
     vadclip.DRIVER,
     name="DSANet",
-    folder="DSANet",
     shorten={
         **{script: [*arguments, *SHALLOW] for script, arguments in vadclip.DRIVER.shorten.items()},
         **dict.fromkeys(("src/ucf_test.py", "src/xd_test.py"), SHALLOW),

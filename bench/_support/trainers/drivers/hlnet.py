@@ -13,8 +13,6 @@ def plant(args, kwargs, output):
 
 DRIVER = Driver(
     name="HL-Net",
-    folder="XDVioDet",
-    export="clips --layout xd",
     auc=r"offline pr_auc:([\d.]+)",
     metric="ap_trapezoid",
     shorten={"main.py": ["--max-epoch", "1"]},

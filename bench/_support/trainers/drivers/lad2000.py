@@ -10,8 +10,7 @@ def plant(args, kwargs, output):
 
 DRIVER = Driver(
     name="LAD2000",
-    folder="anomaly_detection_LAD2000",
-    export="clips --layout lad2000 --crop 0",
+    crop=0,
     auc=r"AUC_score_all_video is ([\d.]+)",
     shorten={"main.py": ["--max_epoch", "1", "--snapshot", "2"]},
     network="AED_T",

@@ -1,4 +1,4 @@
-"""LBR-SPR: two epochs of a narrow network with flow, the second of them self-paced."""
+"""LBR-SPR: two epochs of a narrow network, the second of them self-paced. The script runs its default, without flow."""
 
 from bench._support.trainers.cube_scenes import cube_scenes
 from bench._support.trainers.driver import Driver
@@ -13,20 +13,17 @@ def plant(args, kwargs, output):
 
 DRIVER = Driver(
     name="LBR-SPR",
-    folder="LBR_SPR",
-    export="cubes --layout lbrspr",
     auc=r"AUC@ROC is ([\d.]+)",
     edits={
         "configs/avenue.cfg": {
             "epochs = 30": "epochs = 2",
             "warmup_epoch = 5": "warmup_epoch = 1",
             "num_feature_root = 32": "num_feature_root = 4",
-            "use_flow = False": "use_flow = True",
         }
     },
+    entry_edits={"configs/avenue.cfg": {"use_flow = False": "use_flow = True"}},
     network="ReconCAE",
     plant=plant,
-    needs=["png"],
     scenes=cube_scenes("lbrspr"),
     extent="training and test, with `--mode test`",
 )

@@ -9,11 +9,8 @@ def plant(args, kwargs, output):
 
 DRIVER = Driver(
     name="MGFN",
-    folder="MGFN",
-    export="clips --layout mgfn",
     auc=r"rec_auc : ([\d.]+)",
     shorten={"main.py": ["--max-epoch", "1", "--depths1", "1", "--depths2", "1", "--depths3", "1"]},
     network="mgfn",
     plant=plant,
-    needs=["einops", "tensorboardX"],
 )

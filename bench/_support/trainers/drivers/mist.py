@@ -9,8 +9,7 @@ def plant(args, kwargs, output):
 
 DRIVER = Driver(
     name="MIST",
-    folder="MIST_VAD",
-    export="clips --layout mist --crop 0",
+    crop=0,
     auc=r"\]: loss .*\nAUC ([\d.]+)",
     shorten={"train_MIL_Generator.py": ["--epochs", "1"]},
     network="Simple_Regressor",

@@ -10,8 +10,6 @@ def plant(args, kwargs, output):
 
 DRIVER = Driver(
     name="RTFM",
-    folder="RTFM",
-    export="clips --layout rtfm",
     auc=r"auc : ([\d.]+)",
     shorten={"main.py": ["--max-epoch", "2"]},
     network="Model",

@@ -12,8 +12,6 @@ def plant(args, kwargs, output):
 
 DRIVER = Driver(
     name="UR-DMU",
-    folder="UR-DMU",
-    export="clips --layout urdmu",
     auc=r"AUC ([\d.]+)",
     shorten={"ucf_main.py": ["--lr", "[0.0001]*2"]},
     edits={
@@ -21,6 +19,5 @@ DRIVER = Driver(
     },
     network="WSAD",
     plant=plant,
-    needs=["einops"],
     scenes=[replace(NATIVE, normal_suffix=" 1_label_A"), SAMPLED],
 )

@@ -20,8 +20,6 @@ def plant(args, kwargs, output):
 
 DRIVER = Driver(
     name="VadCLIP",
-    folder="VadCLIP",
-    export="clips --layout vadclip",
     auc=r"AUC1: +([\d.]+)",
     class_map=r"average MAP: ([\d.]+)",
     shorten={f"src/{prefix}_train.py": ["--max-epoch", "1"] for prefix in ("ucf", "xd")},
