@@ -16,7 +16,7 @@ from features.extract.pretrained.weights import allow_missing_weights
 from features.installation import PACKAGE_DIR
 from features.recipe import Context
 
-STEPS_DIGEST = "3ab97b9d9b4b0bd4"
+STEPS_DIGEST = "ad065aedc03e4d2d"
 
 
 def recipe(folder, trainer="RTFM", **options):
@@ -61,6 +61,12 @@ def test_other_code_is_left_to_the_model_script(tmp_path):
 
 def test_a_missing_module_has_its_name_for_pip():
     assert f"{shlex.quote(sys.executable)} -m pip install absent," in missing_packages(sys.executable, ("os", "absent"))
+
+
+def test_a_trainer_of_python_2_is_not_sent_to_pip_in_ours(tmp_path):
+    problem = recipe(tmp_path, "Sultani et al.")._software_problem()
+    assert "python=2.7" in problem
+    assert sys.executable not in problem
 
 
 def test_every_trainer_is_ranked(tmp_path):
