@@ -98,6 +98,22 @@ def test_only_certain_imports_are_required(code):
     assert "pip install certain," in recipe(code)._software_problem()
 
 
+@pytest.mark.parametrize(
+    ("start", "problem"),
+    [
+        ("python3 -u main.py", "pip install absent,"),
+        ("./main.py", "write its interpreter"),
+        ("main.py", "write its interpreter"),
+        ("absent-program", "needs the program"),
+        ("env A=1 python main.py", ""),
+    ],
+)
+def test_a_command_that_cannot_start(code, start, problem):
+    (code / "main.py").write_text("import absent\n")
+    found = recipe(code, command=f"{start} {{data}} {{out}}")._software_problem()
+    assert problem in found and bool(found) == bool(problem)
+
+
 def test_only_a_script_without_test_labels_is_ranked(code):
     assert recipe(code)._pretraining_caveats == ()
     for options in ({"inputs": ["poses", "person_labels"]}, *({"layout": name} for name in TRAINER_BY_LAYOUT)):

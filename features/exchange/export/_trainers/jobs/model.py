@@ -13,7 +13,7 @@ from features._user_code.output import job_log_file
 from features.errors import UserCodeError
 from features.exchange.export._trainers.jobs.outputs import restore_files, store_files
 from features.exchange.export._trainers.jobs.process import only_visible_gpu, run_guarded
-from features.exchange.export._trainers.jobs.recipe import JobRecipe
+from features.exchange.export._trainers.jobs.recipe import PYTHON_NAMES, JobRecipe
 from features.extract.feature import Machine
 from features.forensics.audit_files import FILE_SUFFIXES
 from features.models._imported import ScoreImportRecipe
@@ -84,11 +84,12 @@ class JobModel(RunModel[JobRecipeT]):
 
     def _execute(self, name: str, command: Sequence[str], folder: Path, scratch: Path) -> None:
         """Run a command in `folder`, with the entry's Python and on the job's GPU. Its output goes to the job's log."""
-        python = scratch / "bin" / "python"
-        make_folder(python.parent)
-        write_text(python, f'#!/bin/sh\nexec {quote_shell(self.recipe._python)} "$@"\n')
-        python.chmod(0o755)
-        path = f"{python.parent}{os.pathsep}{self.recipe._search_path}"
+        programs = scratch / "bin"
+        make_folder(programs)
+        for python in (programs / each for each in PYTHON_NAMES):
+            write_text(python, f'#!/bin/sh\nexec {quote_shell(self.recipe._python)} "$@"\n')
+            python.chmod(0o755)
+        path = f"{programs}{os.pathsep}{self.recipe._search_path}"
         environment = {**os.environ, "PATH": path, "PYTHONUNBUFFERED": "1", "MPLBACKEND": "Agg", **self._gpu}
         run_guarded(name, command, folder, environment, job_log_file() or scratch / "log")
 

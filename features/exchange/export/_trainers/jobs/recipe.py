@@ -24,6 +24,8 @@ from features.pipeline._state.videos import RunVideos
 from features.pipeline.estimates.sizes import expected_frames, feature_bytes
 from features.video.sampling import Sampling
 
+# The commands that start the entry's interpreter in a job.
+PYTHON_NAMES = ("python", "python3")
 _CUBE_BYTES = 5 * 32 * 32 * (3 + 2 * 4)  # five patches of uint8 colours and float32 flow
 
 
@@ -64,7 +66,8 @@ class JobRecipe(RunRecipe):
 
     @property
     def _python(self) -> str:
-        return (shutil.which(self.python) or self.python) if self.python else sys.executable
+        """The interpreter's absolute path. By its name alone, the job's own `python` would start itself."""
+        return str(Path(shutil.which(self.python) or self.python).absolute()) if self.python else sys.executable
 
     @property
     def _search_path(self) -> str:

@@ -11,7 +11,7 @@ from typing import Any, ClassVar, Self
 from features.errors import ConfigError
 from features.evaluate import _caveats
 from features.exchange.export._trainers.jobs.packages import missing_packages
-from features.exchange.export._trainers.jobs.recipe import JobRecipe, job_options
+from features.exchange.export._trainers.jobs.recipe import PYTHON_NAMES, JobRecipe, job_options
 from features.exchange.export._trainers.jobs.script_code import code_digest, list_code, required_modules
 from features.exchange.export._trainers.layouts import TRAINER_BY_LAYOUT, Trainer
 from features.extract.parameters import validate_options
@@ -95,14 +95,18 @@ class ScriptRecipe(JobRecipe):
     def _software_problem(self) -> str:
         program, *arguments = shlex.split(self.command)
         folder = Path(str(self.code.path))
-        if (folder / program).is_file():
-            return ""
-        if program != "python" and not shutil.which(program, path=self._search_path):
-            return f"{self.code.name} needs the program {program!r}; install it, or correct its 'command'"
-        runs_file = program == "python" and arguments and arguments[0].endswith(".py")
-        modules = required_modules(folder / arguments[0]) if runs_file else ()
-        problem = missing_packages(self._python, modules)
+        file = next((word for word in arguments if not word.startswith("-")), "")
+        modules = required_modules(folder / file) if program in PYTHON_NAMES and file.endswith(".py") else ()
+        problem = missing_packages(self._python, modules) or self._program_problem(program, folder)
         return problem and f"{self.code.name} {problem}"
+
+    def _program_problem(self, program: str, folder: Path) -> str:
+        path = folder / program if os.sep in program else program
+        if program in PYTHON_NAMES or shutil.which(path, path=self._search_path):
+            return ""
+        if (folder / program).is_file():
+            return f"cannot start {program!r}; write its interpreter, such as python or bash, before it in 'command'"
+        return f"needs the program {program!r}; install it, or correct its 'command'"
 
 
 def _split_command(what: str, options: Mapping[str, Any]) -> list[str]:
@@ -133,7 +137,7 @@ def _hash_code(what: str, name: object, words: Sequence[str]) -> Weights:
         advice = f"run git init and git add in {quote_shell(str(folder))}, leaving out data and checkpoints"
         raise ConfigError(f"{what}: 'code' takes the files that Git tracks, but git ls-files lists none; {advice}")
     for path in (Path(word.rpartition("=")[2]) for word in words if not PLACEHOLDER.search(word)):
-        is_code = path.suffix == ".py" or (not path.is_absolute() and os.path.isfile(folder / path))  # noqa: PTH113
+        is_code = path.suffix in (".py", ".sh") or (not path.is_absolute() and os.path.isfile(folder / path))  # noqa: PTH113
         if is_code and path.as_posix() not in files:
             advice = "give its path from that folder, and git add it"
             raise ConfigError(f"{what}: 'command' names {path}, which the job's copy of {folder} lacks; {advice}")

@@ -1,5 +1,7 @@
 """The job of `repository` and `script`: what the program gets, what is stored, and what trains again."""
 
+import shlex
+import sys
 from pathlib import Path
 
 import numpy as np
@@ -52,6 +54,14 @@ def test_a_script_gets_neither_test_labels_nor_names(project):
     assert start["files"]["test.csv"].splitlines()[0] == "video,frames"
     assert sorted(line.split(",")[2] for line in start["files"]["train.csv"].splitlines()[1:]) == ["0", "1"]
     assert start["gpus"] == ""  # the config's device is the CPU
+
+
+def test_python3_is_the_entrys_python_too(project):
+    Path("theirs").write_text(f'#!/bin/sh\nFATE=5 exec {shlex.quote(sys.executable)} "$@"\n')
+    Path("theirs").chmod(0o755)
+    entry = OWN | {"command": OWN["command"].replace("python", "python3"), "python": "./theirs"}
+    project.run(models=[entry])
+    np.testing.assert_array_equal(frame_scores(project, entry, "test/fall"), 5 + np.arange(48))
 
 
 def test_a_video_label_that_is_edited_in_the_queue_is_refused(project):
