@@ -44,15 +44,15 @@ class JobModel(RunModel[JobRecipeT]):
     def train(self, videos: Sequence[Features], out: ArtifactWriter, resume: Path, progress: ProgressCallback) -> None:
         """Store the files that the program leaves in `resume`. The export is beside it, and is always deleted."""
         folder = resume.resolve()
-        scratch = Checkpoints(folder).export
-        for earlier in (scratch, folder / OUT / _ORDER_FILE, *_score_files(folder / OUT)):
+        checkpoints = Checkpoints(folder)
+        for earlier in (checkpoints.job_folder, folder / OUT / _ORDER_FILE, *_score_files(folder / OUT)):
             remove_path(earlier)
         make_folder(folder / OUT)
-        make_folder(scratch)
+        make_folder(checkpoints.export)
         try:
-            classes = self._run_program(videos, folder, scratch)
+            classes = self._run_program(videos, folder, checkpoints.export)
         finally:
-            remove_path(scratch)
+            remove_path(checkpoints.job_folder)
         if not all(np.isfinite(each.frames).all() for each in self._read_scores(folder / OUT, classes).values()):
             raise UserCodeError("some of its scores are NaN or infinite; check whether its loss diverges")
         store_files(folder, out)
