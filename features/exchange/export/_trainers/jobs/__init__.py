@@ -6,6 +6,7 @@ Like plug-ins, they are found only through the registry, so the layers below do 
   stores its scores. `process` runs that command, and `outputs` stores the files that it leaves.
 - `repository_recipe` and `repository_model` run a paper's code.
 - `script_recipe` and `script_model` run the user's command, in the copy of their code that `script_code` makes.
-- `layout_export` writes a trainer's layout, from exactly the run's features (`run_library`).
+- `layout_export` writes a trainer's layout, and `unlabelled_export` a script's own. `run_library` gives both exactly
+  the run's features.
 - `packages` and `obstacles` find what would stop a training, before any job is queued.
 """

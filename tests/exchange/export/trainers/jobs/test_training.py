@@ -1,5 +1,6 @@
 """The job of `repository` and `script`: what the program gets, what is stored, and what trains again."""
 
+import json
 import shlex
 import sys
 from pathlib import Path
@@ -18,8 +19,8 @@ from tests.support.lab import do, do_all
 pytestmark = pytest.mark.integration
 
 
-def frame_scores(project, entry, video):
-    run = open_run(project.config(models=[entry]))
+def frame_scores(project, entry, video, **changes):
+    run = open_run(project.config(models=[entry], **changes))
     (row,) = (row for row, each in enumerate(run.videos) if each.id == video)
     with run.store.open("scores", run.scores_key(run.stages.models[0])) as artifact:
         return Scores(artifact).frames(run.videos.digests[row])
@@ -54,6 +55,26 @@ def test_a_script_gets_neither_test_labels_nor_names(project):
     assert start["files"]["test.csv"].splitlines()[0] == "video,frames"
     assert sorted(line.split(",")[2] for line in start["files"]["train.csv"].splitlines()[1:]) == ["0", "1"]
     assert start["gpus"] == ""  # the config's device is the CPU
+
+
+@pytest.mark.parametrize("frames", [41, 55], ids=["last clip padded", "last frames dropped"])
+def test_a_length_that_only_a_mask_gives_does_not_tell_the_label(project, frames):
+    root = project.folder / "precomputed"
+    labels = {"train": {"01_0014": 1, "01_002": 0}, "test": {"01_0015": 1, "01_001": 0}}
+    split = {part: [{"name": name, "label": label} for name, label in of.items()] for part, of in labels.items()}
+    for folder in ("clips", "test_frame_mask"):
+        (root / folder).mkdir(parents=True)
+    (root / "weak_split.json").write_text(json.dumps(split))
+    np.save(root / "test_frame_mask/01_0015.npy", (np.arange(frames) > 20).astype(np.uint8))
+    for number, name in enumerate([*labels["train"], *labels["test"]]):
+        np.save(root / f"clips/{name}.npy", np.random.default_rng(number).random((3, 8), np.float32))
+
+    changes = {"dataset": "shanghaitech-weak", "root": root, "features": {"clips": "import"}}
+    project.run(models=[OWN], **changes)
+    (start,) = project.starts()
+    assert [line.split(",")[1] for line in start["files"]["test.csv"].splitlines()] == ["frames", "48", "48"]
+    assert len({text for name, text in start["files"].items() if name.startswith("clips/")}) == 1
+    np.testing.assert_array_equal(frame_scores(project, OWN, "test/01_0015", **changes), np.arange(frames).clip(max=47))
 
 
 def test_python3_is_the_entrys_python_too(project):
