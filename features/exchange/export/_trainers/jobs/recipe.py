@@ -44,7 +44,7 @@ class JobRecipe(RunRecipe):
     _computes_in_subprocess: ClassVar[bool] = True
     _unmeasured_minutes: ClassVar[int] = 1440  # few trainers resume
 
-    seed: int = Field(0, ge=0)
+    seed: int = Field(0, ge=0, lt=2**32)  # the range of NumPy's seeds
     crop: int | None = Field(None, ge=0)
     python: str = Field("", exclude=True)
     revision: int
