@@ -40,6 +40,7 @@ class ScriptRecipe(JobRecipe):
 
     backend: ClassVar[str] = "script"
     worker: ClassVar[str] = "features.exchange.export._trainers.jobs.script_model:ScriptModel"
+    _is_users_own: ClassVar[bool] = True
 
     code: Weights
     command: str

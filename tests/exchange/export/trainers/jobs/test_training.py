@@ -13,6 +13,7 @@ from features.errors import DatasetError, UserCodeError
 from features.evaluate.scores import Scores
 from features.pipeline._notices.checkpoints import checkpoint_notices
 from features.pipeline._planning.run_loader import open_run
+from features.pipeline.steps.feature_section import model_node
 from tests.exchange.export.trainers.jobs.project import EVENTS, OWN, REPOSITORY
 from tests.support.lab import do, do_all
 
@@ -75,6 +76,13 @@ def test_a_length_that_only_a_mask_gives_does_not_tell_the_label(project, frames
     assert [line.split(",")[1] for line in start["files"]["test.csv"].splitlines()] == ["frames", "48", "48"]
     assert len({text for name, text in start["files"].items() if name.startswith("clips/")}) == 1
     np.testing.assert_array_equal(frame_scores(project, OWN, "test/01_0015", **changes), np.arange(frames).clip(max=47))
+
+
+def test_the_report_calls_both_trained_and_the_script_the_users_own(project):
+    project.run(models=[])
+    run = open_run(project.config(models=[OWN, REPOSITORY]))
+    assert [model_node(run, stage, trained=True).origin for stage in run.stages.models] == ["model", "model"]
+    assert [stage.recipe._is_users_own for stage in run.stages.models] == [True, False]
 
 
 def test_python3_is_the_entrys_python_too(project):
