@@ -1,4 +1,4 @@
-"""Sultani et al.: 20 steps and its test, in Python 2.7 and on the CPU. Only its MATLAB code computes an AUC."""
+"""Sultani et al.: one step and its test, in Python 2.7 and on the CPU. Only its MATLAB code computes an AUC."""
 
 from bench._support.trainers.driver import Driver
 
@@ -7,9 +7,9 @@ DRIVER = Driver(
     auc="",
     crop=0,
     edits={
-        "TrainingAnomalyDetector_public.py": {"num_iters = 20000": "num_iters = 20", "% 1000 == 0": "% 20 == 0"},
+        "TrainingAnomalyDetector_public.py": {"num_iters = 20000": "num_iters = 1", "% 1000 == 0": "% 1 == 0"},
         "Test_Anomaly_Detector_public.py": {
-            "L1L2_20000": "L1L2_20",
+            "L1L2_20000": "L1L2_1",
             "model.predict_on_batch(inputs)": "0 * model.predict_on_batch(inputs) + inputs[:, :1]",
         },
     },
