@@ -5,7 +5,8 @@
 CLONE is a clone of RTFM. The datasets have 20 and 2,000 videos, with UCF-Crime's mean length and one crop of 1,024
 random channels. Once their features are stored, `features run` makes each model's table under Snakemake. A mock trainer
 writes scores at once, so all of that time is ours. Exits with status 1 if it exceeds a tenth of a ten-minute training,
-or if the job's memory grows with the dataset. Needs Linux and 12 GB of disk space. Writes results/trainer_jobs.json.
+or if the job's memory follows the size of the features. Needs Linux and 12 GB of disk space. Writes
+results/trainer_jobs.json.
 """
 
 import argparse
@@ -30,7 +31,8 @@ CHANNELS, CLIP_FRAMES = 1024, 16
 # Both datasets repeat these numbers of clips, so that their longest videos are equal.
 LENGTHS = (60, 90, 120, 150, 200, 250, 330, 450, 850, 2000)
 MAX_SECONDS = 60
-MAX_MEMORY_GROWTH = 1.5
+# Of the features' size. The job holds the scores of all test frames, and a capped cache of timestamps.
+MAX_MEMORY_GROWTH = 0.05
 SETTINGS = {"dataset": "ucf_crime", "root": "data", "features": {"clips": "import"}, "report": "table"}
 # Each Python process logs its own CPU seconds and peak memory. `getrusage` would count the parent's memory too.
 USAGE_LOG = """
@@ -161,7 +163,7 @@ def main() -> None:
         if large[name]["cpu_seconds"] > MAX_SECONDS:
             raise SystemExit(f"`{name}` adds more than {MAX_SECONDS} CPU seconds")
         small_mb, large_mb = (each[name]["jobs"]["train"]["peak_mb"] for each in (small, large))
-        if large_mb > MAX_MEMORY_GROWTH * small_mb:
+        if large_mb - small_mb > MAX_MEMORY_GROWTH * 1000 * large["features_gb"]:
             raise SystemExit(f"the memory of `{name}` grows from {small_mb} to {large_mb} MB")
 
 
