@@ -1,5 +1,6 @@
 """Clones of papers' repositories. They lie in the weights folders, and are fetched like weights."""
 
+import shutil
 import subprocess
 from collections.abc import Sequence
 from pathlib import Path
@@ -17,6 +18,22 @@ def find_clone(source: str, digest: str, folders: Sequence[Path]) -> Weights:
     paths = candidate_paths(GITHUB + source, folders)
     path = next(filter(Path.is_dir, paths), paths[0])
     return Weights(name=GITHUB + source, sha256=digest, path=path.absolute())
+
+
+def clone_problem(found: Weights, commit: str) -> str:
+    """Explain why a job could not check out a commit, as from a ZIP download; "" if it can, or without a clone."""
+    if not (found.path and found.path.is_dir()):
+        return ""
+    if not shutil.which("git"):
+        return f"the code in {found.path} needs git; install it"
+    command = ["git", "-C", str(found.path), "cat-file", "-e", commit]
+    answer = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+    if not answer.returncode:
+        return ""
+    reason = " ".join(answer.stderr.split()) or "it is not there"
+    return (
+        f"Git cannot read the commit {commit[:7]} in {found.path} ({reason}); put a clone of https://{found.name} there"
+    )
 
 
 def clone(name: str, folder: Path) -> Path:

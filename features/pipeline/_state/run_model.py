@@ -16,8 +16,8 @@ class RunRecipe(ModelRecipe):
         """Explain which program or packages its environment lacks; "" if none are known to be missing."""
 
     @abstractmethod
-    def _dataset_problem(self, run: Run, stage: ModelStage) -> str:
-        """Explain why it cannot take the run's videos or features; "" if no reason is known yet."""
+    def _input_problem(self, run: Run, stage: ModelStage) -> str:
+        """Explain why it cannot run with its code, videos or features; "" if no reason is known yet."""
 
     @abstractmethod
     def _export_bytes(self, run: Run, stage: ModelStage, videos: RunVideos) -> int:

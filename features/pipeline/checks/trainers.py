@@ -27,4 +27,4 @@ def _problems(run: Run, scope: Scope, in_this_environment: bool) -> Iterator[str
         export = (recipe.unseeded, *stage.reads.values())
         if export not in checked:
             checked.add(export)
-            yield recipe._dataset_problem(run, stage)
+            yield recipe._input_problem(run, stage)

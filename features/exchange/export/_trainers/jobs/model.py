@@ -14,6 +14,7 @@ from features.errors import UserCodeError
 from features.exchange.export._trainers.jobs.outputs import restore_files, store_files
 from features.exchange.export._trainers.jobs.process import only_visible_gpu, run_guarded
 from features.exchange.export._trainers.jobs.recipe import PYTHON_NAMES, JobRecipe
+from features.exchange.export._trainers.repairs import ONE_LIGHTNING_PROCESS
 from features.extract.feature import Machine
 from features.forensics.audit_files import FILE_SUFFIXES
 from features.models._imported import ScoreImportRecipe
@@ -30,6 +31,7 @@ from features.utils.quoting import quote_shell
 OUT = "out"
 _ORDER_FILE = "scores.list"
 _ROW_ADVICE = f"also write their names in that order to {{out}}/{_ORDER_FILE}, or save each video under its name"
+_VARIABLES = {"PYTHONUNBUFFERED": "1", "MPLBACKEND": "Agg", ONE_LIGHTNING_PROCESS.name: ONE_LIGHTNING_PROCESS.value}
 
 JobRecipeT = TypeVar("JobRecipeT", bound=JobRecipe)
 
@@ -53,8 +55,7 @@ class JobModel(RunModel[JobRecipeT]):
             classes = self._run_program(videos, folder, checkpoints.export)
         finally:
             remove_path(checkpoints.job_folder)
-        if not all(np.isfinite(each.frames).all() for each in self._read_scores(folder / OUT, classes).values()):
-            raise UserCodeError("some of its scores are NaN or infinite; check whether its loss diverges")
+        self._check_scores(folder / OUT, classes)
         store_files(folder, out)
         out.note(classes=[*classes])
 
@@ -90,8 +91,15 @@ class JobModel(RunModel[JobRecipeT]):
             write_text(python, f'#!/bin/sh\nexec {quote_shell(self.recipe._python)} "$@"\n')
             python.chmod(0o755)
         path = f"{programs}{os.pathsep}{self.recipe._search_path}"
-        environment = {**os.environ, "PATH": path, "PYTHONUNBUFFERED": "1", "MPLBACKEND": "Agg", **self._gpu}
+        environment = {**os.environ, **_VARIABLES, **self._gpu, "PATH": path}
         run_guarded(name, command, folder, environment, job_log_file() or scratch / "log")
+
+    def _check_scores(self, outputs: Path, classes: Sequence[str]) -> None:
+        """Raise an error unless the scores can be stored and read. A stored model would never train again."""
+        if any(path.is_symlink() for path in _score_files(outputs)):
+            raise UserCodeError("its scores are a link, which cannot be stored; save them in {out} itself")
+        if not all(np.isfinite(each.frames).all() for each in self._read_scores(outputs, classes).values()):
+            raise UserCodeError("some of its scores are NaN or infinite; check whether its loss diverges")
 
     def _read_scores(self, outputs: Path, classes: Sequence[str]) -> dict[str, FrameScores]:
         files = _score_files(outputs)

@@ -11,6 +11,7 @@ from features.extract.runtime._gpu_order import VARIABLE
 from features.extract.runtime.gpus import visible_gpu_files
 
 # The command's processes form a group, which is killed when the job's end of the pipe closes, even after a SIGKILL.
+# Only a process that starts a session of its own escapes.
 _GUARDED = '{ read -r; kill -KILL 0; } <&0 & exec "$@" < /dev/null'
 _TAIL_BYTES = 1000
 

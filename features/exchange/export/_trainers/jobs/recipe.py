@@ -74,7 +74,7 @@ class JobRecipe(RunRecipe):
         """The program's PATH, which starts with the commands of its Python environment."""
         return os.pathsep.join(filter(None, [self._python.rpartition(os.sep)[0], *os.get_exec_path()]))
 
-    def _dataset_problem(self, run: Run, stage: ModelStage) -> str:
+    def _input_problem(self, run: Run, stage: ModelStage) -> str:
         from features.exchange.export._trainers.jobs.obstacles import foreseen_obstacle  # lazy: it imports the exports
 
         return foreseen_obstacle(run, stage, self._trainer, self.crop) if self._trainer else ""

@@ -8,14 +8,16 @@ from typing import Any, ClassVar, Self
 
 from pydantic import Field
 
+from features.config.stages import ModelStage
 from features.errors import ConfigError
 from features.evaluate import _caveats
 from features.exchange.export._trainers.jobs.packages import missing_packages
 from features.exchange.export._trainers.jobs.recipe import JobRecipe, job_options
 from features.exchange.export._trainers.layouts import TRAINER_BY_NAME, Trainer
 from features.extract.parameters import validate_options
-from features.extract.pretrained._clones import find_clone
+from features.extract.pretrained._clones import clone_problem, find_clone
 from features.extract.pretrained.weights import find_weights
+from features.pipeline._state.run import Run
 from features.recipe import Context, Weights
 from features.validation import require_known
 
@@ -82,6 +84,9 @@ class RepositoryRecipe(JobRecipe):
     def _pretraining_caveats(self) -> tuple[str, ...]:
         changes = [_caveats.CHANGED_TRAINING] if self.args or self.edits else []
         return (_caveats.GETS_TEST_LABELS, *changes)
+
+    def _input_problem(self, run: Run, stage: ModelStage) -> str:
+        return super()._input_problem(run, stage) or clone_problem(self.code, self._trainer.repository.commit)
 
     def _software_problem(self) -> str:
         repository = self._trainer.repository

@@ -41,6 +41,8 @@ log(files={str(path.relative_to(data)): path.read_text() for path in data.rglob(
 (out / "network.pt").write_text("weights")
 if os.environ.get("FATE") == "crash":
     sys.exit("out of memory")
+if os.environ.get("FATE") == "link":
+    sys.exit((out / "scores.npz").symlink_to(sys.executable))
 value = float(os.environ.get("FATE", 0))
 rows = csv.DictReader((data / "test.csv").read_text().splitlines())
 np.savez(out / "scores.npz", **{row["video"]: value + np.arange(int(row["frames"])) for row in rows})

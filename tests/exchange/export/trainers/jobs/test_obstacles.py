@@ -1,5 +1,6 @@
 """What would stop a training is said before any video is indexed, and an ordinary dataset is never refused."""
 
+import shutil
 import sys
 from dataclasses import replace
 from pathlib import Path
@@ -77,6 +78,11 @@ def test_plan_names_packages_clones_and_clip(project, capsys, monkeypatch):
     assert f"{sys.executable} -m pip install absent_package" in printed
     assert "no/python does not run" in printed
     assert "github.com/lessiYin/DSANet" in printed and "ViT-B-16.pt" in printed
+
+
+def test_a_copy_of_the_code_without_its_history(project):
+    shutil.rmtree("weights/github.com/mock/RTFM/.git")
+    assert "put a clone of https://github.com/mock/RTFM there" in problems(project, "RTFM")
 
 
 def test_nothing_is_downloaded_for_a_trainer_that_cannot_run(project):

@@ -109,7 +109,9 @@ def test_a_failed_trainer_has_its_last_line_and_leaves_no_export(project):
     assert not [path for path in Path("work/checkpoints").rglob("*") if path.is_file()]
 
 
-@pytest.mark.parametrize(("fate", "message"), [("crash", "status 1: out of memory"), ("inf", "finite")])
+@pytest.mark.parametrize(
+    ("fate", "message"), [("crash", "status 1: out of memory"), ("inf", "finite"), ("link", "a link")]
+)
 def test_a_failed_script_stores_nothing_and_finds_its_files_again(project, monkeypatch, fate, message):
     monkeypatch.setenv("FATE", fate)
     with pytest.raises(UserCodeError, match=f"{message}.*its files stay in work/checkpoints"):
