@@ -1,6 +1,7 @@
 """Small people: the default filter, tiles, and the statistic `missed_people`."""
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -166,7 +167,8 @@ def test_the_tiles_of_a_frame_are_one_batch(shared, monkeypatch):
         return [np.concatenate(each) for each in zip(*(run(session, name, one[None]) for one in images), strict=True)]
 
     monkeypatch.setattr(onnx, "run_padded", record)
-    extractor.find(FrameBlock(None, 0, np.zeros((3, 240, 360, 3), np.uint8)))
+    video = SimpleNamespace(index=SimpleNamespace(reader="pyav"))
+    extractor.find(FrameBlock(video, 0, np.zeros((3, 240, 360, 3), np.uint8)))
     assert batches == [1, 6]
 
 
