@@ -144,7 +144,9 @@ def test_poses_numbered_at_a_constant_rate_align_with_their_persons(
     cases: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     index, frames = make_index(cases / "clip.avi"), read_all_frames(cases / "clip.avi")
-    video = SimpleNamespace(index=index, names=("clip",), path=cases / "clip.avi")
+    video = SimpleNamespace(
+        video=SimpleNamespace(recording=None), index=index, names=("clip",), path=cases / "clip.avi"
+    )
 
     def offsets(counted: str) -> set[float]:
         """Return the offsets in pixels between the persons and their boxes."""
