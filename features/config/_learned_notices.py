@@ -14,16 +14,16 @@ from features.errors import FeaturesError
 from features.extract.pretrained.weights import allow_missing_weights
 from features.recipe import Context
 from features.registry import find
+from features.store._lookup.catalogue import Catalogue
 from features.store._runs.names import parse_name, with_limit
 from features.store._runs.trials import is_limited
-from features.store.library import Library
 
 
 def learned_notices(config: Config, dataset: str, trained: Stages) -> Iterator[str]:
     """Yield the notices of a config whose `learned` has given it the `trained` stages."""
     if not config.learned:
         return
-    library = Library(open_store(config))
+    library = Catalogue(open_store(config))
     training = find_training_manifest(library, config.learned)
     if is_limited(training) and not parse_name(config.learned).overrides_limit:
         yield (

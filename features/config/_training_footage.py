@@ -12,9 +12,9 @@ from features.config.stages import ModelStage, Stages
 from features.errors import ConfigError, DatasetError
 from features.extract.clips.recipe import ClipsRecipe
 from features.extract.feature import FeatureRecipe
+from features.store._lookup.catalogue import Catalogue
 from features.store._retention.trainings import is_training, model_keys
 from features.store._sharing.remote import RemoteStore
-from features.store.library import Library
 from features.store.manifest import Manifest
 from features.store.store import Store
 from features.store.video_metadata import DatasetMetadata, VideoMetadata
@@ -132,7 +132,7 @@ def _training_videos(store: Store | RemoteStore, stage: ModelStage) -> Iterator[
         return
     with store.open("model", stage.learned) as model:
         keys = {key for kind in stage.reads for key in model.meta["inputs"].get(kind, ())}
-    library = with_all_projects(Library(store))
+    library = with_all_projects(Catalogue(store))
     manifests = _trainings(library.roots, stage)
     if not manifests:  # its config has run again since
         manifests = _trainings(library._read_by_name(library._selected_names()).values(), stage)
